@@ -178,7 +178,7 @@ def _no_plan(word: str, command: str) -> UsageError:
         reference="backup-plan-needed",
         true="nothing was changed",
         means="only a plan names the cluster and says which snapshots to keep",
-        next=(f"runbook snapshot {command} PLAN",),
+        next=(NextStep(f"runbook snapshot {command} PLAN", "replace PLAN with the file of your backup plan"),),
     )
 
 

@@ -95,7 +95,7 @@ def _warnings(found: catalogue.Catalogue, at: Where, now: datetime) -> list[str]
     if newest and newest.sidecar and (later := found.suspects(newest.sidecar.cluster, newest.sidecar.taken)):
         warnings.append(str(passed_over(later)))
     if newest and newest.sidecar and (hidden := found.unreadable(newest.sidecar.cluster, newest.sidecar.taken)):
-        warnings.append(f"?latest fails, because the sidecar file of the newer {hidden[0].name} cannot be read")
+        warnings.append(f"?latest fails, because the metadata file of the newer {hidden[0].name} cannot be read")
     if at.backup and newest and newest.sidecar:
         if at.backup.bundle and (not newest.sidecar.bundle or newest.sidecar.bundle.is_incomplete):
             warnings.append("the plan has `bundle: true`, but the newest good snapshot has no complete bundle")
@@ -103,7 +103,7 @@ def _warnings(found: catalogue.Catalogue, at: Where, now: datetime) -> list[str]
         if (now - newest.sidecar.taken).total_seconds() > most:
             warnings.append(f"the newest good snapshot is older than twice the schedule's interval ({duration(most)})")
     warnings += [
-        f"{s.name} is gone, but its sidecar file is still there; `runbook snapshot prune` removes it"
+        f"{s.name} is gone, but its metadata file is still there; `runbook snapshot prune` removes it"
         for s in found.orphans
     ]
     if found.foreign:

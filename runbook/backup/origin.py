@@ -57,7 +57,7 @@ def _fingerprints(pki: Path, tell: Callable[[str], None]) -> dict[str, str]:
     if not found and not faults:
         faults.append(f"{pki} has none of {', '.join(CAS)}")
     for fault in faults:
-        tell(f"warning: --pki: {fault}; the sidecar file will not have this CA's fingerprint")
+        tell(f"warning: --pki: {fault}; the metadata file will not have this CA's fingerprint")
     return found
 
 

@@ -32,14 +32,14 @@ def prune(at: Where, *, dry_run: bool, confirm: Callable[[str], None], tell: Tel
         if not dry_run and (judged.goes or judged.orphans or judged.segments):
             names = [v.name for v in judged.goes] + [f"{name}.json (its snapshot is gone)" for name in judged.orphans]
             many = f"{len(judged.goes)} of {plural(len(judged.goes) + len(judged.kept), 'snapshot')} of {backup.name}"
-            many += f" and {len(judged.orphans)} sidecar files without a snapshot" if judged.orphans else ""
+            many += f" and {len(judged.orphans)} metadata files without a snapshot" if judged.orphans else ""
             many += f" and {plural(len(judged.segments), 'log segment')}" if judged.segments else ""
             confirm("\n".join([f"  {name}" for name in names] + [f"Remove these ({many}) from {at.store.url}?"]))
-            for name in pruning.carry_out(at.store, judged, locked):
+            for name in pruning.carry_out(at.store, judged, locked, tell):
                 tell(f"removed {name}")
                 gone.append(name)
     if judged.unreadable:
-        tell(f"warning: snapshots that stay because their sidecar files cannot be read: {len(judged.unreadable)}")
+        tell(f"warning: snapshots that stay because their metadata files cannot be read: {len(judged.unreadable)}")
     if locked:
         tell(pruning.locked_note(locked))
     document = {

@@ -6,11 +6,13 @@ prune removes it.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+import time
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 
-from runbook.base.text import plural
+from runbook.base.text import plural, size
+from runbook.base.waits import WAITS
 from runbook.model.retention import Keep, Taken, reasons
 from runbook.snapshots.catalogue import Catalogue
 from runbook.snapshots.sealing import Counted
@@ -63,7 +65,7 @@ def judge(found: Catalogue, cluster: str, keep: Keep, now: datetime) -> Pruning:
         end = found.logs[base.name][-1].at
         # After the loss of a cluster, its log stays the newest data for however long the outage lasts.
         if now - end < ACTIVE or not any(t.verified and t.at and t.at > end for t in taken):
-            why[base.name].append("base of the followed log")
+            why[base.name].append("base of the shipped log")
     bundled = [sidecar for item, sidecar in judged if item.good and sidecar.bundle]
     if bundled and not why[newest := max(bundled, key=lambda sidecar: sidecar.order).name]:
         why[newest].append("has the newest bundle")
@@ -92,15 +94,17 @@ def _to_read(good: Sequence[Sidecar], stay: set[str], now: datetime) -> Sidecar 
     return None
 
 
-def carry_out(store: Store, pruning: Pruning, locked: list[str] | None = None) -> Iterator[str]:
+def carry_out(
+    store: Store, pruning: Pruning, locked: list[str] | None = None, tell: Callable[[str], None] = lambda _: None
+) -> Iterator[str]:
     """Remove snapshots, oldest first, and yield the name of each removed one.
 
     A file that the store's retention protects is added to ``locked``, and left for a later prune. Raises StoreTrouble:
     at once if the store does not answer or ``to_read`` is damaged, and at the end if the store has refused for another
-    reason.
+    reason. ``tell`` gets the progress of that reading.
     """
     if pruning.to_read:
-        _require_unchanged(store, pruning.to_read)
+        _require_unchanged(store, pruning.to_read, tell)
     refused: list[StoreTrouble] = []
 
     def removed(name: str) -> bool:
@@ -136,14 +140,18 @@ def carry_out(store: Store, pruning: Pruning, locked: list[str] | None = None) -
         raise refused[0]
 
 
-def _require_unchanged(store: Store, sidecar: Sidecar) -> None:
+def _require_unchanged(store: Store, sidecar: Sidecar, tell: Callable[[str], None]) -> None:
     """Read the stored file, which needs no key. If it has changed, mark it as damaged and raise StoreTrouble."""
-    stored = Counted(store.read(sidecar.name))
+    whole = size(sidecar.stored.size)
+    tell(f"reading {sidecar.name} ({whole}), to see that it is intact before others are removed")
+    stored, spoke = Counted(store.read(sidecar.name)), time.monotonic()
     for _ in stored:
-        pass
+        if time.monotonic() - spoke >= WAITS.next_notice:
+            spoke = time.monotonic()
+            tell(f"read {size(stored.size)} of {whole}")
     if (stored.size, stored.sha256) == (sidecar.stored.size, sidecar.stored.sha256):
         return
-    fault = "does not have the SHA-256 in its sidecar file"
+    fault = "does not have the SHA-256 in its metadata file"
     what = f"nothing was pruned, because {sidecar.name} {fault}"
     damaged = replace(sidecar, verified="", damaged=f"{rfc3339(datetime.now(UTC))}: the stored file {fault}")
     try:

@@ -229,7 +229,7 @@ def _pruned(backup: Backup, store: Store, tell: Tell, warnings: list[str]) -> li
     try:
         now = datetime.now(UTC)
         judged = pruning.judge(catalogue.read(store, now), backup.name, backup.keep, now)
-        for name in pruning.carry_out(store, judged, locked):
+        for name in pruning.carry_out(store, judged, locked, tell):
             tell(f"pruned {name}")
             gone.append(name)
     except StoreTrouble as error:

@@ -85,7 +85,7 @@ class Proof:
 
     def text(self) -> str:
         """The result as text."""
-        agrees = "matches its sidecar file" if self.compared else "no sidecar file to compare with"
+        agrees = "matches its metadata file" if self.compared else "no metadata file to compare with"
         token = "\nthe token fits: it decrypts the snapshot's bootstrap data" if self.token_fits else ""
         bundle = f"\n{self.bundle.saw}" if self.bundle else ""
         return (
@@ -123,11 +123,11 @@ def _agrees(name: str, facts: SnapshotFacts, content: Content, sidecar: Sidecar)
     """
     for what, has, says in (("size", facts.size, sidecar.size), ("revision", facts.revision, sidecar.revision)):
         if has != says:
-            raise NotASnapshot(f"{name}: its {what} is {has}, but its sidecar file says {says}")
+            raise NotASnapshot(f"{name}: its {what} is {has}, but its metadata file says {says}")
     kinds = {*content.kinds, *sidecar.kinds} - {"other"} if sidecar.kinds else set()
     pairs = [(kind, content.kinds.get(kind, 0), sidecar.kinds.get(kind, 0)) for kind in sorted(kinds)]
     return tuple(
-        f"the snapshot has {has} {kind}, but its sidecar file says {says}" for kind, has, says in pairs if has != says
+        f"the snapshot has {has} {kind}, but its metadata file says {says}" for kind, has, says in pairs if has != says
     )
 
 
@@ -260,10 +260,10 @@ def _noted(
     try:
         store.write(found.name + SUFFIX, [sidecar.json().encode()], over=True)
     except StoreTrouble as error:
-        tell(f"warning: the sidecar file still has the previous result: {error.what}")
+        tell(f"warning: the metadata file still has the previous result: {error.what}")
         return
     if damaged:
-        tell("the snapshot is now marked as damaged in its sidecar file: ?latest=verified and `prune` ignore it")
+        tell("the snapshot is now marked as damaged in its metadata file: ?latest=verified and `prune` ignore it")
 
 
 def _sidecar_of(path: Path) -> Sidecar | None:
@@ -279,7 +279,7 @@ def _sidecar_of(path: Path) -> Sidecar | None:
     except NoSidecar as error:
         if not is_name(path.name):  # a script may keep the output of `snapshot status` under that name
             return None
-        raise NotASnapshot(f"{file} is not a valid sidecar file: {error}") from error
+        raise NotASnapshot(f"{file} is not a valid metadata file: {error}") from error
     if sidecar.name != path.name:
         raise NotASnapshot(f"{file} belongs to another snapshot, {sidecar.name}")
     return sidecar

@@ -63,29 +63,33 @@ def last_screen(
     screen: Screen,
     *,
     headed: bool = True,
+    reference: str = "",
     essentials: Sequence[str] = (),
+    above: str = "",
 ) -> list[str]:
     """Format the end of a command, so that the verdict, with its cause, and the next command are on the last screen.
 
-    ``details`` and ``summary`` are formatted lines. If the text is too tall, the verdict is repeated after the
-    details. The summary follows it if there is room, and the least likely commands make room for the verdict.
-    Without ``headed``, the text begins with the details, which then contain the verdict. ``essentials`` are
-    lines that repeat what matters most, and stay with the repeated verdict.
+    ``details``, ``summary`` and ``essentials`` are formatted lines. If the text is too tall for a terminal, the details
+    come before the verdict, and ``above`` names them. So does the summary if there is no room, and the least likely
+    commands. Only a verdict that has to be cut stands twice. Without ``headed``, the details contain the verdict.
     """
-    head = screen.wrapped(verdict)
-    details = [*head, *details] if headed else details
-    whole = [*details, *summary, *closing("", "", next, screen)]
-    if screen.rows(whole) <= screen.room:
+    head, named = screen.wrapped(verdict), screen.labelled("Reference:", reference)
+    whole = [*(head if headed else ()), *named, *details, *summary, *essentials, *closing("", "", next, screen)]
+    if not screen.columns or screen.rows(whole) <= screen.room:
         return whole
-    kept, room = list(next), screen.room - min(screen.rows(head), screen.room // 3) - screen.rows(essentials)
-    while len(kept) > 1 and screen.rows(closing("", "", kept, screen)) > room:
+    essentials = [*screen.labelled("Read above:", above), *essentials]
+    room = screen.room - screen.rows([*named, *essentials])
+    kept = list(next)
+    while len(kept) > 1 and screen.rows(closing("", "", kept, screen)) > room - min(screen.rows(head), room // 3):
         kept.pop()
     others = ["Also possible:", *screen.commands(next[len(kept) :])] if len(kept) < len(next) else []
     commands = closing("", "", kept, screen)
-    again = [*screen.shortened(head, screen.room - screen.rows([*essentials, *commands])), *essentials]
-    if screen.rows([*again, *summary, *commands]) <= screen.room:
-        return [*details, *others, "", *again, *summary, *commands]
-    return [*details, *summary, *others, "", *again, *commands]
+    shown = screen.shortened(head, room - screen.rows(commands))
+    if headed and shown != head:
+        details = [*head, *details]
+    if screen.rows([*shown, *summary, *commands]) <= room:
+        return [*details, *others, "", *shown, *named, *summary, *essentials, *commands]
+    return [*details, *others, *summary, "", *shown, *named, *essentials, *commands]
 
 
 class RunbookError(Exception):
@@ -115,9 +119,11 @@ class RunbookError(Exception):
         self.by_hand = tuple(by_hand)
         """Commands to type on the hosts if the program cannot continue."""
         self.aftercare: Sequence[str] = ()
-        """Lines about the loss and the work by hand, if the cluster was restored."""
+        """Lines about the work by hand and the open warnings, if the data was changed."""
         self.essentials: Sequence[str] = ()
-        """Lines that are repeated on the last screen if the text is taller than that."""
+        """Lines about the loss, which stay on the last screen."""
+        self.above = ""
+        """What ``aftercare`` contains, in a few words."""
         self.told = False
         """True once the result, including this error, has been written to standard output."""
 
@@ -127,13 +133,21 @@ class RunbookError(Exception):
     def text(self, screen: Screen, label: str = "") -> str:
         """Format the error for a screen. ``label`` precedes the message."""
         details = [
-            *screen.labelled("Reference:", self.reference),
             *closing(self.true, "", (), screen),
             *self.aftercare,
             *(["By hand:", *(f"  {line}" for line in self.by_hand)] if self.by_hand else []),
         ]
         summary = closing("", self.means, (), screen)
-        lines = last_screen(label + self.message, details, summary, self.next, screen, essentials=self.essentials)
+        lines = last_screen(
+            label + self.message,
+            details,
+            summary,
+            self.next,
+            screen,
+            reference=self.reference,
+            essentials=self.essentials,
+            above=self.above,
+        )
         return "\n".join(lines)
 
     def document(self) -> dict[str, object]:

@@ -170,7 +170,7 @@ class _Pass:
     def _tell(self, checks: Sequence[Check], stage: str) -> None:
         asked = _first([t.name for t in self.targets if t.name not in self.silent]) or "no host"
         but = f" (not {_first(list(self.silent))}: no answer)" if self.silent else ""
-        reading = "; reading the snapshot in parallel" if any(c.slow for c in checks) else ""
+        reading = "; reading the snapshot" if any(c.slow for c in checks) else ""
         count = plural(len(checks), "check")
         if not self.repeats:
             _awaited[0] = f"{asked} to answer {count}: {listed(c.reference() for c in checks)}"
@@ -362,7 +362,7 @@ def _meanwhile(jobs: Sequence[Callable[[], None]]) -> Iterator[None]:
 def _failed(check: Check, error: Exception) -> Finding:
     saw = f"the check itself failed: {type(error).__name__}: {brief(error, 500)}"
     do = (
-        "this is a bug in runbook: please report it, with this message; fix any other findings and try again; if it "
+        "this is a bug in runbook; fix any other findings and try again; if it "
         "still blocks, `runbook preview --scripts PLAN` prints the commands for a restore by hand"
     )
     return check.warns("", saw, do) if check.severity is Severity.WARNS else check.blocks("", saw, do)

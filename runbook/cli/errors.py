@@ -14,7 +14,7 @@ import click
 
 from runbook.base import formats, process
 from runbook.base.errors import Interrupted, NextStep, RunbookError, UsageError
-from runbook.base.layout import UNLIMITED, Screen
+from runbook.base.layout import Screen
 from runbook.base.redaction import redact
 from runbook.base.text import as_json, visible
 from runbook.base.waits import WAITS
@@ -47,7 +47,7 @@ def unwritable(error: process.OutputLost) -> UsageError:
     )
 
 
-def interrupted(command: str | None) -> Interrupted:
+def interrupted(command: str | None, words: Sequence[str]) -> Interrupted:
     """Return the error for Ctrl-C outside a run: no step was started. Labs and snapshots have separate texts."""
     if command == "lab":
         return Interrupted(
@@ -62,7 +62,7 @@ def interrupted(command: str | None) -> Interrupted:
             reference="interrupted",
             true="no partial file was left, and no host was changed",
             means="stored snapshots are unchanged, except for the changes reported above",
-            next=("runbook snapshot list PLAN",),
+            next=(NextStep(shlex.join(["runbook", *words]), "starts again"),),
         )
     return Interrupted(
         "interrupted",
@@ -104,8 +104,6 @@ def fail(error: RunbookError, words: Sequence[str]) -> NoReturn:
         error.true, error.means = "nothing was changed, and no host was contacted", "a plan with errors is not used"
         error.next = tuple(dict.fromkeys(map(_after_fixing, files)))
     screen = Screen.current()
-    if files and not screen.columns:  # an editor reads the problems, and must find each one once
-        screen = UNLIMITED
     click.echo(coloured(visible(error.text(screen, "" if files else "Error: ")), sys.stderr), err=True)
     _end(error, words)
 
@@ -127,7 +125,7 @@ def _end(error: RunbookError, words: Sequence[str]) -> NoReturn:
 def _needs_format_line(words: Sequence[str]) -> bool:
     context = click.get_current_context(silent=True)
     begun = context and context.meta.get("streaming")
-    document = words[0] == "drill" and words[1] in ("schedule", "fetch-apiserver")
+    document = "--dry-run" in words or (words[0] == "drill" and words[1] in ("schedule", "fetch-apiserver"))
     return words[0] in STREAMS and not (begun or document)
 
 

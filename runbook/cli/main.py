@@ -46,6 +46,8 @@ class _Verbs(Verbs):
         "apply": "run",
         "plan": "preview",
         "check": "preview",
+        "dry-run": "preview",
+        "dryrun": "preview",
         "logs": "report",
         "undo": "rollback",
     }
@@ -74,7 +76,7 @@ class _Verbs(Verbs):
             error.next = tuple(NextStep(typed, step.note) if isinstance(step, Again) else step for step in error.next)
             fail(error, words)
         except KeyboardInterrupt:
-            fail(interrupted(ctx.invoked_subcommand), words)
+            fail(interrupted(ctx.invoked_subcommand, words), words)
         except click.UsageError as error:
             misused(error, words)
         except (click.ClickException, click.exceptions.Exit, click.Abort):

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from runbook.base.errors import LABELS, closing, last_screen
+from runbook.base.errors import LABELS, NextStep, closing, last_screen
 from runbook.base.formats import first_event
 from runbook.base.layout import Screen
 from runbook.base.text import as_json, visible
@@ -68,14 +68,15 @@ def _outcome(past: RunState, word: str, said: str) -> str:
 def _whole_outcome(past: RunState, word: str, said: str) -> str:
     down = f"; {outage.outage(past)}" if past.outages and not word else ""
     true = next_steps.remembered(past, past.run)["true"] if word else ""
-    after, essentials = [], []
-    if not (word or said):
-        plan = known_plan(Run(state_dir() / "runs" / past.run), past)
-        after, essentials = aftercare.text(past, plan), aftercare.essentials(past, plan)
     screen, advice = Screen.current(), run_commands.advice(past, past.run)
-    verdict, details = f"{past.run}: {word or said or past.state}{down}", [*closing(true, "", ()), *after]
-    summary = closing("", explanation.meaning(past), ())
-    return "\n".join(last_screen(verdict, details, summary, advice, screen, essentials=essentials))
+    verdict = f"{past.run}: {word or said or past.state}{down}"
+    if word or said:
+        means = closing("", explanation.meaning(past), ())
+        return "\n".join(last_screen(verdict, closing(true, "", ()), means, advice, screen))
+    plan = known_plan(Run(state_dir() / "runs" / past.run), past)
+    advice = tuple(NextStep(step.command) if step.verb == "report" else step for step in advice)  # it needs no note
+    tasks, loss, above = aftercare.text(past, plan), aftercare.essentials(past, plan), aftercare.above(past, plan)
+    return "\n".join(last_screen(verdict, tasks, aftercare.summary(past), advice, screen, essentials=loss, above=above))
 
 
 def _result(text: str) -> None:

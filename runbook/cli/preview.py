@@ -1,4 +1,4 @@
-"""Show every step and command of a restore."""
+"""Show a plan's steps: the dry run."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from runbook.cli.options import OUTPUT, PLAN, WITHOUT
 from runbook.planfile import load as planfile
 from runbook.restore import preflight
 from runbook.restore.prepare import for_preview
+from runbook.view.preview import checked, estimate, summary, text
 from runbook.view.preview import document as preview_view
-from runbook.view.preview import estimate, summary, text
 
 
 @click.command(epilog="Example: runbook preview --check plan.yaml")
@@ -25,15 +25,34 @@ from runbook.view.preview import estimate, summary, text
 @click.option("--commands", is_flag=True, help="Show every command for each host.")
 @click.option("--scripts", is_flag=True, help="Show every command and every script, including the read-only ones.")
 @click.option("--check", is_flag=True, help="Also connect to the hosts and run all checks (read-only).")
+@click.option("--explain", is_flag=True, help="With --check: also show the checks that passed, and each step's undo.")
 @WITHOUT
 @OUTPUT
 @logged
-def preview(plan: Path, commands: bool, scripts: bool, check: bool, without: tuple[str, ...], output: str) -> None:
+def preview(
+    plan: Path, commands: bool, scripts: bool, check: bool, explain: bool, without: tuple[str, ...], output: str
+) -> None:
     """Show every step of a plan with its hosts and its undo. Nothing is changed.
 
     The last line is a digest of everything that the run would do, the same in each form. `runbook run --approve DIGEST`
     runs exactly that.
     """
+    if explain and not check:
+        raise click.UsageError("--explain shows the checks that passed, so it needs --check.")
+    show_preview(plan, without, output, commands=commands, scripts=scripts, check=check, explain=explain)
+
+
+def show_preview(
+    plan: Path,
+    without: tuple[str, ...],
+    output: str,
+    *,
+    check: bool,
+    commands: bool = False,
+    scripts: bool = False,
+    explain: bool = False,
+) -> None:
+    """Load the plan, and print its preview. Raises the error of a check that blocks."""
     loaded, warnings = planfile.load_with_warnings(plan, repairs=True)
     for warning in warnings:
         click.echo(visible(str(warning)), err=True)
@@ -51,6 +70,9 @@ def preview(plan: Path, commands: bool, scripts: bool, check: bool, without: tup
     elif commands or scripts:
         whole = text.render(loaded, bound, procedure, note=restore.note, checked=verdict, appendix=scripts)
         _paged(whole)
+    elif verdict and not explain:
+        takes = estimate.words(earlier, octets) if earlier else ""
+        click.echo(coloured(checked.render(loaded, bound, procedure, verdict, takes), sys.stdout))
     else:
         takes = estimate.words(earlier, octets)
         short = summary.render(loaded, bound, procedure, note=restore.note, checked=verdict, estimate=takes)

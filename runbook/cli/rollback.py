@@ -35,7 +35,7 @@ from runbook.restore import rollback as use_case
     help="A revision above all that clients have seen. Needed only if the hosts cannot report one.",
 )
 @click.option("--accept-older", is_flag=True, help="Allow old data that is older than the restored snapshot.")
-@click.option("--from", "source", metavar="NODE", help="Take the data of this node, whatever the election says.")
+@click.option("--from", "source", metavar="NODE", help="Take the data of this node, even if another has newer data.")
 @click.option("--give-up", is_flag=True, help="End a repair half-way, although a step without an undo has run.")
 @WITHOUT
 @ACCEPT_MANIFEST

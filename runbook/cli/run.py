@@ -1,4 +1,4 @@
-"""Restore a cluster from its plan."""
+"""Restore or repair a cluster from its plan."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from runbook.cli.confirm import confirm
 from runbook.cli.log_options import logged
 from runbook.cli.options import OUTPUT, PLAN, WITHOUT, YES
 from runbook.cli.output import ended, listener_for, without_a_run
+from runbook.cli.preview import show_preview
 from runbook.planfile import load as planfile
 from runbook.restore.prepare import prepare
 from runbook.restore.run import Needless, start
@@ -24,14 +25,20 @@ from runbook.undelete import sight
 @YES
 @WITHOUT
 @click.option("--approve", metavar="DIGEST", help="Run only if this is the digest that `preview` printed.")
+@click.option("--dry-run", is_flag=True, help="Change nothing: the same as `runbook preview --check`.")
 @OUTPUT
 @logged
-def run(plan: Path, yes: bool, approve: str | None, without: tuple[str, ...], output: str) -> None:
+def run(plan: Path, yes: bool, approve: str | None, dry_run: bool, without: tuple[str, ...], output: str) -> None:
     """Carry out a plan: restore a cluster, or repair its members.
 
     Checks all hosts, shows what you would lose, and asks you before anything is changed. Nothing is stopped before
     every host is prepared. The old data is kept until `runbook finish`.
     """
+    if dry_run:
+        unused = " It does not compare the digest of --approve." if approve is not None else ""
+        click.echo(f"This dry run is `runbook preview --check`.{unused}", err=True)
+        show_preview(plan, without, output, check=True)
+        return
     process.hurry()
     with polite_end():  # also cancels the download of a snapshot before the run starts
         run_plan(plan, yes, approve, without, output)

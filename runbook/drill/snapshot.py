@@ -140,7 +140,7 @@ def _followed(drill: Drill, store: Store, keys: list[Any], directory: Path, reco
         if note["id"] in ("followed", "broken", "moment"):  # the others name objects, which evidence must not
             record.note(note["id"], "failed" if note["do"] else "passed", note["saw"])
     if drill.signed_by:
-        record.note("signed", "passed", "a key in signedBy has signed the sidecar and each segment that was used")
+        record.note("signed", "passed", "a key in signedBy has signed the metadata file and each segment that was used")
     end = datetime.fromtimestamp(log.end, UTC)
     _not_ahead(f"the log of {found.name}", end)
     name = f"{found.name}?until={account.revision}"
@@ -169,7 +169,7 @@ def _chosen(drill: Drill, store: Store, record: Record) -> tuple[Found, datetime
         newest, found = found, _accepted(drill, store, secrets.choice(young), record)
         record.snapshot["newest"] = newest.name
     if drill.signed_by:
-        record.note("signed", "passed", "a key in signedBy has signed the sidecar")
+        record.note("signed", "passed", "a key in signedBy has signed the metadata file")
     return found, newest.taken if newest else None
 
 

@@ -16,7 +16,7 @@ from runbook.engine import newer_writes, workers
 from runbook.engine.context import Review, RunContext
 from runbook.engine.probing import ask_before, ask_once, ask_until
 from runbook.guidance import before_the_run, explanation, run_commands
-from runbook.guidance.findings import decisive, telling
+from runbook.guidance.findings import decisive, recorded
 from runbook.guidance.host_facts import together
 from runbook.model.absent import may_be_absent
 from runbook.model.check import CheckList, CheckStep
@@ -170,8 +170,8 @@ class Executor:
         return View(verdict, (*view.reasons, *trouble.reasons))
 
     def record_findings(self, step: Step, findings: Sequence[Finding]) -> None:
-        """Journal the problems, and the findings that are always shown."""
-        worth = telling()
+        """Journal the problems, and the findings that a view or the result shows."""
+        worth = recorded()
         for f in findings:
             if f.severity is not Severity.OK or f.check in worth:
                 figures = {"data": f.data} if f.data else {}

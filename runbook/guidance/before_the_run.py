@@ -63,5 +63,9 @@ def voters(past: RunState) -> Voters | None:
 
 def with_other_data(past: RunState) -> set[str]:
     """Return the hosts of which a repair's checks have warned that their data may differ from the cluster's."""
-    checks = (Quorum.id(), NewerData.id())
-    return {found.host for found in _findings(past) if found.check in checks and found.severity is not Severity.OK}
+    return {found.host for found in _findings(past) if is_of_other_data(found)}
+
+
+def is_of_other_data(found: Finding) -> bool:
+    """Return True if a repair's finding says that its host's data may differ from the cluster's."""
+    return found.check in (Quorum.id(), NewerData.id()) and found.severity is not Severity.OK

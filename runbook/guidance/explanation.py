@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from runbook.guidance import fresh_hosts, repairs
-from runbook.guidance.before_the_run import had_no_data
+from runbook.guidance.before_the_run import had_no_data, has_no_way_back
 from runbook.guidance.outage import last_seen, serving, stopped
 from runbook.guidance.run_commands import awaited, catch_up_command
 from runbook.model.states import FINISHED, StepState
@@ -30,6 +30,7 @@ NOT_STOPPED = f"{UNCHANGED} or stopped"
 IN_PLACE = "etcd's data directory has the {kept} data"
 ASIDE = "the complete {kept} data is kept in a hidden directory next to the new data"
 EITHER = "each host has the complete {kept} data, either as etcd's current data or in a hidden directory next to it"
+KEPT = "the old data is kept until `runbook finish`"
 NO_DATA = "no host had old data, so there is none to go back to"
 NO_ROLLBACK = "a rollback is no longer possible"
 KEEP_STOPPED, LET_START = "systemctl mask --now kubelet", "systemctl unmask kubelet && systemctl start kubelet"
@@ -168,8 +169,10 @@ def _ended(past: RunState) -> list[str]:
         return [last_seen(past), f"the old data was removed from {others}, so {NO_ROLLBACK}"]
     if past.finishing and served:
         return [last_seen(past), f"`runbook finish` has started to remove the old data, so {NO_ROLLBACK}"]
+    if past.state == "complete" and has_no_way_back(past) and not had_no_data(past):
+        return [last_seen(past), f"the old data is damaged, so {NO_ROLLBACK}"]
     if past.state == "complete":
-        return [last_seen(past), NO_DATA if had_no_data(past) else "the old data is kept until `runbook finish`"]
+        return [last_seen(past), NO_DATA if had_no_data(past) else KEPT]
     return []
 
 
@@ -178,9 +181,14 @@ def _returned(past: RunState) -> list[str]:
     said = ["the old data was restored, with a higher revision than any that clients had seen", last_seen(past)]
     if past.closed or past.finishing:
         return said if past.closed else [*said, REMOVING]
+    return [*said, discarded_data(past)]
+
+
+def discarded_data(past: RunState) -> str:
+    """Say where the restored cluster's data is, after a rollback that has restored the old data."""
     kept = f", and as discarded.db in the run's directory on {past.discarded_on}" if past.discarded_on else ""
     where = f".{past.run}.back-{past.back.number}.old next to etcd's data{kept}"
-    return [*said, f"the data of the restored cluster is kept until `runbook finish`, as {where}"]
+    return f"the data of the restored cluster is kept until `runbook finish`, as {where}"
 
 
 def _data(past: RunState) -> str:

@@ -8,12 +8,13 @@ from typing import TYPE_CHECKING, Any
 
 from runbook.base.layout import Screen
 from runbook.base.text import listed, plural, printable
-from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.revision_bump import UNREAD, Bump
+from runbook.checks.preflight.rollback_requirements import WayBack
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
 from runbook.checks.preflight.workers import Workers
+from runbook.guidance.host_facts import together
 from runbook.hosts.connecting import LOCAL_FILES, LOCAL_FILES_TITLE
-from runbook.model.finding import DEAD_WORKER, LATER
+from runbook.model.finding import DEAD_WORKER, LATER, NO_ACTION, NO_WAY_BACK
 from runbook.procedures.registry import RESTORE, for_plan, known_checks
 
 if TYPE_CHECKING:
@@ -95,9 +96,30 @@ def _with_workers_alike(findings: list[Finding]) -> list[Finding]:
 
 def well(findings: Iterable[Finding]) -> list[str]:
     """Return lines for findings that are shown even if all is well."""
-    worth = telling()
-    seen = [f for f in findings if f.severity == "ok" and f.check in worth]
-    return list(dict.fromkeys(printable(f"{_mark(f)} {_on([f.host], f.saw)}") for f in seen))
+    seen = _telling(findings)
+    return [f"{mark} {text}" for mark in (MARKS["ok"], UNUSED) for text in told(f for f in seen if _mark(f) == mark)]
+
+
+def told(findings: Iterable[Finding]) -> list[str]:
+    """Return the texts of :func:`well` without their marks. Equal ones are merged."""
+    pairs = dict.fromkeys((f.host, f.saw) for f in _telling(findings))
+    return [printable(text) for text in together(pairs)]
+
+
+def _telling(findings: Iterable[Finding]) -> list[Finding]:
+    worth = {c.id() for c in known_checks().values() if c.always_shown}
+    return [f for f in findings if f.severity == "ok" and f.check in worth]
+
+
+def to_read(findings: Sequence[Finding]) -> list[Finding]:
+    """Return the problems that a person has to read.
+
+    Left out is what the run takes care of, and what else a rollback would need if there is no data to return to.
+    """
+    problems = [f for f in findings if f.severity != "ok" and not f.has(NO_ACTION)]
+    if any(f.has(NO_WAY_BACK) for f in problems):
+        return [f for f in problems if f.check != WayBack.id() or f.has(NO_WAY_BACK)]
+    return problems
 
 
 def _mark(passed: Finding) -> str:
@@ -108,9 +130,9 @@ def _mark(passed: Finding) -> str:
     return UNUSED if passed.data.get("usable") is False or "down" in passed.data else MARKS["ok"]
 
 
-def telling() -> set[str]:
-    """The checks with findings that are always shown (``Check.always_shown``)."""
-    return {c.id() for c in known_checks().values() if c.always_shown}
+def recorded() -> set[str]:
+    """The checks whose findings are journalled even if all is well."""
+    return {c.id() for c in known_checks().values() if c.always_shown or c.always_recorded or c.proves}
 
 
 def in_the_way(findings: Iterable[Finding]) -> list[Group]:
@@ -125,31 +147,6 @@ def as_lines(groups: Iterable[Group]) -> list[str]:
         lines.append(printable(f"{MARKS[g.severity]} {g.said}"))
         lines += [f"    do: {printable(g.do)}"] if g.do else []
     return lines
-
-
-def briefly(findings: Sequence[Finding], screen: Screen, room: int) -> list[str]:
-    """Format the findings without instructions in so many rows: the loss, then the other warnings.
-
-    A finding is shown whole or not at all, because its point may be at its end. Notes on how the snapshot was built
-    give way first, and then the warnings whose advice is for after the restore.
-    """
-
-    def rows(lines: Iterable[str]) -> list[str]:
-        return [row for line in lines for row in screen.wrapped(f"  {line}")]
-
-    lost = [f for f in findings if f.check == WhatIsLost.id()]
-    by_urgency = sorted(findings, key=lambda f: (f.check != WhatIsLost.id(), f.has(LATER)))
-    warnings = as_lines(replace(g, todo=[]) for g in grouped(by_urgency))
-    everything = rows([*well(lost), *warnings])
-    if screen.rows(everything) <= room:
-        return everything
-    loss = well(f for f in lost if "note" not in f.data)
-    shown, count = rows([*loss, *warnings]), len(warnings)
-    while count > 1 and screen.rows(shown) > room:
-        count -= 1
-        rest = f"and {plural(len(warnings) - count, 'more warning')}: all findings are at the beginning"
-        shown = rows([*loss, *warnings[:count], rest])
-    return shown
 
 
 def reason(what: str, groups: Sequence[Group]) -> str:
@@ -227,10 +224,12 @@ def table(
     missed: Mapping[str, Collection[str]] | None = None,
     *,
     whole: bool = True,
+    later: Collection[Finding] = (),
 ) -> list[str]:
     """Format the checks as rows, the hosts as columns; then problems with instructions. The last line is the count.
 
-    Without ``whole``, the checks that passed on every host are only counted.
+    Without ``whole``, the checks that passed on every host are only counted. ``later``: findings whose text
+    the caller shows.
     """
     made = grid(findings, hosts, missed)
     passed = [row for row in made[1:] if not {*row[1:]} - {MARKS["ok"], " "}]
@@ -242,7 +241,8 @@ def table(
     lines = [line for row in shown for line in row]
     groups = grouped(findings)
     legend = [f"{NOT_ASKED} not checked: the host does not answer"] if missed else []
-    said = [row for line in (*well(findings), *as_lines(groups)) for row in screen.wrapped(line)]
+    here = grouped(f for f in (findings if whole else to_read(findings)) if f not in later)
+    said = [row for line in (*well(findings), *as_lines(here)) for row in screen.wrapped(line)]
     count = "" if whole else f"; {plural(len(passed), 'check')} passed{' on every host' if missed else ''}"
     last = screen.wrapped(counted(groups) + count)
     return [*(lines if len(made) > 1 else []), *legend, "", *verbatim(findings), *said, *([""] if said else []), *last]

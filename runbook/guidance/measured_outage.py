@@ -29,5 +29,5 @@ def expected(octets: int | None, copying: float | None = None) -> str:
         return IN_TESTS
     outage = duration(round(HEALTHY + OUTAGE_PER_GB * octets / 1e9))
     back = duration(round(DEAD + RUN_PER_GB * octets / 1e9 + (copying or 0)))
-    line = "plus the copy to each host" if copying is None else "with the copy on this line"
+    line = "plus the copy to each host" if copying is None else "with the copy on this network link"
     return f"{outage} or more for {size(octets)}; a dead cluster is back about {back} after `run` begins, {line}"

@@ -163,7 +163,7 @@ def _leaves_a_fault(past: RunState) -> bool:
     for line in (line for line in past.lines if line.get("step") == past.step_that(Effect.VERIFIES)):
         if line["event"] == Event.STEP and line["to"] not in FINISHED:
             warned = False
-        elif line["event"] == Event.FINDING and line["check"] == Repaired.id():
+        elif line["event"] == Event.FINDING and line["check"] == Repaired.id() and line["severity"] != "ok":
             warned = True
     return warned
 

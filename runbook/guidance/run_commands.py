@@ -111,7 +111,7 @@ def _open(past: RunState, run: str) -> tuple[NextStep, ...]:
     by_state: dict[str, tuple[NextStep, ...]] = {
         "complete": (
             report,
-            NextStep(f"runbook finish {run}", f"when the cluster is healthy: {removes}"),
+            NextStep(f"runbook finish {run}", f"when all is well: {removes}"),
             back(past, run),
         ),
         "unverified": (

@@ -38,6 +38,10 @@ class Check(ABC):
     """``look`` takes seconds, so it runs in a thread while the hosts are queried."""
     always_shown: ClassVar[bool] = False
     """Its result is shown even if all is well, such as the restored snapshot and its age."""
+    always_recorded: ClassVar[bool] = False
+    """The journal has its findings even if all is well, because the result of the run needs their data."""
+    proves: ClassVar[str] = ""
+    """What works if a check of the verification has passed, for the result. It may use ``{saw}`` and ``{hosts}``."""
     fetches: ClassVar[bool] = False
     """The slow ``look`` downloads a snapshot from a node over a separate connection. If that node is silent or left
     out, ``look`` is skipped, and its result is unknown."""

@@ -34,6 +34,8 @@ LATER: Mapping[str, Any] = {"later": True}
 """The ``data`` of a warning whose advice is for after the restore. The result of the run repeats the advice."""
 SETTLED: Mapping[str, Any] = {"settled": True}
 """The ``data`` of a warning that the restore itself settles. The result of the run leaves it out."""
+NO_ACTION: Mapping[str, Any] = {**SETTLED, "no_action": True}
+"""The ``data`` of a warning that the run takes care of. Only JSON, the report and ``--explain`` have it."""
 NO_OLD_DATA: Mapping[str, Any] = {**SETTLED, "no_old_data": True}
 """The ``data`` of the warning that a host has no data to set aside."""
 NO_WAY_BACK: Mapping[str, Any] = {"no_way_back": True}

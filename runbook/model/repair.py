@@ -151,6 +151,11 @@ class Repair:
         return False
 
     @property
+    def other_data(self) -> str:
+        """The directory on which the target's etcd runs afterwards, if a person has allowed another one."""
+        return ""
+
+    @property
     def may_start_etcd(self) -> bool:
         """True if it may start the target's etcd, if only by starting the kubelet."""
         return self.revives

@@ -185,7 +185,8 @@ class _Joining(_OfMembers):
 def restart_clients(hosts: Sequence[str]) -> str:
     """Return the work after these hosts' history is given up. No revision is raised, so no client lists again."""
     return (
-        "restart all kubelets, and the pods that watch the API, such as kube-proxy, CoreDNS and operators: "
+        "restart all kubelets (`systemctl restart kubelet`), and the pods that watch the API, such as kube-proxy, "
+        "CoreDNS and operators (`kubectl rollout restart`): "
         f"those that have read from {listed(hosts)} keep that data in their caches, and may miss changes"
     )
 
@@ -306,6 +307,10 @@ class RevertManifests(Repair):
     def __str__(self) -> str:
         what = "the manifests" if self.names == COMPONENTS else listed(self.names)
         return f"revert {what} of {self.target} to {self.source}"
+
+    @property
+    def other_data(self) -> str:
+        return self.data_dir
 
     @property
     def local_file(self) -> str:

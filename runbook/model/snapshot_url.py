@@ -136,7 +136,7 @@ def _chosen(place: str, query: str) -> Reference:
     if "name" in given and not is_below(given["name"]):
         raise ValueError("has a name= that is not the path of a file below the store")
     if query == "latest":
-        raise ValueError("has ?latest, which includes the followed log; for one snapshot, write ?latest=verified")
+        raise ValueError("has ?latest, which includes the shipped log; for one snapshot, write ?latest=verified")
     if "latest" in given and given["latest"] != "verified":
         raise ValueError(f"has latest={given['latest']}; allowed: latest=verified")
     if "at" in given:

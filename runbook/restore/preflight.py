@@ -14,7 +14,7 @@ from runbook.base import invocation
 from runbook.base.clock import RealClock
 from runbook.base.errors import NextStep, Refused, RunbookError, closing
 from runbook.base.layout import Screen
-from runbook.base.text import listed, plural
+from runbook.base.text import listed
 from runbook.checks.preflight.connectivity import SILENT
 from runbook.checks.preflight.snapshot_content import begin_reading
 from runbook.checks.preflight.snapshot_integrity import summed_up
@@ -34,6 +34,8 @@ from runbook.restore.binding import check_again
 from runbook.restore.deleted_objects import secured
 from runbook.restore.repair_hosts import without_silent
 from runbook.snapshots.copying import shared_copy
+from runbook.view.preview import repair, restore
+from runbook.view.preview.stakes import Stakes
 from runbook.view.progress import waiting
 
 if TYPE_CHECKING:
@@ -57,11 +59,6 @@ class Verdict:
     asked: bool = True
     rate: float | None = None
     """Bytes per second from this machine to the slowest node, if measured."""
-
-    @property
-    def counted(self) -> str:
-        """Number of findings and their hosts, as text."""
-        return finding_text.counted(finding_text.grouped(self.findings))
 
     @property
     def sha256(self) -> str:
@@ -95,23 +92,32 @@ class Verdict:
 
     def lines(self, *, whole: bool = True) -> list[str]:
         """Return the text at the beginning of the preview, for people. ``whole`` lists also the checks that passed."""
+        if not (whole or self.error):
+            return []
         names = [t.name for t in _present(self.plan, self.bound)]
         head = "CHECKED JUST NOW, read-only" if self.asked else "NOT CHECKED: no host could be asked"
-        return [head, *finding_text.table(self.findings, names, self.missed, whole=whole)]
+        later: list[Finding] = []
+        if not self.error:
+            stakes = self._stakes(Screen.current(), restore.KINDS)
+            later = [*stakes.warnings, *stakes.of_data]
+        return [head, *finding_text.table(self.findings, names, self.missed, whole=whole, later=later), ""]
 
-    def last_lines(self) -> list[str]:
-        """Return the verdict, the findings and the next command, as far as they fit one screen with the digest.
+    def last_lines(self, kinds: int = restore.KINDS) -> list[str]:
+        """Return what is at stake, the verdict and the next command. If a finding blocks, the error takes their place.
 
-        If a finding blocks, the error follows the preview with its own.
+        ``kinds``: the most rows for each effect in the table of objects.
         """
         if self.error:
             return []
-        screen, groups = Screen.current(), finding_text.grouped(self.findings)
-        warnings = plural(len(groups), "warning") if groups else "no warning"
-        verdict = screen.wrapped(f"PASSED with {warnings}: `runbook run` would accept this plan now.")
-        commands = closing("", "", self.next, screen)
-        room = screen.room - screen.rows([*verdict, *commands, f"digest: {'0' * 64}"])
-        return [*verdict, *finding_text.briefly(self.findings, screen, room), *commands]
+        screen = Screen.current()
+        stakes = self._stakes(screen, kinds)
+        verdict = f"PASSED: `runbook run` would accept this plan now. {stakes.reminder(screen)}"
+        return [*stakes.lines(screen), *screen.wrapped(verdict), *closing("", "", self.next, screen)]
+
+    def _stakes(self, screen: Screen, kinds: int) -> Stakes:
+        if self.plan.repair:
+            return repair.stakes(self.plan, self.bound, for_plan(self.plan), self.findings, screen)
+        return restore.stakes(self.plan, self.bound, self.findings, screen, kinds)
 
     def document(self) -> dict[str, Any]:
         """Return the result for programs."""
@@ -154,10 +160,11 @@ def checked(plan: Plan, bound: RunInputs, *, measure: bool = False) -> Verdict:
     try:
         say = partial(waiting.say, sys.stderr)
         from_a_node = isinstance(plan, RestorePlan) and plan.snapshot.node
-        compares_a_disk = any(repair.joins for repair in plan.repair)
+        compares_a_disk = any(entry.joins for entry in plan.repair)
         keeping = shared_copy.keeping(say) if from_a_node or compares_a_disk else contextlib.nullcontext()
-        with keeping, waiting.busy(sys.stderr, "checking the hosts"):
-            found = inspect(for_plan(plan).first_checks, plan, bound, hosts, there, RealClock(), tell=say)
+        stages = ["checking the hosts"]
+        with keeping, waiting.busy(sys.stderr, lambda: stages[-1]):
+            found = inspect(for_plan(plan).first_checks, plan, bound, hosts, there, RealClock(), tell=stages.append)
             rate = None
             if measure and isinstance(hosts, Fleet) and not finding_text.in_the_way(found):
                 rate = hosts.rate([n.name for n in plan.members if n.name not in bound.absent])
@@ -203,7 +210,7 @@ def way_out(plan: Plan, bound: RunInputs, found: Sequence[Finding]) -> Sequence[
     first: tuple[NextStep, ...] = ()
     condition = f"if {those} will not be back soon"
     if not plan.compared_with_disks:
-        first, condition = (NextStep(triage(plan)),), f"if triage finds no better way, and {those} stays away"
+        first, condition = (NextStep(triage(plan)),), f"if triage finds no better option, and {those} stays away"
     run = NextStep(f"runbook run {words}", f"{condition}: `runbook resume` restores it later")
     if plan.snapshot.node not in silent:
         return (*first, run)

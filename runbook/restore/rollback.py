@@ -71,7 +71,7 @@ def rollback(
             journal.append(Event.CONSENT, {"text": "--discard-writes: writes to the current data are discarded"})
         engine.options = back.options
         with shared_copy.meanwhile():
-            engine.back_to(back.to, "requested by the responder")
+            engine.back_to(back.to, "requested by the user")
 
     with run.locked() as journal:
         asked, past = journal.lines[-1:], replay(journal.lines)

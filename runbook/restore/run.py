@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 
 AGAIN = (
     "\nYou may lose more than the first summary showed. The locks were released, and no host is changed.\n"
-    "This is the last question: whatever is written from now until the outage is lost too.\n\n"
+    "This is the last prompt: whatever is written from now until the outage is lost too.\n\n"
 )
 
 

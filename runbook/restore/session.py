@@ -114,8 +114,7 @@ def carry_out(on: EngineSession, work: Callable[[Engine, Journal], None]) -> Run
         with contextlib.suppress(Exception):  # a bug in a text must not change the exit code
             if isinstance(failure, Unverified):
                 failure.aftercare = aftercare.text(past, on.plan)
-            if failure.aftercare or past.repairs:
-                failure.essentials = aftercare.essentials(past, on.plan)
+                failure.essentials, failure.above = aftercare.essentials(past, on.plan), aftercare.above(past, on.plan)
         raise failure
     return past
 

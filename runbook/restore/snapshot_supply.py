@@ -368,7 +368,7 @@ def _translate_errors(place: StoreLocation, name: str = "", opened: str = "") ->
     except NotBolt as error:
         raise SnapshotUnavailable(f"{where} {error}", "use another snapshot", another) from error
     except Unsealable as error:
-        do = "the file or its sidecar was changed, or the key is wrong: use another snapshot, or the right key"
+        do = "the file or its metadata file was changed, or the key is wrong: use another snapshot, or the right key"
         raise SnapshotUnavailable(f"{where}: {error}{opened}", do, another) from error
     except Unavailable as error:
         raise SnapshotUnavailable(error.message, "install the OpenSSH client, which verifies the signature") from error
@@ -404,7 +404,7 @@ def _found(store: Store, plan: RestorePlan) -> Found:
             saw = f"{store.url}/{found.name} is not signed by a key in spec.snapshot.signedBy"
             raise NoneFits(saw, f"it may be forged; {_signed_instead(store, source.signed_by)}")
     if source.sha256 and found.sha256 and found.sha256 != source.sha256:
-        saw = f"{store.url}/{found.name}: its sidecar has the sha256 {found.sha256}, but the plan has {source.sha256}"
+        saw = f"{store.url}/{found.name}: its metadata has the sha256 {found.sha256}, but the plan has {source.sha256}"
         raise SnapshotUnavailable(saw, "correct spec.snapshot.from or spec.snapshot.sha256")
     return found
 

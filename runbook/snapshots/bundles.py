@@ -53,7 +53,7 @@ def read(store: Store, stored: StoredBundle, identities: Sequence[Any]) -> Bundl
     except NotThere:
         raise Unsealable(f"{stored.name} is missing from the store") from None
     if hashlib.sha256(data).hexdigest() != stored.sha256:
-        raise Unsealable(f"{stored.name} does not have the SHA-256 that the sidecar file names")
+        raise Unsealable(f"{stored.name} does not have the SHA-256 that the metadata file names")
     try:
         return _opened(stored.name, pyrage.decrypt(bytes(data), list(identities)))
     except pyrage.DecryptError as error:

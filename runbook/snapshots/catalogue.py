@@ -167,17 +167,17 @@ def _items(store: Store, ours: Sequence[Entry], sizes: Mapping[str, int], now: d
                         raise
                     failures.append(error)
                 why = error.what if len(failures) <= _FAILURES else "the store failed on several newer ones"
-                items.append(Item(entry, None, f"unreadable sidecar file: {why}", trouble=error))
+                items.append(Item(entry, None, f"unreadable metadata file: {why}", trouble=error))
     return items
 
 
 def _item(store: Store, entry: Entry, octets: int | None, now: datetime) -> Item:
     """``octets`` is the size of the sidecar in bytes, None if there is no sidecar."""
-    bare = Item(entry, None, "no sidecar file (.json): the upload was interrupted, or the file was removed")
+    bare = Item(entry, None, "no metadata file (.json): the upload was interrupted, or the file was removed")
     if octets is None:
         return bare
     if octets > MAX_BYTES:
-        return Item(entry, None, f"the sidecar file has {octets} bytes, so runbook did not write it")
+        return Item(entry, None, f"the metadata file has {octets} bytes, so runbook did not write it")
     try:
         sidecar = Sidecar.from_json(store.read_small(entry.name + SUFFIX, MAX_BYTES))
     except NotThere:
@@ -185,7 +185,7 @@ def _item(store: Store, entry: Entry, octets: int | None, now: datetime) -> Item
     except LaterSidecar as error:
         return Item(entry, None, str(error), later=True)
     except NoSidecar as error:
-        return Item(entry, None, f"invalid sidecar file: {error}")
+        return Item(entry, None, f"invalid metadata file: {error}")
     if wrong := _wrong(entry, sidecar):
         return Item(entry, sidecar, wrong)
     if sidecar.suspect:
@@ -196,11 +196,11 @@ def _item(store: Store, entry: Entry, octets: int | None, now: datetime) -> Item
 
 def _wrong(entry: Entry, sidecar: Sidecar) -> str:
     if sidecar.name != entry.name:
-        return f"the sidecar file belongs to another snapshot, {sidecar.name}"
+        return f"the metadata file belongs to another snapshot, {sidecar.name}"
     if sidecar.damaged:
         return f"damaged: {sidecar.damaged}"
     if sidecar.stored.size != entry.size:
-        return f"the file has {entry.size} bytes, but {sidecar.stored.size} according to its sidecar file"
+        return f"the file has {entry.size} bytes, but {sidecar.stored.size} according to its metadata file"
     return ""
 
 

@@ -49,13 +49,13 @@ def _about_log(store: Store, listed: Catalogue, chosen: Sidecar) -> Iterator[Cho
     try:
         end = _newer_log(store, listed, chosen)
     except segment.LaterSegment as error:
-        yield ChoiceWarning(LATER, f"the store's followed log may have newer writes, but it {error}", formats.UPGRADE)
+        yield ChoiceWarning(LATER, f"the store's shipped log may have newer writes, but it {error}", formats.UPGRADE)
         return
     except StoreTrouble as error:
-        yield ChoiceWarning("newer-log", f"the store's followed log may have newer writes: {error.what}", error.do)
+        yield ChoiceWarning("newer-log", f"the store's shipped log may have newer writes: {error.what}", error.do)
         return
     if end:
-        saw = f"the store has a followed log up to {rfc3339(end.at)} (revision {end.revision}), but ?latest=verified "
+        saw = f"the store has a shipped log up to {rfc3339(end.at)} (revision {end.revision}), but ?latest=verified "
         saw += f"selects only the snapshot from {chosen.at} (revision {chosen.revision})"
         yield ChoiceWarning("newer-log", saw, f"to keep the later writes, restore from {store.url}?latest")
 

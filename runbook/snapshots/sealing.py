@@ -100,7 +100,7 @@ class Opened:
     def __iter__(self) -> Iterator[bytes]:
         for piece in self.plain:
             if self.plain.size > self.sidecar.size:
-                raise Unsealable(f"the unpacked file is larger than the {self.sidecar.size} bytes in its sidecar file")
+                raise Unsealable(f"the unpacked file is larger than the {self.sidecar.size} bytes in its metadata file")
             yield piece
         for _ in self.stored:
             pass  # data after the end is part of the stored file too, and of its hash
@@ -111,7 +111,7 @@ class Opened:
             if (seen.size, seen.sha256) != (expected.size, expected.sha256):
                 raise Unsealable(
                     f"the {kind} file has {seen.size} bytes and SHA-256 {seen.sha256}, "
-                    f"but its sidecar file says {expected.size} and {expected.sha256}"
+                    f"but its metadata file says {expected.size} and {expected.sha256}"
                 )
 
     def close(self) -> None:

@@ -67,7 +67,7 @@ def sidecar_of(store: Store, name: str) -> Sidecar:
         raise NoneFits(f"{store.url}/{name} is {error}", formats.UPGRADE, "later-release") from None
     except NoSidecar as error:
         if not is_name(name):  # a script may keep the output of `snapshot status` under that name
-            raise NotThere(f"{store.url}/{name} has no sidecar file", "") from None
+            raise NotThere(f"{store.url}/{name} has no metadata file", "") from None
         do = "use another snapshot, or unpack this one by hand (age, zstd) and store it with `runbook snapshot push`"
         raise NoneFits(f"{store.url}/{name}{SUFFIX} cannot be read: {error}", do) from None
     if sidecar.name != name:
@@ -225,9 +225,9 @@ def _named(store: Store, name: str) -> Found:
             do += f"; or, if {name} is a folder of snapshots, use its newest one: {store.url}/{name}?latest=verified"
         raise NoneFits(f"{store.url} has no {name}; {there}", do)
     if name.endswith(SEALED if is_name(name) else ".age"):
-        what = f"{store.url}/{name} has no sidecar file ({name}{SUFFIX}), so it cannot be verified"
+        what = f"{store.url}/{name} has no metadata file ({name}{SUFFIX}), so it cannot be verified"
         raise NoneFits(
-            what, "put the sidecar file back, or unpack the snapshot by hand (age, zstd) and use the unpacked file"
+            what, "put the metadata file back, or unpack the snapshot by hand (age, zstd) and use the unpacked file"
         )
     return _of_another_tool(entries[name])
 

@@ -86,7 +86,7 @@ def ship(
         ours.append(name + SUFFIX)
         _write_sidecar(store, sidecar)
     if unlisted:
-        what = f"{store.url} accepted {name} and its sidecar file, but does not list the snapshot"
+        what = f"{store.url} accepted {name} and its metadata file, but does not list the snapshot"
         raise StoreTrouble(what, f"check the store: {store.typed('list')}")
     return sidecar
 
@@ -127,7 +127,7 @@ def _write_sidecar(store: Store, sidecar: Sidecar) -> None:
         if store.read_small(name, MAX_BYTES) == text:
             return  # the first attempt arrived, and only its answer was lost
     except StoreTrouble as error:
-        kept = f"{sidecar.name} itself is stored and stays, but ?latest does not find it without its sidecar file"
+        kept = f"{sidecar.name} itself is stored and stays, but ?latest does not find it without its metadata file"
         do = f"{error.do}; then take another snapshot, or unpack this one by hand (age, zstd) and push it"
         raise StoreTrouble(f"{error.what}. {kept}", do, error.reason) from None
     store.remove(sidecar.name)  # the other sidecar would describe it wrongly

@@ -62,7 +62,7 @@ def ways_out(desk: Desk, way: str, *names: str) -> str:
 def figures(desk: Desk) -> Iterator[tuple[str, str, str, object]]:
     """Each figure: its name, before, the goal, now."""
     yield "lines of the preview", "1502", "60", lines(desk, [], "preview")
-    yield "  with --check and two warnings", "-", "60", lines(desk, USUAL, "preview", "--check")
+    yield "  with --check and two warnings", "-", "50", lines(desk, USUAL, "preview", "--check")
     before = (ROOT / "README.md").read_text().partition("$ runbook init")[0]
     yield "words in the README before `init`", "2467", "300", len(before.split())
     yield "lines of a run that one check refuses", "-", "8", lines(desk, [FULL], "run", "--yes", code=3)

@@ -50,7 +50,7 @@ class SnapshotsCluster(OnFiles, id="SnapshotsCluster"):
             )
             yield self.warns("", saw, do)
         elif same:
-            yield self.ok("", "the CA fingerprints in the snapshot's sidecar file match the hosts' CAs")
+            yield self.ok("", "the CA fingerprints in the snapshot's metadata file match the hosts' CAs")
 
 
 class Chain(OnFiles, id="Chain"):

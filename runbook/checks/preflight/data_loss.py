@@ -124,7 +124,7 @@ class _Source:
 class WhatIsLost(OfContent, id="WhatIsLost"):
     """Writes since the snapshot, which a restore loses."""
 
-    advice = "Ask `runbook triage` for a way that loses less, or save the new objects first."
+    advice = "Ask `runbook triage` for an option that loses less, or save the new objects first."
     severity, always_shown = Severity.WARNS, True
 
     def asks(self, n: Target) -> Sequence[Command]:
@@ -221,7 +221,7 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
         if not (how and how.force) or how.until or how.member_dir or how.member not in standings:
             return
         if len(standings) > 1 and set(standings.values()) == {Standing.SAME}:
-            saw = f"all members have the history of {how.member}, so this plan brings no other history back"
+            saw = f"all members have the history of {how.member}, so this plan brings no diverged data back"
             do = (
                 "if the plan of another history has run, do not `finish` that run: "
                 f"the data that it has set aside can be restored with member://{how.member}?dir=DIRECTORY"

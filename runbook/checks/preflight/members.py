@@ -42,7 +42,8 @@ LEAVES = (
     "then repeat this rollback; afterwards, join the host to the cluster again"
 )
 ADD_MEMBER = "add the member to spec.nodes; otherwise there would be two clusters after the restore"
-NEVER_START = "make sure that this member never starts again with its old data"
+COMPARE_MEMBERS = "compare the plan's hosts with your own list of control planes and etcd hosts: none may be missing"
+NEVER_START = "this member must never start with its old data: keep its host off, or move etcd's data directory away"
 QUICK = 5.0
 """Seconds for one query to etcd: a running member answers at once, and a dead cluster must not delay the checks."""
 
@@ -120,7 +121,7 @@ class Members(Check, id="Members"):
                 in_lists |= {m.id: m for m in seen.members}
         if len(no_tool) == len(answered):
             if answered:
-                do = "check manually that every member of the old cluster is in the plan"
+                do = COMPARE_MEMBERS
                 saw = (
                     "cannot query any etcd member: no host has etcdctl, installed or in the image of its etcd container"
                 )
@@ -157,7 +158,7 @@ class Members(Check, id="Members"):
                 saw = f"{who} does not answer, and is not in the plan, but is still in etcd's member list"
                 yield self.warns("", saw, NEVER_START)
         if not members:
-            do = "check manually that no etcd member outside the plan is running"
+            do = COMPARE_MEMBERS
             saw = "etcd answers, but cannot list the cluster's members; it probably has no quorum"
             yield self.warns("", saw, do, SETTLED)
         if len(clusters) > 1:
@@ -196,7 +197,7 @@ def control_planes_listing(n: Target) -> Command:
 
 def is_down(said: str) -> bool:
     """Return True if kubectl's error means that no server listens, or that the server has no working etcd."""
-    return any(words in said for words in DOWN)
+    return any(words.lower() in said.lower() for words in DOWN)
 
 
 class ControlPlaneNodes(Check, id="ControlPlaneNodes"):
@@ -226,7 +227,7 @@ class ControlPlaneNodes(Check, id="ControlPlaneNodes"):
         if not known:
             if odd:
                 saw = f"cannot list the Kubernetes nodes: {'; '.join(f'{host}: {said}' for host, said in odd.items())}"
-                yield self.warns("", saw, "check manually that every control-plane node is in the plan", SETTLED)
+                yield self.warns("", saw, COMPARE_MEMBERS, SETTLED)
             else:
                 yield self.ok("", "no API server lists a control-plane node to compare with the plan")
             return

@@ -24,7 +24,7 @@ BEHIND = 60
 class SnapshotChoice(Check, id="SnapshotChoice"):
     """Choice of the snapshot from the store."""
 
-    advice = "Look at `runbook snapshot list`. To use the followed log, restore from `STORE?latest`."
+    advice = "Look at `runbook snapshot list`. To use the shipped log, restore from `STORE?latest`."
     skip_on_catch_up = True
     severity = Severity.WARNS
 
@@ -42,7 +42,7 @@ class SnapshotChoice(Check, id="SnapshotChoice"):
 
 
 class FollowedLogEnd(Check, id="FollowedLogEnd"):
-    """End of the followed log, compared with the members' logs."""
+    """End of the shipped log, compared with the members' logs."""
 
     advice = "Find out why the log ends early. If the members' disks are intact, restore from `member://freshest`."
     skip_on_catch_up = True
@@ -71,11 +71,11 @@ class FollowedLogEnd(Check, id="FollowedLogEnd"):
             if behind > BEHIND and all(status.revision > account["revision"] for status in statuses(own)):
                 later[node.name] = behind
         if not later:
-            yield self.ok("", f"no member shows later writes than the followed log, which ends at {utc(end)}")
+            yield self.ok("", f"no member shows later writes than the shipped log, which ends at {utc(end)}")
             return
         saw = (
-            f"the followed log ends at {utc(end)}, but etcd on {', '.join(later)} wrote for another "
-            f"{duration(max(later.values()))}: the follower had stopped, or the last segments were removed"
+            f"the shipped log ends at {utc(end)}, but etcd on {', '.join(later)} wrote for another "
+            f"{duration(max(later.values()))}: log shipping had stopped, or the last segments were removed"
         )
         do = "run `runbook triage`: unless these members have started again empty, member://freshest has newer data"
         if plan.restore.compared_with_disks:

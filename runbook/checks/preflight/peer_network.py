@@ -15,7 +15,7 @@ from runbook.cluster.kubeadm_certificates import KUBECONFIG
 from runbook.hosts.commands import is_api_host, is_member, script, ssh_command
 from runbook.model import repair_order
 from runbook.model.check import Answers, Check, heard, places
-from runbook.model.finding import LATER, Finding, Severity
+from runbook.model.finding import NO_ACTION, Finding, Severity
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
@@ -103,7 +103,7 @@ HOLDERS = {
 class ApiAddress(Check, id="ApiAddress"):
     """Clients reach the API servers without a load balancer."""
 
-    advice = "After the restore, check that the address reaches all API servers."
+    advice = "No action is needed: the verification asks that address."
     skip_on_catch_up = True
     severity = Severity.WARNS
 
@@ -132,7 +132,7 @@ class ApiAddress(Check, id="ApiAddress"):
         for server, hosts in fronts.items():
             saw = f"clients on {listed(hosts)} reach the API through {server}, a virtual IP or load balancer"
             held = "".join(f"; {text}" for tool, text in HOLDERS.items() if tool in holders)
-            do = f"after the restore, check that {server} reaches every API server again{held}"
-            yield self.warns("", saw, do, LATER)
+            do = f"no action needed: after the restore, runbook checks that {server} answers again{held}"
+            yield self.warns("", saw, do, NO_ACTION)
         if read and not fronts:
             yield self.ok("", "clients connect to each API server directly, not through a load balancer")

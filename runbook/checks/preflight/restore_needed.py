@@ -105,15 +105,10 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
             yield self.warns("", saw, do, {"state": reason, "hosts": hosts})
 
     def _serving(self, plan: Plan, *, known: bool) -> Finding:
-        saw = "etcd and the API server answer on every control-plane host"
+        saw = "etcd and the API server answer on every host"
         saw = saw if plan.is_stacked else "all members and all API servers answer"
         saw = f"the cluster is healthy: {saw}" if known else f"{saw}, but etcd did not say which cluster it holds"
-        saw += ". A restore discards all changes since the "
-        saw += "restored revision" if plan.restore.snapshot.recovery else "snapshot"
-        do = (
-            "restore only to undo a mistake, such as deleted objects. To get one object back without an outage: "
-            "`runbook undelete`. If only one member is broken, `runbook triage` writes a plan that repairs it"
-        )
+        do = "restore only to undo a mistake; `runbook undelete` brings deleted objects back without an outage"
         return self.warns("", saw, do, {"state": "healthy" if known else "unknown"})
 
 

@@ -17,7 +17,7 @@ from runbook.checks.preflight.snapshot_integrity import status_there
 from runbook.cluster import etcd
 from runbook.hosts.commands import is_member
 from runbook.model.check import Answers, Check, heard
-from runbook.model.finding import SETTLED, Finding
+from runbook.model.finding import NO_ACTION, Finding
 from runbook.model.generation import HIGHEST
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -94,7 +94,7 @@ class Bump(Check, id="Bump"):
             if any(True for _ in heard(answers, plan.members)):
                 do = "no action needed: runbook checks the bump again during the outage, before it stops etcd"
                 saw = "cannot read the snapshot's revision, so the revision bump was not checked"
-                yield replace(self.warns("", saw, do, SETTLED), code=UNREAD)
+                yield replace(self.warns("", saw, do, NO_ACTION), code=UNREAD)
             return
         revisions = {
             node.name: living
@@ -133,14 +133,10 @@ class Bump(Check, id="Bump"):
                 f"etcd is at revision {living}, below the snapshot's revision {snapshot}, so etcd's data is new, or "
                 "was restored after the snapshot"
             )
-        saw = (
-            f"{why}; if the cluster was restored after this snapshot was taken, or has made {restored - snapshot} "
-            f"revisions since, clients have seen revisions above the restored one, {restored}, and their watches "
-            "would stay silent"
-        )
+        saw = f"{why}; if clients have seen a revision above {restored}, their watches stay silent"
         do = (
-            "no action needed if neither is so; otherwise restore to the current time in microseconds, a revision "
-            f"that no cluster can have reached: in the plan, set spec.cluster.bumpRevision: {safe - snapshot}"
+            f"no action needed unless the cluster was restored, or has made {restored - snapshot} revisions, since "
+            f"this snapshot; then set spec.cluster.bumpRevision: {safe - snapshot}"
         )
         return self.warns("", saw, do)
 

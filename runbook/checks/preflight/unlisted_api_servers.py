@@ -83,7 +83,7 @@ class ApiServersListed(Check, id="ApiServersListed"):
             yield self.ok("", "all API servers that use this etcd are in the plan")
         else:
             saw = "no etcd that serves names an API server, so runbook cannot tell whether the plan has all of them"
-            yield self.warns("", saw, "check manually that every API server of this etcd is in the plan")
+            yield self.warns("", saw, "compare the plan's API hosts with the backends of your load balancer")
 
 
 def _in_snapshot(seen: Result) -> list[str]:

@@ -13,6 +13,7 @@ from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.members import (
     ADD_MEMBER,
+    COMPARE_MEMBERS,
     NEVER_START,
     listed_members,
     members_listing,
@@ -112,7 +113,7 @@ class Peers(Check, id="Peers"):
 
     def _unfinished(self, search: Search, data: Result, replies: Sequence[Result]) -> Iterator[Finding]:
         """Report what a host's search has left out."""
-        host, by_hand = search.n.name, "check manually that every etcd member is in the plan"
+        host, by_hand = search.n.name, COMPARE_MEMBERS
         if "late" in data.out.splitlines() or not data.ok:
             saw = f"could not search all of etcd's data within {READING} s, so runbook may have missed some members"
             yield self.warns(host, saw, by_hand)

@@ -27,7 +27,7 @@ class AlarmsBefore(Check, id="AlarmsBefore"):
     """Etcd's alarms before the repair."""
 
     advice = "Nothing is needed. The verification compares the alarms with these."
-    always_shown = skip_on_catch_up = True
+    always_recorded = skip_on_catch_up = True
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Each member's status."""

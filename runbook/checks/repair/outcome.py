@@ -30,6 +30,7 @@ class Repaired(Check, id="Repaired"):
     """
 
     advice = "Type `runbook triage`, which names what is left."
+    proves = "on {hosts}, {saw}"
 
     def within(self, plan: Plan) -> float:
         """After a restart, the members need a quorum before the API servers start."""

@@ -21,7 +21,7 @@ from runbook.model.repairs import CORRUPT
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.timeouts import longer
 
-TRIAGE = "type `runbook triage` with all hosts, which finds the way that loses least"
+TRIAGE = "type `runbook triage` with all hosts, which finds the option that loses least"
 UNASKED = Result(1, err="the member through which the repair talks to etcd gets no status of them")
 
 
@@ -176,7 +176,7 @@ class Quorum(Check, id="Quorum"):
         for name in repair_order.discarded(plan.repair):
             view = views.get(name)
             if view and view.own and membership.serving_with(views[witness].own, [view.own]):
-                saw = f"etcd here is in one cluster with {witness}, so this plan brings no other history back"
+                saw = f"etcd here is in one cluster with {witness}, so this plan brings no diverged data back"
                 do = (
                     "if the plan of another history has run, do not `finish` that run: "
                     f"the data that it has set aside on {witness} can be restored with member://{witness}?dir=DIRECTORY"

@@ -12,7 +12,7 @@ from runbook.checks.scripts import shell
 from runbook.cluster import tools
 from runbook.hosts.commands import ask, has_pods, is_api_host, is_member, is_node, script, ssh_command
 from runbook.model.check import Answers, Check, heard, places
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import NO_ACTION, Finding, Severity
 from runbook.model.network_address import host_and_port, loops_back
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
@@ -111,7 +111,7 @@ class KubeletObeys(Check, id="KubeletObeys"):
                 "went down does not stop pods"
             )
             do = "no action needed: runbook restarts such a kubelet, and stops the pods itself"
-            yield self.warns("", saw, do)
+            yield self.warns("", saw, do, NO_ACTION)
         elif serving:
             yield self.ok("", "every kubelet can reach an API server")
 

@@ -25,6 +25,7 @@ class EtcdHealthy(Check, id="EtcdHealthy"):
     """All members have the same data and no alarm."""
 
     advice = "Check etcd's log on the host."
+    proves = "etcd is healthy"
 
     def within(self, plan: Plan) -> float:
         """The members were healthy before the API servers started, so the time for a quorum is enough."""

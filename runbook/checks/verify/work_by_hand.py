@@ -34,7 +34,7 @@ class WorkByHand(Check, id="WorkByHand"):
     """It is known which add-ons need work by hand."""
 
     advice = "Read the condition of each item of the work by hand, and decide whether it applies."
-    severity, always_shown = Severity.WARNS, True
+    severity, always_recorded = Severity.WARNS, True
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The DaemonSets, the Deployments of GitOps tools, and the API servers' addresses in etcd and on the host."""

@@ -69,6 +69,7 @@ class NodesReady(OnCluster, id="NodesReady"):
     """
 
     advice = "Check the kubelet's log on the node."
+    proves = "{saw}"
 
     def applies(self, plan: Plan) -> bool:
         """The plan can turn this check off."""
@@ -185,6 +186,7 @@ class Pods(OnCluster, id="Pods"):
     """
 
     advice = "Check the containers on the host."
+    proves = "control-plane pods are ready"
 
     def applies(self, plan: Plan) -> bool:
         """The plan can turn this check off."""
@@ -345,6 +347,7 @@ class Secrets(_Objects, id="Secrets"):
     """Every API server can read the Secrets in the plan."""
 
     advice = "Check the encryption configuration of the API server on the host."
+    proves = "the plan's Secrets can be read"
 
     def named(self, plan: Plan) -> Mapping[str, str]:
         """Names are ``namespace/name``."""
@@ -365,6 +368,7 @@ class Rbac(_Objects, id="Rbac"):
     """Every API server can read the roles and bindings in the plan."""
 
     advice = "Check that the snapshot contains the object."
+    proves = "the plan's roles exist"
 
     def named(self, plan: Plan) -> Mapping[str, str]:
         """Names are ``clusterrole/name`` or ``role/namespace/name``, and the same for bindings."""
@@ -385,6 +389,7 @@ class OwnChecks(OnCluster, id="OwnChecks"):
     """The plan's own checks pass."""
 
     advice = "Run the check manually; it is in `spec.verify.checks` of the plan."
+    proves = "passed: {saw}"
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan has checks."""

@@ -38,7 +38,7 @@ def fetch(
     """Download a snapshot, decrypt it, verify it and write it to a plain file (0600).
 
     The file has every Secret of the cluster. URL is STORE/NAME or STORE?latest=verified. A damaged snapshot is
-    marked in its sidecar file.
+    marked in its metadata file.
     """
     path, proof = work(snapshot_of(url, plan, identity_file, endpoint, region), file, tell)
     show(proof.document() | {"file": str(path)}, f"{path}\n{proof.text()}", output)

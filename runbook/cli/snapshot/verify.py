@@ -37,7 +37,7 @@ def verify(
     region: str,
     output: str,
 ) -> None:
-    """Read a whole snapshot and check it: checksum, database, keys, sidecar. Exit code 3: damaged.
+    """Read a whole snapshot and check it: checksum, database, keys, metadata. Exit code 3: damaged.
 
     URL is STORE/NAME or STORE?latest=verified. FILE may be compressed, an archive, or a directory of backups.
     Its bundle is checked too; a fault of the bundle is only a warning.

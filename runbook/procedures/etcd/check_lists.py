@@ -51,6 +51,7 @@ from runbook.checks.static_pods.new_directory import HostPath, OldDirectory
 from runbook.checks.static_pods.pod_names import PodNames
 from runbook.checks.static_pods.uploaded_crictl import ListenersAfterUpload, RuntimeAfterUpload
 from runbook.checks.systemd.units import EtcdUnit, UnitsUsable
+from runbook.checks.verify.endpoint import EndpointAnswers
 from runbook.checks.verify.etcd import EtcdHealthy
 from runbook.checks.verify.work_by_hand import WorkByHand
 from runbook.checks.verify.workloads import HeldBack, NodesReady, OwnChecks, Pods, Rbac, Secrets
@@ -134,6 +135,7 @@ VERIFY = CheckList(
     (
         StillReachable(),
         EtcdHealthy(),
+        EndpointAnswers(),
         NodesReady(),
         Pods(),
         Moved(),

@@ -89,6 +89,6 @@ def advice() -> str:
     if (left := _seconds_left(list(_RUNNING))) < SLOW:
         return ""
     return (
-        f"This copy takes about {duration(round(left))} on this line, and a restore sends as much to each host. "
+        f"This copy takes about {duration(round(left))} on this connection, and a restore sends as much to each host. "
         "runbook is faster if you run it on a control plane or on the bastion."
     )

@@ -94,7 +94,7 @@ def bases(store: Store, cluster: str, until: str, name: str = "", *, followed: b
         for base in every
     ]
     if followed and not (every := [base for base in every if base.segments]):
-        raise Refused(f"no snapshot in {store.url} has a followed log", reference="followed-log-missing")
+        raise Refused(f"no snapshot in {store.url} has a shipped log", reference="followed-log-missing")
     early = [base for base in every if (base.sidecar.name == name if name else _is_before(base.sidecar, until))]
     if name and not early:
         raise Refused(f"{store.url} no longer has an intact {name}", reference="snapshot-unavailable")
@@ -241,10 +241,10 @@ class StoredLog:
     def _note(self, account: RecoveryReport, fault: str, until: str) -> None:
         name, end = self.base.sidecar.name, rfc3339(self.end)
         if self.base.segments:
-            saw = f"applies the followed log to {name}; the log has the writes up to {end}"
+            saw = f"applies the shipped log to {name}; the log has the writes up to {end}"
             account.note("followed", saw, end=end, segments=len(self.base.segments))
         else:
-            saw = f"{name} has no followed log, so the data ends at {end}"
+            saw = f"{name} has no shipped log, so the data ends at {end}"
             account.note("not-followed", saw, "if a member's disk is left, member://freshest has newer data", end=end)
         if self.base.unread:
             account.note(LATER, not_read(self.base.unread), formats.UPGRADE)

@@ -85,7 +85,7 @@ def _to_the_newest_log(named: Disk, best: Disk, disks: Sequence[Disk], database:
     elif best in usable:
         source, unless = f"member://{best.name}", "its database is damaged"
     else:
-        why = f"the histories compete, and {best.name} has no usable database"
+        why = f"the members have diverged (split brain), and {best.name} has no usable database"
         return "", f"those writes are not restored, because {why}"
     return source, f"put {source} in place of member://{named.name}: that uses the newer log, unless {unless}"
 

@@ -136,7 +136,7 @@ class HostFiles(Store):
             except SourceTrouble as error:
                 if "No such file" in str(error):
                     raise NotThere(
-                        f"{self.url} has no {name}", "list its snapshots: runbook snapshot list PLAN"
+                        f"{self.url} has no {name}", "`runbook snapshot list` with your backup plan shows its snapshots"
                     ) from None
                 raise StoreTrouble(f"cannot read {name} in {self.url}: {error}", "check that the host is up") from error
             finally:

@@ -68,7 +68,7 @@ def _data_directory(n: Target, _: Found) -> _Work:
 
 
 def _network(n: Target, found: Found) -> _Work:
-    stale = "restart kube-proxy: it may still have rules for Services that are gone"
+    stale = "restart kube-proxy, whose rules may be stale"
     if KUBE_PROXY not in found:
         yield "only if the cluster has kube-proxy", stale, _restart(n, "kube-system/kube-proxy")
     for name in found.get(KUBE_PROXY, ()):
@@ -77,7 +77,7 @@ def _network(n: Target, found: Found) -> _Work:
         why = "restart it; this command lists the DaemonSets"
         yield "only if the network plugin (CNI) is a DaemonSet", why, _kubectl(n, "get", "daemonsets", "-A")
     for name in found.get(CNI, ()):
-        yield "", f"restart the network plugin {name}: it may still have the newer state", _restart(n, name)
+        yield "", "restart the network plugin, whose state may be stale", _restart(n, name)
 
 
 def _gitops(n: Target, found: Found) -> _Work:

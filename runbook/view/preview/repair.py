@@ -5,22 +5,23 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from runbook.base.layout import Screen
-from runbook.base.text import listed, plural, printable, visible
+from runbook.base.text import listed, printable, visible
 from runbook.checks.undelete.beforehand import Undeletable
 from runbook.guidance import findings as finding_text
+from runbook.guidance.before_the_run import is_of_other_data
 from runbook.model import repair_order
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import LATER, Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.step import Phase, RunInputs
 from runbook.view.preview import addresses
+from runbook.view.preview.stakes import Row, Stakes, cluster, labelled, newer_data
 
 PHASES = {
     Phase.PREPARE: "PREPARE: nothing is stopped yet",
     Phase.REPAIR: "REPAIR: one step after the other",
     Phase.VERIFY: "VERIFY: the repaired hosts are checked",
 }
-LABEL = 12
 
 
 def rows(plan: Plan) -> list[tuple[str, str]]:
@@ -67,20 +68,51 @@ def needless(findings: Sequence[Finding]) -> str:
     return "\n".join([*lines, "Nothing to undelete, so no run was started."])
 
 
-def question(plan: Plan, bound: RunInputs, procedure: Procedure, findings: Sequence[Finding]) -> str:
-    """Return the question before a repair. ``findings`` are those of its first checks."""
-    screen, groups, final = Screen.current(), finding_text.grouped(findings), without_undo(procedure)
+def stakes(plan: Plan, bound: RunInputs, procedure: Procedure, findings: Sequence[Finding], screen: Screen) -> Stakes:
+    """Sort the findings of a repair's first checks."""
+    warnings, final = finding_text.to_read(findings), without_undo(procedure)
+    dropped = list(dict.fromkeys(repair.target for repair in plan.repair if repair.changes_members))
+    newer = [f for f in warnings if is_of_other_data(f) and f.host in dropped]
+    rest = [f for f in warnings if f not in newer]
+    sources = [f for f in findings if f.check == Undeletable.id() and f.data.get("about") == "source"]
+    seen = finding_text.told(f for f in findings if f not in sources)
     facts = [
-        *((label.capitalize(), text) for label, text in (*rows(plan), *addresses.rows(plan))),
-        ("Hosts", listed(f"{n.name} ({n.host})" for n in plan.nodes if n.name not in bound.absent)),
-        ("", f"without {listed(bound.absent)}" if bound.absent else ""),
-        *(("" if at else "Service", text) for at, text in enumerate(service(plan))),
-        *(("" if at else "Objects", text) for at, text in enumerate(_objects(findings))),
-        ("No undo", "; ".join(final)),
-        ("Way back", f"`runbook rollback`{', until a step without an undo begins' if final else ''}. {kept(plan)}"),
+        *(Row("Found", text) for text in seen),
+        *(Row(label.capitalize(), text) for label, text in addresses.rows(plan)),
+        *(Row("Service", text) for text in service(plan)),
+        Row("No undo", "; ".join(final)),
     ]
-    lines = finding_text.verbatim(findings)
-    lines += [line for label, text in facts for line in screen.labelled(label, printable(text), LABEL)]
-    lines += [line for said in finding_text.as_lines(groups) for line in screen.wrapped(said, "", "  ")]
-    read = f" Read the {plural(len(groups), 'warning')} above." if groups else ""
-    return visible("\n".join([*lines, "", *screen.wrapped(f"Repair the cluster {plan.name}?{read}")]))
+    other = listed(f"{repair.other_data} on {repair.target}" for repair in plan.repair if repair.other_data)
+    until = "a step without an undo begins" if final else "you type `runbook finish`"
+    summary = [
+        cluster(plan, bound),
+        Row("Repair", "; ".join(map(str, plan.repair))),
+        Row(
+            "Source", "; ".join(f.saw for f in sources) or other or "the cluster's current data; no backup is restored"
+        ),
+        Row("You lose", f"any write that {other} lacks" if other else _loss(dropped, newer)),
+        newer_data(newer, (f"perhaps on {f.host}" for f in newer)) if newer else Row("Newer data", ""),
+        Row("Rollback", f"possible until {until}"),
+    ]
+    return Stakes(
+        [f for f in rest if f.has(LATER)],
+        [f for f in rest if not f.has(LATER)],
+        summary,
+        [*finding_text.verbatim(findings), *labelled(screen, facts)],
+    )
+
+
+def _loss(dropped: Sequence[str], newer: Sequence[Finding]) -> str:
+    if newer:
+        return f"any write that only {listed(dict.fromkeys(f.host for f in newer))} has"
+    if dropped:
+        return f"the copy of the data on {listed(dropped)}; the cluster keeps its own"
+    return "no member's data: none is replaced"
+
+
+def question(plan: Plan, bound: RunInputs, procedure: Procedure, findings: Sequence[Finding]) -> str:
+    """Return the text above the confirmation prompt. ``findings`` are those of the repair's first checks."""
+    screen = Screen.current()
+    at_stake = stakes(plan, bound, procedure, findings, screen)
+    asked = screen.wrapped(f"Repair this cluster? {at_stake.reminder(screen)}")
+    return visible("\n".join([*screen.wrapped(kept(plan)), *at_stake.lines(screen), *asked]))

@@ -46,7 +46,7 @@ def render(
 ) -> str:
     """Return the short preview; its last line is ``digest: <64 hex>``. Parameters as for the whole preview."""
     whole = collect.gather(plan, bound, procedure)
-    verdict = [*checked.lines(whole=False), ""] if checked else []
+    verdict = checked.lines() if checked else []
     screen = Screen.current()
     outage = [f"Time: {estimate}.", "During the outage:", *(f"  - {line}" for line in OUTAGE_COVERS)]
     restores = [
@@ -98,7 +98,7 @@ def _hosts(whole: RunOutline) -> list[str]:
 
 def _steps(whole: RunOutline, screen: Screen) -> Iterator[str]:
     rows = [
-        (f"{number:2}", s.step.name(), _on(whole, s), s.step.changes() if s.hosts else "nothing", _undo(s))
+        (f"{number:2}", s.step.name(), where(whole, s), s.step.changes() if s.hosts else "nothing", _undo(s))
         for number, s in enumerate(whole.steps, start=1)
     ]
     heading, *lines = screen.table([("", "step", "on", "what changes", "undo"), *rows], "  ")
@@ -113,7 +113,8 @@ def _steps(whole: RunOutline, screen: Screen) -> Iterator[str]:
         before = s.step.phase
 
 
-def _on(whole: RunOutline, s: StepPart) -> str:
+def where(whole: RunOutline, s: StepPart) -> str:
+    """Return the hosts of a step in a few words."""
     names: Sequence[str] = tuple(s.hosts)
     everyone = [n.name for n in whole.plan.nodes if n.name not in whole.bound.absent]
     if not names:

@@ -20,6 +20,7 @@ from runbook.view.preview.follow_up import follow_up, sentence
 from runbook.view.preview.quoting import Scripts, action_line, grouped, in_order
 
 if TYPE_CHECKING:
+    from runbook.model.finding import Finding
     from runbook.model.plan import Plan
     from runbook.model.procedure import Procedure
     from runbook.model.step import RunInputs
@@ -43,14 +44,14 @@ class Checked(Protocol):
         """True if any host was asked."""
 
     @property
-    def counted(self) -> str:
-        """The number of findings that block or warn, as text."""
+    def findings(self) -> Sequence[Finding]:
+        """All findings."""
 
     def lines(self, *, whole: bool = True) -> list[str]:
         """Return the findings, for people. ``whole`` lists also the checks that passed."""
 
-    def last_lines(self) -> list[str]:
-        """Return the commands to type next, for the end of the preview."""
+    def last_lines(self, kinds: int = ...) -> list[str]:
+        """Return what is at stake, the verdict and the next command. ``kinds``: rows for each effect on objects."""
 
 
 PHASES = {
@@ -87,7 +88,7 @@ def render(
     whole = outlook.gather(plan, bound, procedure)
     scripts = Scripts()
     lines = [
-        *([*checked.lines(), ""] if checked else []),
+        *(checked.lines() if checked else []),
         *head(whole, note, checked),
         "",
         f"  {NAMES}",
@@ -114,20 +115,24 @@ def head(whole: RunOutline, note: str, checked: Checked | None) -> list[str]:
         *addresses.files(plan),
         ("program", f"runbook {__version__}"),
     ]
-    count, absent = plural(len(plan.nodes), "host"), whole.bound.absent
-    if absent:
-        count = f"{len(plan.nodes) - len(absent)} of {count}, without {', '.join(absent)}"
-    asked = "No host was contacted, and nothing was changed"
-    if checked:
-        asked = "The hosts were asked, and nothing was changed" if checked.asked else asked
-        asked += f": {checked.counted}"
-    screen, does = Screen.current(), "repair etcd" if plan.repair else "restore etcd from a snapshot"
-    does = "build a control plane from a snapshot and its bundle" if plan.fresh_hosts else does
+    screen = Screen.current()
     return [
-        *screen.wrapped(f"PREVIEW: {does} on {count}. {asked}."),
+        *screen.wrapped(title(whole, checked)),
         "",
         *(line for label, said in rows for line in screen.labelled(f"  {label}", said, 12)),
     ]
+
+
+def title(whole: RunOutline, checked: Checked | None) -> str:
+    """Return the preview's first sentences."""
+    plan = whole.plan
+    count, absent = plural(len(plan.nodes), "host"), whole.bound.absent
+    if absent:
+        count = f"{len(plan.nodes) - len(absent)} of {count}, without {', '.join(absent)}"
+    asked = "Nothing was changed" if checked and checked.asked else "No host was contacted, and nothing was changed"
+    does = "repair etcd" if plan.repair else "restore etcd from a snapshot"
+    does = "build a control plane from a snapshot and its bundle" if plan.fresh_hosts else does
+    return f"PREVIEW: {does} on {count}. {asked}."
 
 
 def phases(plan: Plan, usual: Mapping[Phase, str]) -> Mapping[Phase, str]:
@@ -142,7 +147,7 @@ def _restore_rows(whole: RunOutline, note: str, checked: Checked | None) -> list
     marked = "older revisions marked as compacted" if cluster.mark_compacted else "older revisions not marked"
     return [
         ("snapshot", printable(plan.snapshot.source)),
-        ("sha256", _sum(whole, seen, checked.place if checked else "", built=bool(plan.snapshot.recovery))),
+        ("sha256", checksum(whole, checked)),
         *([("", printable(note))] if note and not seen else []),
         *([("", fetches(plan))] if plan.snapshot.node or plan.snapshot.supplied else []),
         ("cluster", f"token {cluster.token}; {bump}; {marked}"),
@@ -158,10 +163,11 @@ def _webhook(webhook: Webhook) -> str:
     return printable(f"gets {events}; its URL is in {webhook.url_from.place}{places}")
 
 
-def _sum(whole: RunOutline, seen: str, place: str, *, built: bool) -> str:
-    """Return the snapshot's SHA-256: ``seen`` by the checks at its ``place``, else the one in the digest."""
+def checksum(whole: RunOutline, checked: Checked | None) -> str:
+    """Return the snapshot's SHA-256 as the checks have seen it, else the one in the digest."""
     bound = "$" not in whole.bound.sha256
-    if seen:
+    if checked and checked.sha256:
+        seen, place, built = checked.sha256, checked.place, whole.plan.restore.snapshot.recovery
         found = f"{seen}, of the file built from the data {place}" if built else f"{seen}, as found {place} just now"
         return found if bound else f"{found}; the digest below does not cover the snapshot's content"
     unknown = "not known before the run, so the digest does not cover the snapshot's content"

@@ -63,8 +63,8 @@ def not_shown(count: int) -> str:
 
 
 def ending(error: RunbookError | None, past: RunState, seconds: float) -> str:
-    """Return the outcome of the run in one line."""
-    down = f"; {outage(past)}" if past.outages else "; nothing was changed" if past.refused else ""
+    """Return the outcome of the run in one line. The result that follows a success has the outage."""
+    down = f"; {outage(past)}" if error and past.outages else "; nothing was changed" if past.refused else ""
     failed = f" with exit code {error.code}" if error else ""
     state = "refused" if past.refused else f"{past.state}{', closed' if past.closed else ''}"
     if past.outdated:

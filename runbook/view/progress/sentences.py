@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from runbook.base.clock import between
 from runbook.base.text import duration
 from runbook.base.waits import WAITS
-from runbook.guidance.findings import FEW, grouped, well
+from runbook.guidance.findings import FEW, grouped, to_read, well
 from runbook.model.check import CheckStep
 from runbook.model.plan import Worker
 from runbook.model.states import StepState
@@ -87,7 +87,7 @@ def of_findings(found: Sequence[Finding], *, brief: bool) -> list[str]:
     """Return the findings, with equal ones merged. ``brief``: without the blocking ones."""
     if not found:
         return []
-    groups = [g for g in grouped(found) if g.severity == "warns" or not brief]
+    groups = [g for g in grouped(to_read(found)) if g.severity == "warns" or not brief]
     return [f"  {line}" for line in well(found)] + [
         f"  ! {g.said}{f' → {g.do}' if g.do else ''}" if g.severity == "warns" else f"  ✗ {g.said}" for g in groups
     ]

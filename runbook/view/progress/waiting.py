@@ -35,10 +35,10 @@ def notices(stream: TextIO, says: Callable[[], str] | None = None) -> Iterator[N
             say(stream, warning)
 
 
-def busy(stream: TextIO, doing: str) -> contextlib.AbstractContextManager[None]:
+def busy(stream: TextIO, doing: str | Callable[[], str]) -> contextlib.AbstractContextManager[None]:
     """Like :func:`notices`, but never silent: without other news, it shows ``doing`` and the seconds so far."""
     began = time.monotonic()
-    return notices(stream, lambda: f"{doing}, {time.monotonic() - began:.0f} s")
+    return notices(stream, lambda: f"{doing if isinstance(doing, str) else doing()}, {time.monotonic() - began:.0f} s")
 
 
 def say(stream: TextIO, text: str) -> None:

@@ -7,7 +7,7 @@ from shlex import quote
 from typing import TYPE_CHECKING, Any
 
 from runbook.base import invocation
-from runbook.base.errors import NextStep
+from runbook.base.errors import NextStep, closing
 from runbook.base.layout import Screen
 from runbook.base.state_directory import state_path
 from runbook.base.text import listed, plural, stamp
@@ -22,12 +22,14 @@ from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.static_pods.kubelets import KubeletObeys, Runtime
 from runbook.checks.verify.work_by_hand import WorkByHand
 from runbook.cluster import tools
-from runbook.guidance import repairs
-from runbook.guidance.before_the_run import had_no_data, was_salvaged
+from runbook.guidance import explanation
+from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
+from runbook.guidance.outage import last_seen
 from runbook.model.finding import LATER, SETTLED, Finding, reference
 from runbook.model.generation import tag
 from runbook.model.repair_order import discarded
 from runbook.model.repairs import restart_clients
+from runbook.model.services import API_SERVER
 from runbook.model.step import Effect, RunInputs
 from runbook.runs.directory import Run
 from runbook.snapshots.changes import some
@@ -35,6 +37,7 @@ from runbook.snapshots.recovery.account import SALVAGED
 from runbook.view.preview.follow_up import Found, follow_up, sentence
 from runbook.view.report.data_loss import NOTHING, OPEN, REPAIR, SINCE_RESTORE, SINCE_SNAPSHOT, lost
 from runbook.view.report.newest_findings import newest
+from runbook.view.report.verified import verified
 
 if TYPE_CHECKING:
     from runbook.model.plan import Plan
@@ -46,8 +49,6 @@ OVER = {check.id() for check in (RestoreNeeded, KubeletObeys, Runtime, EtcdTools
 """Checks whose warnings only concern the way to the restore. A worker that has stayed away is in the work by hand."""
 OF_ROLLBACK = {check.id() for check in (WayBack, KeptServer)}
 """Checks whose warnings matter only if there is old data."""
-LOSS_ROWS = 4
-"""The most rows for the loss where it is repeated."""
 INDENT = 15
 """Of the text at the end of a command; the indent is that of ``What it means:``."""
 
@@ -78,7 +79,10 @@ def _lost_history(past: RunState) -> list[str]:
 def _after_a_repair(past: RunState, plan: Plan | None) -> Iterator[str]:
     if hosts := _given_up(past):
         if plan and not plan.is_stacked:
-            yield f"restart each API server, one at a time: it may have cached the data of {listed(hosts)}"
+            unit = plan.runs_as.unit_of(API_SERVER)
+            command = f"systemctl restart {quote(unit)}" if unit else f"crictl stop $(crictl ps -q --name {API_SERVER})"
+            how = f"on its host, type `{command}`"
+            yield f"restart each API server, one at a time: it may have cached the data of {listed(hosts)}; {how}"
         yield restart_clients(hosts)
 
 
@@ -94,11 +98,8 @@ def _revoke_again(past: RunState) -> list[dict[str, str]]:
     found = lost(past.lines, past)
     if found["what"] != SINCE_SNAPSHOT or not (found["access"]["count"] or (found["why"] and found["created"] is None)):
         return []
-    why = "revoke again what was revoked or replaced on purpose; "
-    if found["access"]["count"]:
-        why += f"these are as they were in the restored data: {some(found['access'], 8)}"
-    else:
-        why += "every account, binding and Secret is as it was in the restored data"
+    which = some(found["access"], 8) if found["access"]["count"] else "accounts, bindings and Secrets"
+    why = f"if you had revoked any of these, delete or rotate them again with kubectl: {which}"
     return [{"why": why, "on": "", "command": "", "when": ""}]
 
 
@@ -171,19 +172,35 @@ def document(past: RunState, plan: Plan | None) -> dict[str, Any]:
 
 
 def text(past: RunState, plan: Plan | None) -> list[str]:
-    """Return the lines for the end of a command."""
-    if not restored(past):
-        return [*_lost_history(past), *_by_hand(past, plan)]
-    found = lost(past.lines, past)
-    lines = _wrapped("You lost:", "; ".join(filter(None, (loss(found), _kept(found, past, plan)))))
-    if found["list"] and not (past.back.number or found.get("salvaged")):
-        lines += Screen.current().commands(
-            [NextStep(f"cat {quote(found['list'])}", "names every object")], " " * INDENT
-        )
-    lines += _by_hand(past, plan)
-    for number, one in enumerate(warnings(past)):
+    """Return the work by hand and the open warnings, for the end of a command."""
+    lines = _by_hand(past, plan)
+    for number, one in enumerate(_to_read(past)):
         lines += _wrapped("" if number else "Warnings:", f"! {warning(one)}")
     return lines
+
+
+def above(past: RunState, plan: Plan | None) -> str:
+    """Count what :func:`text` has, for a screen from which it has scrolled away."""
+    counts = []
+    if tasks := to_do(past, plan):
+        counts.append(f"{plural(len(tasks), 'task')} to do by hand")
+    if still_open := _to_read(past):
+        counts.append(plural(len(still_open), "warning"))
+    return listed(counts)
+
+
+def _to_read(past: RunState) -> list[dict[str, str]]:
+    """If no rollback is possible, the summary says that, and it does not matter what else one would need."""
+    moot = set(map(reference, OF_ROLLBACK)) if past.state == "complete" and has_no_way_back(past) else set()
+    return [one for one in warnings(past) if one["reference"] not in moot]
+
+
+def summary(past: RunState) -> list[str]:
+    """Return what the verification saw working, and what neither the loss nor the next commands say."""
+    works = verified(past) if restored(past) or past.state == "complete" else []
+    told = [explanation.discarded_data(past), *([last_seen(past), explanation.KEPT] if works else [])]
+    means = "; ".join(said for said in explanation.statements(past) if said not in told)
+    return [*_wrapped("Verified:", "; ".join(works)), *closing("", means, ())]
 
 
 def _by_hand(past: RunState, plan: Plan | None) -> list[str]:
@@ -195,34 +212,24 @@ def _by_hand(past: RunState, plan: Plan | None) -> list[str]:
 
 
 def essentials(past: RunState, plan: Plan | None) -> list[str]:
-    """Return the lines that must be on the last screen: a restore's loss, or whether a half-repaired cluster serves."""
+    """Return the lines about the loss, which come last."""
     if not restored(past):
-        return [*_wrapped("The cluster:", repairs.service(past)), *_lost_history(past), *_by_hand(past, plan)]
+        return _lost_history(past)
     found = lost(past.lines, past)
-    lines = _wrapped("You lost:", loss(found))
-    above = []
-    if len(lines) > LOSS_ROWS:
-        lines = _wrapped("You lost:", headline(found))
-        above.append("the details of the loss")
-    if tasks := to_do(past, plan):
-        above.append(f"{plural(len(tasks), 'task')} to do by hand")
-    if still_open := warnings(past):
-        above.append(plural(len(still_open), "warning"))
-    return [*lines, *_wrapped("Read above:", listed(above))]
+    lines = _wrapped("You lost:", "; ".join(filter(None, (loss(found), _kept(past, plan)))))
+    if found["list"] and not (past.back.number or found.get("salvaged")):
+        lines += Screen.current().commands([NextStep(f"cat {quote(found['list'])}", "names every object")])
+    return lines
 
 
 def _wrapped(label: str, said: str) -> list[str]:
     return Screen.current().labelled(label, said)
 
 
-def _kept(found: Mapping[str, Any], past: RunState, plan: Plan | None) -> str:
-    """Say where the lost changes are until `runbook finish`; "" if nothing is known to be lost."""
-    if past.fresh_hosts:
+def _kept(past: RunState, plan: Plan | None) -> str:
+    """Say where the changes that a rollback has discarded are until `runbook finish`; "" if there was none."""
+    if past.fresh_hosts or not past.back.number:
         return ""
-    if not past.back.number:
-        there = found["created"] or found["changed"] or found["beside"]
-        which = "the counted ones" if found["at_least"] else "them"
-        return f"the old data on the hosts has {which}, until `runbook finish`" if there else ""
     hidden = f"the hidden directory .{tag(past.run, past.back.number)}.old"
     if not (plan and past.discarded_on):
         return f"{hidden} on each host has them, until `runbook finish`"

@@ -13,12 +13,13 @@ from runbook.base.errors import RunbookError
 from runbook.base.text import duration, listed, printable, stamp
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.guidance import approved_plan, run_commands
-from runbook.guidance.findings import grouped
+from runbook.guidance.findings import grouped, to_read
 from runbook.guidance.repairs import NOT_MEASURED, stops_services
 from runbook.guidance.run_selection import ENDED
 from runbook.model.events import Event
 from runbook.model.finding import Finding
 from runbook.model.states import StepState
+from runbook.model.step import Effect
 from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay_run
 from runbook.view.preview.follow_up import sentence
@@ -31,7 +32,6 @@ if TYPE_CHECKING:
     from runbook.model.plan import Plan
     from runbook.model.step import RunInputs
     from runbook.runs.directory import AtWork, Run
-    from runbook.runs.journal import Line
     from runbook.runs.run_state import RunState
     from runbook.view.progress.rows import Row
 
@@ -118,7 +118,7 @@ def content(past: RunState, engine: AtWork | None, plan: Plan | None = None, bou
         "steps": [_step(row) for row in tracker.rows.values()],
         "means": [("", _prose(said)) for said in report["outcome"]["statements"]],
         "next": list(_next(past, engine, report)),
-        "findings": _findings(past.lines),
+        "findings": _findings(past),
         "loss": [("", _prose(saw)) for saw in report["lost"]["saw"]] if _counts(report["lost"], past) else [],
         "messages": messages[: -MESSAGES - 1 : -1],
     }
@@ -208,18 +208,21 @@ def _next(past: RunState, engine: AtWork | None, report: Mapping[str, Any]) -> I
         yield "", step.command, _prose(step.note)
 
 
-def _findings(lines: Sequence[Line]) -> list[Item]:
+def _findings(past: RunState) -> list[Item]:
     """Return the problems that the checks found, worst first. A check that runs again replaces its earlier findings.
 
-    The findings about lost data have their own place on the page.
+    The findings about lost data have their own place on the page. Warnings about the cluster's state before the run
+    end with that state.
     """
     found: dict[str, list[Finding]] = {}
-    for line in lines:
+    for line in past.lines:
         if line["event"] == Event.STEP and line["to"] in (StepState.PENDING, StepState.ACTING):
             found.pop(line["step"], None)
         elif line["event"] == Event.FINDING and line.get("check") != WhatIsLost.id():
             found.setdefault(line.get("step", ""), []).append(Finding.of_line(line))
-    groups = grouped(finding for findings in found.values() for finding in findings)
+    over = aftercare.OVER if past.began(Effect.BEGINS_OUTAGE) else set()
+    problems = to_read([finding for findings in found.values() for finding in findings])
+    groups = grouped(f for f in problems if not (f.severity == "warns" and f.check in over))
     kinds = {"warns": "open"}
     return [
         (kinds.get(g.severity, "bad"), listed(filter(None, g.hosts)) or "plan", _prose(g.saw), _prose(g.do))
@@ -245,4 +248,9 @@ def _lost(lost: Mapping[str, Any], past: RunState) -> tuple[str, str]:
     if not _counts(lost, past):
         return "Not decided", "The run is not over."
     said = aftercare.loss({**lost, "what": data_loss.SINCE_SNAPSHOT})
-    return aftercare.headline(lost), f"if the restore completes: {said}" if lost["what"] == data_loss.OPEN else said
+    headline = aftercare.headline(lost)
+    if not (lost["final"] or past.state in ENDED) and (lost["created"] or lost["changed"]):
+        first = {**lost, "what": data_loss.SINCE_SNAPSHOT, "at_least": False}  # the final count may also be lower
+        headline = f"Estimate: {aftercare.headline(first)}"
+        said = f"{aftercare.loss(first)}; not counted: {lost['why']}; the final count follows after the outage"
+    return headline, f"if the restore completes: {said}" if lost["what"] == data_loss.OPEN else said

@@ -9,8 +9,10 @@ from typing import Any
 
 import pytest
 
+from runbook.checks.preflight.peer_network import SERVER
 from runbook.checks.verify import etcd, workloads
 from runbook.checks.verify.workloads import api_path
+from runbook.guidance.findings import grouped
 from runbook.model.finding import Severity
 from runbook.model.plan import OwnCheck, Plan, Verify
 from runbook.model.step import Command, Result, Target
@@ -67,9 +69,20 @@ def test_a_plan_may_do_without() -> None:
     assert {f.check for f in findings(group="verify", plan=plan)} == {
         "StillReachable",
         "EtcdHealthy",
+        "EndpointAnswers",
         "ManifestLinks",
         "WorkByHand",
     }
+
+
+def test_an_endpoint_that_does_not_answer_is_one_warning_for_all_hosts() -> None:
+    balancer = "https://api.internal:6443"
+    behind_it = where(SERVER, says(f"{balancer}\n{balancer}\n"), on="")
+    assert told(behind_it) == []
+    found = told(behind_it, where(lambda words: balancer in words, lambda *_: Result(1, err="no route to host"), on=""))
+    assert {(f.check, f.severity) for f in found} == {("EndpointAnswers", WARNS)}
+    (group,) = grouped(found)
+    assert (group.hosts, balancer in group.saw) == (["m1", "m2", "m3"], True)
 
 
 def test_a_silent_host_is_told_once() -> None:

@@ -25,7 +25,7 @@ def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
 
 
 def test_a_checked_preview_fits_on_a_page(desk: Desk) -> None:
-    assert lines(desk, USUAL, "preview", "--check") <= 60
+    assert lines(desk, USUAL, "preview", "--check") <= 50
 
 
 @pytest.mark.slow

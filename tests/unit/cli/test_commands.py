@@ -223,12 +223,41 @@ def test_a_check_that_finds_nothing_says_what_to_type(desk: Desk) -> None:
     assert Typed(0, "\n".join(lines), "").next == [f"runbook run {desk.quoted}"]
 
 
+def test_a_dry_run_is_the_checked_preview(desk: Desk) -> None:
+    plan = str(desk.plan_path)
+    dry = desk.type("run", plan, "--dry-run", "--yes", "--without", "m3")
+    assert dry.out == desk.type("preview", plan, "--check", "--without", "m3").out
+    assert "runbook preview --check" in dry.err
+    desk.findings["preflight"].append(Finding("Swap", "m1", Severity.BLOCKS, "swap is on", "swapoff -a"))
+    assert json.loads(desk.type("run", plan, "--dry-run", "--output", "json", code=3).out)["blocking"] == 1
+    assert not runs.all_runs()
+
+
+def test_a_dry_run_that_cannot_start_prints_one_document(desk: Desk) -> None:
+    assert json.loads(desk.type("run", "missing.yaml", "--dry-run", "--output", "json", code=2).out)["exit_code"] == 2
+
+
+def test_other_ways_to_ask_for_a_dry_run_lead_to_it(desk: Desk) -> None:
+    assert "`runbook preview`" in desk.type("dry-run", str(desk.plan_path), code=2).err
+    assert "--check" in desk.type("preview", "--explain", str(desk.plan_path), code=2).err
+
+
+def test_ctrl_c_in_a_snapshot_command_names_the_plan(desk: Desk) -> None:
+    def pressed(*_: object) -> None:
+        raise KeyboardInterrupt
+
+    everywhere(desk.patch, "runbook.backup.arguments.backup_of", pressed)
+    assert commands_of(desk.type("snapshot", "save", "my plan.yaml", code=130)) == [
+        "runbook snapshot save 'my plan.yaml'"
+    ]
+
+
 def test_a_check_tells_the_sum_of_a_snapshot_that_lies_on_a_node(desk: Desk) -> None:
     """It has just been computed there; the digest speaks of it no more than before, nor where it was not found out."""
     desk.plan_path.write_text(desk.plan_path.read_text().replace("file:///s.db", "host://m2/opt/etcd.db"))
     known = (RunInputs(sha256="$SHA256"), "NOT READ YET")
     everywhere(desk.patch, "runbook.restore.binding.binding_for_checks", lambda _: known)
-    unknown = desk.type("preview", str(desk.plan_path), "--check").out
+    unknown = desk.type("preview", str(desk.plan_path), "--check", "--explain").out
     golden(lines_with(unknown, "sha256"))
     assert "NOT READ YET" in unknown
     saw = f"/opt/etcd.db: 24 KiB, revision 51, sha256 {'7e' * 32}"
@@ -239,7 +268,7 @@ def test_a_check_tells_the_sum_of_a_snapshot_that_lies_on_a_node(desk: Desk) -> 
     assert "NOT READ YET" not in found
     assert found.splitlines()[-1] == unknown.splitlines()[-1]
     desk.findings["preflight"] = [Finding("SnapshotWhole", "m2", Severity.BLOCKS, saw)]
-    golden(lines_with(desk.type("preview", str(desk.plan_path), "--check", code=3).out, "sha256"))
+    golden(lines_with(desk.type("preview", str(desk.plan_path), "--check", "--explain", code=3).out, "sha256"))
 
 
 def test_a_sum_that_the_plan_says_is_what_its_digest_speaks_of(desk: Desk) -> None:

@@ -11,8 +11,11 @@ from pathlib import Path
 import pytest
 
 from runbook.base.layout import Screen
+from runbook.checks.preflight.peer_network import SERVER
+from runbook.checks.verify.endpoint import EndpointAnswers
 from runbook.model.finding import NO_OLD_DATA, SETTLED, Finding, Severity
 from runbook.model.host_fault import MAKE_ROOM
+from runbook.model.step import Result
 from runbook.runs.directory import all_runs
 from runbook.view.preview import consent
 from tests.bench.cockpit import FULL, USUAL, dead
@@ -112,11 +115,64 @@ def test_the_result(you):
     assert screen.endswith(f"\n  runbook rollback {run} --discard-writes\n$")
 
 
+def on_kubeadm(you: Responder) -> None:
+    """The real checks' findings on a cluster with a load balancer, kube-proxy, a CNI, and an etcd with known bugs."""
+
+    def change(n, command, healthy):
+        if SERVER in command.argv:
+            return Result(0, "https://10.0.1.100:6443\n")
+        return replace(healthy, out=healthy.out.replace("3.5.24", "3.5.16"))
+
+    add_ons = {
+        "kube_proxy": ["kube-system/kube-proxy"],
+        "cni": ["kube-system/cilium"],
+        "gitops": [],
+        "old_addresses": [],
+    }
+    verified = healthy_cluster.findings(change, group="verify")
+    you.desk.findings["preflight"] = healthy_cluster.findings(CASES["accident"], change)
+    you.desk.findings["verify"] = [replace(f, data=add_ons) if f.check == "WorkByHand" else f for f in verified]
+    warned = {f.check for f in you.desk.findings["preflight"] if f.severity is not Severity.OK}
+    assert warned == {"ApiAddress", "EtcdVersion", "RestoreNeeded", "WhatIsLost"}
+
+
+@pytest.mark.parametrize("you", [(80, 24)], ids=["80x24"], indirect=True)
+def test_a_whole_preview_has_50_lines_and_explain_has_the_rest(you):
+    on_kubeadm(you)
+    short = you.desk.type("preview", "--check", "plan.yaml").out
+    golden(short)
+    assert Screen(80).rows(short.splitlines()) <= 50
+    for more in ("--explain", "--output=json"):
+        whole = you.desk.type("preview", "--check", more, "plan.yaml").out
+        assert all(part in whole and part not in short for part in ("disk-space", "10.0.1.100"))
+        assert short.split()[-1] in whole
+
+
+@pytest.mark.parametrize("you", [(80, 24)], ids=["80x24"], indirect=True)
+def test_a_whole_result_has_24_lines(you):
+    on_kubeadm(you)
+    found = you.desk.findings
+    found["preflight"] = [f for f in found["preflight"] if "about" not in f.data]
+    said = you.desk.type("run", "plan.yaml", "--yes").out
+    golden(said)
+    assert Screen(80).rows(said.splitlines()) <= 24
+    assert EndpointAnswers.proves in " ".join(said.split())
+
+
+@pytest.mark.parametrize("you", [(80, 24), (0, 0)], ids=["terminal", "pipe"], indirect=True)
+def test_a_tall_result_says_everything_once(you):
+    you.desk.findings["verify"] = MANY
+    said = " ".join(you.desk.type("run", "plan.yaml", "--yes").out.split())
+    parts = [f"{all_runs()[0].id}: complete", "You lost:", *(f" {f.saw}" for f in MANY)]
+    assert [said.count(part) for part in parts] == [1] * len(parts)
+    assert said.index("You lost:") > said.index(MANY[-1].saw)
+
+
 def test_a_result_that_is_not_verified(you):
     you.desk.findings["verify"] = [*MANY, Finding("NodesReady", "", Severity.BLOCKS, "m2 is not Ready")]
     terminal = Terminal(*you.size)
     terminal.write(you.desk.type("run", "plan.yaml", "--yes", code=7).err + "$")
-    assert re.search(r"^Error: .*\nYou lost: .*\nRead above: .* 12 warnings$", "\n".join(terminal.lines), re.MULTILINE)
+    assert re.search(r"^Error: .*\nRead above: .* 12 warnings\nYou lost: ", "\n".join(terminal.lines), re.M | re.S)
 
 
 def test_the_result_after_all_data_was_lost(you):

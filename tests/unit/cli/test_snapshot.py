@@ -110,7 +110,9 @@ def test_prune_does_not_leave_only_damaged_snapshots(desk: Desk, last: int, hour
         aged = replace(sidecar, verified=rfc3339(datetime.now(UTC) - timedelta(hours=hours)))
         desk.store.write(sidecar.name + SUFFIX, [aged.json().encode()], over=True)
     desk.write(keep={"last": last, "daily": 0, "weekly": 0, "monthly": 0})
-    assert newer[0].name in desk.type("prune", desk.plan, "--yes", code=3).stderr
+    progress, _, error = desk.type("prune", desk.plan, "--yes", code=3).stderr.partition("Error: ")
+    assert newer[0].name in progress
+    assert newer[0].name in error
     assert desk.json("list", desk.plan)["newest"] != newer[0].name
     assert desk.json("prune", desk.plan, "--yes")["removed"] == []
     for _ in range(last):

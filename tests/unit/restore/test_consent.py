@@ -16,7 +16,8 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.trouble import Cause
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
-from runbook.view.preview import consent, estimate
+from runbook.view.preview import estimate
+from runbook.view.preview.restore import DOUBTFUL
 from tests.bench.cockpit import FULL
 from tests.fake.desk import Desk
 from tests.support.patching import everywhere
@@ -193,4 +194,4 @@ def test_a_doubtful_way_back_is_not_promised(desk: Desk, questions: list[str]) -
     for severity in (Severity.OK, Severity.WARNS):
         desk.findings["preflight"] = [Finding("WayBack", "m1", severity, "seen")]
         desk.type("run", str(desk.plan_path), code=2)
-    assert [consent.DOUBTFUL in question for question in questions] == [False, True]
+    assert [DOUBTFUL in question for question in questions] == [False, True]

@@ -11,7 +11,9 @@ import pytest
 from runbook.model.finding import LATER, Finding, Severity
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
-from runbook.view.report import aftercare, data_loss
+from runbook.view.report import aftercare, data_loss, document, html
+from runbook.view.report.verified import verified
+from runbook.view.status_page.content import content
 from tests.fake.desk import Desk
 from tests.support.golden import golden
 
@@ -96,3 +98,22 @@ def test_advice_on_a_member_outside_the_plan_outlasts_the_restore() -> None:
     found = {"on": "", "saw": "seen", "do": "ADVICE", "seen": "before"}
     assert "ADVICE" in aftercare.warning({**found, "reference": "members"})
     assert "ADVICE" not in aftercare.warning({**found, "reference": "clock"})
+
+
+def test_the_pages_of_a_run(desk: Desk) -> None:
+    desk.findings["preflight"] += [Finding("RestoreNeeded", "", Severity.WARNS, "healthy before the run")]
+    desk.findings["verify"] = [
+        Finding("NodesReady", "", Severity.OK, "3 nodes Ready"),
+        Finding("EndpointAnswers", "m1", Severity.OK, "answers"),
+        Finding("EndpointAnswers", "m2", Severity.WARNS, "no route"),
+    ]
+    past = replay_run(desk.restore())
+    assert verified(past) == ["3 nodes Ready"]
+    assert [saw for _, _, saw, _ in content(past, None).parts["findings"]] == [
+        "known bugs",
+        "its clock is 9 s behind",
+        "no route",
+    ]
+    report = document.document(past.lines, past)
+    report["lost"] |= {"at_least": False, "created": 5}
+    assert "<p>5 objects created" in html.page(report)

@@ -103,12 +103,17 @@ def test_the_hosts_of_a_step_are_named_only_if_they_differ(runs: dict[str, lifel
 
 def test_what_is_lost(runs: dict[str, lifelike.Told]) -> None:
     during, after = at(runs["plain"], "StartEtcd", "ACTING"), ended(runs["plain"])
-    assert during.parts["lost"] == after.parts["lost"]
     assert "2026-04-09 07:51:20 UTC" in str(after.parts["lost-since"])
     assert len(items(after, "loss")) == 2
     back = ended(runs["rolled-back"])
     assert items(back, "loss") == []
-    golden(after.parts["lost"], back.parts["lost"], ended(runs["refused"]).parts["lost"])
+    golden(
+        during.parts["lost"],
+        during.parts["lost-since"],
+        after.parts["lost"],
+        back.parts["lost"],
+        ended(runs["refused"]).parts["lost"],
+    )
 
 
 def test_the_findings_are_those_of_the_last_checks(runs: dict[str, lifelike.Told]) -> None:

@@ -2,6 +2,8 @@
 
 import pytest
 
+from runbook.base.errors import Halted
+from runbook.base.layout import Screen
 from runbook.checks.repair.quorum import Quorum
 from runbook.engine import workers
 from runbook.guidance import explanation, findings, run_commands
@@ -13,7 +15,7 @@ from runbook.model.step import Result, RunInputs
 from runbook.procedures.replay import replay
 from runbook.restore.final_count import without_stopped_pods
 from runbook.snapshots.changes import Changes
-from runbook.view.report import aftercare, document, html
+from runbook.view.report import document, html
 from runbook.view.status_page import content, page
 from tests.support import healthy_cluster
 from tests.support.repair_plans import plan
@@ -57,7 +59,8 @@ def test_a_repairs_report_keeps_a_loss_that_was_warned_of():
 def test_a_halted_repair_says_whether_etcd_serves(up, said):
     past = replacing_m2("halted", up)
     assert said in explanation.meaning(past)
-    assert said in " ".join(aftercare.essentials(past, None))
+    halt = Halted("halted", reference="step-failed", true="a host\n" * 30, means=explanation.meaning(past))
+    assert said in " ".join(" ".join(halt.text(Screen(80, 24)).splitlines()[-23:]).split())
 
 
 def test_a_member_that_has_fallen_silent_is_not_counted_on():

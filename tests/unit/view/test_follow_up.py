@@ -115,6 +115,5 @@ def letters(text):
 def test_clients_are_restarted_after_a_repair_that_gives_a_history_up(state, discards, told):
     past = RunState({}, state=state, header={"repair": as_journalled([Replace("m3", discard_writes=discards)])})
     assert bool(aftercare.to_do(past, None)) == told
-    for lines in (aftercare.text, aftercare.essentials):
-        assert ("restart all kubelets" in " ".join(lines(past, None))) == told
-        assert ("You lost:" in " ".join(lines(past, None))) == told
+    assert ("restart all kubelets" in " ".join(aftercare.text(past, None))) == told
+    assert ("You lost:" in " ".join(aftercare.essentials(past, None))) == told

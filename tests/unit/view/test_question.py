@@ -10,6 +10,7 @@ import pytest
 
 from runbook.base.layout import Screen
 from runbook.cluster.key_listing import LIST
+from runbook.model.finding import NO_ACTION, NO_WAY_BACK, Finding, Severity
 from runbook.model.plan import Plan, Recovery
 from runbook.view.preview import consent
 from tests.support.golden import golden
@@ -46,15 +47,43 @@ def test_the_decision_fits_the_last_screen(case: str) -> None:
     decision = lines[lines.index("") + 1 :]
     assert max(map(len, lines)) <= SCREEN.columns
     assert len(decision) + 2 <= SCREEN.lines, "with the prompt"
-    assert PLAN.name in "".join(decision[decision.index("") :])
+    assert PLAN.name in "".join(decision[-11:])
     golden("\n".join(decision))
+
+
+@pytest.mark.parametrize("length", [1, 12], ids=["short", "long"])
+def test_the_last_twelve_lines_have_the_decision_and_no_warning_is_dropped(length: int) -> None:
+    newer = Finding(
+        "SnapshotChoice",
+        "",
+        Severity.WARNS,
+        "the log in the store goes on; " * length + "end",
+        "use ?latest",
+        data={"id": "newer-log"},
+    )
+    others = [Finding("Clocks", "m2", Severity.WARNS, f"clock {number} is late") for number in range(20)]
+    gone = Finding("WayBack", "", Severity.WARNS, "no old data", data=NO_WAY_BACK)
+    moot = [
+        Finding("WayBack", "m1", Severity.WARNS, "no etcd program"),
+        Finding("KubeletObeys", "", Severity.WARNS, "no API server", data=NO_ACTION),
+    ]
+    plan = replace(PLAN, snapshot=replace(PLAN.snapshot, source="file:///srv/etcd.db", path=Path("/srv/etcd.db")))
+    text = consent.render(plan, BOUND, "", [newer, *findings(CASES["dead"]), *others, gone, *moot], screen=SCREEN)
+    last = "\n".join(text.splitlines()[-11:])  # an empty line follows
+    wanted = (PLAN.name, *(n.host for n in PLAN.nodes), "/srv/etcd.db", " UTC", "You lose", "Newer data", "IMPOSSIBLE")
+    assert [part for part in wanted if part not in last] == []
+    whole = " ".join(text.split())
+    assert all(whole.count(found.saw) == 1 for found in (newer, *others))
+    assert whole.index(newer.saw) > whole.index(others[-1].saw)
+    assert not any(found.saw in whole for found in moot)
+    golden(re.sub(r"(?m)^(Age +).*\(", r"\1AGE (", last))
 
 
 def test_the_table_adds_up_to_the_verdict() -> None:
     lines = question(CASES["accident"])
     rows = [int(found[1]) for line in lines if (found := re.match(r".{17} *(\d+) [a-z]+ .*  [a-z]", line))]
     assert sum(rows) == 390 + 1 + 12
-    assert re.findall(r"\d+", " ".join(lines[-2:]))[:3] == ["390", "1", "12"]
+    assert re.findall(r"\d+", next(line for line in lines if line.startswith("You lose"))) == ["390", "1", "12"]
 
 
 def test_a_narrow_terminal_never_breaks_the_command() -> None:

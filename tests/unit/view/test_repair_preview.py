@@ -5,12 +5,17 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+import pytest
 from click.testing import CliRunner
 
 from runbook import __version__
 from runbook.cli.preview import preview
+from runbook.model.finding import Finding, Severity
+from runbook.model.step import RunInputs
+from runbook.procedures.registry import for_plan
+from runbook.view.preview import repair
 from tests.support.golden import golden
-from tests.support.repair_plans import text
+from tests.support.repair_plans import plan, text
 
 EVERY = "restart: m1; renewCertificates: m1; clearAlarm: NOSPACE; remove: 8e9e05c52164694d; replace: m2; add: m3"
 
@@ -36,3 +41,17 @@ def test_every_form_has_the_same_digest_and_marks_what_has_no_undo(tmp_path: Pat
     assert len(ids) == len(set(ids))
     assert ids.index("TakeSnapshot-3") < ids.index(final[0])
     assert "restore" not in texts[0].lower()
+
+
+@pytest.mark.parametrize("entries", ["restart: m1", "replace: m2", EVERY], ids=["restart", "replace", "every"])
+def test_the_last_twelve_lines_before_the_prompt(entries: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("COLUMNS", "80")
+    loaded = plan(entries)
+    found = [Finding("Clocks", "m3", Severity.WARNS, "its clock is 9 s behind", "start chronyd")]
+    if "replace" in entries:
+        found.insert(0, Finding("NewerData", "m2", Severity.WARNS, "the data here has writes that the cluster lacks"))
+    asked = repair.question(loaded, RunInputs(), for_plan(loaded), found)
+    golden(asked)
+    last = "\n".join(asked.splitlines()[-11:])  # an empty line follows
+    assert all(part in last for part in (loaded.name, *(n.host for n in loaded.nodes), "You lose", "Rollback"))
+    assert ("Newer data" in last) == ("replace" in entries)

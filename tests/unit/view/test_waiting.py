@@ -102,14 +102,14 @@ def test_a_preview_with_checks_says_it_on_standard_error_alone(
     everywhere(quick, "runbook.snapshots.copying.progress.current", lambda: looks.release() or LINE)
 
     def slowly(*_: object, tell: Callable[[str], None]) -> list[Finding]:
-        tell("asking m1: all else\x1b[2J")
+        tell("asking m1: all else")
         assert all(looks.acquire(timeout=60) for _ in range(2))  # the second look comes after the line
         return []
 
     everywhere(quick, "runbook.checks.runner.inspect", slowly)
     typed = desk.type("preview", str(desk.plan_path), "--check", "--output", output)
     assert LINE in typed.err.splitlines()
-    assert "asking m1: all else\ufffd[2J" in typed.err.splitlines()
+    assert "asking" not in typed.err, "a stage is shown only while nothing else is"
     assert "asking" not in typed.out.partition("SCRIPTS")[0].partition('"scripts"')[0]
     assert "reading" not in typed.out.partition("SCRIPTS")[0].partition('"scripts"')[0]
 

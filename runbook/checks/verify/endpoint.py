@@ -1,0 +1,60 @@
+"""After the restore, ask the API at the addresses that its clients use, such as a virtual IP or a load balancer."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from runbook.checks.preflight.peer_network import api_address
+from runbook.checks.verify.workloads import GRACE, QUICK
+from runbook.cluster import clients
+from runbook.hosts.commands import is_api_host
+from runbook.model.check import Answers, Check, heard
+from runbook.model.finding import Finding, Severity
+from runbook.model.plan import Plan
+from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.survey.requests import error_of
+
+
+def _servers(listing: Result) -> list[str]:
+    return list(dict.fromkeys(listing.out.split()))
+
+
+def _request(n: Target, server: str) -> Command:
+    words = clients.with_kubeconfig(n.node.paths.kubeconfig, QUICK, "--server", server)
+    return Command((*words, "get", "--raw", "/readyz"), QUICK, changes=False)
+
+
+class EndpointAnswers(Check, id="EndpointAnswers"):
+    """The API answers at the endpoint that its clients use."""
+
+    advice = "Check the load balancer or virtual IP. `runbook triage` names the cause."
+    severity = Severity.WARNS
+    proves = "the API's endpoint answers"
+
+    def within(self, plan: Plan) -> float:
+        """A load balancer needs a few health checks before it uses an API server again."""
+        return GRACE
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The API URLs of the kubelet and the administrator."""
+        return [api_address(n)] if is_api_host(n) else ()
+
+    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+        """One request to each of these URLs."""
+        return [_request(n, server) for server in _servers(results[0])]
+
+    def may_follow(self, n: Target) -> Sequence[Command]:
+        """The same for the preview."""
+        return [_request(n, "$SERVER")] if is_api_host(n) else ()
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """Only warn: some load balancers do not lead back to the hosts behind them."""
+        for node, (listing, *requests) in heard(answers, plan.api_hosts):
+            for server, answer in zip(_servers(listing), requests, strict=True):
+                if answer.ok:
+                    yield self.ok(node.name, f"the API answers at {server}")
+                else:
+                    saw = f"the API does not answer at its endpoint {server}: {error_of(answer)}"
+                    do = "check the load balancer or virtual IP; `runbook triage` names the cause"
+                    yield replace(self.warns(node.name, saw, do), patience=GRACE)

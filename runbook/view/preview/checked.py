@@ -1,0 +1,72 @@
+"""The short form of `preview --check`: a line for each step, the warnings, the loss, and the verdict."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from runbook.base.layout import Screen
+from runbook.base.text import visible
+from runbook.checks.preflight.data_loss import WhatIsLost
+from runbook.view.preview import addresses, collect, fresh_hosts
+from runbook.view.preview.stakes import Row, labelled
+from runbook.view.preview.summary import where
+from runbook.view.preview.text import checksum, title
+
+if TYPE_CHECKING:
+    from runbook.model.finding import Finding
+    from runbook.model.plan import Plan
+    from runbook.model.procedure import Procedure
+    from runbook.model.step import RunInputs
+    from runbook.view.preview.collect import RunOutline
+    from runbook.view.preview.text import Checked
+
+PAGE = 46
+"""Rows beyond which the lost objects are summed up in fewer rows. No warning gives way."""
+
+
+def render(plan: Plan, bound: RunInputs, procedure: Procedure, checked: Checked, estimate: str = "") -> str:
+    """Return the preview; its last line is ``digest: <64 hex>``. ``estimate``: how long the run takes, if known."""
+    whole, screen = collect.gather(plan, bound, procedure), Screen.current()
+    start = [
+        *checked.lines(whole=False),
+        *screen.wrapped(title(whole, checked)),
+        *_steps(whole),
+        *([] if plan.repair else labelled(screen, _facts(whole, checked, estimate))),
+        *screen.wrapped("To see the checks that passed, use `preview --check --explain`."),
+        "",
+    ]
+    digest = f"digest: {collect.digest(whole)}"
+    lines = [*start, *checked.last_lines(), digest]
+    if screen.rows(lines) > PAGE:
+        lines = [*start, *checked.last_lines(kinds=1), digest]
+    return visible("\n".join(lines))
+
+
+def _steps(whole: RunOutline) -> list[str]:
+    rows, before = [], None
+    for number, part in enumerate(whole.steps, start=1):
+        step = part.step
+        phase = "" if step.phase is before else step.phase.name
+        hosts = where(whole, part) + (", NO UNDO" if step.stays else "")
+        rows.append((phase, f"{number:2}", step.name(), hosts))
+        before = step.phase
+    return [line for row in Screen.current().table(rows, "  ") for line in row]
+
+
+def _facts(whole: RunOutline, checked: Checked, estimate: str) -> Iterator[Row]:
+    """Yield what only some restores have."""
+    plan = whole.plan
+    for label, text in (*addresses.rows(plan), *(fresh_hosts.rows(plan) if plan.fresh_hosts else ())):
+        yield Row(label.capitalize(), text)
+    if checked.sha256:
+        yield Row("sha256", checksum(whole, checked))
+    yield Row("Time", estimate)
+    yield from (Row("Disks", found.saw) for found in checked.findings if _is_doubt(found))
+
+
+def _is_doubt(found: Finding) -> bool:
+    """Return True for a note, which is no warning, about a disk that is unusable or that no other one confirms."""
+    if found.check != WhatIsLost.id() or found.severity != "ok":
+        return False
+    return found.data.get("usable") is False or found.data.get("confirmed_by") == []

@@ -1,0 +1,175 @@
+"""What a restore puts at stake: the source and its age, the loss, newer data, and whether a rollback is possible."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import UTC, datetime
+from typing import Any
+
+from runbook.base.errors import NextStep
+from runbook.base.layout import Screen
+from runbook.base.text import duration, listed, utc
+from runbook.checks.preflight.data_loss import WhatIsLost
+from runbook.checks.preflight.newest_data import FollowedLogEnd, SnapshotChoice
+from runbook.checks.preflight.restore_needed import RestoreNeeded
+from runbook.checks.preflight.rollback_requirements import WayBack
+from runbook.guidance import findings as finding_text
+from runbook.model.finding import NO_WAY_BACK, Finding
+from runbook.model.plan import Plan
+from runbook.model.step import RunInputs
+from runbook.snapshots import changes
+from runbook.snapshots.changes import EFFECTS, VERBS
+from runbook.view.preview.stakes import NONE_KNOWN, Row, Stakes, cluster, labelled, newer_data
+
+LABEL = 17
+KINDS = 3
+"""Rows for each effect."""
+NAMES = 4
+"""Names in a row about Jobs, access, namespaces or volumes."""
+NAMED = {
+    "namespaces-gone": ("Namespaces", "gone afterwards: {}"),
+    "namespaces-back": ("Namespaces", "back again: {}"),
+    "volumes-gone": ("Volumes", "unknown afterwards, but their data stays: {}"),
+    "volumes-back": ("Volumes", "back again, but their data may be gone: {}"),
+    "jobs": ("May run again", "{}"),
+    "access-back": ("Valid again", "{}"),
+    "access-changed": ("Valid again", "the earlier content of {}"),
+}
+"""Label and text for the findings that name objects."""
+UNNAMED = "every account, binding and Secret that was deleted since"
+DOUBTFUL = "perhaps only until the API servers start: see the warning above"
+NEWER = {
+    "newer-log": "in the store's shipped log",
+    "newer-suspect": "in a suspect snapshot",
+    "newer-faulty": "in a faulty backup",
+    "later-release": "in files of a later release",
+    "behind": "in another member's log",
+    "passed-over": "on another member's disk",
+    "given-up": "on the other side of a split brain",
+    "other-history": "perhaps on a member that has diverged",
+}
+"""Where newer data is, by the ID of the warning or note about the choice of the source."""
+OF_DATA = {check.id() for check in (RestoreNeeded, SnapshotChoice, WhatIsLost, WayBack)}
+"""Checks whose warnings come last."""
+
+
+def stakes(plan: Plan, bound: RunInputs, findings: Sequence[Finding], screen: Screen, kinds: int = KINDS) -> Stakes:
+    """Sort the findings of the first checks. ``kinds``: the most rows for each effect in the table of objects."""
+    lost = [f for f in findings if f.check == WhatIsLost.id()]
+    figures = next((f for f in lost if "taken" in f.data or "created" in f.data), None)
+    data = figures.data if figures else {}
+    told = [f for f in lost if f is figures or "about" in f.data]
+    warnings = [f for f in finding_text.to_read(findings) if f not in told and not f.has(NO_WAY_BACK)]
+    newer = [f for f in warnings if _newer(f)]
+    rest = [f for f in warnings if f not in newer]
+    advice = figures.do if figures else ""
+    objects = [
+        *(_table(screen, data, kinds) if "kinds" in data else ()),
+        *labelled(screen, _named(lost, counted="kinds" in data and not data.get("at_least")), LABEL),
+        *labelled(screen, [Row("Not counted" if "created" in data else "No count", data.get("why", ""))], LABEL),
+        *(_listing(screen, plan, lost) if any(data.get(verb) for verb in VERBS) else []),
+    ]
+    summary = [
+        cluster(plan, bound),
+        Row("Source", plan.restore.snapshot.shown),
+        Row("Age", _age(data, _revision(lost))),
+        Row("You lose", _loss(data)),
+        newer_data(newer, map(_newer, newer)) if newer else Row("Newer data", advice or NONE_KNOWN),
+        Row("Rollback", _rollback(plan, findings, data)),
+    ]
+    return Stakes(
+        [f for f in rest if f.check not in OF_DATA], [f for f in rest if f.check in OF_DATA], summary, objects
+    )
+
+
+def _newer(found: Finding) -> str:
+    """Return where the newer data is that a warning is about; "" for any other warning."""
+    if found.check == FollowedLogEnd.id():
+        return "on the members' disks"
+    if "beside" in found.data:
+        return f"in the running etcd on {found.data['beside']}"
+    return NEWER.get(found.data.get("id") or found.data.get("note", ""), "")
+
+
+def _revision(lost: Sequence[Finding]) -> int | None:
+    """Return the revision of a snapshot that was built from a log."""
+    return next((f.data["revision"] for f in lost if f.data.get("note") == "moment"), None)
+
+
+def _age(data: Mapping[str, Any], revision: int | None) -> str:
+    at = f", at revision {revision}" if revision else ""
+    if not data.get("taken"):
+        return f"unknown{at}"
+    taken = datetime.fromisoformat(data["taken"])
+    age = duration(max(0, round((datetime.now(UTC) - taken).total_seconds())))
+    return f"{age} ({utc(taken)}{', by the date of the file' if data.get('dated') else ''}){at}"
+
+
+def _loss(data: Mapping[str, Any]) -> str:
+    if data.get("salvaged"):
+        return "what the warnings above name, and perhaps more"
+    everything = "every change that is newer than the source"
+    if not isinstance(data.get("created"), int):
+        return everything
+    effects = changes.effects(data)
+    if data.get("at_least"):
+        return f"{everything}; at least {effects}" if effects else everything
+    return effects or "no object so far; Leases and events are not counted"
+
+
+def _rollback(plan: Plan, findings: Sequence[Finding], data: Mapping[str, Any]) -> str:
+    if plan.fresh_hosts:
+        return "only empties the new machines again: they have no old data"
+    if data.get("salvaged") or any(f.has(NO_WAY_BACK) for f in findings):
+        return "IMPOSSIBLE once the API servers start: no host has intact old data"
+    if any(f.check == WayBack.id() for f in finding_text.to_read(findings)):
+        return DOUBTFUL
+    return "possible with `runbook rollback`, until you type `runbook finish`"
+
+
+def _table(screen: Screen, data: Mapping[str, Any], most: int) -> Iterator[str]:
+    """Yield a row for each effect and kind, with the count and the first names that fit."""
+    rows = []
+    for verb in (verb for verb in VERBS if data[verb]):
+        kinds = data["kinds"][verb]
+        kinds = kinds if len(kinds) <= most else kinds[: most - 1]
+        own = [(kind["count"], kind["kind"], kind) for kind in kinds]
+        if rest := data[verb] - sum(count for count, *_ in own):
+            others = [kind["kind"] for kind in data["kinds"][verb][len(kinds) :]]
+            own.append((rest, "of other kinds" if own else "objects", {"count": len(others), "names": others}))
+        rows += [("" if number else EFFECTS[verb].capitalize(), *row) for number, row in enumerate(own)]
+    digits = max((len(str(count)) for _, count, _, _ in rows), default=0)
+    width = min(24, max((len(kind) for _, _, kind, _ in rows), default=0))
+    for label, count, kind, names in rows:
+        start = f"{label:{LABEL}}{count:{digits}} {kind:{width}}  "
+        yield (start + _fitting(names, (screen.columns or 100) - len(start))).rstrip()
+
+
+def _fitting(found: Mapping[str, Any], room: int) -> str:
+    """Return as many names as fit. The first one is cut if it must be."""
+    names = found["names"]
+    for count in range(len(names), 0, -1):
+        text = listed([*names[:count], *(["…"] if count < found["count"] else [])])
+        if len(text) <= room:
+            return text
+    return f"{names[0][: room - 1]}…" if names and room > 1 else ""
+
+
+def _named(lost: Sequence[Finding], *, counted: bool) -> list[Row]:
+    found = {f.data["about"]: f.data for f in lost if "about" in f.data}
+    rows = [Row(NAMED[about][0], NAMED[about][1].format(changes.some(data, NAMES))) for about, data in found.items()]
+    return rows if counted or "access-back" in found else [*rows, Row("Valid again", UNNAMED)]
+
+
+def _listing(screen: Screen, plan: Plan, lost: Sequence[Finding]) -> list[str]:
+    """Return the command that lists every object. A moment is given by its revision, because the log goes on."""
+    source, file = plan.restore.snapshot, str(plan.file)
+    word = source.shown if source.supplied or source.node else str(source.path)
+    if source.recovery:
+        revision = _revision(lost)
+        place, _, query = source.source.partition("?")
+        options = [pair for pair in query.split("&") if pair and not pair.startswith(("until=", "force="))]
+        word = f"{place}?{'&'.join([*options, f'until={revision}'])}" if revision else source.source
+    words = ["runbook", "snapshot", "diff", word, file, *(["--plan", file] if "://" in word else [])]
+    return screen.commands([NextStep(shlex.join(words), "lists every object")])

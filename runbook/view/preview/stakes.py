@@ -1,0 +1,100 @@
+"""What a plan puts at stake: the end of `preview --check`, and the lines above the confirmation prompt.
+
+What matters least comes first, because the responder sees the end.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+
+from runbook.base.layout import Screen
+from runbook.base.text import listed, printable
+from runbook.guidance import findings as finding_text
+from runbook.model.finding import LATER, Finding
+from runbook.model.plan import Plan
+from runbook.model.step import RunInputs
+
+LABEL = 12
+ROWS = 10
+"""Rows for the summary. With the question and an empty line, they are the last twelve before the prompt."""
+NONE_KNOWN = "none is known"
+
+
+@dataclass(frozen=True)
+class Row:
+    """One fact. ``short`` takes the place of ``text`` if the summary is too tall.
+
+    ``tells`` are the warnings that ``text`` contains. If the row is shortened, they stand above the summary.
+    """
+
+    label: str
+    text: str
+    short: str = ""
+    tells: Sequence[Finding] = ()
+
+
+@dataclass(frozen=True)
+class Stakes:
+    """The parts, in the order of the screen. ``objects`` are formatted lines; ``of_data`` are warnings."""
+
+    warnings: Sequence[Finding]
+    of_data: Sequence[Finding]
+    summary: Sequence[Row]
+    objects: Sequence[str] = field(default_factory=list)
+
+    def lines(self, screen: Screen) -> list[str]:
+        """Return all parts. Nothing is left out to fit the screen."""
+        summary, moved = self._fitted(screen)
+        above = [
+            *_warnings(screen, sorted(self.warnings, key=lambda found: not found.has(LATER))),
+            *self.objects,
+            *_warnings(screen, [*self.of_data, *moved]),
+        ]
+        return [*above, "", *labelled(screen, summary)] if above else labelled(screen, summary)
+
+    def reminder(self, screen: Screen) -> str:
+        """Return the sentence that points to the warnings above the summary; "" if there are none."""
+        _, moved = self._fitted(screen)
+        count = len(finding_text.grouped([*self.warnings, *self.of_data, *moved]))
+        if count == 1:
+            return "Read the warning above."
+        return f"Read the {count} warnings above." if count else ""
+
+    def _fitted(self, screen: Screen) -> tuple[list[Row], list[Finding]]:
+        """Shorten one row after the other until the summary fits. Return it, and the warnings that it has lost."""
+        rows = list(self.summary)
+        moved: list[Finding] = []
+        for at, row in enumerate(rows):
+            if row.short and screen.rows(labelled(screen, rows)) > ROWS:
+                rows[at] = Row(row.label, row.short)
+                moved += row.tells
+        return rows, moved
+
+
+def labelled(screen: Screen, rows: Iterable[Row], width: int = LABEL) -> list[str]:
+    """Return the wrapped texts. A label is left out if it is that of the row before."""
+    lines, before = [], ""
+    for row in rows:
+        lines += screen.labelled(row.label if row.label != before else "", printable(row.text), width)
+        before = row.label
+    return lines
+
+
+def cluster(plan: Plan, bound: RunInputs) -> Row:
+    """Return the row with the cluster's name and its hosts."""
+    there = [node for node in plan.nodes if node.name not in bound.absent]
+    absent = f"; without {listed(bound.absent)}" if bound.absent else ""
+    whole = listed(node.host if node.host == node.name else f"{node.name} ({node.host})" for node in there)
+    return Row("Cluster", f"{plan.name}: {whole}{absent}", f"{plan.name}: {listed(n.host for n in there)}{absent}")
+
+
+def newer_data(warnings: Sequence[Finding], places: Iterable[str]) -> Row:
+    """Return the row for warnings about newer data. ``places`` say in a few words where that data is."""
+    whole = "; ".join(text for group in finding_text.grouped(warnings) for text in (group.said, group.do) if text)
+    return Row("Newer data", whole, f"{listed(dict.fromkeys(places))}: see the warning above", warnings)
+
+
+def _warnings(screen: Screen, findings: Sequence[Finding]) -> list[str]:
+    lines = finding_text.as_lines(finding_text.grouped(findings))
+    return [row for line in lines for row in screen.wrapped(line.removeprefix("  "))]
