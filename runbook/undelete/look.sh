@@ -20,10 +20,12 @@ if [ -n "$dir" ]; then
   gzip -t "$dir/objects.gz" && indexed item || exit
   [ ! -f "$dir/created" ] || sed "s/^/created$tab/" "$dir/created" || exit
 fi
-# An aggregated API that is down makes kubectl fail, after it has printed all other kinds. The core group must be there.
+# An aggregated API that is down makes kubectl fail, after it has printed all other kinds. Its error names the groups.
+failed=
 table=$("$@" api-resources --no-headers --verbs=list,delete) || {
   code=$?
   [ "$code" = 1 ] && printf '%s\n' "$table" | grep -q ' v1  *false  *Namespace *$' || exit "$code"
+  failed=$("$@" api-resources 2>&1 >/dev/null | grep -o -E '[a-z0-9.-]+/v[0-9][a-z0-9]*: ') || exit
 }
 served=$(printf '%s\n' "$table" | awk 'NF {
   group = $(NF - 2) ~ /\// ? "." $(NF - 2) : ""
@@ -37,6 +39,17 @@ for field in namespace name uid creationTimestamp deletionTimestamp finalizers o
   meta=$meta'{"\t"}{.metadata.'$field'}'
 done
 printf '%s\n' "$scopes" | while IFS=$tab read -r depth kinds namespace; do
+  for group in $failed; do
+    group=${group%/*}
+    case $depth,$kinds, in
+      optional,*) continue ;;
+      *."$group",*) ;;
+      *,\*,*) case $group in *metrics.k8s.io) continue ;; esac ;; # these store no objects
+      *) continue ;;
+    esac
+    echo "the API group $group does not answer, so its objects cannot be listed; see kubectl get apiservices" >&2
+    exit 1
+  done
   resources=$(printf '%s\n' "$served" | awk -v kinds=",$kinds," -v within="$namespace" '
     index(kinds, "," $2 ",") || (index(kinds, ",*,") && $3 !~ /^events($|\.events\.k8s\.io$)/ && (within == "" || $5 == "true")) {
       printf "%s%s", comma, $3 ($3 ~ /\./ ? "" : ".v1."); comma = ","

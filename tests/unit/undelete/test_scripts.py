@@ -12,8 +12,9 @@ from runbook.undelete import sight
 CORE, APPS = "namespaces ns v1 false Namespace", "deployments deploy apps/v1 true Deployment"
 
 
-def kubectl(table=CORE, code=0):
-    return "sh", "-c", f'[ "$0" = get ] || {{ echo "{table}"; exit {code}; }}; echo "listed $1"'
+def kubectl(table=CORE, code=0, down="metrics.k8s.io"):
+    error = f"error: unable to retrieve the complete list of server APIs: {down}/v1beta1: stale" if code else ""
+    return "sh", "-c", f'[ "$0" = get ] || {{ echo "{table}"; echo "{error}" >&2; exit {code}; }}; echo "listed $1"'
 
 
 def run(script, *words):
@@ -41,6 +42,21 @@ def test_a_look_fails_with_each_call_of_a_program(tmp_path, program):
 @pytest.mark.parametrize(("table", "code", "ends"), [(CORE, 1, 0), (APPS, 1, 1), (CORE, 137, 137), ("", 0, 1)])
 def test_a_partial_list_of_kinds_needs_the_core_group(table, code, ends):
     assert run(sight.LOOK, "", "", "meta\tNamespace\t", *kubectl(table, code)).returncode == ends
+
+
+@pytest.mark.parametrize(
+    ("scope", "down", "ends"),
+    [
+        ("meta\tNamespace", "shop.io", 0),
+        ("meta\tBook.shop.io,Namespace", "shop.io", 1),
+        ("meta\t*", "shop.io", 1),
+        ("meta\t*", "custom.metrics.k8s.io", 0),
+        ("optional\t*", "shop.io", 0),
+        ("meta\tNamespace", "", 1),
+    ],
+)
+def test_a_group_that_is_down_is_not_taken_for_empty(scope, down, ends):
+    assert run(sight.LOOK, "", "", f"{scope}\t", *kubectl(CORE, 1, down)).returncode == ends
 
 
 def test_changes_fail_with_awk(tmp_path):
