@@ -24,14 +24,15 @@ parts_of_paths() {
     [ -n "$paths" ] || break
   done
 }
-# Argument: etcd's data directory. Copies lines that end with an absolute path. If an unprivileged account could have
+# Arguments: etcd's data directory, and the ID of its user, which counts also if that directory is gone.
+# Copies lines that end with an absolute path. If an unprivileged account could have
 # written that file, a folder above it or a link on the way, the line gets `exposed`, the reason and a tab in front.
 # In a sticky folder, nobody can replace another's file.
 mark_exposed() {
   lines=$(cat)
   [ -n "$lines" ] || return 0
   {
-    for user in $(privileged_users "$1" "$1/member" | sort -u); do
+    for user in $({ echo "$2"; privileged_users "$1" "$1/member"; } | sort -u); do
       printf 'user\t%s\t%s\n' "$user" "$(private_group "$user")"
     done
     printf '%s\n' "$lines" | parts_of_paths

@@ -1,11 +1,11 @@
-# Arguments: etcd's data directory, then directories. Prints the newest files in these and their folders: seconds since
-# the epoch, bytes, path. See writers.sh for the mark of those that others could have written.
+# Arguments: etcd's data directory and user ID, then directories. Prints the newest files in these and their folders:
+# seconds since the epoch, bytes, path. See writers.sh for the mark of those that others could have written.
 # Also prints "broken" and the path of each link that leads nowhere, or to an empty folder such as a mount point,
 # and the disks that are not mounted there; see mounts.sh.
 
 export LC_ALL=C
-data=$1 unprintable='*[[:cntrl:]]*'
-shift
+data=$1 etcd_user=$2 unprintable='*[[:cntrl:]]*'
+shift 2
 search() {
   for top in "$@"; do
     for link in "$top" "$top"/*; do
@@ -16,7 +16,10 @@ search() {
   done
   find -L "$@" -maxdepth 3 \( -name member -o -path "$unprintable" \) -prune -o -type l -exec stat -c 'broken %n' {} + \
     -o -type f ! -name '*.log' ! -name '*.json' -exec stat -L -c '%Y %s %n' {} + 2> /dev/null |
-    sort -rn | awk '$1 == "broken" ? links++ < 2000 : files++ < 2000'
+    sort -rn
 }
 
-found=$(search "$@") && printf '%s\n' "$found" | mark_exposed "$data" && unmounted_around "$@"
+found=$(search "$@") &&
+  found=$(printf '%s\n' "$found" | mark_exposed "$data" "$etcd_user") && printf '%s\n' "$found" |
+  awk '/(^|\t)broken / ? links++ < 2000 : ($1 == "exposed" ? exposed++ < 2000 : files++ < 2000)' &&
+  unmounted_around "$@"

@@ -187,6 +187,11 @@ class HostSurvey:
         return self.member.name if self.member else ""
 
     @property
+    def etcd_user(self) -> int:
+        """The ID of the user as whom etcd is set to run."""
+        return (self.member.user or 0) if self.member else 0
+
+    @property
     def paths(self) -> Paths:
         """The host's paths, with kubeadm's defaults for those that the manifest does not name."""
         usual, words = Paths(), self.looked.words
@@ -396,7 +401,9 @@ def round_three(
             mine["snapshot"] = asks.snapshot_status(n, snapshot[1], 30)
         # Last, also among the parallel questions: a dead mount may hang.
         mine["backups"] = replace(
-            script(asks.BACKUPS, s.paths.data_dir, *asks.DIRECTORIES, timeout=asks.QUICK), parallel=True, large=True
+            script(asks.BACKUPS, s.paths.data_dir, str(s.etcd_user), *asks.DIRECTORIES, timeout=asks.QUICK),
+            parallel=True,
+            large=True,
         )
     return found
 

@@ -90,7 +90,10 @@ def examine(plan: Plan, draft: Draft, seen: Sequence[HostSurvey], options: Optio
             setup=setup_of(plan),
         )
         tell("etcd's member list")
-        answers = _ask(hosts, {n.name: _of_member(n, m, prefix) for n, m in zip(nodes, cluster.members, strict=True)})
+        answers = _ask(
+            hosts,
+            {n.name: _of_member(n, m, prefix, hosts_of[m.name]) for n, m in zip(nodes, cluster.members, strict=True)},
+        )
         visit = Visit(plan, draft, seen, hosts, nodes, hosts_of, answers, prefix, options.since, tell, facts)
         visit = replace(visit, deep=options.deep, monitor=options.monitor)
         try:
@@ -163,9 +166,9 @@ def _ask(hosts: Hosts, asked: Mapping[str, Mapping[str, Command]]) -> dict[str, 
     return {name: dict(zip(asked[name], results, strict=True)) for name, results in got.items()}
 
 
-def _of_member(n: Target, m: Member, prefix: str) -> dict[str, Command]:
+def _of_member(n: Target, m: Member, prefix: str, seen: HostSurvey) -> dict[str, Command]:
     patient = questions.QUICK * SECOND_CHANCE
-    asked = {"set aside": other_data.question(n), "location": data_location.question(n.node)}
+    asked = {"set aside": other_data.question(n, seen.etcd_user), "location": data_location.question(n.node)}
     if m.answers:
         asked["config"] = questions.etcdctl(n, *setup_of(n.plan).question(prefix), timeout=patient, form="simple")
     if m.serves and not m.learner:

@@ -44,9 +44,9 @@ VERIFIED = 6
 """The most directories that are copied and verified, those with the highest revisions."""
 
 
-def question(n: Target) -> Command:
+def question(n: Target, etcd_user: int) -> Command:
     """Return the question for the directories that may have a member's data."""
-    return script(FIND, n.node.paths.data_dir, *kept_snapshots.workspaces(n.node))
+    return script(FIND, n.node.paths.data_dir, str(etcd_user), *kept_snapshots.workspaces(n.node))
 
 
 def marks_of_snapshot(cluster: Cluster, disks: Sequence[HostDisk]) -> Marks | None:

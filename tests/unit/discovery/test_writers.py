@@ -22,7 +22,7 @@ from tests.fake.sessions import plan
 from tests.unit.snapshots.test_foreign import GOOD
 from tests.unit.triage.sketches import cluster
 
-LOGIN, ETCD, OTHER = 54321, 54322, 54323
+LOGIN, ETCD, CONFIGURED, OTHER = range(54321, 54325)
 FILE = "backup/app/etcd.db"
 LINKED = f"mkdir -p far/away; mv {FILE} far/away; ln -s away/ far/hop; ln -s ../../far/hop/etcd.db {FILE}"
 
@@ -42,7 +42,7 @@ def ask(script, *words):
 
 
 def search(root):
-    return ask(questions.BACKUPS, root / "etcd", root / "backup")
+    return ask(questions.BACKUPS, root / "etcd", str(CONFIGURED), root / "backup")
 
 
 @pytest.mark.parametrize(
@@ -64,6 +64,7 @@ def search(root):
         as_root("chmod -R g+w backup", ""),
         as_root(f"chown -R {LOGIN} backup", ""),
         as_root(f"chown -R {ETCD} backup etcd", ""),
+        as_root(f"chown -R {CONFIGURED} backup; rmdir etcd", ""),
     ],
 )
 def test_the_file_its_folders_and_its_links_count(tmp_path, monkeypatch, change, blamed):
@@ -74,6 +75,12 @@ def test_the_file_its_folders_and_its_links_count(tmp_path, monkeypatch, change,
     if blamed:
         assert f"{blamed} " in seen.exposed_backups[0].exposed
         assert f"host://m1{tmp_path}/{FILE}" in next(missed_backups([seen]))
+
+
+@pytest.mark.slow
+def test_many_newer_files_of_others_hide_no_backup(tmp_path):
+    prepare(tmp_path, f"touch -d @1 {FILE}; mkdir -m 777 backup/open; cd backup/open; seq 2001 | xargs touch")
+    assert [one.path for one in questions.backups(search(tmp_path)) if not one.exposed] == [f"{tmp_path}/{FILE}"]
 
 
 def test_an_acl_counts(tmp_path):
@@ -99,7 +106,7 @@ def test_a_name_is_not_taken_for_two_lines(tmp_path, separator):
 def test_copied_directories_and_kept_snapshots_too(tmp_path, part):
     prepare(tmp_path, "mkdir -m 777 runs; touch runs/snapshot.db")
     prepare(tmp_path, f"mkdir etcd/old; cd etcd/old; mkdir snap wal; touch snap/db wal/0.wal; chmod o+w ./{part}")
-    said = ask(other_data.FIND.replace(" /root /tmp /var/tmp /home/*", ""), tmp_path / "etcd", tmp_path / "runs")
+    said = ask(other_data.FIND.replace(" /root /tmp /var/tmp /home/*", ""), tmp_path / "etcd", "0", tmp_path / "runs")
     own = Result(0, "\n".join(line for line in said.out.splitlines() if str(tmp_path) in line))
     assert [bool(line.exposed) for line in writers.lines(own.out)] == [True, True]
     nodes = [Target(plan(), RunInputs(), plan().nodes[0])]

@@ -33,7 +33,7 @@ def test_it_is_offered_unless_it_is_empty_damaged_or_older(tmp_path: Path) -> No
         whole = m.snapshot().read_bytes()
     file.touch()
     find = other_data.FIND.replace(" /root /tmp /var/tmp /home/*", "")
-    said = subprocess.check_output(["sh", "-c", find, "x", tmp_path / "etcd", tmp_path / "runs"], text=True)
+    said = subprocess.check_output(["sh", "-c", find, "x", tmp_path / "etcd", "0", tmp_path / "runs"], text=True)
 
     def source(content: bytes, given: int = 0) -> str:
         file.write_bytes(content)

@@ -33,7 +33,7 @@ def test_renamed_and_copied_directories_are_found(tmp_path: Path) -> None:
         (tmp_path / place / "snap").mkdir(parents=True)
         (tmp_path / place / "snap/db").touch()
     own_places = other_data.FIND.replace(" /root /tmp /var/tmp /home/*", "")
-    found = subprocess.check_output(["sh", "-c", own_places, "x", tmp_path / "etcd"], text=True).splitlines()
+    found = subprocess.check_output(["sh", "-c", own_places, "x", tmp_path / "etcd", "0"], text=True).splitlines()
     assert {path for path in found if path.startswith(str(tmp_path))} == {str(tmp_path / place) for place in wanted}
 
 
