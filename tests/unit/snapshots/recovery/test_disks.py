@@ -364,7 +364,8 @@ def test_a_log_that_was_being_written_is_read_again(members: list[Member]) -> No
 
         disk._wal = half_written
         disk.read_log()
-        assert (next(reads), disk.log.last_index, disk.verify().state) == (2, whole.last_index, "verified")
+        # Two attempts, and the search for a hole behind the end.
+        assert (next(reads), disk.log.last_index, disk.verify().state) == (3, whole.last_index, "verified")
 
 
 def test_members_that_round_a_short_lease_up_agree() -> None:
