@@ -70,6 +70,17 @@ def _output_of_an_idle_machine(monkeypatch: pytest.MonkeyPatch) -> None:
     set_waits(monkeypatch, first_notice=3600.0, idle_reader=30.0)
 
 
+@pytest.fixture(scope="session", autouse=True)
+def _unlike_hosts(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Every lab gets the systems of ``tests/lab/systems.py``, unless its test passes ``layers``."""
+    with pytest.MonkeyPatch.context() as patch:
+        if any(item.get_closest_marker("lab") for item in request.session.items):
+            from tests.lab import systems  # the fast tests need not import the lab
+
+            systems.give_to_all_labs(patch)
+        yield
+
+
 @pytest.fixture(autouse=True)
 def _golden_file(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> None:
     golden.begin(request.node, tmp_path_factory.getbasetemp())

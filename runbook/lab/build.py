@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import re
 import subprocess
@@ -36,6 +37,7 @@ def build(
     wait: float,
     etcd: str,
     shared: Mapping[str, str],
+    layers: Sequence[str],
 ) -> None:
     """Do all of `Lab.up`. If the lab does not boot, nothing is left."""
     require_root_on_linux()  # before anything is downloaded or built
@@ -61,6 +63,7 @@ def build(
                 "wal_dir": wal_dir,
                 "units": units,
                 "user": user,
+                "layers": dict(zip((host.name for host in hosts), itertools.cycle(layers))),
                 "disk": disk,
                 "etcd": tools.etcd_version(),
             }

@@ -271,6 +271,7 @@ class LabHandle:
             "link": host.link,
             "ip": host.ip,
             "plugged": not self.layout.unplugged(host.name).exists(),
+            "layer": self.spec.get("layers", {}).get(host.name, ""),
             "disk": self.layout.disk(host.name),
             "base": self.layout.base,
             "binds": self.spec["binds"],

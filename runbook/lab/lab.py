@@ -33,6 +33,7 @@ class Lab(LabHandle):
         etcd: str = "",
         names: Sequence[str] = (),
         shared: Mapping[str, str] | None = None,
+        layers: Sequence[str] = (),
     ) -> Self:
         """Build and boot a lab, and wait until it is healthy (at most `wait` seconds; 0: do not wait).
 
@@ -43,12 +44,24 @@ class Lab(LabHandle):
         `units`, systemd runs "etcd", or "all" of the control plane.
 
         `names` are valid host names for all hosts, workers last. `shared` maps a path below `layout.SHARED` to a
-        directory of this machine, which every host can read there.
+        directory of this machine, which every host can read there. `layers` are directories with other programs
+        in `usr`, which the hosts take in turn; "" for none.
         """
         lab = cls(name)
         check(nodes, workers, wal_dir, user, disk, api_hosts)
         hosts = make_hosts(nodes, workers, names, api_hosts)
-        build(lab, hosts, wal_dir=wal_dir, units=units, user=user, disk=disk, wait=wait, etcd=etcd, shared=shared or {})
+        build(
+            lab,
+            hosts,
+            wal_dir=wal_dir,
+            units=units,
+            user=user,
+            disk=disk,
+            wait=wait,
+            etcd=etcd,
+            shared=shared or {},
+            layers=layers,
+        )
         return lab
 
     def wait_healthy(self, timeout: float = 60.0) -> None:

@@ -42,7 +42,7 @@ LONGEST = 1800
 def go_program(name: str) -> Path:
     """One of the programs that are built with Go. Raises Missing."""
     pins = (HERE / "gosource/go.mod").read_bytes() + (HERE / "gosource/go.sum").read_bytes()
-    return _made("go-" + name, pins, lambda to: _go(name, to)) / name
+    return made("go-" + name, pins, lambda to: _go(name, to)) / name
 
 
 def azurite() -> list[str]:
@@ -51,7 +51,7 @@ def azurite() -> list[str]:
     if not node or not npm:
         raise Missing("Azurite needs Node.js, and there is no node and npm on PATH (Debian: apt-get install npm)")
     source = HERE / "npmsource"
-    tree = _made("azurite", (source / "package-lock.json").read_bytes(), lambda to: _npm(npm, source, to))
+    tree = made("azurite", (source / "package-lock.json").read_bytes(), lambda to: _npm(npm, source, to))
     return [str(node), str(tree / "node_modules/azurite/dist/src/blob/main.js")]
 
 
@@ -61,7 +61,7 @@ def minio() -> Path:
         return Path(own)
     otherwise = "set RUNBOOK_TEST_MINIO to a minio program"
     install = partial(condaforge.install, "MinIO", [MINIO], ["minio"], otherwise=otherwise)
-    return _made("minio", MINIO.sha256.encode(), install) / "minio"
+    return made("minio", MINIO.sha256.encode(), install) / "minio"
 
 
 def ceph() -> Path:
@@ -71,7 +71,7 @@ def ceph() -> Path:
 
 def debian(name: str, suite: str, packages: list[str]) -> Path:
     """The tree with packages of another release of Debian, and all that they depend on. Raises Missing."""
-    return _made(name, " ".join(packages).encode(), partial(_unpack, name, suite, packages))
+    return made(name, " ".join(packages).encode(), partial(_unpack, name, suite, packages))
 
 
 def _unpack(name: str, suite: str, packages: list[str], to: Path) -> None:
@@ -80,7 +80,7 @@ def _unpack(name: str, suite: str, packages: list[str], to: Path) -> None:
             _run(["dpkg-deb", "-x", str(deb), str(to)], to, dict(os.environ))
 
 
-def _made(name: str, pins: bytes, make: Callable[[Path], None]) -> Path:
+def made(name: str, pins: bytes, make: Callable[[Path], None]) -> Path:
     """The directory below the cache, made where it is not there yet, or was made of other sources."""
     cache = cache_dir() / "stores"
     home = cache / name

@@ -14,6 +14,7 @@ import stat
 import struct
 import subprocess
 import sys
+import uuid
 from typing import Any
 
 from runbook.lab.guest import kernel
@@ -111,7 +112,7 @@ def build_root(spec: dict[str, Any]) -> None:
     disk = spec["disk"]
     root = os.path.join(disk, "root")
     kernel.make_private()
-    layers = f"lowerdir={spec['base']}:/,upperdir={disk}/upper,workdir={disk}/work"
+    layers = f"lowerdir={':'.join(lower_layers(spec))},upperdir={disk}/upper,workdir={disk}/work"
     # As on any real disk: redirect_dir allows renaming a directory from a lower layer, and with xino a directory has
     # the same inode number after a boot.
     kernel.mount(f"disk-{spec['name']}", root, "overlay", 0, f"{layers},redirect_dir=on,index=off,metacopy=off,xino=on")
@@ -122,7 +123,28 @@ def build_root(spec: dict[str, Any]) -> None:
     make_devices(os.path.join(root, "dev"))
     kernel.mount("proc", os.path.join(root, "proc"), "proc", kernel.MS_NOSUID | kernel.MS_NODEV)
     kernel.mount("sysfs", os.path.join(root, "sys"), "sysfs", kernel.MS_NOSUID | kernel.MS_NODEV | kernel.MS_RDONLY)
+    make_boot_id(root)
     kernel.pivot_root(root)
+
+
+def lower_layers(spec: dict[str, Any]) -> list[str]:
+    """Return the read-only layers, topmost first. The host's own is copied, because no layer may lie inside `/`."""
+    if not spec.get("layer"):
+        return [spec["base"], "/"]
+    copy = os.path.join(spec["disk"], "layer")
+    os.makedirs(copy, exist_ok=True)
+    kernel.mount("tmpfs", copy, "tmpfs", 0, "mode=0755")
+    subprocess.run(["cp", "-a", f"{spec['layer']}/usr", copy], check=True)
+    return [copy, spec["base"], "/"]
+
+
+def make_boot_id(root: str) -> None:
+    """Give this boot an ID of its own. The kernel has only one for all namespaces."""
+    path = os.path.join(root, "run/boot_id")
+    with open(path, "w", encoding="ascii") as file:
+        print(uuid.uuid4(), file=file)
+    os.chmod(path, 0o444)
+    kernel.bind(path, os.path.join(root, "proc/sys/kernel/random/boot_id"))
 
 
 def make_devices(dev: str) -> None:

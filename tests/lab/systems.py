@@ -1,0 +1,84 @@
+"""The hosts of a test's lab differ in their programs, as those of users do.
+
+``RUNBOOK_TEST_HOSTS`` is a number, which says which system comes first, or ``alike`` for this machine's programs on all
+hosts. ``python -m tests.lab.systems`` downloads the packages into the cache. Nothing is installed.
+"""
+
+from __future__ import annotations
+
+import inspect
+import os
+import shutil
+import sys
+from pathlib import Path
+
+from runbook.lab import Lab, programs, toolchain
+from tests.stores import building
+
+CHOICE, ALIKE = "RUNBOOK_TEST_HOSTS", "alike"
+DEFAULT = ALIKE
+_OF_TESTING = "sudo-rs rust-coreutils gawk bash grep sed util-linux findutils diffutils openssl iproute2 libpam-modules"
+
+
+def _copy_programs(tree: Path, layer: Path) -> None:
+    for directory in (tree / "usr/bin", *tree.glob("usr/lib/*-linux-gnu*")):
+        unused = shutil.ignore_patterns("gconv")
+        shutil.copytree(directory, layer / directory.relative_to(tree), symlinks=True, ignore=unused)
+
+
+def _gnu(layer: Path) -> None:
+    """As on Red Hat's systems: GNU awk, and bash as sh."""
+    with programs.locked(cache := programs.cache_dir() / "systems"):
+        _copy_programs(toolchain.unpacked(cache, "gawk", ["gawk"], purpose="GNU awk"), layer)
+    (layer / "usr/bin/awk").symlink_to("gawk")
+    (layer / "usr/bin/sh").symlink_to("bash")
+
+
+def _rust(layer: Path) -> None:
+    """As on Ubuntu 26.04: uutils and sudo-rs. They are from Debian's testing release, and bring its glibc."""
+    tree, own = building.debian("rust-host", "forky", _OF_TESTING.split()), layer / "usr/bin"
+    _copy_programs(tree, layer)
+    (own / "awk").symlink_to("gawk")
+    shutil.copy(tree / "usr/lib/cargo/bin/sudo", own)
+    (own / "sudo").chmod(0o4755)
+    for name in os.listdir(tree / "usr/lib/cargo/bin/coreutils"):
+        if name not in ("hostname", "kill", "uptime") and not (own / name).exists():  # those are from other packages
+            (own / name).hardlink_to(own / "coreutils")
+
+
+SYSTEMS = {"gnu": _gnu, "rust": _rust, "debian": None}
+
+
+def layer(name: str) -> str:
+    """Return the directory to lay over a host; "" for this machine's own programs. Raises Missing."""
+    make = SYSTEMS[name]
+    return str(building.made(f"layer-{name}", inspect.getsource(make).encode(), make)) if make else ""
+
+
+def chosen() -> list[str]:
+    """Return the systems in the order of the hosts."""
+    choice, names = os.environ.get(CHOICE) or DEFAULT, list(SYSTEMS)
+    if choice == ALIKE:
+        return ["debian"]
+    if not choice.isdecimal():
+        raise ValueError(f"{CHOICE} is {choice!r}; allowed: {ALIKE}, or a number")
+    first = int(choice) % len(names)
+    return names[first:] + names[:first]
+
+
+def give_to_all_labs(patch) -> None:
+    """Make the chosen systems the default of `Lab.up`. A failed test's output names them."""
+    up = Lab.up.__func__
+
+    def with_systems(cls, name=None, **options):
+        if "layers" not in options:
+            print("the hosts' systems, in turn:", *chosen(), file=sys.stderr)
+            options["layers"] = [layer(system) for system in chosen()]
+        return up(cls, name, **options)
+
+    patch.setattr(Lab, "up", classmethod(with_systems))
+
+
+if __name__ == "__main__":
+    for system in SYSTEMS:
+        print(f"{system}: {layer(system) or 'this machine'}")
