@@ -30,7 +30,7 @@ clusters:
   two-hosts-without-power: {do: [crash m1 m2], answer: restart, source: majority, also: [survivor], person: [boot m1 m2]}
   etcd-certificates-expired: {do: [expire_etcd m1 m2 m3, kill m1 m2 m3], answer: renew-certificates, source: renewal}
   api-client-certificate-expired: {nodes: 1, do: [expire_client m1, kill m1], answer: renew-certificates, source: renewal}
-  quota-exceeded: {nodes: 1, do: [exceed_quota m1], answer: clear-alarm, source: quota}
+  quota-exceeded: {nodes: 1, small: true, do: [exceed_quota m1], answer: clear-alarm, source: quota}
   corrupt-alarm-for-one: {do: [corrupt_alarm m3], answer: replace-member, source: corrupt}
   one-disk-wiped: {do: [stop m2, wipe m2, start m2], answer: replace-member, source: replace}
   one-database-overwritten: {do: [stop m3, overwrite-database m3, start m3], answer: replace-member, source: replace}

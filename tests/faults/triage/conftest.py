@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 import os
 from collections.abc import Iterator
 from pathlib import Path
@@ -11,18 +12,22 @@ from typing import Any
 import pytest
 
 from runbook.lab import Lab
+from runbook.triage.depth import SMALL
 from tests.faults.triage.damage import NAMESPACE
 from tests.faults.triage.kit import Responder, Up
 
 
 @pytest.fixture
 def up(tmp_path: Path) -> Iterator[Up]:
-    """A lab with the namespace payments. The key ``era`` is ``old`` in the snapshot, and ``kept`` in the cluster."""
+    """A lab with the namespace payments. The key ``era`` is ``old`` in the snapshot, and ``kept`` in the cluster.
+
+    As in production, each database is so large that triage only skims it, unless the test asks for ``small`` ones.
+    """
     name = f"triage{os.getpid()}"
 
-    def boot(**options: Any) -> Responder:
+    def boot(*, small: bool = False, **options: Any) -> Responder:
         desk = Responder(Lab.up(name, wait=180, **options), tmp_path)
-        desk.lab.fill()
+        desk.lab.fill(mb=0 if small else math.ceil(SMALL / len(desk.lab.nodes) / 2**20))
         desk.put(NAMESPACE, json.dumps({"metadata": {"name": "payments"}}))
         desk.put("era", "old")
         desk.lab.snapshot(desk.snapshot)

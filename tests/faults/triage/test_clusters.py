@@ -18,7 +18,7 @@ TABLE = yaml.safe_load(Path(__file__).with_name("clusters.yaml").read_text())
 def test_the_answer_is_right_and_its_commands_work(name: str, up: Up) -> None:
     row = TABLE["clusters"][name]
     assert row["source"] in TABLE["sources"]
-    desk = up(nodes=row.get("nodes", 3))
+    desk = up(nodes=row.get("nodes", 3), small=row.get("small", False))
     do(desk, *row["do"])
 
     snapshot = ("--snapshot", desk.snapshot) if row.get("snapshot") else ()

@@ -42,7 +42,7 @@ def test_the_faults_of_a_client(up: Up) -> None:
 
 
 def test_a_filled_quota_and_a_wrong_port_for_etcd(up: Up) -> None:
-    desk = up(nodes=1)
+    desk = up(nodes=1, small=True)
     for number in range(12):
         desk.put(f"/registry/example.com/reports/default/{number}", "x" * 100_000)
     on(desk, "m1", "systemctl stop kubelet; crictl pods -q | xargs -r crictl stopp")

@@ -148,6 +148,7 @@ def test_a_control_plane_was_reset(up: Up) -> None:
     found = desk.triage()
     assert found["recommended"] == "replace-member"
     assert {m["name"]: m["data"] for m in found["members"]} == {"m1": "missing", "m2": "intact", "m3": "intact"}
+    assert {m["verified_by"] for m in found["members"] if m["name"] != "m1"} == {"hashes"}, "their disks were skimmed"
     desk.follow(found["ways"]["replace-member"])
     desk.assert_whole()
     assert desk.triage()["recommended"] == "nothing"
