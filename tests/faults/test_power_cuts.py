@@ -1,0 +1,217 @@
+"""The scripts that move a host's data, manifests and certificates lose the page cache. Needs root, but boots no lab.
+
+The power fails before each `sync` of a script, which is then repeated, and must leave what it leaves without a cut. It
+fails again after the script, whose result must last. Each place has its own file system, so no sync covers another.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import hashlib
+import itertools
+import os
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+
+import runbook
+from tests.faults.loop_disk import MKFS, LoopDisk, Loss, NotOurs, cut_power, with_own_mounts
+
+pytestmark = pytest.mark.long
+RESTORE, REPAIR, PODS = "procedures/etcd/scripts", "procedures/etcd/repair/scripts", "supervisors/static_pods"
+SYNC = """#!/bin/sh
+read -r left < "$0.left"
+echo $((left - 1)) > "$0.left"
+[ "$left" != 0 ] || kill -9 0
+PATH=${PATH#*:} exec sync "$@"
+"""
+"""Kills the script, which has a session of its own, after so many calls."""
+FILES = """mkdir -p etc/manifests data/etcd/member/snap wal/wal var/runs/r
+echo old > data/etcd/member/snap/db; echo old > wal/wal/0.wal; echo old > wal/wal/1.wal
+echo pod > etc/manifests/etcd.yaml; echo old > etc/a.crt
+chmod 700 data/etcd/member; chmod 600 etc/a.crt; chown -R 7:7 data/etcd wal/wal etc/a.crt"""
+ETCDUTL = """mkdir -p /proc/self/fd/7/data/member/snap /proc/self/fd/8/data
+echo new > /proc/self/fd/7/data/member/snap/db; echo new > /proc/self/fd/8/data/0.wal"""
+VARYING = ("lock", "swapped")
+"""Files with a time or an inode number."""
+
+
+def script(*names):
+    return "".join((Path(runbook.__file__).parent / f"{name}.sh").read_text() for name in names)
+
+
+class Host:
+    def __init__(self, home, kind, loss):
+        self.home, self.loss = home, loss
+        self.disks = [LoopDisk(home / name, kind) for name in ("etc", "var", "data", "wal")]
+        self.manifests, self.data, self.wal = home / "etc/manifests", home / "data/etcd", home / "wal/wal"
+        self.run = home / "var/runs/r"
+        (home / "bin").mkdir()
+        (home / "bin/sync").write_text(SYNC)
+        (home / "bin/sync").chmod(0o755)
+        self.prepare(FILES)
+
+    def prepare(self, text):
+        """Make a change that no cut takes back."""
+        subprocess.run(["sh", "-ec", f"{text}\nsync -f etc var data wal"], cwd=self.home, check=True)
+
+    def files(self, scratch=()):
+        found = {}
+        for path in (path for disk in self.disks for path in disk.point.rglob("*")):
+            if any(map(path.is_relative_to, scratch)):
+                continue
+            seen, content = path.lstat(), path.read_bytes() if path.is_file() else None
+            content = content.endswith(b"\n") if path.name in VARYING else content
+            found[str(path.relative_to(self.home))] = oct(seen.st_mode), seen.st_uid, seen.st_gid, content
+        return found
+
+    def ends(self, text, arguments, syncs=-1):
+        """Run a script. Return False if it was killed, because it wanted more than so many syncs."""
+        (self.home / "bin/sync.left").write_text(f"{syncs}\n")
+        env = {**os.environ, "PATH": f"{self.home}/bin:{os.environ['PATH']}"}
+        argv = ["sh", "-c", text, "sh", *arguments]
+        done = subprocess.run(argv, env=env, cwd=self.home, capture_output=True, start_new_session=True, check=False)
+        assert done.returncode in (0, -signal.SIGKILL), done.stderr
+        return done.returncode == 0
+
+    def step(self, text, *arguments, first=None, scratch=()):
+        """``first``: the earlier commands of its step, which are repeated too.
+
+        ``scratch``: what the script removes without a sync. It may come back, and `finish` removes it.
+        """
+
+        def attempt(syncs=-1):
+            if first:
+                first()
+            return self.ends(text, arguments, syncs)
+
+        self.prepare("tar -cf before.tar etc var data wal")
+        assert attempt()
+        wanted = self.files(scratch)
+        for syncs in itertools.count():
+            self.prepare("find etc var data wal -mindepth 1 -delete; tar -xf before.tar")
+            if not (is_whole := attempt(syncs)):
+                cut_power(self.disks, self.loss)
+                assert attempt()
+            cut_power(self.disks, self.loss)
+            assert self.files(scratch) == wanted, f"after {syncs} syncs of {text[:200]}"
+            if is_whole:
+                return
+
+    def has(self, word, *paths):
+        assert [path.read_text() for path in paths] == [f"{word}\n"] * len(paths)
+
+    def serves(self, word):
+        self.has(word, self.data / "member/snap/db", self.wal / "0.wal")
+        assert (self.data / "member/snap/db").stat().st_uid == 7
+
+
+def restore_and_rollback(h):
+    lock, places, sha256 = h.home / "var/lock", (h.data, h.wal, "r"), hashlib.sha256(b"new\n").hexdigest()
+    h.prepare("rm -r var/runs")
+    before = h.files()
+    h.step(script(f"{RESTORE}/make_dir"), h.run, h.run / "commands")
+    h.step(script(f"{RESTORE}/lock"), lock, "r", "me", h.run, "v1")
+    h.prepare("echo new > var/runs/r/snapshot.db")
+    h.step(script(f"{RESTORE}/restore"), h.run, *places, sha256, "keep", "sh", "-ec", ETCDUTL)
+    h.step(script(f"{RESTORE}/swap"), *places, h.run)
+    h.serves("new")
+    h.has("old", h.data / ".r.old/member/snap/db", h.wal / ".r.old/1.wal")
+    h.step(script(f"{RESTORE}/mark"), h.run / "step.done")
+    h.step(script(f"{RESTORE}/swap_back"), *places, h.run, scratch=[h.wal / ".r.old"])
+    h.serves("old")
+    h.has("new", h.data / ".r.discarded/member/snap/db", h.wal / ".r.discarded/0.wal")
+    h.step(script(f"{RESTORE}/unrestore"), h.run, *places)
+    h.step(script(f"{RESTORE}/unlock"), lock, "r")
+    h.step(script(f"{RESTORE}/sweep"), *places, h.run, "")
+    assert h.files() == before
+
+
+def data_of_a_replaced_member(h):
+    old = h.data / ".r.1.old"
+    h.step(script(f"{REPAIR}/move_log", f"{REPAIR}/set_aside"), h.data, h.wal, old, h.run / "aside")
+    h.has("old", old / "member/snap/db", old / "wal/0.wal", old / "wal/1.wal")
+    h.prepare("mkdir data/etcd/member; echo learner > wal/wal/0.wal")
+    h.step(script(f"{REPAIR}/move_log", f"{REPAIR}/bring_back"), h.data, h.wal, old, h.run / "aside")
+    h.serves("old")
+    h.has("learner", h.data / ".r.1.old.discarded/wal/0.wal")
+
+
+def manifests(h):
+    saved, fenced, none = h.run / "manifests", h.run / "fenced", h.home / "none"
+    h.step(script(f"{PODS}/scripts/save"), h.manifests, saved, "etcd.yaml")
+    h.step(script(f"{PODS}/scripts/park"), h.manifests, saved, "", "etcd")
+    assert list(h.manifests.iterdir()) == []
+    h.step(script(f"{PODS}/repair_scripts/retire"), h.manifests, saved)
+    h.step(script(f"{PODS}/scripts/start"), h.manifests, saved, "r", "", "", "etcd")
+    h.step(script(f"{PODS}/repair_scripts/hide"), h.manifests, fenced, none, "etcd.yaml")
+    h.step(script(f"{PODS}/scripts/park"), h.manifests, fenced, "", "etcd")
+    h.step(script("supervisors/fence/lift"), h.manifests, none, fenced, saved)
+    h.has("pod", h.manifests / "etcd.yaml", h.manifests / ".etcd.yaml.removed")
+
+
+def edits(h):
+    file, copy, edited, kept = h.manifests / "etcd.yaml", h.run / "edit.old", h.run / "edit.new", h.run / "first"
+
+    def begin():
+        assert h.ends(script("cluster/begin_edit"), (file, copy))
+        edited.write_text("edited\n")
+
+    h.step(script("cluster/begin_edit"), file, copy)
+    h.has("pod", copy)
+    h.step(script("cluster/end_edit"), file, copy, edited, kept, first=begin, scratch=(copy, edited))
+    h.has("edited", file)
+    h.has("pod", kept)
+    fetch = script("procedures/etcd/fresh/patiently", "procedures/etcd/moving/fetch_config_maps")
+    h.step(fetch, "5", h.run / "maps", "a/b", "sh", "-c", "echo map")
+    h.has("map", h.run / "maps/b")
+
+
+def certificates(h):
+    file, kept = h.home / "etc/a.crt", h.run / "old"
+    h.step(script("cluster/replace_file") + 'set -e; keep_in "$1" "$2"; echo new | replace_file "$2"', kept, file)
+    h.has("new", file)
+    h.has("old", Path(f"{kept}{file}"))
+    h.step(script("supervisors/kubeadm/put_back"), h.run / "bundle", kept, scratch=[kept])
+    h.has("old", file)
+
+
+@pytest.fixture(autouse=True)
+def _no_images_are_left(tmp_path):
+    yield
+    for image in tmp_path.glob("*.img"):
+        image.unlink()
+
+
+@pytest.mark.parametrize("loss", Loss, ids=lambda loss: loss.name.lower())
+@pytest.mark.parametrize("kind", MKFS)
+class TestCuts:
+    @pytest.mark.parametrize("story", [restore_and_rollback, data_of_a_replaced_member, manifests, edits, certificates])
+    def test_the_scripts_survive(self, story, kind, loss, tmp_path):
+        with_own_mounts(lambda: story(Host(tmp_path, kind, loss)))
+
+    def test_a_missing_sync_is_noticed(self, kind, loss, tmp_path):
+        with pytest.raises(AssertionError, match="after 0 syncs"):
+            with_own_mounts(lambda: Host(tmp_path, kind, loss).step("cp etc/a.crt var/copy"))
+
+
+@pytest.mark.parametrize("mistake", ["unmounted", "never-mounted", "another-device", "another-image"])
+def test_the_guard_refuses_any_other_file_system(mistake, tmp_path, monkeypatch):
+    """This never calls `cut_power`."""
+    monkeypatch.delattr(fcntl, "ioctl")
+
+    def ask():
+        ours, other = (LoopDisk(tmp_path / name, "ext4") for name in ("ours", "other"))
+        with ours.opened() as descriptor:
+            assert os.fstat(descriptor).st_dev != tmp_path.stat().st_dev
+        ours.unmount()
+        if mistake in ("another-device", "another-image"):
+            ours.point = other.point
+        if mistake in ("never-mounted", "another-image"):
+            ours.device = ours.point.stat().st_dev
+        with pytest.raises(NotOurs), ours.opened():
+            pass
+
+    with_own_mounts(ask)
