@@ -1,7 +1,7 @@
 """The hosts of a test's lab differ in their programs, as those of users do.
 
-``RUNBOOK_TEST_HOSTS`` is a number, which says which system comes first, or ``alike`` for this machine's programs on all
-hosts. ``python -m tests.lab.systems`` downloads the packages into the cache. Nothing is installed.
+``RUNBOOK_TEST_HOSTS`` is a number (0 by default), which says which system comes first, or ``alike`` for this machine's
+programs on all hosts. ``python -m tests.lab.systems`` downloads the packages into the cache.
 """
 
 from __future__ import annotations
@@ -16,7 +16,6 @@ from runbook.lab import Lab, programs, toolchain
 from tests.stores import building
 
 CHOICE, ALIKE = "RUNBOOK_TEST_HOSTS", "alike"
-DEFAULT = ALIKE
 _OF_TESTING = "sudo-rs rust-coreutils gawk bash grep sed util-linux findutils diffutils openssl iproute2 libpam-modules"
 
 
@@ -57,7 +56,7 @@ def layer(name: str) -> str:
 
 def chosen() -> list[str]:
     """Return the systems in the order of the hosts."""
-    choice, names = os.environ.get(CHOICE) or DEFAULT, list(SYSTEMS)
+    choice, names = os.environ.get(CHOICE) or "0", list(SYSTEMS)
     if choice == ALIKE:
         return ["debian"]
     if not choice.isdecimal():

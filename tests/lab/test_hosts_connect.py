@@ -179,6 +179,8 @@ def test_sudo_without_a_password_makes_root(bench: Bench) -> None:
 @pytest.mark.parametrize(("name", "sudoers"), [("nopass", "ALL=(ALL:ALL) ALL"), ("stranger", "")])
 def test_sudo_that_wants_a_password_is_named(bench: Bench, name: str, sudoers: str) -> None:
     user(bench, name, sudoers=sudoers)
+    refusal = bench.sh(f"setpriv --reuid {name} sudo -n true 2>&1", check=False).strip()  # sudo-rs has other words
+    assert refusal.startswith("sudo")
     fleet = bench.connect(user=name)
     for answer in (
         only(fleet.ask({"m1": [ID]})),
@@ -188,7 +190,7 @@ def test_sudo_that_wants_a_password_is_named(bench: Bench, name: str, sudoers: s
     ):
         assert answer.code == 1
         assert cause(answer) is Cause.SUDO_REFUSED
-        assert "a password is required" in answer.err
+        assert refusal in answer.err
         assert "NOPASSWD" in answer.err
     assert bench.sh("ls /root/t") == ""
 

@@ -46,7 +46,7 @@ def test_the_user_has_sudo_and_can_lose_it(lab: Lab) -> None:
     try:
         refused = ssh(lab, "ops@m1", "sudo -n id -un")
         assert (refused.returncode, refused.stdout) == (1, "")
-        assert "password is required" in refused.stderr
+        assert "password is required" in refused.stderr or "I'm afraid I can't do that" in refused.stderr  # sudo-rs
     finally:
         lab.exec("m1", ["mv", "/root/lab", "/etc/sudoers.d/lab"], check=True)
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.lab import console
+from tests.lab import console, systems
 from tests.lab.conftest import eventually
 from tests.lab.console import BACKUPS, PASSWORD, SUDO, USER, next_command, sh, type_in
 from tests.lab.kit import Desk
@@ -18,6 +18,15 @@ from tools import dist, standalone
 pytestmark = pytest.mark.lab
 TRUST, VISIT = "(yes/no", "[y/N]"
 WIPE = "rm -r /var/lib/etcd/member; crictl stop $(crictl ps -q --name '^etcd$')"
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _original_sudo_on_the_first_host():
+    """The user answers the prompt of m1's sudo, and that of sudo-rs has other words."""
+    with pytest.MonkeyPatch.context() as patch:
+        if systems.chosen()[0] == "rust":
+            patch.setenv(systems.CHOICE, "0")
+        yield
 
 
 @pytest.fixture(scope="module")
