@@ -11,6 +11,7 @@ from typing import Any
 from transitions import EventData
 
 from runbook.base.shell import Script
+from runbook.cluster import file_edits
 from runbook.engine.lifecycle import StepRun
 from runbook.model.states import Verdict
 from runbook.model.step import Result
@@ -18,6 +19,7 @@ from runbook.procedures.etcd import data, scripts
 from runbook.procedures.etcd.steps.outage import StartEtcd, SwapData
 from runbook.supervisors.static_pods import crictl
 from runbook.supervisors.static_pods import scripts as pod_scripts
+from runbook.supervisors.static_pods.supervisor import StaticPods
 from tests.fake.hosts import FakeHosts
 from tests.support.step_scripts import HOMES, all_scripts
 
@@ -124,6 +126,35 @@ def no_syncs() -> None:
         if text not in known:
             kept = "\n".join(line for line in text.split("\n") if not line.strip().startswith("sync"))
             setattr(HOMES[name], name, Script(name, kept))
+
+
+def partial_edits_stay() -> None:
+    """The undo of an edit that was cut off leaves its partial files."""
+    text = _replaced(file_edits.END_EDIT, 'if [ -e "$part" ]; then rm -f -- "$part"; fi', "")
+    file_edits.END_EDIT = _replaced(text, 'if [ -n "$4" ]; then rm -f -- "$4.part"; fi', "")
+
+
+def upload_after_the_last_change() -> None:
+    """A swap also tries the edit of the hostPath that it does not need."""
+    follow = StaticPods.follow_data
+    StaticPods.follow_data = lambda self, directory="": follow(self)  # type: ignore[method-assign]
+
+
+def blocker_not_rewritten() -> None:
+    """A cancelled rollback does not block the old data directory again."""
+    again = 'if [ "$from" = "$new" ] && [ ! -d "$blocker" ]; then block=yes; fi'
+    scripts.MOVE_DIRECTORY = _replaced(scripts.MOVE_DIRECTORY, again, ":")
+
+
+def markers_in_the_wrong_order() -> None:
+    """A move is noted before the directory from which it starts."""
+    origin, move = '  if [ -d "$new" ]; then touch -- "$dir/from-new"; fi\n', '  touch -- "$dir/moving"\n'
+    scripts.MOVE_DIRECTORY = _replaced(scripts.MOVE_DIRECTORY, origin + move, move + origin)
+
+
+def _replaced(script: Script, old: str, new: str) -> Script:
+    assert old in script, f"{script.name} no longer has {old}"
+    return Script(script.name, script.replace(old, new))
 
 
 def _cut(name: str, begins: str, *, lines: int) -> None:

@@ -57,7 +57,9 @@ class _Node(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
-class _Simple:
+class Simple:
+    position: int
+    """Of its end among the tokens. It tells equal commands of one script apart."""
     words: tuple[Word, ...]
     target: Word | None = None
     to_err: bool = False
@@ -343,7 +345,7 @@ class _Parser:
         assigned = re.fullmatch(r"([A-Za-z_]\w*)=(.*)", words[0], re.S) if len(words) == 1 else None
         if assigned:
             return _Assign(assigned[1], word_of(assigned[2]))
-        return _Simple(tuple(word_of(w) for w in words), target, to_err, quiet_err)
+        return Simple(self.at, tuple(word_of(w) for w in words), target, to_err, quiet_err)
 
 
 @functools.cache

@@ -3,7 +3,7 @@
 A moment is each journal line, each question, and each place inside each command of each host where a crash would leave
 another state behind. An undisturbed run is played once, and branches off (``fork``) at each moment into the cases that
 have their accident there. Cases that leave exactly the same state are played once (``effect``).
-Run as a program it prints the table of the complete sweep.
+``places.py`` chooses the cases of the release gate.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ import time
 import traceback
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 
 import runbook.engine.executor
@@ -33,6 +33,7 @@ POWER_CUTS = ("power", "blackout", "brownout")
 WAYS = ("forward", "backward")
 BACK_WAYS = ("forward", "backward", "restored")
 """Ways on after an accident in a rollback that restores: resume, the rollback again, or back to the restored data."""
+WAYS_ON = {"forward": WAYS, "undo": ("backward",), "backward": BACK_WAYS, "restored": BACK_WAYS}
 
 
 @dataclass(frozen=True)
@@ -42,7 +43,7 @@ class Case:
     ``pace`` is the seed of an uneven schedule of the hosts; -1: all in step. ``meddle``: a manifest that somebody puts
     back on the second host by hand after the accident; then only what must never be is judged. ``broken``: etcd and the
     API servers are in a crash loop, on all hosts. ``what``: the session that has the accident; ``backward`` is the
-    rollback of a complete run, ``restored`` the return from such a rollback.
+    rollback of a complete run, ``restored`` the return from such a rollback, ``undo`` a rollback that swaps back.
     """
 
     at: int
@@ -60,6 +61,15 @@ class Case:
     """The data directory, for ``strategy: new-directory``."""
     apis: int = 0
     """Hosts that have only an API server; the nodes then have only etcd."""
+    after: str = "StartEtcd"
+    """For ``undo``: the last step of the run."""
+    where: str = field(default="", compare=False)
+    """The step and the command of ``at``, for the reader of a failure."""
+
+    @property
+    def typed(self) -> str:
+        """The session that has the accident, as ``Life.session`` names it."""
+        return "backward" if self.what == "undo" else self.what
 
     @property
     def forgetful(self) -> bool:
@@ -69,11 +79,14 @@ class Case:
     @property
     def prefix(self) -> tuple[object, ...]:
         """What the case has in common with others until its accident."""
-        return self.nodes, self.wal, self.pace, self.broken, self.what, self.moves, self.apis
+        return self.nodes, self.wal, self.pace, self.broken, self.what, self.moves, self.apis, self.after
 
     def life(self) -> Life:
         """A new life for it, up to the session that has the accident."""
         life = Life(plan(self.nodes, wal=self.wal, moves=self.moves, apis=self.apis), broken=self.broken)
+        if self.what == "undo":
+            life.until(self.after)
+            return life
         for session in {"forward": (), "backward": ("forward",), "restored": ("forward", "backward")}[self.what]:
             ended = life.session(session)
             if ended not in ("complete", "rolled-back"):
@@ -104,7 +117,7 @@ def judge(life: Life, case: Case, ended: str) -> list[str]:
         # nothing but locks: the journal goes to the hosts before anything else is done there
         held = [host.lineage() for host in life.world.members if host.lineage() != f"old {host.name}"]
         return [*life.world.violations, *(f"no journal, and {lineage}" for lineage in held)]
-    if case.what != "forward":
+    if case.what in ("backward", "restored"):
         return _returning(life, case)
     if life.state == "rolled-back":
         return [f"{ended}: {fault}" for fault in _ended(life, case, restored=False)]
@@ -182,7 +195,7 @@ def faults(case: Case) -> list[str]:
     """Play one case alone, from its beginning: for looking into a failure."""
     no_checks()
     life = case.life()
-    return judge(life, case, life.session(case.what, Fuse(case.at, case.kind, seed=case.pace)))
+    return judge(life, case, life.session(case.typed, Fuse(case.at, case.kind, seed=case.pace)))
 
 
 # Which cases there are.
@@ -219,7 +232,7 @@ def every(like: Case) -> Iterator[Case]:
     life = like.life()
     assert life.session(like.what) in ("complete", "rolled-back")
     assert not life.faults(restored=like.what != "backward")
-    for at, kind, then in itertools.product(range(life.moments), KINDS, WAYS if like.what == "forward" else BACK_WAYS):
+    for at, kind, then in itertools.product(range(life.moments), KINDS, WAYS_ON[like.what]):
         yield replace(like, at=at, kind=kind, then=then)
 
 
@@ -300,7 +313,7 @@ def _work(ranges: Sequence[Sequence[Case]], pipe: int) -> None:
         fuse, found = _Branching(cases, pipe), []
         try:
             life = cases[0].life()
-            ended = life.session(cases[0].what, fuse)
+            ended = life.session(cases[0].typed, fuse)
             found = judge(life, fuse.case, ended) if fuse.case else ["the moment never came"]
         except BaseException:
             found = [f"the fake failed: {traceback.format_exc()[-1500:]}"]
@@ -319,7 +332,7 @@ def _ranges(cases: Iterable[Case], parts: int) -> list[list[Case]]:
     found = []
     for group in groups.values():
         group.sort(key=lambda case: case.at)
-        size = max(1, -(-len(group) // parts))
+        size = max(8, -(-len(group) // parts))  # each part first plays all that comes before its accidents
         found += [group[i : i + size] for i in range(0, len(group), size)]
     return found
 
@@ -380,6 +393,13 @@ def play_here(todo: Sequence[Case], before: Callable[[], object]) -> tuple[int, 
     ]
 
 
+def all_end_well(cases: Iterable[Case]) -> None:
+    number, failed = play(cases)
+    print(f"{number} different cases, {len(failed)} failed")
+    assert number
+    assert not failed, f"{len(failed)} of {number}:\n" + "\n".join(failed[:10])
+
+
 def table(cases: Iterable[Case]) -> bool:
     """Play and print; whether all went well."""
     began = time.monotonic()
@@ -388,14 +408,3 @@ def table(cases: Iterable[Case]) -> bool:
     for text, times in Counter(failed).most_common(20):
         print(times, text)
     return not failed
-
-
-if __name__ == "__main__":
-    everything = itertools.chain(
-        *(singles(wal=wal, pace=pace) for wal in (False, True) for pace in (-1, 0)),
-        *(singles(wal=wal, nodes=1) for wal in (False, True)),
-        singles(broken=True),
-        *(returns(what, wal=wal) for what in ("backward", "restored") for wal in (False, True)),
-        doubles(6000, 1),
-    )
-    raise SystemExit(not table(everything))

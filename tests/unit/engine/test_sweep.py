@@ -29,6 +29,7 @@ from tests.fake.sweep import (
     PARTS,
     WAYS,
     Case,
+    all_end_well,
     doubles,
     effect,
     faults,
@@ -51,13 +52,6 @@ pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore:.*fork.*:Depr
 @pytest.fixture(autouse=True)
 def _without_checks(monkeypatch: pytest.MonkeyPatch) -> None:
     everywhere(monkeypatch, "runbook.engine.executor.inspect", lambda *_args, **_kwargs: [])
-
-
-def all_end_well(cases: Iterable[Case]) -> None:
-    number, failed = play(cases)
-    print(f"{number} different cases, {len(failed)} failed")
-    assert number
-    assert not failed, f"{len(failed)} of {number}:\n" + "\n".join(failed[:10])
 
 
 # Accidents.

@@ -1,0 +1,143 @@
+"""The crash sweep by places: each accident once at each place in the code. A seed chooses the host and the layout.
+
+``python -m tests.fake.places SEED [STEP...]`` plays it, or only its part within these steps.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+from types import FrameType
+from typing import NamedTuple
+
+from runbook.base.shell import Script
+from runbook.model.step import Action, Upload
+from tests import seeds
+from tests.fake import sweep
+from tests.fake.hosts import Fuse, Job
+from tests.fake.moving_host import MOUNTED, PLAIN
+from tests.fake.sessions import Life
+from tests.fake.shell import Simple
+from tests.fake.sweep import Case
+from tests.fake.world import FakeHost
+
+USUAL = Case(0, "", "")
+OWN_WAL = replace(USUAL, wal=True)
+UNDO = replace(OWN_WAL, what="undo")
+EARLY_UNDO = replace(UNDO, after="RestoreAside")
+"""Nothing was stopped, so the rollback also removes the run's directories."""
+_OTHERS = (replace(USUAL, moves=PLAIN), replace(OWN_WAL, moves=MOUNTED), replace(USUAL, apis=2))
+_SINGLE = tuple(replace(one, nodes=1) for one in _OTHERS)
+LAYOUTS = {
+    "restore": (USUAL, OWN_WAL, replace(OWN_WAL, pace=0), replace(OWN_WAL, nodes=1), *_OTHERS, *_SINGLE),
+    "undo": (UNDO, EARLY_UNDO, *(replace(one, what="undo") for one in (USUAL, *_SINGLE))),
+    "rollback": tuple(replace(one, what="backward") for one in (USUAL, OWN_WAL, *_SINGLE)),
+    "return": tuple(replace(one, what="restored") for one in (USUAL, OWN_WAL, *_SINGLE)),
+    "crash-loop": (replace(USUAL, broken=True),),
+    "etcd-put-back": (replace(USUAL, meddle="etcd.yaml"),),
+    "api-put-back": (replace(USUAL, meddle="kube-apiserver.yaml"),),
+}
+"""By story, the layouts among which the seed chooses."""
+OUTAGE = ("StopApiServers", "StopEtcd", "SwapData", "StartEtcd", "StartApiServers")
+
+
+class Place(NamedTuple):
+    step: str
+    state: str
+    doing: str
+    """A method of the transport, or the event that goes to the journal."""
+    action: str = ""
+    """The number of the running action within its step."""
+    script: str = ""
+    """The name of that action's script, or ``upload``."""
+    inside: str = ""
+    """The script's command, and how far it has got. Only for a power cut: no other accident stops a script."""
+
+
+class Accident(NamedTuple):
+    place: Place
+    kind: str
+    then: str
+
+
+def _within(place: Place, job: Job) -> Place:
+    steps, command, line = job.steps, "", 0
+    while frame := getattr(steps, "gi_frame", None):
+        if isinstance(node := frame.f_locals.get("self"), Simple):
+            command = f"{node.words[0].constant}@{node.position}"
+        line, steps = frame.f_lineno, steps.gi_yieldfrom
+    return place._replace(inside=f"{command}:{line}")
+
+
+def _script(action: Action) -> str:
+    if isinstance(action, Upload):
+        return "upload"
+    return next((word.name for word in action.argv if isinstance(word, Script)), action.words()[0])
+
+
+class _Census(Fuse):
+    """Notes each moment of a session under its accidents, and lets nothing go wrong."""
+
+    def __init__(self, layout: Case, life: Life, steps: Sequence[str]) -> None:
+        super().__init__(seed=layout.pace)
+        self.layout, self.life, self.steps = layout, life, steps
+        self.moments: list[tuple[Accident, int]] = []
+
+    def burn(self, host: FakeHost | None = None) -> bool:
+        self.moments += ((accident, self.count) for accident in self._accidents(sys._getframe(1), host))
+        return super().burn(host)
+
+    def _accidents(self, caller: FrameType, host: FakeHost | None) -> Iterator[Accident]:
+        last = next((line for line in reversed(self.life.lines) if line["event"] == "step"), {})
+        step = last.get("step", "")
+        if self.steps and step not in self.steps:
+            return
+        place = Place(step, last.get("to", ""), caller.f_locals.get("event") or caller.f_code.co_name)
+        if job := caller.f_locals.get("job"):
+            place = place._replace(action=job.key.rpartition(".")[2], script=_script(job.action))
+        for kind in self._kinds(step, host):
+            exact = _within(place, job) if job and kind in sweep.POWER_CUTS else place
+            yield from (Accident(exact, kind, then) for then in sweep.WAYS_ON[self.layout.what])
+
+    def _kinds(self, step: str, host: FakeHost | None) -> Iterable[str]:
+        if self.layout.meddle or self.layout.broken:  # these stories differ from a restore only in the outage
+            return ("engine",) if step in OUTAGE else ()
+        if host is None:
+            return "engine", "laptop"
+        by_effect: dict[object, str] = {}
+        for kind in sweep.KINDS:
+            by_effect.setdefault(sweep.effect(Case(self.count, kind, ""), host), kind)
+        return by_effect.values()
+
+
+Census = dict[Accident, list[tuple[Case, int]]]
+"""Each layout and moment at which an accident can be played."""
+
+
+def census(layouts: Iterable[Case], steps: Sequence[str] = ()) -> Census:
+    """Return the accidents within these steps, or within all."""
+    sweep.no_checks()
+    found: Census = defaultdict(list)
+    for layout in layouts:
+        life = layout.life()
+        life.session(layout.typed, fuse := _Census(layout, life, steps))
+        for accident, at in fuse.moments:
+            found[accident].append((layout, at))
+    return found
+
+
+def drawn(found: Census, seed: int) -> dict[Accident, Case]:
+    """Return one case for each accident. It does not depend on the others, so a part can be played again alone."""
+    cases = {}
+    for accident, moments in found.items():
+        layout, at = seeds.chance(accident, seed).choice(moments)
+        where = " ".join(filter(None, accident.place))
+        cases[accident] = replace(layout, at=at, kind=accident.kind, then=accident.then, where=where)
+    return cases
+
+
+if __name__ == "__main__":
+    stories = (drawn(census(layouts, sys.argv[2:]), int(sys.argv[1])) for layouts in LAYOUTS.values())
+    sys.exit(not sweep.table(case for story in stories for case in story.values()))

@@ -1,0 +1,121 @@
+"""The crash sweep by places, the faults that sweeps have found, and the proof that this one can fail."""
+
+from __future__ import annotations
+
+import multiprocessing
+from collections.abc import Callable
+from concurrent.futures import ProcessPoolExecutor
+from dataclasses import dataclass
+
+import pytest
+
+from runbook.procedures.etcd.steps.outage import StartEtcd
+from tests.fake import mutations
+from tests.fake.places import EARLY_UNDO, LAYOUTS, OWN_WAL, UNDO, Census, census, drawn
+from tests.fake.sweep import Case, all_end_well, doubles, faults
+from tests.seeds import SEED
+from tests.support.patching import everywhere
+
+pytestmark = [pytest.mark.slow, pytest.mark.long, pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")]
+
+
+@pytest.fixture(autouse=True)
+def _without_checks(monkeypatch: pytest.MonkeyPatch) -> None:
+    everywhere(monkeypatch, "runbook.engine.executor.inspect", lambda *_args, **_kwargs: [])
+
+
+@pytest.mark.sweep
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("story", LAYOUTS)
+def test_each_accident_at_each_place(story: str) -> None:
+    all_end_well(drawn(census(LAYOUTS[story]), SEED).values())
+
+
+@pytest.mark.sweep
+@pytest.mark.timeout(3600)
+def test_pairs_of_accidents() -> None:
+    all_end_well(doubles(300, SEED))
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("story", LAYOUTS)
+def test_a_sample_of_the_places(story: str) -> None:
+    all_end_well(list(drawn(census(LAYOUTS[story]), SEED).values())[::37])
+
+
+@dataclass(frozen=True)
+class Part:
+    """Some accidents of the sweep. Without a script, those of the whole step."""
+
+    story: str
+    step: str
+    kind: str
+    then: str
+    script: str = ""
+
+    def census(self, *layouts: Case) -> Census:
+        found = {
+            accident: moments
+            for accident, moments in census(layouts or LAYOUTS[self.story], [self.step]).items()
+            if (accident.kind, accident.then) == (self.kind, self.then) and self.script in ("", accident.place.script)
+        }
+        assert found, f"the sweep has no {self}"
+        return found
+
+
+REGRESSIONS = {
+    "a marker of the swap stayed": (UNDO, Part("undo", "SwapData", "power", "backward", "SWAP_BACK")),
+    "the restored WAL was forgotten": (EARLY_UNDO, Part("undo", "RestoreAside", "power", "backward", "UNRESTORE")),
+    "the snapshot's figures were lost": (OWN_WAL, Part("restore", "StageSnapshot", "blackout", "forward", "FIGURES")),
+    "an empty directory came back": (EARLY_UNDO, Part("undo", "LockHosts", "blackout", "backward", "SWEEP")),
+}
+
+
+@pytest.mark.parametrize(("layout", "part"), REGRESSIONS.values(), ids=REGRESSIONS)
+def test_a_fault_that_a_sweep_has_found_stays_mended(layout: Case, part: Part) -> None:
+    all_end_well(drawn(part.census(layout), SEED).values())
+
+
+Mutation = Callable[[], None]
+CANCELLED_ROLLBACK = Part("rollback", "SwapData", "power", "restored", "MOVE_DIRECTORY")
+NOTICED: dict[Mutation, tuple[Part, str]] = {
+    mutations.no_settling: (Part("restore", "RestoreAside", "engine", "forward"), "another command still runs"),
+    mutations.no_marker: (Part("restore", "RestoreAside", "power", "forward", "RESTORE"), StartEtcd.short),
+    mutations.no_aside_marker: (Part("restore", "SwapData", "engine", "backward"), ".old"),
+    mutations.no_barrier: (Part("restore", "SwapData", "silent", "forward"), "did not suffice"),
+    mutations.undo_unproven: (Part("undo", "SwapData", "silent", "backward"), "in place on"),
+    mutations.journal_after_acting: (Part("restore", "StopEtcd", "engine", "backward"), "run-continued-elsewhere"),
+    mutations.no_ready: (Part("api-put-back", "SwapData", "engine", "forward"), "data moved under a running"),
+    mutations.containers_only: (Part("crash-loop", "StopEtcd", "engine", "forward"), "data moved under a wanted"),
+    mutations.no_new_kubelet: (Part("crash-loop", "StopEtcd", "engine", "forward"), "data moved under a wanted"),
+    mutations.no_guard_at_the_start: (Part("api-put-back", "StartEtcd", "engine", "forward"), "under the API server"),
+    mutations.no_syncs: (Part("restore", "SwapData", "blackout", "forward"), "torn"),
+    mutations.partial_edits_stay: (Part("restore", "SwapData", "power", "backward", "END_EDIT"), ".part"),
+    mutations.upload_after_the_last_change: (Part("restore", "SwapData", "power", "forward", "upload"), ".part"),
+    mutations.blocker_not_rewritten: (CANCELLED_ROLLBACK, "block"),
+    mutations.markers_in_the_wrong_order: (CANCELLED_ROLLBACK, "block"),
+}
+"""For each safeguard that is taken away, where the sweep notices that, and words of the fault."""
+
+
+def notice(mutation: Mutation) -> None:
+    """Break the program in this process. With each seed, play the sweep's own cases until one has the fault."""
+    mutation()
+    part, words = NOTICED[mutation]
+    accidents = part.census()
+    for seed in (1, 2, 3):
+        seen: list[str] = []
+        for case in drawn(accidents, seed).values():
+            seen += (found := faults(case))
+            if any(words in fault for fault in found):
+                print(f"seed {seed}: {case.where}: {found[0]}", flush=True)
+                break
+        else:
+            raise AssertionError(f"seed {seed} does not notice it. Other faults: {seen[:5]}")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("mutation", NOTICED)
+def test_the_sweep_notices(mutation: Mutation) -> None:
+    with ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as child:
+        child.submit(notice, mutation).result()
