@@ -1,25 +1,67 @@
-"""The moments at which a sweep on the lab kills a run."""
+"""The moments at which a sweep on the lab kills a run: all, one in four, or a few that the seed draws."""
 
 from __future__ import annotations
 
+import json
 from dataclasses import dataclass, field
+from pathlib import Path
+
+from tests import seeds
+from tests.lab.kit import Desk
 
 Moment = tuple[str, ...]
-"""() is no moment."""
+"""A step that is done, or a step and, last, the number of its command that has ended. () is no moment."""
 PARTS = 4
 """A sweep that begins a new run for each moment is cut into so many tests, so that each takes only minutes."""
+ALL, SEEDED = "all", "seeded"
+RESUMED, ROLLED_BACK = (SEEDED, ALL), (SEEDED, *range(PARTS))
+"""The values of ``part`` for the two kinds of sweep."""
 
 
 @dataclass
 class Moments:
-    """The moments that a sweep has met, and those that it has tried. With ``part``, it tries one in ``PARTS``."""
+    """The moments that a sweep has met, and those that it has tried."""
 
-    part: int | None = None
+    part: int | str = ALL
+    kills: int = 3
+    """How many commands the seed draws."""
     met: dict[Moment, int] = field(default_factory=dict)
     tried: set[Moment] = field(default_factory=set)
+    steps: list[str] = field(default_factory=list)
+    drawn: list[tuple[int, int]] = field(default_factory=list)
+    """The numbers of a step and of its command."""
+
+    def draw(self, desk: Desk, plan: Path) -> None:
+        """Draw commands from the plan's preview, once. Of a repair, only its own steps count: their IDs have a dash."""
+        if self.part != SEEDED or self.drawn:
+            return
+        preview = json.loads(desk.runbook("preview", "--output=json", plan).stdout)
+        steps = [step for step in preview["steps"] if "-" in step["id"] or not preview["plan"]["repair"]]
+        self.steps = [step["id"] for step in steps]
+        commands = {
+            (at, number)
+            for at, step in enumerate(steps)
+            for host in step["hosts"].values()
+            for number in range(len(host["commands"]) + len(host["uploads"]))
+        }
+        self.drawn = sorted(seeds.chance(self.steps).sample(sorted(commands), min(self.kills, len(commands))))
 
     def is_new(self, moment: Moment) -> bool:
         if not moment or moment in self.tried:
             return False
         number = self.met.setdefault(moment, len(self.met))
-        return self.part in (None, number % PARTS)
+        return self._is_drawn(moment) if self.part == SEEDED else self.part in (ALL, number % PARTS)
+
+    def _is_drawn(self, moment: Moment) -> bool:
+        """A run leaves out a command whose work is done already. The next moment then stands for it."""
+        step, *command = moment
+        if step not in self.steps or len(self.tried) >= len(self.drawn):
+            return False
+        return (self.steps.index(step), float(command[-1] if command else "inf")) >= self.drawn[len(self.tried)]
+
+    def assert_swept(self, least: int) -> None:
+        """A whole sweep has met at least so many moments, and a seeded one has killed the run before its end."""
+        if self.part == SEEDED:
+            assert any(self.tried), f"the run came to none of {self.drawn} in {self.steps}"
+        else:
+            assert len(self.met) >= least

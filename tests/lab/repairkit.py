@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
 import threading
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -18,6 +19,8 @@ from tests.faults.triage.kit import Responder
 
 MANIFESTS = "/etc/kubernetes/manifests"
 LEFT = f"find /var/lib/etcd {MANIFESTS} /var/lib -maxdepth 1 -name '.lab-*' -o -name '*-runbook*' -o -name '.*.yaml*'"
+SSH_CLIENT = os.environ.get("RUNBOOK_TEST_SSH") or "auto"
+"""The release gate gives each sweep of kills another one."""
 
 
 def plan(desk: Responder, *repair: dict[str, Any], nodes: str = "", **spec: Any) -> Path:
@@ -29,6 +32,8 @@ def plan(desk: Responder, *repair: dict[str, Any], nodes: str = "", **spec: Any)
         "nodes": [{"name": h.name, "host": h.ip, "peerURLs": [f"https://{h.ip}:2380"]} for h in hosts],
         "ssh": {"identityFile": str(lab.identity), "knownHostsFile": str(lab.known_hosts), "connectTimeout": "5s"},
     }
+    if SSH_CLIENT != "auto":
+        spec["ssh"]["transport"] = SSH_CLIENT
     if wal := lab.spec.get("wal_dir"):
         spec["paths"] = {"walDir": wal}
     file = desk.home / f"repair-{len(list(desk.home.glob('repair-*.yaml')))}.yaml"

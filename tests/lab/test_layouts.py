@@ -20,8 +20,8 @@ from tests.faults.triage.damage import NAMESPACE, expire, takes_writes
 from tests.faults.triage.kit import Responder
 from tests.lab.conftest import NAME, eventually
 from tests.lab.kit import BUMP
-from tests.lab.moments import PARTS, Moment, Moments
-from tests.lab.repairkit import on, writing
+from tests.lab.moments import RESUMED, ROLLED_BACK, Moment, Moments
+from tests.lab.repairkit import SSH_CLIENT, on, writing
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 LAYOUTS = {
@@ -41,7 +41,7 @@ RUNNING = "pgrep -x 'etcd|kube-apiserver' || :"
 class Operator(Responder):
     def logins(self, user: str = "root", hosts: str = "") -> list[str]:
         apart = [f"--host={user}@{host.ip}" for host in self.lab.api_hosts if not host.etcd]
-        return [*apart, *super().logins(user, hosts)]
+        return [*apart, *super().logins(user, hosts), f"--ssh-transport={SSH_CLIENT}"]
 
     def init(self, source: str | Path) -> None:
         self.runbook("init", *self.logins(), f"--snapshot={source}", "-o", self.plan, "--force")
@@ -72,6 +72,7 @@ class Operator(Responder):
         def is_new(line: Line) -> bool:
             return seen.is_new(moment(line)) or line.get("step") == "VerifyCluster"
 
+        seen.draw(self, self.plan)
         self.stops_between_commands = True
         found = moment(self.kill_at(words, is_new, after=len(self.lines())))
         seen.tried.add(found)
@@ -103,16 +104,17 @@ def desk(layout: Lab, tmp_path: Path) -> Operator:
     return found
 
 
-def test_a_restore_and_its_rollback_are_resumed_after_each_command(desk: Operator) -> None:
+@pytest.mark.parametrize("part", RESUMED)
+def test_a_restore_and_its_rollback_are_resumed_after_each_command(desk: Operator, part: str) -> None:
     before, shown = desk.files(), desk.revision("m1")
     with writing(desk, "m1") as writes:
         desk.init(desk.snapshot)
     for words, era in ((("run", desk.plan, "--yes"), "kept"), (("rollback", "--discard-writes"), "lost")):
-        seen, command = Moments(), words
+        seen, command = Moments(part), words
         while desk.killed_at_a_new_moment(command, seen):
             command = ("resume",)
         desk.runbook("resume")
-        assert len(seen.met) > 15
+        seen.assert_swept(16)
         desk.serves(era)
         assert desk.revision("m1") > shown + BUMP // 2
         shown = desk.revision("m1")
@@ -123,9 +125,9 @@ def test_a_restore_and_its_rollback_are_resumed_after_each_command(desk: Operato
 
 
 @pytest.mark.sweep
-@pytest.mark.parametrize("part", range(PARTS))
-def test_a_restore_is_rolled_back_after_each_command(desk: Operator, part: int) -> None:
-    before, seen = desk.files(), Moments(part)
+@pytest.mark.parametrize("part", ROLLED_BACK)
+def test_a_restore_is_rolled_back_after_each_command(desk: Operator, part: int | str) -> None:
+    before, seen = desk.files(), Moments(part, kills=1)
     while True:
         desk.lab.snapshot(desk.snapshot)
         desk.put("era", era := f"after snapshot {len(seen.tried)}")
@@ -139,7 +141,7 @@ def test_a_restore_is_rolled_back_after_each_command(desk: Operator, part: int) 
         assert desk.files() == before, found
         if not found:
             break
-    assert len(seen.met) > 15
+    seen.assert_swept(16)
 
 
 def test_a_reboot_starts_nothing_and_another_machine_takes_over(desk: Operator) -> None:

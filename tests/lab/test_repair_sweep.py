@@ -15,7 +15,7 @@ from runbook.runs.journal import Line
 from tests.faults.triage.damage import do, takes_writes
 from tests.faults.triage.kit import Responder
 from tests.lab.addresses import move
-from tests.lab.moments import PARTS, Moment, Moments
+from tests.lab.moments import RESUMED, ROLLED_BACK, Moment, Moments
 from tests.lab.repairkit import LEFT, furnished, members, on, plan, restore_alone, writing
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
@@ -83,6 +83,8 @@ def killed_at_a_new_moment(desk: Responder, words: tuple[str | Path, ...], seen:
     def is_new(line: Line) -> bool:
         return seen.is_new(moment(line)) or line.get("step") in ("VerifyRepair", "VerifyUndelete")
 
+    if words[0] == "run":
+        seen.draw(desk, Path(words[1]))
     found = moment(desk.kill_at(words, is_new, after=after))
     seen.tried.add(found)
     print("killed after", found)
@@ -110,9 +112,10 @@ def assert_clean(desk: Responder) -> None:
     assert [on(desk, host, LEFT) for host in ("m1", "m2")] == ["", ""]
 
 
+@pytest.mark.parametrize("part", RESUMED)
 @pytest.mark.parametrize("name", CASES)
-def test_resumed_after_each_command(desk: Responder, name: str) -> None:
-    case, seen = CASES[name], Moments()
+def test_resumed_after_each_command(desk: Responder, name: str, part: str) -> None:
+    case, seen = CASES[name], Moments(part)
     with writing(desk, "m1") as writes:
         case.breaks(desk)
         words, after = ("run", plan(desk, *case.first, case.entry), "--yes"), 0
@@ -120,7 +123,7 @@ def test_resumed_after_each_command(desk: Responder, name: str) -> None:
         while killed_at_a_new_moment(desk, words, seen, after):
             words, after = ("resume",), len(desk.lines())
         desk.runbook("resume")
-    assert len(seen.tried) > 5
+    seen.assert_swept(5)
     if name == "revert":
         on(desk, "m3", "diff -r /root/before /etc/kubernetes/manifests")
     if name == "remove":
@@ -133,11 +136,11 @@ def test_resumed_after_each_command(desk: Responder, name: str) -> None:
 
 
 @pytest.mark.sweep
-@pytest.mark.parametrize("part", range(PARTS))
+@pytest.mark.parametrize("part", ROLLED_BACK)
 @pytest.mark.parametrize("name", CASES)
-def test_rolled_back_after_each_command(desk: Responder, name: str, part: int) -> None:
+def test_rolled_back_after_each_command(desk: Responder, name: str, part: int | str) -> None:
     """Without ``--give-up``, members and files are as before. With it, the next repair makes the cluster whole."""
-    case, seen, whole = CASES[name], Moments(part), True
+    case, seen, whole = CASES[name], Moments(part, kills=1), True
     with writing(desk, "m1") as writes:
         while True:
             if whole:
@@ -161,7 +164,7 @@ def test_rolled_back_after_each_command(desk: Responder, name: str, part: int) -
                 desk.runbook("run", plan(desk, mending), "--yes")
                 desk.runbook("finish", "--yes")
             if not found:
-                assert len(seen.met) > 5
+                seen.assert_swept(6)
                 break
         desk.etcdctl("m1", "alarm", "disarm")
         takes_writes(desk, "m3")

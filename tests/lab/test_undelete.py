@@ -12,7 +12,7 @@ import pytest
 from runbook.lab import Lab
 from tests.faults.triage.kit import Responder
 from tests.lab.conftest import NAME
-from tests.lab.moments import PARTS, Moments
+from tests.lab.moments import RESUMED, ROLLED_BACK, Moments
 from tests.lab.real_api import kubectl
 from tests.lab.repairkit import on, plan
 from tests.lab.test_repair_sweep import killed_at_a_new_moment
@@ -164,25 +164,26 @@ def test_a_second_attempt_has_all_objects_after_half_of_them_were_rolled_back(de
 
 
 @pytest.mark.long
-def test_resumed_after_each_command(desk: Responder) -> None:
+@pytest.mark.parametrize("part", RESUMED)
+def test_resumed_after_each_command(desk: Responder, part: str) -> None:
     delete(desk)
-    desk.kill_at(
-        ("run", plan(desk, {"undelete": "namespace/shop"}), "--yes"), lambda line: line.get("step") == "LockHosts"
-    )
+    file, seen = plan(desk, {"undelete": "namespace/shop"}), Moments(part)
+    seen.draw(desk, file)
+    desk.kill_at(("run", file, "--yes"), lambda line: line.get("step") == "LockHosts")
     compact(desk)
-    desk.stops_between_commands, seen = True, Moments()
+    desk.stops_between_commands = True
     while killed_at_a_new_moment(desk, ("resume",), seen, len(desk.lines())):
         pass
     desk.runbook("resume")
-    assert len(seen.tried) > 15
+    seen.assert_swept(15)
     assert_back(desk)
     desk.runbook("finish", "--yes")
 
 
 @pytest.mark.sweep
-@pytest.mark.parametrize("part", range(PARTS))
-def test_rolled_back_after_each_command(desk: Responder, part: int) -> None:
-    desk.stops_between_commands, seen, moment = True, Moments(part), True
+@pytest.mark.parametrize("part", ROLLED_BACK)
+def test_rolled_back_after_each_command(desk: Responder, part: int | str) -> None:
+    desk.stops_between_commands, seen, moment = True, Moments(part, kills=1), True
     while moment:
         delete(desk)
         desk.forget_runs()
@@ -192,4 +193,4 @@ def test_rolled_back_after_each_command(desk: Responder, part: int) -> None:
         assert get(desk, "pv/shop")
         desk.runbook("finish", desk.lines()[0]["run"], "--yes")
         open_shop(desk)
-    assert len(seen.met) > 15
+    seen.assert_swept(16)
