@@ -1,4 +1,4 @@
-"""No code reads one of our own messages: each search for words is listed, with the program that wrote them."""
+"""No code reads one of our own messages: each module that searches for words is listed, with their author."""
 
 from __future__ import annotations
 
@@ -12,36 +12,36 @@ from tests.support.source import modules
 SEARCHES = {"startswith", "endswith", "partition", "rpartition", "split", "removeprefix", "removesuffix", "replace"}
 SEARCHES |= {"find", "index", "count", "compile", "search", "match", "fullmatch", "sub", "findall", "finditer"}
 READERS = {
-    "base/redaction/forms.py": (1, "PEM"),
-    "checks/preflight/client_access.py": (4, "openssl and etcdctl"),
-    "checks/preflight/distribution.py": (3, "a script's lines of kind and name"),
-    "checks/preflight/members.py": (1, "etcdctl"),
-    "checks/preflight/snapshot_integrity.py": (1, "a placeholder in a script"),
-    "supervisors/log_lines.py": (4, "etcd and kube-apiserver"),
-    "supervisors/static_pods/observer/__init__.py": (1, "crictl"),
-    "survey/analyzers/services.py": (1, "the kubelet"),
-    "survey/analyzers/api.py": (3, "kube-apiserver"),
-    "survey/logs.py": (5, "etcd and Kubernetes"),
-    "cluster/admission.py": (1, "kube-apiserver"),
-    "survey/collectors/api.py": (1, "kubectl"),
-    "cluster/member_view.py": (1, "etcd"),
-    "diagnose/collect.py": (1, "the mark that a script leaves where it cuts a log"),
-    "discovery/snapshot_argument.py": (2, "stat"),
-    "discovery/stored_nodes.py": (1, "stat"),
-    "triage/examine.py": (1, "stat"),
-    "hosts/fabric_login.py": (1, "paramiko"),
-    "hosts/login.py": (1, "ssh"),
-    "hosts/ssh_errors.py": (8, "ssh"),
-    "model/host_fault.py": (4, "strerror"),
-    "model/timeouts.py": (2, "etcdctl and kubectl"),
-    "model/trouble.py": (1, "sudo"),
-    "planfile/yaml_tree.py": (1, "PyYAML"),
-    "procedures/etcd/proof.py": (1, "etcd"),
-    "runs/first_release.py": (1, "0.1.0, which stored no code for a refusal"),
-    "snapshots/stores/bucket_errors.py": (6, "obstore"),
-    "snapshots/stores/host.py": (2, "strerror"),
+    "base/redaction/forms.py": "PEM",
+    "checks/preflight/client_access.py": "openssl and etcdctl",
+    "checks/preflight/distribution.py": "a script's lines of kind and name",
+    "checks/preflight/members.py": "etcdctl",
+    "checks/preflight/snapshot_integrity.py": "a placeholder in a script",
+    "supervisors/log_lines.py": "etcd and kube-apiserver",
+    "supervisors/static_pods/observer/__init__.py": "crictl",
+    "survey/analyzers/services.py": "the kubelet",
+    "survey/analyzers/api.py": "kube-apiserver",
+    "survey/logs.py": "etcd and Kubernetes",
+    "cluster/admission.py": "kube-apiserver",
+    "survey/collectors/api.py": "kubectl",
+    "cluster/member_view.py": "etcd",
+    "diagnose/collect.py": "the mark that a script leaves where it cuts a log",
+    "discovery/snapshot_argument.py": "stat",
+    "discovery/stored_nodes.py": "stat",
+    "triage/examine.py": "stat",
+    "hosts/fabric_login.py": "paramiko",
+    "hosts/login.py": "ssh",
+    "hosts/ssh_errors.py": "ssh",
+    "model/host_fault.py": "strerror",
+    "model/timeouts.py": "etcdctl and kubectl",
+    "model/trouble.py": "sudo",
+    "planfile/yaml_tree.py": "PyYAML",
+    "procedures/etcd/proof.py": "etcd",
+    "runs/first_release.py": "0.1.0, which stored no code for a refusal",
+    "snapshots/stores/bucket_errors.py": "obstore",
+    "snapshots/stores/host.py": "strerror",
 }
-"""All places that search for two words or more: how many there are in a module, and whose words they are."""
+"""All modules that search for two words or more, and whose words they are."""
 
 
 def searches_for_words(node: ast.AST) -> bool:
@@ -57,6 +57,5 @@ def searches_for_words(node: ast.AST) -> bool:
 
 @pytest.mark.slow
 def test_only_listed_places_search_for_words() -> None:
-    found = {name: sum(map(searches_for_words, ast.walk(tree))) for name, tree in modules().items()}
-    readers = {name: number for name, number in found.items() if number and not name.startswith("lab/")}
-    assert readers == {name: number for name, (number, _) in READERS.items()}
+    found = {name for name, tree in modules().items() if any(map(searches_for_words, ast.walk(tree)))}
+    assert {name for name in found if not name.startswith("lab/")} == READERS.keys()

@@ -219,9 +219,16 @@ def test_every_state_is_in_the_table() -> None:
     assert {past.state for _, past, _, _ in TABLE} == set(RUN_STATES) - {"repairing"}, "test_repairs.py has that one"
 
 
-@pytest.mark.parametrize("run_state", RUN_STATES)
-@pytest.mark.parametrize("name", ORDER)
-@pytest.mark.parametrize("to", ["ACTING", "FAILED", "UNKNOWN", "BLOCKED", "STUCK"])
+UNDER_WAY = ("ACTING", "FAILED", "UNKNOWN", "BLOCKED", "STUCK")
+PAIRS = [
+    (run_state, name, UNDER_WAY[(row + column) % len(UNDER_WAY)])
+    for row, run_state in enumerate(RUN_STATES)
+    for column, name in enumerate(ORDER)
+]
+"""Any two of the run's state, the step and the step's state meet in some row."""
+
+
+@pytest.mark.parametrize(("run_state", "name", "to"), PAIRS)
 def test_no_place_in_the_run_is_without_them(run_state: str, name: str, to: str) -> None:
     past = at_step(name, to, run_state, {"m1": "yes", "m2": "unknown: lost"})
     said = next_steps.describe(

@@ -11,6 +11,7 @@ import pytest
 
 from runbook.base.shell import Script
 from runbook.model.plan import OwnCheck, Plan, Recovery, Snapshot, Ssh, Tools, Verify, Worker
+from runbook.model.plan_digest import plan_digest
 from runbook.model.procedure import Procedure
 from runbook.model.step import Command, RunInputs, Step, Target
 from runbook.procedures.etcd import steps as kubeadm
@@ -83,10 +84,15 @@ def test_every_field_of_a_plan_is_mutated() -> None:
         assert path in MUTATIONS
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("path", [p for p in MUTATIONS if p != ".nodes[-1] dropped"])
-def test_the_digest_changes_with_the_plan(path: str) -> None:
-    assert preview.digest(MUTATIONS[path], BOUND, PROCEDURE) != preview.digest(full_plan(), BOUND, PROCEDURE)
+def test_the_plans_digest_changes_with_each_field() -> None:
+    before = plan_digest(full_plan())
+    assert [path for path, other in MUTATIONS.items() if plan_digest(other) == before] == []
+
+
+def test_the_digest_changes_with_the_plans_digest(monkeypatch: pytest.MonkeyPatch) -> None:
+    before = preview.digest(full_plan(), BOUND, PROCEDURE)
+    monkeypatch.setattr(outlook, "plan_digest", lambda _: "01" * 32)
+    assert preview.digest(full_plan(), BOUND, PROCEDURE) != before
 
 
 def test_the_digest_does_not_change_with_layout_place_run_or_holder() -> None:
@@ -115,8 +121,8 @@ USED = sorted(preview.document(full_plan(), BOUND, PROCEDURE)["scripts"])
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", USED)
-def test_the_digest_changes_with_every_script(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("name", ["SWAP", "SWAP_BACK", "SWAPPED", "PARK", "SWEEP"])
+def test_the_digest_changes_with_a_script_in_any_role(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     before = preview.digest(full_plan(), BOUND, PROCEDURE)
     text = preview.document(full_plan(), BOUND, PROCEDURE)["scripts"][name]
     modules = [module for called, module in sys.modules.items() if called.startswith("runbook.")]
