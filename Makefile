@@ -9,51 +9,74 @@ export PATH := $(CURDIR)/$(BIN):$(PATH)
 # Without compiled files, each process that a test starts compiles the whole program.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help demo test test-more test-long lint shellcheck test-unit test-matrix test-stores test-lab test-lab-3.6 test-faults \
+.PHONY: help help-all release-gate soak test-slow lint-code lab-tools real-tools soak-tools \
+	demo test test-more test-long lint shellcheck test-unit test-matrix test-stores test-lab test-lab-3.6 test-faults \
 	test-slice more-tools test-lab-3.7 etcd-3.7 kubernetes-types \
 	compat coverage mutation sweep broken-clusters damage acks bench test-real real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
 
-help: ## list the targets
-	@sed -n 's/^\([a-z][a-z0-9.-]*\):.*## /\1\t/p' $(MAKEFILE_LIST) | awk -F '\t' '{ printf "make %-14s %s\n", $$1, $$2 }'
+USUAL = demo|test|test-more|release-gate|soak|lint|test-unit|docs|dist|help-all
+LIST = sed -n 's/^\([a-z][a-z0-9.-]*\):.*\#\# /\1\t/p' $(MAKEFILE_LIST) | awk -F '\t' '{ printf "make %-16s %s\n", $$1, $$2 }'
+
+help: ## list the ten usual targets
+	@$(LIST) | grep -E '^make ($(USUAL)) '
+
+help-all: ## list all targets
+	@$(LIST)
 
 demo: setup ## an accident and its repair on a lab; without root, the commands that need no cluster
 	@$(BIN)/runbook demo
 
-test: setup ## lint, types, the fast tests and the main stories on the lab (under 10 minutes)
-	@sh tools/packages.sh ssh:openssh-client
-	@if [ "$$(uname) $$(id -u)" = "Linux 0" ]; then $(MAKE) --no-print-directory tools; fi
+test: setup ## lint, types, the fast tests and one real restore; needs no root
 	@sh tests/run.sh test
 
-test-more: more-tools ## the rest of CI: slow tests, S3, more labs, a real cluster (needs root and micromamba)
+test-more: more-tools ## the rest of CI: slow tests, S3, labs, a real cluster (needs root and micromamba)
 	@sh tests/run.sh test-more
 
-test-slice: more-tools ## only the slice of the long tests that test-more has; SLICE=123 for the one that it printed
-	@RUNBOOK_SLICE=$(SLICE) sh tests/run.sh test-slice
+SEED_OPTION = $(if $(SEED),--seed $(SEED))
 
-more-tools: setup tools ## install the programs that test-more needs
+release-gate: ## what a release must pass, on a frozen copy of HEAD (needs root); PARTS="sweep kills", SEED=1, COMMIT=main
+	@sh tools/frozen.sh $(or $(COMMIT),HEAD) python -m tests.long.gate \
+		--results "$(CURDIR)/.cache/release-gate.jsonl" $(SEED_OPTION) $(PARTS)
+
+soak: soak-tools ## other long tests, drawn by a seed (needs root); MINUTES=30, SEED=1, ONLY=PATH
+	$(BIN)/python -m tests.long.soak $(if $(MINUTES),--minutes $(MINUTES)) $(SEED_OPTION) $(ONLY)
+
+test-long: soak ## another name for soak
+
+test-slow: more-tools ## the tests of test-more that need no lab
+	RUNBOOK_EXAMPLES=ci $(BIN)/pytest -q --target test-more -n 3 --dist worksteal -m "not lab" tests
+
+test-slice: setup ## the gate's samples and faults, in this checkout; SEED=1
+	$(BIN)/python -m tests.long.gate $(SEED_OPTION) samples faults
+
+more-tools: setup tools kube-apiserver ## install the programs that test-more needs
 	@sh tools/packages.sh $(PACKAGES)
 	$(BIN)/python -m tests.stores.building s3
-	@$(MAKE) --no-print-directory etcd-3.7 kube-apiserver
 
-test-long: setup tools stores etcd-3.6 etcd-3.7 kube-apiserver ## all other tests, stalest first; resumable; MINUTES=20, ONLY=PATH
-	@sh tools/packages.sh $(PACKAGES) chromium:chromium chromedriver:chromium-driver \
-		strace:strace zsh:zsh fish:fish ksh:ksh tcsh:tcsh csh:csh
-	$(BIN)/python -m tests.real build --kubernetes $$($(BIN)/python -c 'import tests.real.releases as r; print(r.DEFAULT)')
-	$(BIN)/python -m tests.long $(if $(MINUTES),--minutes $(MINUTES)) $(if $(MISSING),--missing) $(ONLY)
+lab-tools: more-tools etcd-3.6 etcd-3.7 ## install the programs of the gate's labs
+	@sh tools/packages.sh strace:strace mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs
+
+real-tools: more-tools ## build the newest Kubernetes for the real cluster
+	$(BIN)/python -m tests.real build
+
+soak-tools: lab-tools stores real-tools ## install the programs of all long tests
+	@sh tools/packages.sh chromium:chromium chromedriver:chromium-driver zsh:zsh fish:fish ksh:ksh tcsh:tcsh csh:csh
 
 PACKAGES = ssh:openssh-client busybox:busybox shellcheck:shellcheck systemd-analyze:systemd git:git
 
-lint: setup ## formatting, types, and the layers between packages
+lint: lint-code ## formatting, types, and the layers between packages
+	$(BIN)/pytest -q -m "" tests/unit/test_layout.py
+
+lint-code: setup ## the same without the rules that are tests
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy
-	$(BIN)/pytest -q -m "" tests/unit/test_layout.py
 	$(BIN)/lint-imports --no-cache > $(VENV)/imports.txt || { cat $(VENV)/imports.txt; exit 1; }
 
 shellcheck: ## check the shell scripts
-	shellcheck .ci/run $$(find runbook tests tools -name '*.sh')
+	shellcheck .ci/* $$(find runbook tests tools -name '*.sh')
 
-test-unit: setup ## the fast unit tests (under a minute); the same as pytest -n auto
+test-unit: setup ## the fast unit tests; the same as pytest -n auto
 	$(BIN)/pytest -q -n auto
 
 test-matrix: setup ## the fast unit tests and the demo with each Python from 3.11 to 3.14
@@ -160,6 +183,7 @@ $(READY): pyproject.toml requirements-dev.txt tools/setup.sh
 	touch $(READY)
 
 tools: setup ## download the programs that the lab runs
+	@sh tools/packages.sh ssh:openssh-client
 	$(BIN)/python -m runbook.lab.toolchain
 
 stores: setup ## install the object stores that the tests start (S3 needs micromamba, GCS Go, Azure npm)

@@ -1,80 +1,49 @@
 """Which Make target runs a test. ``pytest --target NAME tests`` runs those of one target.
 
 Every test has exactly one. A fast test belongs to `make test`, a slow one to `make test-more`. A lab is expensive, so a
-test on a lab belongs to `make test-long` unless it is named here. So does a test with the marker ``long`` or ``sweep``.
-The choice is such that CI fits into its 45 minutes on slow cores too. `make test-more` also runs a slice of the long
-tests (``tests/slices.py``).
+test on a lab is a long one unless it is named here. So is a test with the marker ``long`` or ``sweep``.
+`make release-gate` chooses among the long tests (``tests/long/parts.py``), and `make soak` draws from the rest.
 """
 
 from __future__ import annotations
 
 import os
 import sys
-from collections import defaultdict
-from collections.abc import Generator, Mapping
+from collections.abc import Generator, Mapping, Sequence
 from fnmatch import fnmatchcase
 from pathlib import Path
 
 import pytest
 
-from tests import slices
-
-TEST, MORE, LONG, REAL, SLICE = "test", "test-more", "test-long", "real", "test-slice"
+TEST, MORE, LONG, REAL = "test", "test-more", "test-long", "real"
 ALL = "*"
 Named = Mapping[str, tuple[str, ...]]
 """By file, how the names of tests begin after ``test_``. A parameter in brackets is part of the name."""
 
-FIRST: Named = {
-    "unit/engine/test_sweep": (
-        "the_engine_may_be_killed_at_every_moment[one",
-        "hosts_may_lose_power_or_fall_silent[one",
-    ),
-    "lab/test_restore": ("a_whole_run_and_its_finish", "killed_while_rolling_back"),
-    "lab/test_recovery": ("a_deleted_namespace_comes_back",),
-}
-"""`make test` also has a sample of the crash sweep, and the main stories on the lab."""
-
-SECOND: Named = {
-    # One story for each row of the README's table, and a killed repair. k3s and RKE2 need no lab.
+LABS: Named = {
     "lab/test_tutorial": (ALL,),
-    "lab/test_every_command": (ALL,),
-    "lab/test_external_etcd": ("another_machine",),
-    "lab/test_layouts": ("a_reboot_starts_nothing_and_another_machine_takes_over[etcd-unit",),
-    "lab/test_fresh_hosts": ("empty_hosts_are_built",),
-    "unit/drill/test_run": ("a_zip_of_k3s",),
-    "lab/test_checks_lab_around": ("a_providers_host",),
-    "lab/test_repair": ("a_member_is_replaced_while",),
-    # The others.
-    "faults/triage/test_clusters": ("the_answer_is_right_and_its_commands_work[first-node-back-empty",),
+    "lab/test_restore": ("a_whole_run_and_its_finish", "killed_while_rolling_back"),
     "compat/test_one_killed_run": ("a_killed_run_of_the_last_release",),
-    "lab/test_checks_lab": ("all_are_silent", "one_fault_a_host", "a_living_member", "encrypted"),
-    "lab/test_drill": ("the_api_reads_all",),
-    "lab/test_drill_sockets": (ALL,),
+    "lab/test_repair": ("a_member_is_replaced_while",),
+    "lab/test_recovery": ("a_deleted_namespace_comes_back",),
     "lab/test_hosts_act": ("a_lost_connection", "a_host_that_crashes", "a_new_engine", "secrets_reach", "actions_run"),
     "lab/test_hosts_connect": ("an_unknown_host", "a_changed_key", "sudo_", "a_refused_login", "through_a_jump"),
-    "lab/test_hosts_upload": ("small_ones", "a_mismatch", "a_full_disk"),
-    "lab/test_new_directory": ("restore_and_finish",),
-    "lab/test_procedure": (ALL,),
-    "lab/test_procedure_hosts": ("data_never_moves",),
-    "lab/test_refusals": ("another_run_holds", "a_terminal_is_asked", "nobody_to"),
-    "lab/test_snapshot_save": ("it_is_taken", "a_restore_that_is_under"),
-    "lab/test_snapshot_schedule": ("by_hand_from_etcd",),
-    "lab/test_source": (ALL,),
-    "lab/test_ssh_configurations": (ALL,),
-    "lab/test_ssh_transports": (ALL,),
-    "lab/test_wal_etcd": ("every_acknowledged_write_is_in_the_snapshot_and_the_revision_is_exact[3.5",),
     "unit/snapshots/test_etcd_files": (ALL,),
-    # Fast tests that add up to more than `make test` can afford.
-    "unit/backup/test_suspect_snapshots": (ALL,),
-    "unit/checks/test_second_cluster": (ALL,),
-    "unit/checks/test_snapshot_content": (ALL,),
-    "unit/checks/test_unlisted_members": (ALL,),
-    "unit/snapshots/test_copying": (ALL,),
 }
-"""What `make test-more` has beside the slow tests and the slice.
+"""The tests of `make test-more` on a lab.
 
 The files start in this order: a long story that started last would leave a core idle.
 """
+
+COSTLY: Named = {
+    "compat/test_builds": (ALL,),
+    "damage/test_sweep": (ALL,),
+    "stores/test_trouble": (ALL,),
+    "unit/engine/test_sweep": ("a_host_stays_silent", "the_engine_may_die", "a_failed_prep", "a_forgotten_engine"),
+    "unit/snapshots/recovery/test_at_the_stop": (ALL,),
+    "unit/test_largest_cluster": (ALL,),
+}
+"""Slow tests that CI has no time for. The gate runs all of them."""
 
 SAMPLED: Named = {
     "lab/test_schedule_alerts": (ALL,),
@@ -89,12 +58,12 @@ SAMPLED: Named = {
     "unit/restore/test_forgeries": ("a_hostile_host_gains", "evidence_of_one_host", "and_nothing_with_one"),
     "unit/restore/test_hostile_hosts": ("a_plan_that_is_none",),
     "unit/runs/test_host_records": ("a_run_whose_journal_lost",),
+    "unit/snapshots/recovery/test_large_disks": (ALL,),
     "unit/snapshots/test_hostile_files": ("no_check_fails_itself_by", "hostile_manifests_cost"),
     "unit/triage/test_rules": ("every_pair_of_states",),
     "unit/view/test_screens": ("clock_and_current_step",),
-    "unit/view/test_preview_digest": ("the_digest_changes_with_the_plan", "the_digest_changes_with_every_script"),
 }
-"""Long tests with many cases. Every slice has a share of each test's cases."""
+"""Slow tests with many cases. The gate draws some of each file."""
 
 ON_EVERY_SERIES: Named = {
     "faults/triage/test_clusters": ("the_answer_is_right_and_its_commands_work[first-node-back-empty",),
@@ -105,10 +74,10 @@ ON_EVERY_SERIES: Named = {
     "lab/test_repair": ("a_member_is_replaced_while", "certificates_are_renewed", "an_alarm_is_cleared"),
     "lab/test_restore": ("a_whole_run_and_its_finish", "rollback_after_the_end"),
 }
-"""`make test-long` repeats these on labs with etcd 3.6 and 3.7."""
+"""`make soak` repeats these on labs with etcd 3.6 and 3.7."""
 
 SKIPS = ("no file system can be mounted here", "no immutable files on this file system", "something traces already")
-"""As root on Linux, a target fails a test that is skipped for another reason: the target installs what it needs."""
+"""A test that is skipped for another reason fails where all tests must run."""
 
 _HOME = Path(__file__).parent
 
@@ -121,36 +90,21 @@ def target_of(item: pytest.Item) -> str:
     marks = {mark.name for mark in item.iter_markers()}
     if "real" in marks:
         return REAL
-    if names(FIRST, item.nodeid):
-        return TEST
-    if names(SECOND, item.nodeid) and "long" not in marks:
-        return MORE
-    if "lab" in marks or _never_in_ci(item) or names(SAMPLED, item.nodeid):
+    if _never_in_ci(item) or names(COSTLY, item.nodeid) or names(SAMPLED, item.nodeid):
         return LONG
-    return MORE if marks & {"slow", "stores"} else TEST
+    if "lab" in marks:
+        return MORE if names(LABS, item.nodeid) else LONG
+    # `make test` collects only tests/unit and the demo's story.
+    elsewhere = item.path.is_relative_to(_HOME) and not item.path.is_relative_to(_HOME / "unit") and "demo" not in marks
+    return MORE if elsewhere or marks & {"slow", "stores"} else TEST
 
 
 def _never_in_ci(item: pytest.Item) -> bool:
     marks = {mark.name for mark in item.iter_markers()}
-    parameters = item.callspec.params.values() if hasattr(item, "callspec") else ()
-    # CI builds only the newest series of etcd, and has the oldest from Debian.
-    needs_a_build = marks & {"slow", "lab"} and any(isinstance(one, str) and one == "3.6" for one in parameters)
+    series = item.callspec.params.values() if hasattr(item, "callspec") else ()
+    # CI builds no etcd: it has Debian's.
+    needs_a_build = marks & {"slow", "lab"} and any(one in ("3.6", "3.7") for one in series)
     return bool(needs_a_build or marks & {"long", "sweep"})
-
-
-def slice_of(items: list[pytest.Item], number: int) -> set[str]:
-    """Return the IDs of the long tests that are in this slice."""
-    stories, sampled, files = defaultdict(list), defaultdict(list), slices.files(number)
-    for item in (item for item in items if target_of(item) == LONG and not _never_in_ci(item)):
-        test = item.nodeid
-        if names(SAMPLED, test):
-            sampled[test.partition("[")[0]].append(test)
-        elif item.get_closest_marker("sample"):
-            stories["the sample of the faults"].append(test)
-        elif _file(test) in files:
-            stories[_file(test)].append(test)
-    shares = {test for cases in sampled.values() for test in slices.share(cases, number)}
-    return shares | {slices.one_of(tests, number) for tests in stories.values()}
 
 
 def _file(test: str) -> str:
@@ -166,32 +120,29 @@ def names(table: Named, test: str) -> bool:
     return any(_begins(test, start) for start in table.get(_file(test), ()))
 
 
-def _unknown_names(items: list[pytest.Item]) -> list[str]:
-    by_file = defaultdict(list)
-    for item in items:
-        by_file[_file(item.nodeid)].append(item.nodeid)
-    tables = (FIRST, SECOND, SAMPLED, ON_EVERY_SERIES, dict.fromkeys(" ".join(slices.STORIES).split(), (ALL,)))
-    named = [(file, start) for table in tables for file, starts in table.items() for start in starts]
-    return [f"{file}: {start}" for file, start in named if not any(_begins(test, start) for test in by_file[file])]
+def unknown_names(table: Named, tests: Sequence[str]) -> list[str]:
+    """Return the table's entries that fit none of the tests with these IDs."""
+    gone = []
+    for file, starts in table.items():
+        own = [test for test in tests if _file(test) == file]
+        gone += [f"{file}: {start}" for start in starts if not any(_begins(test, start) for test in own)]
+    return gone
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--target", choices=(TEST, MORE, LONG, REAL, SLICE), help="only the tests of this Make target")
+    parser.addoption("--target", choices=(TEST, MORE, LONG, REAL), help="only the tests of this Make target")
 
 
 def _lab_files(config: pytest.Config) -> list[str]:
     """Return the files that a session of CI on the lab needs, in the order of their start; [] for other sessions."""
-    target = config.getoption("target")
-    if config.option.markexpr != "lab" or target not in (TEST, MORE, SLICE):
-        return []
-    return [*FIRST] if target == TEST else [*slices.files(slices.number()), *SAMPLED, *SECOND]
+    return [*LABS] if (config.getoption("target"), config.option.markexpr) == (MORE, "lab") else []
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """Spare each worker of the lab the collection of ten thousand other tests."""
     path, files = collection_path, _lab_files(config)
     if files and path.match("test_*.py") and path.is_relative_to(_HOME):
-        needed = _file(path.relative_to(_HOME).as_posix()) in files or "mark.sample" in path.read_text()
+        needed = _file(path.relative_to(_HOME).as_posix()) in files
         return None if needed else True
     return None
 
@@ -199,20 +150,19 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 @pytest.hookimpl(wrapper=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> Generator[None, None, None]:
     """Choose by target after the other plugins have added their markers."""
-    collected, target, files = list(items), config.getoption("target"), _lab_files(config)
+    collected, target, files = [item.nodeid for item in items], config.getoption("target"), _lab_files(config)
     yield
     if not target:
         return
-    if not files and [Path(arg).resolve() for arg in config.args] == [_HOME] and (gone := _unknown_names(collected)):
-        raise pytest.UsageError(f"tests/targets.py or slices.py names tests that do not exist: {'; '.join(gone)}")
-    sliced = slice_of(collected, slices.number()) if target in (MORE, SLICE) else set()
-    chosen = {item for item in items if target_of(item) == target or item.nodeid in sliced}
+    whole = not files and [Path(arg).resolve() for arg in config.args] == [_HOME]
+    for table in (LABS, COSTLY, SAMPLED, ON_EVERY_SERIES) if whole else ():
+        if gone := unknown_names(table, collected):
+            raise pytest.UsageError(f"tests/targets.py names tests that do not exist: {'; '.join(gone)}")
+    chosen = {item for item in items if target_of(item) == target}
     config.hook.pytest_deselected(items=[item for item in items if item not in chosen])
     items[:] = [item for item in items if item in chosen]
     items.sort(key=lambda item: files.index(_file(item.nodeid)) if _file(item.nodeid) in files else 0)
     for item in items:
-        if item.get_closest_marker("lab") and item.nodeid in sliced:
-            item.add_marker(pytest.mark.timeout(slices.STORY_SECONDS), append=False)
         if item.get_closest_marker("lab") and not can_boot_labs():
             item.add_marker(pytest.mark.skip(reason="the lab needs root on Linux"))
 
@@ -234,8 +184,15 @@ def is_excused(report) -> bool:
     return report.skipped and any(allowed in str(report.longrepr) for allowed in SKIPS)
 
 
+def _all_must_run(target: str | None) -> bool:
+    """`make test` installs nothing, so it may skip outside CI. As root, the other targets install what they need."""
+    if target == TEST:
+        return bool(os.environ.get("CI"))
+    return bool(target) and can_boot_labs()
+
+
 def _without_skip(report, config: pytest.Config):
-    if report.skipped and config.getoption("target") and can_boot_labs() and not is_excused(report):
+    if report.skipped and _all_must_run(config.getoption("target")) and not is_excused(report):
         reason = report.longrepr[2] if isinstance(report.longrepr, tuple) else str(report.longrepr)
         report.outcome, report.longrepr = "failed", f"{reason}, and tests/targets.py does not allow this skip"
     return report

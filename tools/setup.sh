@@ -29,10 +29,24 @@ if ! "$python" -c 'import ensurepip, venv' 2> /dev/null; then
 fi
 
 [ -x "$venv/bin/python" ] || "$python" -m venv "$venv" || say "$venv could not be made"
+
+pip_install() { "$venv/bin/pip" install -qq --disable-pip-version-check --no-compile --no-deps "$@"; }
+
+# The locked uv installs the rest several times faster than pip. It does not read pip's settings, so it is not used
+# where those say where packages come from, or how to get there.
+with_uv() {
+  settings=$("$venv/bin/pip" config list) || return
+  case $settings in *index* | *proxy* | *client-cert*) return 1 ;; esac
+  awk '/^[^ ]/ { wanted = /^uv==/ } wanted' requirements-dev.txt > "$venv/uv.txt"
+  pip_install --require-hashes --requirement "$venv/uv.txt" || return
+  set -- "$venv/bin/uv" pip install --quiet --system-certs --python "$venv/bin/python" --no-deps
+  "$@" --require-hashes --requirement requirements-dev.txt && "$@" --no-build-isolation --editable .
+}
+
 # Only files whose hash is in the list are installed, whatever the index offers. That covers pip and setuptools too, so
 # our own package is built with what is already there. The list is complete, so nothing is resolved: Debian's pip would
 # look for the newest release of a package that another one names with an extra, and then refuse it.
-"$venv/bin/pip" install -qq --disable-pip-version-check --no-compile --no-deps --require-hashes --requirement requirements-dev.txt ||
+if with_uv; then exit 0; fi
+pip_install --require-hashes --requirement requirements-dev.txt ||
   say "the locked packages could not be installed: check the network, or PIP_INDEX_URL"
-"$venv/bin/pip" install -qq --disable-pip-version-check --no-deps --no-build-isolation --editable . ||
-  say "runbook itself could not be installed"
+pip_install --no-build-isolation --editable . || say "runbook itself could not be installed"

@@ -1,7 +1,6 @@
 """Runs the rows of the faults, and prints them as a table: what was broken, where, how it ended, how long it took.
 
-``python -m tests.faults.table`` runs all of them; ``--sample`` those of the slices; ``--write`` puts the table into
-``docs/dev/testing.md``, between its two markers. More words are pytest's.
+``python -m tests.faults.table`` runs all of them, and ``--sample`` a few. More words are pytest's.
 """
 
 from __future__ import annotations
@@ -19,7 +18,6 @@ from rich.console import Console
 from rich.table import Table
 
 ROOT = Path(__file__).resolve().parents[2]
-BEGIN, END = "<!-- faults: begin -->", "<!-- faults: end -->"
 SESSIONS = 3
 """A row mostly waits, for etcd, for a deadline, for a host that boots: two cores carry so many labs, and other tests
 beside; alone they carry one more."""
@@ -58,25 +56,10 @@ def lines(table: Path) -> list[dict[str, str]]:
     return list(found.values())
 
 
-def markdown(rows: list[dict[str, str]]) -> str:
-    """The page's table; without the seconds, which differ from run to run."""
-    head = "| what is broken | where | how it ends |\n|---|---|---|\n"
-    return head + "".join(f"| {r['row']} | {r['where']} | {r['outcome']} |\n" for r in rows)
-
-
-def into_page(rows: list[dict[str, str]]) -> None:
-    """Replace what is between the markers."""
-    path = ROOT / "docs/dev/testing.md"
-    text = path.read_text()
-    before, rest = text.split(BEGIN)
-    path.write_text(f"{before}{BEGIN}\n{markdown(rows)}{rest[rest.index(END) :]}")
-
-
 def main() -> None:
     """Run, print; the exit code is pytest's."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--sample", action="store_true")
-    parser.add_argument("--write", action="store_true")
     parser.add_argument("--sessions", type=int, default=SESSIONS)
     asked, more = parser.parse_known_args()
     with tempfile.TemporaryDirectory() as scratch:
@@ -90,8 +73,6 @@ def main() -> None:
         shown.add_row(*(row[column] for column in COLUMNS))
     Console(width=160).print(shown)
     print(f"{len(rows)} rows in {time.monotonic() - began:.0f} s")
-    if asked.write and code == 0:
-        into_page(rows)
     sys.exit(code)
 
 

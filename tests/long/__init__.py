@@ -1,1 +1,1 @@
-"""`make test-long`: every test that CI leaves out, in as many sittings as that takes."""
+"""The tests that CI leaves out: `make release-gate` runs some of them, and `make soak` draws from the rest."""

@@ -1,4 +1,4 @@
-"""What `make test-long` consists of: its own tests, a sample on other series of etcd, and the real cluster."""
+"""What the gate and the soak choose from: the long tests, a sample on other series of etcd, and the real cluster."""
 
 from __future__ import annotations
 
@@ -7,16 +7,17 @@ import os
 import subprocess
 import sys
 import tempfile
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from tests import targets
 from tests.long.plugin import LISTING
-from tests.product import ROOT
 from tests.real.__main__ import SCENARIOS
 from tests.real.building import NEWEST
 
+ROOT = Path(__file__).resolve().parents[2]
 OLDER_KUBERNETES = {
     "1.34.3": "later_kubeadm",
     "1.31.4": "plain rollback destroyed corrupt_member reset_host phantom_voter expired last_disk",
@@ -37,6 +38,7 @@ class Case:
     """How many files with such tests may run side by side."""
     etcd: str = ""
     kubernetes: str = ""
+    ssh: str = ""
 
     @property
     def file(self) -> str:
@@ -44,27 +46,38 @@ class Case:
 
     @property
     def name(self) -> str:
-        return self.test.partition("::")[2].removeprefix("test_").partition("[")[0]
+        return self.test.partition("::")[2].removeprefix("test_")
 
     @property
     def variant(self) -> str:
-        if self.kubernetes:
-            return f"@kubernetes-{self.kubernetes}"
-        return f"@etcd-{self.etcd}" if self.etcd else ""
+        programs = {"kubernetes": self.kubernetes, "etcd": self.etcd, "ssh": self.ssh}
+        return "".join(f"@{program}-{choice}" for program, choice in programs.items() if choice)
 
     def __str__(self) -> str:
         return self.test + self.variant
 
 
-def collect() -> list[Case]:
-    # Two sessions: beside their directory, pytest would ignore the scenarios' files.
-    return [case for paths in (["tests"], SCENARIOS) for test in _listed(paths) for case in cases_of(test)]
+def collect(files: Sequence[str] | None = None) -> list[Case]:
+    """Return the cases of these files, or all."""
+    # All need two sessions: beside their directory, pytest would ignore the scenarios' files.
+    sessions = (["tests"], SCENARIOS) if files is None else (files,)
+    return [case for paths in sessions if paths for test in _listed(paths) for case in cases_of(test)]
+
+
+def by_file(cases: Sequence[Case]) -> list[list[Case]]:
+    """Group the cases that can share a session. All scenarios of one Kubernetes can, and then share its cluster."""
+    found = defaultdict(list)
+    for case in cases:
+        found[case.kubernetes or case.file, case.variant, case.at_once].append(case)
+    return sorted(found.values(), key=lambda piece: -piece[0].at_once)
 
 
 def cases_of(test: dict) -> Iterator[Case]:
     name = test["id"]
     if test["target"] == targets.REAL:
-        older = [version for version, names in OLDER_KUBERNETES.items() if Case(name).name in names.split()]
+        older = [
+            version for version, names in OLDER_KUBERNETES.items() if Case(name).name.partition("[")[0] in names.split()
+        ]
         yield from (Case(name, kubernetes=version) for version in (NEWEST, *older))
     if test["target"] == targets.LONG:
         yield Case(name, _at_once(test["marks"]))
@@ -84,5 +97,5 @@ def _listed(paths: Sequence[str]) -> list[dict]:
         argv, env = [*PYTEST, "--collect-only", "-qq", *paths], {**os.environ, LISTING: file.name}
         done = subprocess.run(argv, cwd=ROOT, env=env, capture_output=True, text=True, check=False)
         if done.returncode:
-            raise SystemExit(f"test-long: pytest cannot collect the tests:\n{done.stdout[-4000:]}{done.stderr}")
+            raise SystemExit(f"pytest cannot collect the tests:\n{done.stdout[-4000:]}{done.stderr}")
         return json.loads(Path(file.name).read_text())

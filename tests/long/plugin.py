@@ -1,4 +1,4 @@
-"""The part of `make test-long` inside pytest. It does nothing unless the environment names a job."""
+"""The part of the gate and the soak inside pytest. It does nothing unless the environment names a job."""
 
 from __future__ import annotations
 
@@ -11,7 +11,6 @@ from pathlib import Path
 import pytest
 
 from tests import targets
-from tests.long import record
 
 JOB, LISTING = "RUNBOOK_LONG_JOB", "RUNBOOK_LONG_LISTING"
 
@@ -27,21 +26,23 @@ def pytest_configure(config: pytest.Config) -> None:
 @dataclass(frozen=True)
 class Job:
     tests: list[str]
-    variant: str
-    code: str
-    commit: str
     record: str
     until: float
     """After this time, no further test begins."""
 
-    def note(self, test: str, *, passed: bool, seconds: float = 0.0) -> None:
-        result = record.Result(test, self.variant, passed, self.code, self.commit, time.time(), round(seconds, 1))
-        record.add(Path(self.record), result)
+    def note(self, test: str, *, passed: bool) -> None:
+        with Path(self.record).open("a") as file:
+            print(json.dumps([test, passed]), file=file)
+
+    def results(self) -> dict[str, bool]:
+        """By test that has begun, whether it passed."""
+        file = Path(self.record)
+        return dict(map(json.loads, file.read_text().splitlines())) if file.exists() else {}
 
 
 @dataclass(eq=False)
 class Session:
-    """Runs a job's tests, and records each as soon as it ends, so that an interruption loses only one."""
+    """Runs a job's tests, and records each as soon as it ends."""
 
     job: Job
     reports: list[pytest.TestReport] = field(default_factory=list)
@@ -55,9 +56,10 @@ class Session:
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_protocol(self, item: pytest.Item):
         self.reports = []
+        self.job.note(item.nodeid, passed=False)  # it stays so if the test ends the process
         answer = yield
         passed = all(report.passed or targets.is_excused(report) for report in self.reports)
-        self.job.note(item.nodeid, passed=passed, seconds=sum(report.duration for report in self.reports))
+        self.job.note(item.nodeid, passed=passed)
         if not passed:
             item.session.shouldstop = "the next tests get a new session, because this one may have spoilt its lab"
         elif time.time() >= self.job.until:

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from tests.product import ROOT
+from tests.long.cases import ROOT
 from tools.dist import PYTHONS
 
 

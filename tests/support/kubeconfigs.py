@@ -26,6 +26,12 @@ def kubeconfig(user: dict[str, str], server: str = "https://cp1.invalid:6443") -
     return f"# client-certificate-data: b2xk\n{json.dumps(config)}\n"
 
 
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """A fast test must not need kubectl, which may have to be downloaded."""
+    if "kubectl" in item.fixturenames:
+        item.add_marker(pytest.mark.slow)
+
+
 @pytest.fixture
 def kubectl(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> None:
     """Put the lab's kubectl on PATH. The machine's own may be a wrapper that asks a server for its version."""

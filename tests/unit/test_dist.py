@@ -32,6 +32,7 @@ def test_an_old_python_is_told_the_cause_and_a_way_out(monkeypatch):
             runpy.run_path(str(dist.ROOT / "setup.py"))
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("readelf"), reason="needs readelf")
 def test_a_newer_glibc_and_a_missing_library_are_found(tmp_path, monkeypatch):
     shutil.copy(shutil.which("readelf"), tmp_path)

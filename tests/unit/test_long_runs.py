@@ -1,14 +1,12 @@
-"""`make test-long` goes on where it has stopped, and counts only what has passed."""
+"""The gate and the soak repeat with a seed, and count only what has passed."""
 
-import math
+import json
 
 import pytest
 
-from tests import product
-from tests.long import record
-from tests.long.cases import NEWEST, Case, cases_of
-from tests.long.sitting import Sitting, shared_out
-from tests.long.standing import Standing, State
+from tests.long import gate, parts, soak
+from tests.long.cases import NEWEST, ROOT, Case, cases_of, collect
+from tests.long.sitting import Sitting
 
 SUITE = """
 import os, pytest
@@ -18,44 +16,12 @@ def untidy():
     yield
     spoilt.append(True)
     raise OSError
-def test_first(): assert os.environ["RUNBOOK_LAB_ETCD"] == "3.7"
+def test_first(): assert (os.environ["RUNBOOK_LAB_ETCD"], os.environ["RUNBOOK_SEED"]) == ("3.7", "42")
 def test_untidy(untidy): pass
 def test_after_a_failure(): assert not spoilt
 def test_lazy(): pytest.skip("needs a program")
 def test_dies(): os._exit(0)
 """
-
-
-def test_the_stalest_run_first_and_a_change_of_the_code_outdates_a_pass(tmp_path):
-    file = tmp_path / "results"
-    (tmp_path / "runbook").mkdir()
-    cases = [Case(f"{name}.py::test_{name}") for name in ("current", "fails", "newer", "older", "never", "mended")]
-    code = Standing(cases, file, tmp_path).code["current.py"]
-    for at, (name, passed, its) in enumerate(
-        [
-            *(("older", True, "other"), ("newer", True, "other"), ("mended", False, "other")),
-            *(("fails", True, code), ("fails", False, code), ("current", True, code), ("current", False, "other")),
-        ]
-    ):
-        record.add(file, record.Result(f"{name}.py::test_{name}", "", passed, its, "c0ffee", at, 1))
-        file.write_text(file.read_text() + '\n{"torn')
-
-    def order():
-        return [case.name for (case,) in Standing(cases, file, tmp_path).pieces(State.PASSED_ON_THIS_CODE)]
-
-    assert order() == ["mended", "never", "older", "newer", "fails"]
-    for name in ("runbook/new.sh", "current.py"):
-        (tmp_path / name).touch()
-        assert "current" in order()
-        (tmp_path / name).unlink()
-
-
-def test_a_digest_ignores_the_place_and_compiled_files(tmp_path):
-    for name in ("a/runbook/x.py", "b/runbook/x.py", "b/runbook/__pycache__/x.pyc", "c/runbook/y.py"):
-        (tmp_path / name).parent.mkdir(parents=True)
-        (tmp_path / name).touch()
-    a, b, c = (product.digest("runbook", root=tmp_path / name) for name in "abc")
-    assert a == b != c
 
 
 def test_other_releases_of_etcd_and_kubernetes_are_cases_of_their_own():
@@ -65,32 +31,43 @@ def test_other_releases_of_etcd_and_kubernetes_are_cases_of_their_own():
     assert [case.kubernetes for case in cases_of(scenario)] == [NEWEST, "1.31.4"]
 
 
-@pytest.mark.parametrize(
-    ("sizes", "sessions", "shares"),
-    [([60, 2, 1], 3, [21, 21, 18, 2, 1]), ([4, 4, 4, 4], 3, [4, 4, 4, 4]), ([60, 2], 1, [60, 2]), ([1], 3, [1])],
-)
-def test_a_large_file_is_shared_out_among_the_sessions(sizes, sessions, shares):
-    pieces = [[Case(f"{file}.py::test_{n}") for n in range(size)] for file, size in enumerate(sizes)]
-    found = shared_out(pieces, sessions)
-    assert [len(piece) for piece in found] == shares
-    assert [case for piece in found for case in piece] == [case for piece in pieces for case in piece]
+def test_the_soak_draws_each_test_once_and_gives_each_file_a_turn():
+    cases = [Case(f"{size}.py::test_{n}", at_once=size % 3 + 1) for size in (60, 9, 2, 1) for n in range(size)]
+    pieces = soak.drawn(cases, 1)
+    assert pieces == soak.drawn(cases, 1) != soak.drawn(cases, 2)
+    assert sorted(case.test for piece in pieces for case in piece) == sorted(case.test for case in cases)
+    assert len({piece[0].file for piece in pieces[:4]}) == 4
+
+
+def test_the_gate_reports_only_the_last_results_of_its_commit(tmp_path):
+    passed = {"part": "sweep", "commit": "new", "seed": 7, "result": "passed", "seconds": 60, "failed": []}
+    rows = [passed, {**passed, "result": "failed", "failed": ["one"]}, {**passed, "part": "real", "commit": "old"}]
+    (tmp_path / "results").write_text("\n".join(map(json.dumps, rows)))
+    lines = dict(line.split(maxsplit=1) for line in gate.summary(tmp_path / "results", "new"))
+    assert lines["sweep"].endswith("make release-gate PARTS=sweep SEED=7")
+    assert lines["real"] == "has not run"
 
 
 @pytest.mark.slow
-def test_any_budget_makes_progress_and_the_next_sitting_has_the_rest(tmp_path, monkeypatch):
-    monkeypatch.setenv("PYTHONPATH", str(product.ROOT))
+def test_each_part_of_the_gate_has_its_tests():
+    cases = collect(parts.files(parts.NAMES))
+    for name in parts.DRAWS:
+        assert parts.chosen(name, cases, 1) == parts.chosen(name, cases, 1) != []
+        with pytest.raises(LookupError):
+            parts.chosen(name, [], 1)
+    assert {(case.etcd, case.ssh) for case in parts.chosen("kills", cases, 1)} == set(parts.MIXES)
+    assert {case.kubernetes for case in parts.chosen("real", cases, 1)} == {NEWEST}
+
+
+@pytest.mark.slow
+def test_a_part_fails_with_each_test_that_has_not_passed(tmp_path, monkeypatch):
+    monkeypatch.setenv("PYTHONPATH", str(ROOT))
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     (tmp_path / "pytest.ini").write_text("[pytest]\naddopts = -p tests.long.plugin\n")
     (tmp_path / "test_it.py").write_text(SUITE)
-    names, file = ("first", "untidy", "after_a_failure", "lazy", "dies"), tmp_path / "results"
+    names = ("first", "after_a_failure", "untidy", "lazy", "dies", "missing")
     cases = [Case(f"test_it.py::test_{name}", etcd="3.7") for name in names]
-
-    def sit(until):
-        sitting = Sitting(tmp_path, file, until, 1)
-        sitting.run(Standing(cases, file, tmp_path).pieces(State.PASSED_ON_THIS_CODE))
-        passed = Standing(cases, file, tmp_path).having(State.PASSED_ON_THIS_CODE)
-        return [case.name for case in passed], [case.name for case in sitting.failed]
-
-    assert sit(until=0) == (["first"], [])
-    assert sit(until=math.inf) == (["first", "after_a_failure"], ["untidy", "lazy", "dies"])
-    assert file.read_text().count("test_first") == 1
+    assert gate.run_part("labs", cases, Sitting(tmp_path, tmp_path, 42)) == [str(case) for case in cases[2:]]
+    without_time = Sitting(tmp_path, tmp_path, 42, until=0)
+    assert gate.run_part("labs", cases, without_time) == [str(case) for case in cases[1:]]
+    assert without_time.failed == []

@@ -19,9 +19,11 @@ MAKEFILE = (ROOT / "Makefile").read_text()
 @pytest.mark.skipif(shutil.which("make") is None, reason="make is not installed")
 def test_help_lists_every_target() -> None:
     rules = set(re.findall(r"^([a-z][\w.-]*):(?!=)", MAKEFILE, re.MULTILINE))
-    said = subprocess.run(["make", "-s", "help"], cwd=ROOT, capture_output=True, text=True, check=True).stdout
+    said = subprocess.run(["make", "-s", "help-all"], cwd=ROOT, capture_output=True, text=True, check=True).stdout
     assert rules > {"help", "test", "test-unit", "test-stores", "test-lab", "test-faults", "coverage", "mutation"}
     assert {line.split()[1] for line in said.splitlines()} == rules
+    usual = subprocess.run(["make", "-s", "help"], cwd=ROOT, capture_output=True, text=True, check=True).stdout
+    assert len(usual.splitlines()) == 10
     phony = re.findall(r"^\.PHONY: ((?:.*\\\n)*.*)", MAKEFILE, re.MULTILINE)
     assert set(phony[0].replace("\\\n", " ").split()) == rules
 

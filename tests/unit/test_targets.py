@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests import slices, targets
+from tests import targets
 
 HOME = Path(targets.__file__).parent
 SUITE = """
@@ -18,9 +18,6 @@ def test_fast(): pass
 def test_slow(series): pass
 @pytest.mark.lab
 def test_lab(): pass
-@pytest.mark.lab
-@pytest.mark.sample
-def test_sample(): pass
 @pytest.mark.stores
 @pytest.mark.long
 def test_long(): pass
@@ -36,28 +33,19 @@ def test_pytest_finds_every_file_with_tests():
     assert [p for p in with_tests if not p.name.startswith("test_") and not p.is_relative_to(HOME / "real")] == []
 
 
-@pytest.mark.parametrize("count", [1, 3, 5, 12])
-def test_every_slice_is_small_and_every_test_is_in_some(count):
-    tests = [f"test_{number}" for number in range(count)]
-    shares = [slices.share(tests, number) for number in range(slices.STRIDE)]
-    assert all(1 <= len(share) <= count // slices.STRIDE + 1 for share in shares)
-    assert {test for share in shares for test in share} == set(tests)
-    drawn = [slices.one_of(tests, number) for number in range(200)]
-    assert drawn == [slices.one_of(reversed(tests), number) for number in range(200)]
-    assert set(drawn) == set(tests)
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("target", "outcomes"),
+    ("target", "ci", "outcomes"),
     [
-        ("test", {"fast": "PASSED", "lazy": "FAILED", "excused": "SKIPPED"}),
-        ("test-more", {"slow[3.5]": "PASSED", "sample": "PASSED"}),
-        ("test-long", {"slow[3.6]": "PASSED", "lab": "PASSED", "sample": "PASSED", "long": "PASSED"}),
-        ("real", {"real": "FAILED"}),
+        ("test", "", {"fast": "PASSED", "lazy": "SKIPPED", "excused": "SKIPPED"}),
+        ("test", "true", {"fast": "PASSED", "lazy": "FAILED", "excused": "SKIPPED"}),
+        ("test-more", "", {"slow[3.5]": "PASSED"}),
+        ("test-long", "", {"slow[3.6]": "PASSED", "lab": "PASSED", "long": "PASSED"}),
+        ("real", "", {"real": "FAILED"}),
     ],
 )
-def test_each_test_runs_once_and_a_skip_needs_a_known_reason(tmp_path, target, outcomes):
+def test_each_test_runs_once_and_a_skip_needs_a_known_reason(tmp_path, monkeypatch, target, ci, outcomes):
+    monkeypatch.setenv("CI", ci)
     (tmp_path / "test_suite.py").write_text(SUITE)
     (tmp_path / "conftest.py").write_text("import tests.targets\ntests.targets.can_boot_labs = lambda: True\n")
     argv = [sys.executable, "-m", "pytest", "-v", "-c", "/dev/null", "-p", "tests.targets", "-p", "no:cacheprovider"]

@@ -53,6 +53,8 @@ from tests.support.cluster_data import (
 from tests.support.store import Shelf
 from tests.unit.drill.test_signed_snapshots import restore
 
+pytestmark = pytest.mark.slow
+
 HIDDEN = {NAMESPACE: ENCRYPTED}
 
 

@@ -42,6 +42,7 @@ def test_cron_in_systemds_words(cron: str, lines: list[str]) -> None:
     assert calendar(parse_cron(cron)) == lines
 
 
+@pytest.mark.slow
 @needs_systemd
 @pytest.mark.parametrize(
     "cron",
@@ -72,6 +73,7 @@ def test_the_same_moments(cron: str) -> None:
     assert sorted(found)[:20] == after
 
 
+@pytest.mark.slow
 @needs_systemd
 @pytest.mark.parametrize("store", [None, {"url": "file:///tmp"}])
 def test_systemd_takes_the_units(tmp_path: Path, store: Json | None) -> None:
@@ -83,6 +85,7 @@ def test_systemd_takes_the_units(tmp_path: Path, store: Json | None) -> None:
     assert (done.returncode, done.stderr) == (0, "")
 
 
+@pytest.mark.slow
 @needs_systemd
 def test_systemd_says_no_to_a_wrong_one(tmp_path: Path) -> None:
     """Or the test above says nothing."""

@@ -151,6 +151,7 @@ def test_a_named_secret_never_survives(template: str) -> None:
     tried()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("secrets", "template"), FORMED.values(), ids=FORMED.keys())
 def test_a_secret_is_known_by_its_form(secrets: st.SearchStrategy[str], template: str) -> None:
     @settings(max_examples=examples(40), deadline=None)

@@ -45,6 +45,7 @@ ELSEWHERE = {
 """Checks that need files or commands of this machine, or another plan: other tests have their cases."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", CASES, ids=lambda path: f"{path.parent.name}/{path.stem}")
 def test_case(path: Path) -> None:
     hosts: dict[str, list[str]] = defaultdict(list)

@@ -207,6 +207,7 @@ def test_both_ways_around_a_lower_etcd_pass(machine):
     assert not machine.blocking()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lost", [False, True])
 def test_another_data_directory_needs_a_choice(machine, lost):
     os.utime(machine.root / "etcd/member/snap/db", (0, 0))
@@ -240,6 +241,7 @@ def test_a_copy_needs_the_keys_that_an_upgrade_has_dropped(machine):
     assert list(machine.blocking()) == ["revert-drops-encryption"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("former", "present", "allowed"), [(3, 3, False), (1, 1, False), (3, 1, True)])
 def test_a_member_of_three_only_leaves_a_directory_that_its_peers_never_saw(machine, former, present, allowed):
     machine.nodes = 3

@@ -17,6 +17,8 @@ from tests.support.snapshot_file import text
 from tests.unit.checks.test_snapshot_content import POD, planned
 from tests.unit.checks.test_unlisted_members import CLIENT, LISTENS, M4, PEER, data, knocks, told
 
+pytestmark = pytest.mark.slow
+
 OURS, OUTSIDE, ELSEWHERE = "10.0.1.10", "10.0.1.13", "10.9.9.9"
 
 

@@ -30,6 +30,8 @@ from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, MEMBER, PLAN, Change, Fetching, bad, findings, listing, says, where
 from tests.support.snapshot_file import History, keyspace, snapshot
 
+pytestmark = pytest.mark.slow
+
 OK, WARNS, BLOCKS = Severity.OK, Severity.WARNS, Severity.BLOCKS
 LEASE = b"/registry/leases/kube-node-lease/m1"
 POD = b"/registry/pods/a/b"

@@ -36,6 +36,8 @@ from tests.support.healthy_cluster import (
 )
 from tests.unit.supervisors.test_container_flags import BOOLEANS_IN_TWO_WORDS, FORMS, SPELLINGS, Pod, command
 
+pytestmark = pytest.mark.slow
+
 OK, WARNS, BLOCKS = Severity.OK, Severity.WARNS, Severity.BLOCKS
 PEER, CLIENT = "https://10.0.1.13:2380", "https://10.0.1.13:2379"
 M4 = {"id": 4, "peerURLs": [PEER], "name": "m4", "clientURLs": ["https://m4.internal:3379"]}
@@ -306,7 +308,6 @@ def other(port: int, group: str) -> Change:
     return where(listeners.LOOK, lambda _n, r: Result(0, r.out + lines))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("port", [2379, 2380, 2381])
 @pytest.mark.parametrize(
     ("group", "stop"),

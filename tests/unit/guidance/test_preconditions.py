@@ -122,6 +122,7 @@ def test_the_program_that_began_a_run_is_named_and_no_strangers(origin: object, 
     assert "ada@bastion" in str(refused.value)
 
 
+@pytest.mark.slow
 def test_this_checkout_knows_its_commit(tmp_path: Path) -> None:
     root = Path(program_source.__file__).parents[2]
     git = ["git", "-C", str(root), "rev-parse", "HEAD"]

@@ -61,6 +61,7 @@ def test_a_certificate_authority_is_noticed(tmp_path: Path, patterns: str, certi
     assert (found.certified, found.keys) == (certified, ())
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="needs ssh-keygen")
 def test_hashed_entries_and_fingerprints_agree_with_openssh(tmp_path: Path) -> None:
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(tmp_path / "k")], check=True)

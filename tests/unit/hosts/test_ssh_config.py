@@ -68,6 +68,7 @@ CASES: dict[str, dict[str, str]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("ssh"), reason="needs ssh")
 @pytest.mark.parametrize("files", CASES.values(), ids=CASES.keys())
 @pytest.mark.parametrize("host", ["m1", "m2", "x"])

@@ -18,9 +18,12 @@ import pytest
 from runbook.procedures.etcd import scripts
 from runbook.procedures.etcd.data import INTO_DATA, INTO_WAL
 
-pytestmark = pytest.mark.skipif(
-    not sys.platform.startswith("linux") or os.geteuid() != 0, reason="changes owners, as root on Linux"
-)
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(
+        not sys.platform.startswith("linux") or os.geteuid() != 0, reason="changes owners, as root on Linux"
+    ),
+]
 
 ETCD = 54321
 """The user that etcd runs as."""

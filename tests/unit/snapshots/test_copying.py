@@ -21,6 +21,8 @@ from runbook.snapshots.copying.host_files import AtHand
 from runbook.snapshots.recovery.disks import HostDisk
 from tests.support.shell_host import EQUIPMENT, ShellHost, target
 
+pytestmark = pytest.mark.slow
+
 MB = 1 << 20
 SECRET = b"the password of the payments database"
 DATA = b"".join(SECRET + os.urandom(1000) + bytes(3000) for _ in range(1500))

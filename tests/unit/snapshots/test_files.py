@@ -179,6 +179,7 @@ def test_a_trial_finds_out_what_a_writer_would(store: Files, tmp_path: Path, mon
     assert names(store) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", ["ro", "size=256k"])
 def test_a_trial_on_such_a_disk(tmp_path: Path, options: str) -> None:
     """As root, who may do everything but this."""

@@ -90,6 +90,7 @@ def test_a_file_that_is_cut_anywhere_is_refused_or_whole(ending, home):
         assert (revision, len(snapshot.warnings)) in [(900, 1), *[(1000, 0)] * (length == len(packed) - 1)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("word", ["b/etcd.db.zst", "b", "{url}/b/", "{url}/b?latest", "{url}/b/etcd.db.zst"])
 def test_the_commands_that_read_a_snapshot(word, home):
     sample = SAMPLES / "shop-before.db"

@@ -66,6 +66,7 @@ def test_every_pair_of_states(third):
         check(cluster(" ".join((*states, third))))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("states", ["killed", "killed up up", "wiped up up", "killed wiped wiped"])
 def test_both_faults_of_a_host_are_shown_and_nothing_starts_there(states):
     for one, other in itertools.combinations(FAULTS, 2):

@@ -181,6 +181,7 @@ def test_differences_of_any_two_sets_of_keys() -> None:
         assert found["unchanged"] == len(a.items() & b.items())
 
 
+@pytest.mark.slow
 def test_a_comparison_keeps_neither_keys_nor_differences() -> None:
     def peak(count: int) -> int:
         sides = [keyspace([(n + 2, b"/registry/pods/a/%d" % n, made(n=side)) for n in range(count)]) for side in "ab"]

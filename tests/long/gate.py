@@ -1,0 +1,89 @@
+"""Run parts of the release gate in this checkout, and record each. `make release-gate` calls it in a frozen copy."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Sequence
+from pathlib import Path
+
+from tests.long import parts
+from tests.long.cases import ROOT, Case, by_file, collect
+from tests.long.sitting import Sitting
+
+
+def _make(targets: Sequence[str]) -> bool:
+    """Whether these targets end well. As in CI, a skipped test fails."""
+    argv = ["make", "--no-print-directory", *targets]
+    return subprocess.run(argv, cwd=ROOT, env={**os.environ, "CI": "true"}, check=False).returncode == 0
+
+
+def run_part(name: str, cases: Sequence[Case], sitting: Sitting) -> list[str]:
+    """Return what has failed or has not run."""
+    if name in parts.TARGETS:
+        return [] if _make([parts.TARGETS[name]]) else [f"make {parts.TARGETS[name]}"]
+    sitting.run(by_file(cases))
+    if sitting.interrupted:
+        raise KeyboardInterrupt
+    return [str(case) for case in cases if case not in sitting.passed]
+
+
+def summary(results: Path, commit: str) -> list[str]:
+    """Return a line for each part, with its last result on this commit."""
+    rows = map(json.loads, results.read_text().splitlines())
+    last = {row["part"]: row for row in rows if row["commit"] == commit}
+    lines = []
+    for name in parts.NAMES:
+        line = f"{name:8} has not run"
+        if row := last.get(name):
+            line = f"{name:8} {row['result']} in {row['seconds'] / 60:.1f} minutes"
+            if row["failed"]:
+                line += f"; after a fix: make release-gate PARTS={name} SEED={row['seed']}"
+        lines.append(line)
+    return lines
+
+
+def main() -> int:
+    describe = ["git", "describe", "--always", "--abbrev=12", "--exclude=*", "--dirty"]
+    commit = subprocess.check_output(describe, cwd=ROOT, text=True).strip()
+    parser = argparse.ArgumentParser(prog="python -m tests.long.gate", description=__doc__)
+    parser.add_argument("parts", nargs="*", default=parts.NAMES, help=f"default: {' '.join(parts.NAMES)}")
+    parser.add_argument("--seed", type=int, default=int(commit[:4], 16), help="default: from the commit")
+    parser.add_argument("--results", type=Path, default=ROOT / ".cache/release-gate.jsonl")
+    parser.add_argument("--list", action="store_true", help="only print the tests of each part")
+    asked = parser.parse_args()
+    if unknown := [name for name in asked.parts if name not in parts.NAMES]:
+        parser.error(f"there is no part {', '.join(unknown)}; the parts are {', '.join(parts.NAMES)}")
+
+    cases = collect(parts.files(asked.parts))
+    chosen = {name: parts.chosen(name, cases, asked.seed) for name in asked.parts}
+    if asked.list:
+        for name, tests in chosen.items():
+            print(f"{name}:", *(tests or [f"make {parts.TARGETS[name]}"]), sep="\n  ")
+        return 0
+    if not _make(["setup", *(target for name in chosen for target in parts.NEEDS.get(name, ()))]):
+        return 1
+    asked.results.parent.mkdir(parents=True, exist_ok=True)
+    code = 0
+    for name, tests in chosen.items():
+        print(f"release-gate: {name} on {commit} with seed {asked.seed}", flush=True)
+        began = time.monotonic()
+        failed = run_part(name, tests, Sitting(ROOT, asked.results.with_suffix(".logs"), asked.seed))
+        row = {"part": name, "commit": commit, "seed": asked.seed, "result": "failed" if failed else "passed"}
+        with asked.results.open("a") as file:
+            print(json.dumps({**row, "seconds": round(time.monotonic() - began), "failed": failed}), file=file)
+        if failed:
+            code = 1
+    print(f"release-gate: {commit}, from {asked.results}", *summary(asked.results, commit), sep="\n  ")
+    return code
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except KeyboardInterrupt:
+        sys.exit(130)
