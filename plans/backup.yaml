@@ -5,7 +5,7 @@
 #   runbook snapshot list plans/backup.yaml        lists the snapshots, and names the newest verified one
 #   runbook snapshot schedule plans/backup.yaml    prints a CronJob and alerts; --systemd: a timer
 #
-# In a restore plan, the newest verified one is: from: "s3://example-backups/prod-eu1?latest=verified"
+# In a restore plan, the newest data, with the shipped log, is: from: "s3://example-backups/prod-eu1?latest"
 apiVersion: runbook/v1
 kind: EtcdBackup
 metadata:
@@ -13,15 +13,15 @@ metadata:
   ticket: ""                    # free text
 spec:
   store:
-    # Credentials never come from a plan. docs/stores.md lists their sources.
+    # Credentials never come from a plan. docs/reference/stores.md lists their sources.
     url: s3://example-backups/prod-eu1    # or gs://, az://, file:///DIRECTORY, host://NODE/DIRECTORY
     endpoint: ""                # https://HOST:PORT of a store other than the provider's own
     region: eu-central-1
     serverSideEncryption: aws:kms         # or AES256; in addition to age below
     kmsKey: ""                  # ID, alias or ARN of the key; "": the account's default key
-  sign: ""                      # an Ed25519 SSH key that signs each sidecar
+  sign: ""                      # an Ed25519 SSH key that signs each snapshot's metadata file
   compress: true                # with zstd
-  bundle: false                 # true: also the CAs and manifests, for a restore on new machines (docs/new-machines.md)
+  bundle: false                 # true: also the CAs and manifests, for a restore on new machines (docs/other-clusters.md)
   encrypt:
     recipients:                 # public keys (age-keygen, ssh-keygen -t ed25519); each private key can decrypt
       - age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p

@@ -1,4 +1,4 @@
-# Builds a lost control plane on three new machines, from a snapshot and its bundle: docs/new-machines.md.
+# Builds a lost control plane on three new machines, from a snapshot and its bundle: docs/other-clusters.md.
 # `runbook init --fresh-hosts` writes such a plan, with the list of the bundle's files. plans/ha.yaml has the other keys.
 apiVersion: runbook/v1
 kind: EtcdRestore

@@ -1,8 +1,8 @@
-# Restores etcd on three control planes. Shows every key but freshHosts, with its default unless a comment says otherwise.
+# Restores etcd on three control planes. Each key has its default unless a comment says otherwise.
 # Required are only metadata.name, snapshot.from, and name, host and peerURLs of each node.
 #
 #   runbook validate plans/ha.yaml     checks the plan, without connecting
-#   runbook preview plans/ha.yaml      shows every command on every host, without connecting
+#   runbook preview plans/ha.yaml      shows every step, without connecting; --commands adds the commands
 #   runbook run plans/ha.yaml
 #
 # Durations: 90s, 1h30m. Paths are on the hosts, absolute and without "..", unless a comment says otherwise.
@@ -20,7 +20,7 @@ spec:
     #   from: "s3://example-backups/prod-eu1?latest=verified"              the newest verified one
     #   from: "s3://example-backups/prod-eu1?at=2026-04-09T14:00:00Z"      the newest verified one until then
     #   from: s3://example-backups/prod-eu1/prod-eu1-20260409t140000z-3f2a.db.zst.age                      this one
-    #   from: member://freshest                                            a member's own data; see docs/sources.md
+    #   from: member://freshest                                            a member's own data; see docs/reference/sources.md
     #   from: "etcd.db?until=before-delete:namespace/payments"             a point in time
     from: file:///srv/backups/etcd-20260409-140000.db
     # As sha256sum prints it; verified on each machine that reads the file. Default: computed when it is first read.
@@ -70,8 +70,8 @@ spec:
     transport: auto             # auto (Fabric, and your ssh for what Paramiko cannot do) | fabric | openssh
     machineID: ""               # for a node with `transport: local`: its /etc/machine-id
 
-  etcd: {runsAs: static-pod, unit: ""}              # systemd, with etcd's unit, is refused by this version
-  controlPlane: {runsAs: static-pod, hosts: []}     # so are API servers on hosts of their own
+  etcd: {runsAs: static-pod, unit: ""}              # or {runsAs: systemd, unit: etcd.service}
+  controlPlane: {runsAs: static-pod, hosts: []}     # or systemd; hosts: the API servers', if they are not the nodes
 
   tools:
     etcd: ""                    # the server for a rollback; "": a copy of the running one, made during preparation

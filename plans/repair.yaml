@@ -5,7 +5,7 @@ kind: EtcdRepair
 metadata:
   name: prod-eu1
 spec:
-  repair:  # in this order; also restart, renewCertificates, clearAlarm, remove and add
+  repair:  # in this order; docs/repairs.md has the other entries
     - replace: m2
   nodes:  # a newcomer must know every member
     - {name: m1, host: cp1.internal, peerURLs: ["https://10.0.1.10:2380"]}

@@ -224,7 +224,7 @@ def _reference(context: click.Context) -> Iterator[str]:
 def steps() -> str:
     """The steps of a restore, from their classes."""
     procedure = registry.RESTORE
-    lines = ["| phase | step | undo | ID in the journal |", "|---|---|---|---|"]
+    lines = ["| phase | step | undo | ID |", "|---|---|---|---|"]
     lines += [f"| {s.phase.name.lower()} | {s.title()} | {s.undo_short or '–'} | `{s.id()}` |" for s in procedure.steps]
     lines += ["", "A rollback after the API servers have started uses most of these steps again, and also these:", ""]
     lines += [f"- {s.title()} (`{s.id()}`)." for s in procedure.rollback_steps if s not in procedure.steps]
@@ -276,8 +276,7 @@ PAGES: dict[str, Callable[[], str]] = {
 PARTS = {
     "dev/architecture.md": ("lifecycle", drawing),
     "reference/commands.md": ("commands", commands),
-    "triage.md": ("ways", symptoms_page.ways),
-    "restore.md": ("steps", steps),
+    "how-it-works.md": ("steps", steps),
 }
 
 

@@ -10,7 +10,7 @@ HEAD = """\
 Generated from [the catalogue](../../runbook/survey/causes/) by `make docs`; a test keeps it in step.
 
 Search this page for the message that you see. One message can have several causes:
-[`runbook triage`](../triage.md) finds out which one it is, and quotes the evidence. It names a cause by its ID.
+[`runbook triage`](../incident.md) finds out which one it is, and quotes the evidence. It names a cause by its ID.
 A restore cures only the causes that list `survivor`, `point-in-time` or `snapshot`.
 
 ## By message
@@ -36,11 +36,11 @@ def page():
         lines.append("")
     lines.append("## All causes")
     for layer, heading in LAYERS.items():
-        lines += ["", f"### {heading}", "", "| ID | cause | remedy | ways with a plan |", "|---|---|---|---|"]
+        lines += ["", f"### {heading}", "", "| ID | cause | remedy | recovery options |", "|---|---|---|---|"]
         for c in (c for c in causes if c.layer is layer):
             ways = ", ".join(f"`{way}`" for way in c.cured_by) or "–"
             lines.append(_row(f"`{c.id}`", _title(c), c.remedy, ways))
-    return "\n".join([*lines, ""])
+    return "\n".join([*lines, "", "## Recovery options", "", _options(), ""])
 
 
 def _title(cause):
@@ -52,6 +52,6 @@ def _row(*cells):
     return "| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |"
 
 
-def ways():
+def _options():
     rows = (_row(f"`{way.id}`", way.open_if, way.lost) for way in WAYS.values())
-    return "\n".join(["| way | open if | lost |", "|---|---|---|", *rows])
+    return "\n".join(["| ID | possible if | lost |", "|---|---|---|", *rows])

@@ -94,7 +94,7 @@ def incident(seed: int) -> Incident:
         if len(faults) < count and (fault := _fault(kind, nodes, layout, faults, own[kind.name])):
             faults.append(fault)
     ruined = {host for fault in faults if fault.kind.ruins for host in fault.hosts}
-    if len(ruined) == nodes or layout == "all-units":  # docs/systemd.md asks for a snapshot
+    if len(ruined) == nodes or layout == "all-units":  # docs/other-clusters.md asks for a snapshot
         backup = backup or dice.choice(("file", "store"))
     return Incident(nodes, tuple(sorted(faults, key=_turn)), backup, compacted, layout)
 

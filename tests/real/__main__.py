@@ -91,7 +91,7 @@ def _pytest_id(scenario: str) -> str:
     for file in SCENARIOS:
         if f"\ndef test_{scenario.partition('[')[0]}(" in Path(file).read_text():
             return f"{file}::test_{scenario}"
-    raise Missing(f"there is no scenario {scenario}; docs/dev/real-cluster.md lists them")
+    raise Missing(f"there is no scenario {scenario}; each is a test in tests/real, named without test_")
 
 
 def run(scenarios: list[str], kubernetes: str, etcd: str, junit: str | None) -> int:

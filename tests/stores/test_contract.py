@@ -181,7 +181,7 @@ def test_two_writers_of_one_name(site: Site, size: int) -> None:
     store = site.open()
     assert b"".join(store.read(NAME)) in data
     assert names(store) == [NAME]
-    # Of two large ones that end in the same milliseconds, a bucket tells nobody: docs/stores.md says so.
+    # Of two large ones that end in the same milliseconds, a bucket tells nobody: docs/reference/stores.md says so.
     assert len(told) == 1 or (size > 8 << 20 and site.kind != "file")
     assert site.left() == []
 

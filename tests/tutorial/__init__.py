@@ -1,4 +1,4 @@
-"""Types docs/tutorial.md into a real shell, and compares or records its output and the README's picture.
+"""Types the manual's pages into a real shell, and compares or records their output and the README's picture.
 
-``RUNBOOK_RECORD=1 pytest -m lab tests/lab/test_tutorial.py`` records both again.
+``RUNBOOK_RECORD=1 pytest -m lab tests/lab/test_tutorial.py tests/lab/test_manual.py`` records all of it again.
 """

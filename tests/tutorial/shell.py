@@ -14,6 +14,7 @@ from tests.patience import patient
 from tests.screens import Terminal
 
 COLUMNS, LINES = 80, 24
+BASH = ("/bin/bash", "--norc", "--noediting", "-i")
 BEGINS = b"<begins>"
 REDRAW = "\r\x1b[2K"
 """Each frame of the live view begins by erasing the one before."""
@@ -24,12 +25,12 @@ ENDS = re.compile(rb"<ends (\d+)>")
 class Shell:
     """``output`` is what the terminal has got since the last command or answer."""
 
-    def __init__(self, env):
+    def __init__(self, env, argv=BASH):
         self.terminal, other = os.openpty()
         termios.tcsetwinsize(other, (LINES, COLUMNS))
         own = {"PS0": BEGINS.decode(), "PS1": "<ends $?>", "PS2": "", "TERM": "xterm-256color", "HISTFILE": ""}
         self.process = subprocess.Popen(
-            ["/bin/bash", "--norc", "--noediting", "-i"],
+            argv,
             stdin=other,
             stdout=other,
             stderr=other,

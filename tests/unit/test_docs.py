@@ -7,6 +7,7 @@ import re
 import shlex
 import shutil
 import subprocess
+import textwrap
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -15,6 +16,8 @@ import pytest
 
 from runbook.cli.main import cli
 from runbook.planfile import load as planfile
+from tests.lab.test_manual import LABS
+from tests.tutorial import page, scenes
 from tools import docs
 
 ROOT = Path(__file__).parents[2]
@@ -24,6 +27,43 @@ LINK = re.compile(r"\]\(([^)\s]+)\)")
 CODE = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
 ENDS = {"|", "&&", ">", ";"}
 """Words that end a command line of ours."""
+MANUAL = {
+    "install": 900,
+    "tutorial": 1700,
+    "how-it-works": 1100,
+    "incident": 1600,
+    "restore": 1800,
+    "resume": 1500,
+    "repairs": 1900,
+    "backups": 1500,
+    "other-clusters": 1500,
+    "security": 1000,
+}
+"""The ten pages in their order, each with the most words that it may have."""
+MOST_WORDS = {
+    "README.md": 700,
+    "CHANGELOG.md": 1000,
+    "CONTRIBUTING.md": 2500,
+    "docs/dev/architecture.md": 2200,
+    "docs/dev/figures.md": 2700,
+    "docs/dev/testing.md": 1900,
+    **{f"docs/{name}.md": most for name, most in MANUAL.items()},
+}
+MOST_WORDS_ELSEWHERE, MOST_WORDS_IN_ALL = 800, 30_000
+WRITTEN = [name for name in NAMES if name.removeprefix("docs/") not in (*docs.PAGES, "reference/commands.md")]
+
+
+def read(name: str) -> str:
+    return (ROOT / name).read_text(encoding="utf-8")
+
+
+def yaml_blocks(text: str) -> list[str]:
+    return re.findall(r"^```yaml\n(.*?)^```", text, re.MULTILINE | re.DOTALL)
+
+
+def problems(plan: str, directory: Path) -> list[str]:
+    (directory / "plan.yaml").write_text(plan, encoding="utf-8")
+    return [str(problem) for problem in planfile.validate(directory / "plan.yaml")]
 
 
 def anchors(path: Path) -> set[str]:
@@ -39,8 +79,10 @@ def lines(text: str) -> Iterator[str]:
     """The lines that a code block tells to type, with their continuations."""
     for block in CODE.findall(text):
         for line in block.replace("\\\n", " ").splitlines():
-            if line.strip().startswith("$ ") or line.startswith("# "):  # an indented # is a note in runbook's output
+            if line.strip().startswith("$ "):
                 yield line.strip()[2:]
+            elif block.lstrip().startswith("```sh\n") and "```" not in line:
+                yield line
 
 
 def typed(line: str, program: str) -> list[str] | None:
@@ -95,30 +137,76 @@ def test_the_reference_has_every_command_and_a_short_summary() -> None:
 
 
 def test_the_manual_names_every_command_and_troff_reads_it() -> None:
-    page = docs.FOLDER / "runbook.1"
-    text = page.read_text(encoding="utf-8")
+    path = docs.FOLDER / "runbook.1"
+    text = path.read_text(encoding="utf-8")
     for context in docs.every_command():
         assert f".B {context.command_path}\n".replace("-", r"\-") in text
     if shutil.which("groff"):
-        argv = ["groff", "-k", "-ww", "-man", "-Tutf8", str(page)]
+        argv = ["groff", "-k", "-ww", "-man", "-Tutf8", str(path)]
         done = subprocess.run(argv, capture_output=True, text=True, check=True)
         assert done.stderr == ""
         assert "--discard-writes" in done.stdout
 
 
-def test_the_readme_stays_short() -> None:
-    assert (ROOT / "README.md").stat().st_size <= 9 * 1024
+@pytest.mark.parametrize("name", WRITTEN)
+def test_a_page_stays_short(name: str) -> None:
+    assert len(read(name).split()) <= MOST_WORDS.get(name, MOST_WORDS_ELSEWHERE)
 
 
-@pytest.mark.parametrize("name", NAMES)
-def test_whole_plans_in_a_page_are_valid(name: str, tmp_path: Path) -> None:
-    for block in re.findall(
-        r"^```yaml\n(.*?)^```", (ROOT / name).read_text(encoding="utf-8"), re.MULTILINE | re.DOTALL
-    ):
-        if block.startswith("apiVersion: runbook/"):
-            plan = tmp_path / "plan.yaml"
-            plan.write_text(block, encoding="utf-8")
-            assert not [str(problem) for problem in planfile.validate(plan)]
+def test_all_pages_together_stay_short() -> None:
+    assert sum(len(read(name).split()) for name in WRITTEN) <= MOST_WORDS_IN_ALL
+
+
+def test_the_readme_lists_the_ten_pages() -> None:
+    assert {path.stem for path in docs.FOLDER.glob("*.md")} == set(MANUAL)
+    assert re.findall(r"^\d+\. \[.*\]\(docs/(.*)\.md\)", read("README.md"), re.MULTILINE) == list(MANUAL)
+
+
+def test_the_readme_begins_with_a_valid_plan_and_its_commands(tmp_path: Path) -> None:
+    screen = "\n".join(read("README.md").splitlines()[:32])
+    (plan,) = yaml_blocks(screen)
+    assert not problems(plan, tmp_path)
+    verbs = [line.split()[1] for line in lines(screen)]
+    assert verbs == ["demo", "test", "validate", "preview", "run", "resume", "rollback"]
+
+
+@pytest.mark.parametrize("name", [name for name in WRITTEN if name.startswith("docs/") and "/dev/" not in name])
+def test_plans_and_their_parts_are_valid(name: str, tmp_path: Path) -> None:
+    """A part of a ``spec`` is put into an example."""
+    example = "plans/backup.yaml" if name == "docs/backups.md" else "plans/single-node.yaml"
+    for block in yaml_blocks(read(name)):
+        plan = block
+        if not block.startswith("apiVersion:"):
+            without = re.sub(rf"^  {block.partition(':')[0]}:.*\n(?:    .*\n)*", "", read(example), flags=re.MULTILINE)
+            plan = without + textwrap.indent(block, "  ")
+        assert not problems(plan, tmp_path)
+
+
+@pytest.mark.parametrize("name", MANUAL)
+def test_the_output_in_the_manual_is_recorded(name: str) -> None:
+    moves = page.moves(read(f"docs/{name}.md"))
+    stories = {f"{name}:{move.story}".removesuffix(":") for move in moves}
+    assert stories == {story for story in ("tutorial", *LABS) if story.partition(":")[0] == name}, (
+        "tests/lab/test_manual.py must type the page"
+    )
+    assert not [move for move in moves if (move.answer or move.command.startswith("runbook run")) and not move.shown]
+    assert not [move.given for move in moves if move.given and not hasattr(scenes, move.given)]
+
+
+@pytest.mark.parametrize("place", ["runbook", "plans", "schemas", "tools", "Makefile", "Containerfile", "setup.py"])
+def test_pages_that_code_plans_and_schemas_name_exist(place: str) -> None:
+    for path in (ROOT / place, *(ROOT / place).rglob("*")):
+        if path.is_file() and path.suffix != ".pyc":
+            for file, anchor in re.findall(rb"(docs/[\w/-]+\.md)(?:#([\w-]+))?", path.read_bytes()):
+                target = ROOT / file.decode()
+                assert target.exists(), path
+                assert not anchor or anchor.decode() in anchors(target), path
+
+
+def test_a_link_leads_to_every_page() -> None:
+    links = [(path, link) for path in DOCUMENTS for link in LINK.findall(path.read_text(encoding="utf-8"))]
+    linked = {(path.parent / link.partition("#")[0]).resolve() for path, link in links}
+    assert {path.resolve() for path in docs.FOLDER.rglob("*.md")} <= linked
 
 
 @pytest.mark.parametrize("name", NAMES)

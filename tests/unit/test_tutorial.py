@@ -36,8 +36,19 @@ def test_long_output_is_cut_at_a_line_that_is_not_indented():
 
 
 def test_a_block_may_ask_for_the_beginning():
-    block = "<!-- top -->\n```console\n$ one\n{}```"
+    block = "<!-- first: 3 -->\n```console\n$ one\n{}```"
     assert page.recorded(block.format(""), [["a", "", "b", "", "c"]]) == block.format("a\n\nb\n…\n")
+
+
+def test_a_scene_precedes_a_block_and_an_exit_code_ends_it():
+    found = page.moves("<!-- given: shop, exit: 2 -->\n```console\n$ one\n$ two\nerror\n```")
+    assert [(move.given, move.exit) for move in found] == [("shop", 0), ("", 2)]
+
+
+def test_only_a_named_file_is_saved_and_recording_keeps_it():
+    text = "```yaml\na: 1\n```\n<!-- file: b.yaml -->\n```yaml\nb: 2\n```\n```sh\nthree\n```\n"
+    assert [move.command for move in page.moves(text)] == ["cat > b.yaml <<'END'\nb: 2\nEND"]
+    assert page.recorded(text, [[]]) == text
 
 
 def test_the_live_view_is_left_out():

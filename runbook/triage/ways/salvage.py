@@ -14,7 +14,7 @@ class SalvageDisk(Restore):
 
     id, title = Cure.SALVAGE, "salvage a damaged disk"
     open_if = "no member's data is intact, and a damaged database or log is left; it is never recommended"
-    lost = "[what cannot be read](salvage.md), which is only partly known"
+    lost = "[what cannot be read](../other-clusters.md#salvage-a-damaged-disk), which is only partly known"
 
     def choose(self, s: Situation) -> Way:
         c = s.cluster

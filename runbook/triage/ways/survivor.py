@@ -18,7 +18,7 @@ class Survivor(Restore):
 
     id, title = Cure.SURVIVOR, "restore a survivor's data"
     open_if = "quorum or most members' data is lost, and a database is left, also without its log or set aside"
-    lost = "[at most the last writes](sources.md#a-members-own-data), or those since it was set aside"
+    lost = "[at most the last writes](../incident.md#recover-from-lost-quorum), or those since it was set aside"
 
     def choose(self, s: Situation) -> Way:
         c = s.cluster
