@@ -23,9 +23,14 @@ def copying(octets: int, members: int, line: float) -> float | None:
     return PACKED * octets * members / line if line else None
 
 
+def is_small(octets: int, copying: float | None) -> bool:
+    """Return True if neither the snapshot's size nor its copy adds much to a restore."""
+    return octets <= SMALL and (copying or 0) < DEAD
+
+
 def expected(octets: int | None, copying: float | None = None) -> str:
     """Return the outage for a snapshot of this size. ``copying``: the seconds that it takes on this line, if known."""
-    if not octets or (octets <= SMALL and (copying or 0) < DEAD):
+    if not octets or is_small(octets, copying):
         return IN_TESTS
     outage = duration(round(HEALTHY + OUTAGE_PER_GB * octets / 1e9))
     back = duration(round(DEAD + RUN_PER_GB * octets / 1e9 + (copying or 0)))

@@ -290,5 +290,5 @@ def _lost_quorum(c: Cluster) -> str:
     if c.quorum or c.voters < 2 or c.runs_elsewhere or c.dispute or c.no_plan or len(unseen) >= c.majority:
         return ""
     if not c.roster:  # a manifest names only the members that joined before its own
-        return "none of these members has a quorum, and their member list is unreadable"
+        return "no quorum was seen, and etcd's member list could not be read"
     return f"the cluster has no quorum, which needs {c.majority} of its {c.voters} members"

@@ -45,6 +45,8 @@ class Restore(WayOut):
         own = s.cluster.snapshot.size if way.source == s.cluster.snapshot.url else 0
         octets = own or s.facts.largest_database
         copying = measured_outage.copying(octets, sum(not m.silent for m in s.cluster.members), s.facts.line)
+        if measured_outage.is_small(octets, copying):
+            return way
         advice = f"; {measured_outage.FASTER}" if copying and copying > progress.SLOW else ""
         return replace(way, outage=f"{RESTORE_OUTAGE}: {measured_outage.expected(octets, copying)}{advice}")
 
