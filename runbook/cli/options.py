@@ -31,7 +31,7 @@ def namespace_option(says: str) -> Callable[[Any], Any]:
 
 PLAN = click.argument("plan", type=click.Path(path_type=Path))
 RUN = click.argument("run", required=False, shell_complete=_names)
-YES = click.option("--yes", is_flag=True, help="Answer every question with yes.")
+YES = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 WITHOUT = click.option(
     "--without",
     multiple=True,

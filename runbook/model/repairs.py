@@ -219,7 +219,7 @@ class PrepareRestore(Repair):
         yield "etcd is restarted where its manifest changes; the Kubernetes API comes back only with the restore"
 
     def unfit(self, *, etcd_unit: bool, api_unit: bool) -> str:
-        return "a unit needs no preparation for a restore; remove this entry" if etcd_unit else ""
+        return "a systemd service needs no preparation for a restore; remove this entry" if etcd_unit else ""
 
 
 class Fence(Repair):
@@ -348,7 +348,7 @@ class RevertManifests(Repair):
 
     def unfit(self, *, etcd_unit: bool, api_unit: bool) -> str:
         is_unit = api_unit or (etcd_unit and ETCD in self.components)
-        return "a unit has no manifest; revert it with the cluster's installer" if is_unit else ""
+        return "a systemd service has no manifest; revert it with the cluster's installer" if is_unit else ""
 
     def misplaced(self, earlier: Sequence[Repair]) -> str:
         if any(one.fences for one in earlier):

@@ -61,7 +61,7 @@ def _bundle(view: View) -> Iterator[Complaint]:
     if view.get((*SPEC, "encrypt", "recipients"), []) == []:
         yield where, "a bundle has the keys of all CAs, so it is always encrypted; add a key to spec.encrypt.recipients"
     if view.get(ETCD_RUNS_AS) == SYSTEMD:
-        yield where, "a bundle needs kubeadm's static pod of etcd, and this etcd is a unit; remove the key"
+        yield where, "a bundle needs kubeadm's static pod of etcd, not a systemd service; remove the key"
 
 
 def _options(view: View, scheme: str) -> Iterator[Complaint]:

@@ -43,7 +43,7 @@ def needless_unit(view: View) -> Iterator[Complaint]:
 
 def _with_unit(view: View) -> Iterator[Complaint]:
     if view.get(where := (*SPEC, "restore", "strategy"), "swap") not in ("swap", None):
-        yield where, f"found {shown(view.get(where))}, but runbook does not edit the files of a unit; allowed: swap"
+        yield where, f"found {shown(view.get(where))}, but runbook does not edit a systemd service; allowed: swap"
     if view.get(where := (*SPEC, "restore", "startKubelet")):
         yield where, "the kubelet does not run this etcd; start it yourself, and remove the key"
 

@@ -87,7 +87,7 @@ def _in_layout(view: View, at: Where, repair: Repair) -> Iterator[Complaint]:
     if why := repair.unfit(etcd_unit=is_unit, api_unit=view.get(CONTROL_PLANE) == SYSTEMD):
         yield (*at, repair.verb), why
     for key in (key for key in ("manifestFrom", "configFile") if is_unit and view.get((*at, key))):
-        yield (*at, key), f"{key} is for a static pod; runbook finds the files of a unit itself"
+        yield (*at, key), f"{key} is for a static pod; runbook finds the files of a systemd service itself"
 
 
 def _order(repairs: Sequence[Repair], names: Sequence[str]) -> Iterator[Complaint]:

@@ -18,4 +18,4 @@ def errors(view: View) -> Iterator[Complaint]:
     if view.get(keys, []) and view.get(require, "") == "":
         yield keys, "these keys have no effect; add require: signed"
     if view.get(require, "") and isinstance(source, str) and not is_reference(snapshot_part(source)):
-        yield require, "a plain file is read without its sidecar; name its store in from, with ?latest= or ?at="
+        yield require, "a plain file is read without its metadata; name its store in from, with ?latest= or ?at="

@@ -218,7 +218,7 @@ class RollbackData(Generations):
             return
         why = "it is of a new, empty cluster"
         if live.back.source in live.past.wanted_back:
-            why = f"{live.back.source} was behind the member that gave the snapshot, or had another history"
+            why = f"{live.back.source} was behind the member that gave the snapshot, or had diverged"
         self.refused(
             "the old data is older than the snapshot",
             f"the old data ends at revision {revision}, but the restored snapshot is newer (revision {restored}): {why}"

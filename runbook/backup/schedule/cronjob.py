@@ -145,7 +145,7 @@ def _from_within(url: str, peer_urls: Sequence[str]) -> str:
 def _faults(backup: Backup) -> Iterator[str]:
     schedule = backup.schedule
     if backup.hosts.runs_as.etcd_unit:
-        yield "spec.etcd.runsAs: the CronJob needs kubeadm's static pod of etcd, and this etcd is a unit; use --systemd"
+        yield "spec.etcd.runsAs: the CronJob needs kubeadm's static pod of etcd, not a systemd service; use --systemd"
         return
     if not schedule.etcd_image:
         yield (

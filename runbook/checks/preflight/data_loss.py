@@ -195,7 +195,7 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
         apart = serving is not None and _is_apart(*serving, notes, content)
         goes_on = serving and not apart and serving[1].revision > by_id.get("window", {}).get("last", content.revision)
         rivals = listed(name for name, standing in _standings(notes).items() if standing == Standing.OTHER)
-        elsewhere = f"writes that are only in another history, on {rivals}" if rivals else ""
+        elsewhere = f"writes that are only in the diverged data on {rivals}" if rivals else ""
         if serving and goes_on and serving[1].whole:
             yield from self._compared(*serving, content, source, elsewhere)
         else:
@@ -208,7 +208,7 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
         if serving and apart:
             node, there = serving
             objects = f" with {plural(len(there.keys), 'object')}" if there.whole else ""
-            saw = f"{node.name} serves another history, now at revision {there.revision}{objects}; its writes are lost"
+            saw = f"{node.name} serves diverged data, now at revision {there.revision}{objects}; its writes are lost"
             yield self.warns("", saw, "if clients wrote there what you need, save it first", {"beside": node.name})
         for note in (note for note in notes if note["id"] not in ("changes", *VERBS)):
             data = {"note": note["id"], **note["data"]}
@@ -223,7 +223,7 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
         if len(standings) > 1 and set(standings.values()) == {Standing.SAME}:
             saw = f"all members have the history of {how.member}, so this plan brings no diverged data back"
             do = (
-                "if the plan of another history has run, do not `finish` that run: "
+                "if the other side's plan has run, do not `finish` that run: "
                 f"the data that it has set aside can be restored with member://{how.member}?dir=DIRECTORY"
             )
             yield self.warns("", saw, do, {"united": True})

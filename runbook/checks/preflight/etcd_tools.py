@@ -92,7 +92,7 @@ def lacks(
     if "crictl" in gone:
         todo.append("or put crictl into a directory on this machine, and set spec.tools.upload to that directory")
     if etcd:
-        why = "etcd's image does not provide" if has_image else "etcd is a unit, and the host has no"
+        why = "etcd's image does not provide" if has_image else "etcd is a systemd service, and the host has no"
         todo.append(f"{why} {listed(etcd)}: {_upload(version, machine)}")
     return Lack(tuple(printable(name[:200]) for name in (*gone, *etcd)), "; ".join(todo)) if todo else None
 

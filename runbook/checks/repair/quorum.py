@@ -178,7 +178,7 @@ class Quorum(Check, id="Quorum"):
             if view and view.own and membership.serving_with(views[witness].own, [view.own]):
                 saw = f"etcd here is in one cluster with {witness}, so this plan brings no diverged data back"
                 do = (
-                    "if the plan of another history has run, do not `finish` that run: "
+                    "if the other side's plan has run, do not `finish` that run: "
                     f"the data that it has set aside on {witness} can be restored with member://{witness}?dir=DIRECTORY"
                 )
                 yield self.warns(name, saw, do)

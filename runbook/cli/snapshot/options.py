@@ -28,6 +28,6 @@ NEW_CLUSTER = click.option(
     is_flag=True,
     help="The snapshot is meant to be of an empty or another cluster than the store's. Do not mark it as suspect.",
 )
-YES = click.option("--yes", is_flag=True, help="Answer every question with yes.")
+YES = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 PLAN = click.argument("plan")
 STORE = click.argument("where", metavar="PLAN|URL")

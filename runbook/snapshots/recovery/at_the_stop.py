@@ -111,7 +111,7 @@ def count(
         if account and account["member"] in others and not (set_aside or _is_cut(account)):
             loss.why = _beside_a_rival([disk for disk in disks if disk.name in missing], account)
             if not (loss.why or chosen.complete):
-                loss.why = f"any writes of the other history that {loss.member} lacked"
+                loss.why = f"any writes of the other side that {loss.member} lacked"
     return loss
 
 

@@ -187,7 +187,7 @@ def _serving_in_doubt(field: Field) -> str:
         ahead = (one.database.revision or one.log_end[1]) > max(other.reach for other in ours)
         if Relation.SAME not in relations and (ahead or (Relation.DIFFERENT in relations and not restored)):
             serving = listed(other.name for other in ours)
-            return f"{one.name} has another history than the cluster on {serving}, which may have started empty"
+            return f"{one.name} has diverged from the cluster on {serving}, which may have started empty"
     return ""
 
 

@@ -22,7 +22,7 @@ def note(chosen: Election, database: Choice, disks: Sequence[Disk], member: str,
     note_damage(winner, account)
     for disk in disks:
         if chosen.standing[disk.name] in (Standing.EMPTY, Standing.OTHER):
-            saw = f"{disk.name} has another history, up to revision {disk.revision}; its writes are not restored"
+            saw = f"{disk.name} has diverged, up to revision {disk.revision}; its writes are not restored"
             account.note("other-history", saw, "no action needed if it started with an empty disk", name=disk.name)
     if chosen.empty and len(disks) > 1:
         saw = f"{winner.name} started on an empty disk, and its cluster never had a {winner.setup.name}"

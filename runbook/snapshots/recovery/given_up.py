@@ -49,7 +49,7 @@ def _compare(hosts: list[str], member: str, theirs: Keys, restored: Keys, accoun
     own = [key for key, stamp in theirs.stamps.items() if key not in ours or ours[key].digest != stamp.digest]
     own.sort(key=lambda key: (key.startswith(ROUTINE), -theirs.stamps[key].changed))
     named, lacks = changes.named(own), changes.named([key for key in ours if key not in theirs.stamps])
-    saw = f"the other history, on {listed(hosts)}, now has {plural(len(own), 'object')} with writes of its own"
+    saw = f"the diverged data, on {listed(hosts)}, now has {plural(len(own), 'object')} with writes of its own"
     if own:
         saw += f", which are given up; the latest first: {changes.some(named)}"
     if lacks["count"]:

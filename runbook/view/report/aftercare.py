@@ -80,8 +80,7 @@ def _after_a_repair(past: RunState, plan: Plan | None) -> Iterator[str]:
     if hosts := _given_up(past):
         if plan and not plan.is_stacked:
             unit = plan.runs_as.unit_of(API_SERVER)
-            command = f"systemctl restart {quote(unit)}" if unit else f"crictl stop $(crictl ps -q --name {API_SERVER})"
-            how = f"on its host, type `{command}`"
+            how = f"type `systemctl restart {quote(unit)}`" if unit else "stop its container, and the kubelet starts it"
             yield f"restart each API server, one at a time: it may have cached the data of {listed(hosts)}; {how}"
         yield restart_clients(hosts)
 

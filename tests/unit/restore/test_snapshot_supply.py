@@ -393,7 +393,7 @@ def test_a_check_brings_it_here(desk: Desk, shelf: Shelf) -> None:
     checks(desk)
     typed = desk.type("preview", str(desk.plan_path), "--check")
     assert sha256(SAMPLE) in typed.out
-    assert f"{shelf.url}/{name}: " in typed.out
+    assert ["Source", f"{shelf.url}/{name}"] in map(str.split, typed.out.splitlines())
     assert OWN not in typed.out + typed.err
     assert left(desk) == []
     plain = desk.type("preview", str(desk.plan_path)).out
