@@ -23,7 +23,7 @@ help: ## list the ten usual targets
 help-all: ## list all targets
 	@$(LIST)
 
-demo: setup ## an accident and its repair on a lab; without root, the commands that need no cluster
+demo: setup ## a real restore of three members: killed, resumed and rolled back; needs no root
 	@$(BIN)/runbook demo
 
 test: setup ## lint, types, the fast tests and one real restore; needs no root

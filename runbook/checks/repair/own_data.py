@@ -36,7 +36,7 @@ class OwnData(Check, id="OwnData"):
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan may start a member on its data, and has another one."""
-        return len(plan.members) > 1 and any(_starts_as_it_is(plan, node) for node in plan.members)
+        return len(plan.members) > 1 and any(starts_as_it_is(plan, node) for node in plan.members)
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The files of each log that stays in use."""
@@ -57,7 +57,7 @@ class OwnData(Check, id="OwnData"):
         """Another check reports a missing log, and etcd itself refuses one without IDs."""
         owners = {node.name: _owner(*results) for node, results in heard(answers, plan.nodes) if results[1:]}
         for name, owner in owners.items():
-            if not (owner and _starts_as_it_is(plan, plan.node(name))):
+            if not (owner and starts_as_it_is(plan, plan.node(name))):
                 continue
             saw = f"the data here is that of the member {owner.member:x}"
             if twins := [other for other in owners if other != name and owners[other] == owner]:
@@ -68,7 +68,8 @@ class OwnData(Check, id="OwnData"):
                 yield self.ok(name, saw)
 
 
-def _starts_as_it_is(plan: Plan, node: Node) -> bool:
+def starts_as_it_is(plan: Plan, node: Node) -> bool:
+    """Whether the plan may start this member on the data that it has."""
     return concerns.may_start_etcd(plan, node) and not concerns.moves_data(plan, node)
 
 

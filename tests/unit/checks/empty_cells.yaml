@@ -69,7 +69,7 @@ PodNames:
   restart prepareRestore: It stops a pod only to mend etcd.yaml, and moves no data.
   clearAlarm: It stops no pod.
   fence: It hides the manifests at once, and is judged by the closed ports.
-OwnData:
+OwnData WholeLog:
   restores joins: The members start on new data.
   clearAlarm remove fence: It starts no member.
 RepairFiles RepairSettings RepairUnit:

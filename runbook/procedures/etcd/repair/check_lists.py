@@ -30,6 +30,7 @@ from runbook.checks.repair.outcome import Repaired
 from runbook.checks.repair.own_data import OwnData
 from runbook.checks.repair.quorum import Quorum, SameData
 from runbook.checks.repair.reissue import Reissuable
+from runbook.checks.repair.whole_log import WholeLog
 from runbook.checks.static_pods.listeners import Listeners
 from runbook.checks.static_pods.manifests import OtherManifests
 from runbook.checks.static_pods.pod_names import PodNames
@@ -58,6 +59,7 @@ REPAIR = CheckList(
         RepairFiles(),
         BlankHosts(),
         OwnData(),
+        WholeLog(),
         RepairSettings(),
         RepairUnit(),
         ServicesStart(),
@@ -104,6 +106,7 @@ REVERT = CheckList(
     (
         *(Reachable(), Locks(), Clocks(), OtherJobs(), OtherManifests(), DisksWork(), StaysFenced(), FormerManifests()),
         *(OwnData(), Quorum(), DataDisk(), WorkspaceOwner(), WorkspacePrograms(), Webhooks(), NewerVersions()),
+        WholeLog(),
         AlarmsBefore(),
     ),
 )

@@ -18,7 +18,10 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.base.waits import WAITS
+from runbook.checks.repair.whole_log import WholeLog
+from runbook.model.finding import Severity
 from runbook.model.plan import Recovery
+from runbook.model.step import Result
 from runbook.snapshots.copying import shared_copy
 from runbook.snapshots.objects.nodes import nodes_in
 from runbook.snapshots.recovery import history, log_search, skimming, sources
@@ -35,6 +38,7 @@ from runbook.triage.deletion_search import with_deletions
 from runbook.triage.deletions import deletions
 from tests.support import wal
 from tests.support.members import b64, cluster, disks_of, recover
+from tests.support.repair_plans import plan
 from tests.support.series import EVERY
 from tests.support.shell_host import ShellHost, target
 
@@ -161,12 +165,17 @@ def test_position_and_end_cost_little(dead, host):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("host", ["bare"], indirect=True)
-def test_a_hole_long_before_the_end_is_a_reason_to_read_all(dead, host, tmp_path):
+def test_a_hole_long_before_the_end_is_a_reason_to_read_all_and_refuses_a_restart(dead, host, tmp_path):
     subprocess.run(["cp", "-a", "--sparse=always", dead.data, tmp_path / "holed"], check=True)
     with next(tmp_path.glob("holed/member/wal/*.wal")).open("r+b") as file:
         file.seek(1 << 20)
         file.write(bytes(512))
     assert not skimming.skim(host.disk(tmp_path / "holed"), serves=False)
+    for data, severity in ((dead.data, Severity.OK), (tmp_path / "holed", Severity.BLOCKS)):
+        n, check = target(data, "m1"), WholeLog()
+        restart, stopped = replace(plan("restart: m1"), nodes=(n.node,)), {"m1": [Result(1)]}
+        answers = stopped | {"": check.examine(restart, n.bound, stopped, None)}
+        assert [found.severity for found in check.judge(restart, n.bound, answers)] == [severity]
 
 
 @pytest.mark.slow
