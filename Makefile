@@ -52,9 +52,10 @@ test-slice: setup ## the gate's samples and faults, in this checkout; SEED=1
 more-tools: setup tools kube-apiserver ## install the programs that test-more needs
 	@sh tools/packages.sh $(PACKAGES)
 	$(BIN)/python -m tests.stores.building s3
+	$(BIN)/python -m tests.lab.systems
 
 lab-tools: more-tools etcd-3.6 etcd-3.7 ## install the programs of the gate's labs
-	@sh tools/packages.sh strace:strace mkfs.ext4:e2fsprogs mkfs.xfs:xfsprogs
+	@sh tools/packages.sh strace:strace
 
 real-tools: more-tools ## build the newest Kubernetes for the real cluster
 	$(BIN)/python -m tests.real build

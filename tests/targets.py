@@ -112,7 +112,8 @@ def _file(test: str) -> str:
 
 
 def _begins(test: str, start: str) -> bool:
-    return fnmatchcase(test.partition("::")[2], "test_" + start.replace("[", "[[]") + "*")
+    without_file_and_class = test.partition("::test_")[2]
+    return fnmatchcase(without_file_and_class, start.replace("[", "[[]") + "*")
 
 
 def names(table: Named, test: str) -> bool:

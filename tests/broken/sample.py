@@ -1,4 +1,4 @@
-"""The seeds of the long tests. Each slice runs one of them."""
+"""The seeds of the long tests. The release gate draws three of them."""
 
 from __future__ import annotations
 

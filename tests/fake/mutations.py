@@ -140,14 +140,20 @@ def upload_after_the_last_change() -> None:
     StaticPods.follow_data = lambda self, directory="": follow(self)  # type: ignore[method-assign]
 
 
+BLOCK_AGAIN = '[ -d "$new" ] && [ -d "${blocker%/*}/" ]'
+
+
 def blocker_not_rewritten() -> None:
     """A cancelled rollback does not block the old data directory again."""
-    again = 'if [ "$from" = "$new" ] && [ ! -d "$blocker" ]; then block=yes; fi'
-    scripts.MOVE_DIRECTORY = _replaced(scripts.MOVE_DIRECTORY, again, ":")
+    scripts.MOVE_DIRECTORY = _replaced(scripts.MOVE_DIRECTORY, BLOCK_AGAIN, "[ -z never ]")
 
 
 def markers_in_the_wrong_order() -> None:
-    """A move is noted before the directory from which it starts."""
+    """A move is noted before the directory from which it starts, and the undo believes the notes, not the disk.
+
+    Either of the two safeguards is enough.
+    """
+    scripts.MOVE_DIRECTORY = _replaced(scripts.MOVE_DIRECTORY, BLOCK_AGAIN, '[ "$from" = "$new" ]')
     origin, move = '  if [ -d "$new" ]; then touch -- "$dir/from-new"; fi\n', '  touch -- "$dir/moving"\n'
     scripts.MOVE_DIRECTORY = _replaced(scripts.MOVE_DIRECTORY, origin + move, move + origin)
 

@@ -40,6 +40,7 @@ DRAWS = {
     "sweep": (Draw("unit/engine/test_sweep_places", ("each_accident", "pairs")),),
     "labs": (
         Draw("lab/test_every_command"),
+        Draw("lab/test_manual", most=2),
         Draw("lab/test_fresh_hosts", ("empty_hosts_are_built",)),
         Draw("lab/test_external_etcd", ("another_machine",)),
         Draw("lab/test_layouts", ("a_reboot_starts_nothing*[etcd-unit",)),
@@ -73,8 +74,10 @@ DRAWS = {
         Draw("broken/test_lost_disks", most=1),
         Draw("faults/triage/test_clusters", most=1),
         Draw("faults/test_power", most=1),
+        Draw("faults/test_power_cuts"),
     ),
     "compat": (
+        Draw("compat/test_interface", ("*0.4.0",)),
         Draw("compat/test_killed_runs", most=2),
         Draw("compat/test_killed_operations", most=2),
     ),

@@ -310,6 +310,7 @@ def test_a_signed_and_followed_log_gives_the_writes_after_its_snapshot(release, 
     assert json.loads(built.account)["revision"] > json.loads(next(store.glob("*.age.json")).read_text())["revision"]
 
 
+@pytest.mark.slow
 @each_resumable
 def test_evidence_is_proven(release, laptop):
     store, _ = laptop.store(release)

@@ -33,6 +33,11 @@ def test_pytest_finds_every_file_with_tests():
     assert [p for p in with_tests if not p.name.startswith("test_") and not p.is_relative_to(HOME / "real")] == []
 
 
+def test_a_table_also_names_the_tests_of_a_class():
+    assert targets.names({"a/test_b": ("c[1",)}, "tests/a/test_b.py::TestIt::test_c[1-2]")
+    assert targets.unknown_names({"a/test_b": ("c", "d")}, ["tests/a/test_b.py::test_c"]) == ["a/test_b: d"]
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("target", "ci", "outcomes"),

@@ -37,6 +37,7 @@ def configure(text: str) -> None:
     (Path.home() / ".ssh/config").write_text(text)
 
 
+@pytest.mark.slow
 def test_the_plan_and_strict_host_keys_win_over_the_configuration(there: Address) -> None:
     configure(
         "StrictHostKeyChecking no\nUserKnownHostsFile /dev/null\nForwardAgent yes\nUser eve\nPort 7\nEscapeChar x\n"
@@ -69,6 +70,7 @@ def test_kerberos_does_not_replace_the_plans_host_keys(there: Address) -> None:
     assert "GSSAPIKeyExchange=no" in ssh_command.options(hop)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("lines", "used"),
     [

@@ -102,6 +102,7 @@ def test_what_cannot_be_followed_is_told(home: Path, monkeypatch: pytest.MonkeyP
     assert str(home / ONE) in str(caught.value)
 
 
+@pytest.mark.slow
 def test_a_configuration_that_only_ssh_refuses_is_read_without_it(home: Path) -> None:
     write(home, {MAIN: "NoSuchKeyword yes\nHostName 10.0.1.10\n"})
     found = settings.look_up(Address("m1", "m1"))
