@@ -24,7 +24,6 @@ LABS: Named = {
     "lab/test_tutorial": (ALL,),
     "lab/test_restore": ("a_whole_run_and_its_finish", "killed_while_rolling_back"),
     "compat/test_one_killed_run": ("a_killed_run_of_the_last_release",),
-    "lab/test_repair": ("a_member_is_replaced_while",),
     "lab/test_recovery": ("a_deleted_namespace_comes_back",),
     "lab/test_hosts_act": ("a_lost_connection", "a_host_that_crashes", "a_new_engine", "secrets_reach", "actions_run"),
     "lab/test_hosts_connect": ("an_unknown_host", "a_changed_key", "sudo_", "a_refused_login", "through_a_jump"),
@@ -39,9 +38,19 @@ COSTLY: Named = {
     "compat/test_builds": (ALL,),
     "damage/test_sweep": (ALL,),
     "stores/test_trouble": (ALL,),
-    "unit/engine/test_sweep": ("a_host_stays_silent", "the_engine_may_die", "a_failed_prep", "a_forgotten_engine"),
+    "unit/backup/test_suspect_snapshots": ("what_is_suspect",),
+    "unit/engine/test_api_hosts": ("a_sample_of",),
+    "unit/engine/test_sweep": (
+        "a_host_stays_silent",
+        "the_engine_may_die",
+        "a_failed_prep",
+        "a_forgotten_engine",
+        "somebody_puts",
+        "*own WAL directory]",
+    ),
     "unit/snapshots/recovery/test_at_the_stop": (ALL,),
     "unit/test_largest_cluster": (ALL,),
+    "unit/triage/test_real_members": (ALL,),
 }
 """Slow tests that CI has no time for. The gate runs all of them."""
 
@@ -50,7 +59,7 @@ SAMPLED: Named = {
     "stores/test_vanishing": ("who_", "the_server_vanishes"),
     "unit/checks/test_snapshot_on_node": ("the_same_is_said_of",),
     "unit/engine/test_absent_nodes": ("half_way_and_", "the_engine_dies_while"),
-    "unit/engine/test_sweep": ("the_sweep_notices", "a_rollback_that_restores", "the_engine_may_die_anywhere_in_fin"),
+    "unit/engine/test_sweep": ("the_sweep_notices", "a_rollback_that_restores"),
     "unit/engine/test_sweep_new_directory": ("a_sample_of_accidents", "an_absent_node_catches_up"),
     "unit/guidance/test_next_steps": ("what_it_means_is_true_wherever",),
     "unit/procedures/test_fake_shell": ("the_fake_does_what",),

@@ -63,6 +63,7 @@ def test_versions_are_compared_as_numbers():
 # Runs.
 
 
+@pytest.mark.slow
 def test_a_new_run_names_the_formats_of_its_journal_and_its_lock(tmp_path, monkeypatch):
     desk = Desk(tmp_path, monkeypatch)
     locks = []
@@ -130,6 +131,7 @@ def test_a_host_directory_names_its_format_and_a_later_one_is_left_alone(tmp_pat
     assert {path: path.read_bytes() for path in host.dir.iterdir() if path.is_file()} == before
 
 
+@pytest.mark.slow
 def test_a_command_stops_at_a_later_host_directory(tmp_path, monkeypatch):
     desk = Desk(tmp_path, monkeypatch)
     run = desk.restore()
@@ -155,6 +157,7 @@ def store(laptop):
     return directory
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "sidecar",
     [
@@ -215,6 +218,7 @@ def test_a_segment_names_its_format_and_unknown_keys_count_in_its_hash(laptop, s
     assert "colour" not in written
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("which", [min, max], ids=["first", "last"])
 def test_a_later_segment_is_not_called_broken(which, laptop, store):
     for path in (path for path in store.glob("*.log") if path >= which(store.glob("*.log"))):

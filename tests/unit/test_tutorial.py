@@ -2,6 +2,8 @@
 
 from xml.dom import minidom
 
+import pytest
+
 from tests.tutorial import page, picture, wording
 
 PAGE = """\
@@ -60,6 +62,7 @@ def test_numbers_plurals_wrapping_and_further_lines_do_not_outdate_a_page():
     assert wording.outdated(SHOWN, f"{printed}the blue bird sings\nthe red fox runs") == []
 
 
+@pytest.mark.slow
 def test_another_word_outdates_a_page():
     assert wording.outdated(SHOWN, SHOWN.replace("sings", "flies")) == ["the blue bird sings"]
 

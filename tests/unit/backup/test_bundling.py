@@ -47,6 +47,7 @@ def test_a_host_as_kubeadm_made_it_gives_the_shared_files_and_four_manifests(hos
     assert (len(found.bundle.files), found.bundle.complete, found.why, found.warnings) == (12, True, "", ())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("flags", NAMED)
 def test_each_named_file_is_copied_and_is_missed(host, flags):
     files = {f"/srv/out/{name}": text for name, text in NAMED[flags].items()}
@@ -61,6 +62,7 @@ def test_each_named_file_is_copied_and_is_missed(host, flags):
         assert path in control_plane.of(without).expected
 
 
+@pytest.mark.slow
 def test_another_pod_brings_its_files_but_no_logs(host):
     mounts = {"/cfg": "/etc/kms", "/data": "/opt/kms", "/run/kms": "/run/kms"}
     args = ["-config", "/data/kms.ini", "--log-file=/cfg/out", "--listen=unix:///run/kms/a.sock", "--conf=/data/d"]
@@ -79,6 +81,7 @@ def test_another_pod_brings_its_files_but_no_logs(host):
     assert set(filter(found.bundle.has, wanted | unwanted)) == set(wanted)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("path", "content"),
     [
@@ -100,6 +103,7 @@ def test_an_incomplete_bundle_says_so_and_has_the_rest(host, path, content):
     assert (path in found.why, found.bundle.complete, found.bundle.has(f"{TOP}/pki/ca.key")) == (True, False, True)
 
 
+@pytest.mark.slow
 def test_without_an_api_server_the_files_are_kept_and_another_host_can_help(host, tmp_path):
     host.kubectl = "echo refused >&2; exit 1"
     found = read(host)
@@ -123,6 +127,7 @@ def test_a_bundle_that_is_too_large_keeps_the_keys(host, monkeypatch):
     assert (found.bundle.complete, len(found.bundle.files)) == (False, 12)
 
 
+@pytest.mark.slow
 def test_the_bundle_gets_what_only_another_host_has_and_a_dead_one_only_warns(host, tmp_path):
     other = KubeadmHost(tmp_path, 2)
     files = {f"{MANIFESTS}/kube-vip.yaml": pod("kube-vip", {"/c": "/etc/vip"}), "/etc/vip/config": "x"}
@@ -135,6 +140,7 @@ def test_the_bundle_gets_what_only_another_host_has_and_a_dead_one_only_warns(ho
     assert replace(bundles.read(Files(tmp_path), stored, [IDENTITY]), name="", complete=stored.complete) == found.bundle
 
 
+@pytest.mark.slow
 def test_a_host_of_another_cluster_gives_nothing(host, tmp_path):
     other = KubeadmHost(tmp_path, 2)
     other.put({f"{TOP}/pki/ca.crt": "x", f"{TOP}/pki/ca.key": "x", f"{MANIFESTS}/a.yaml": pod("a")})
@@ -142,18 +148,21 @@ def test_a_host_of_another_cluster_gives_nothing(host, tmp_path):
     assert (len(found.bundle.files), len(found.warnings)) == (12, 1)
 
 
+@pytest.mark.slow
 def test_a_key_that_differs_between_the_hosts_is_named(host, tmp_path):
     (other := KubeadmHost(tmp_path, 2)).put({f"{TOP}/pki/sa.key": "other"})
     (warning,) = read(host, other).warnings
     assert f"{TOP}/pki/sa.key" in warning
 
 
+@pytest.mark.slow
 def test_a_host_without_one_of_the_four_manifests_only_warns_if_another_has_them(host, tmp_path):
     host.at(API).unlink()
     found = read(host, KubeadmHost(tmp_path, 2))
     assert (found.why, control_plane.of(found.bundle).address, len(found.warnings)) == ("", "10.0.1.11", 1)
 
 
+@pytest.mark.slow
 def test_if_the_snapshots_host_cannot_be_read_the_others_give_the_bundle_if_they_agree(tmp_path):
     second, third, failed = KubeadmHost(tmp_path, 2), KubeadmHost(tmp_path, 3), Result(None, err="no route")
     found = read(second, third, m1=failed)

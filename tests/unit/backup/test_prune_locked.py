@@ -49,6 +49,7 @@ def test_a_fresh_snapshot_is_not_read_again_if_others_stay(mock, names):
     assert list(pruning.carry_out(store, judged)) == names[:1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("scheme", "refusal"),
     [

@@ -477,6 +477,7 @@ REPEATED = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("before", "unit"),
     [(("", "password: ", "-----END PRIVATE KEY-----")[number % 3], unit) for number, unit in enumerate(REPEATED)],

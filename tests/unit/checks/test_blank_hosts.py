@@ -42,6 +42,7 @@ def test_the_check_does_not_read_the_keys_of_the_cas(hosts) -> None:
     assert not [file for file in bundle.files if "PRIVATE" in file.text]
 
 
+@pytest.mark.slow
 def test_the_newcomer_gets_the_donors_other_pod_and_a_node_ip_of_its_own(hosts) -> None:
     hosts["m1"].put(VIP | {FLAGS: 'A="--node-ip=10.0.1.10 --pod-infra-container-image=pause"'})
     (found,) = judged(hosts)
@@ -49,6 +50,7 @@ def test_the_newcomer_gets_the_donors_other_pod_and_a_node_ip_of_its_own(hosts) 
     assert "--node-ip=10.0.1.12" in found.saw
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("host", "files", "word"),
     [
@@ -73,17 +75,20 @@ def test_a_file_that_the_donor_lacks_blocks(hosts) -> None:
     assert (found.severity, "/srv/audit/policy" in found.saw) == (Severity.BLOCKS, True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("kubeadm", "kubelet"), [("v1.31.0", "v1.31.9"), ("v1.32.1", "v1.28.15"), ("devel", "devel")])
 def test_versions_within_the_skew_policy_only_get_the_warning_about_the_keys(hosts, kubeadm: str, kubelet: str) -> None:
     (found,) = judged(hosts, kubeadm, Result(0, f"Kubernetes {kubelet}"))
     assert found.severity is Severity.WARNS
 
 
+@pytest.mark.slow
 def test_a_kubelet_that_is_not_on_the_path_is_not_judged(hosts) -> None:
     (found,) = judged(hosts, "v1.31.4", Result(127, "", "kubelet: not found"))
     assert found.severity is Severity.WARNS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kubeadm", "kubelet", "words"),
     [
@@ -100,6 +105,7 @@ def test_a_version_outside_the_skew_policy_blocks(hosts, kubeadm: str, kubelet: 
     assert "1.31" in found.do
 
 
+@pytest.mark.slow
 def test_swap_on_the_newcomer_blocks(hosts) -> None:
     (found,) = judged(hosts, kubelet=Result(0, "Kubernetes v1.31.4"), signs="swap")
     assert (found.severity, "swapoff" in found.do) == (Severity.BLOCKS, True)

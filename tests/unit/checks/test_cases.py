@@ -93,6 +93,7 @@ def test_the_example_in_contributing_md(tmp_path: Path) -> None:
     verified(path)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", ["tools/tool-missing", "disk-space/too-small", "kubelet-active/inactive", "locks/locked"]
 )

@@ -44,6 +44,7 @@ def of(check: str, plan: Plan, *changes: Change) -> list[Finding]:
     return [finding for finding in findings(*changes, plan=plan) if finding.check == check]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("snapshot", "running", "state"),
     [
@@ -90,6 +91,7 @@ def test_a_warning_of_the_selection_stands_before_the_question() -> None:
     assert (found.severity, found.data) == (Severity.WARNS, {"id": "newer-log"})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("written", "revision", "hosts"),
     [(f"{END + 3600}\n", 51, ["m2"]), (f"{END + 5}\n", 51, None), ("", 51, None), (f"{END + 3600}\n", LIVING, None)],
@@ -104,6 +106,7 @@ def test_a_log_that_ends_long_before_a_members(written: str, revision: int, host
     assert (found.data.get("hosts"), found.severity) == (hosts, Severity.WARNS if hosts else Severity.OK)
 
 
+@pytest.mark.slow
 def test_triage_is_not_advised_if_it_chose_the_source(tmp_path: Path) -> None:
     plan = restoring(real(), tmp_path)
     elected = replace(plan, snapshot=replace(plan.snapshot, recovery=Recovery("freshest")))
@@ -113,6 +116,7 @@ def test_triage_is_not_advised_if_it_chose_the_source(tmp_path: Path) -> None:
     assert elected.compared_with_disks
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("slow", [members.members_listing, members.all_statuses])
 def test_a_running_member_outside_the_plan_blocks_also_if_the_first_answer_is_late(slow) -> None:
     def change(n: Target, command: Command, result: Result) -> Result:

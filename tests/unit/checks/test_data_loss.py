@@ -81,6 +81,7 @@ def test_nothing_is_named_if_nothing_has_changed(plan: Plan) -> None:
     assert named(plan, serves(UNCHANGED)) == {}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "now", [{}, {name: (at, 50) for name, (at, _) in UNCHANGED.items()}], ids=["deleted", "changed"]
 )
@@ -126,6 +127,7 @@ def account_until(last: int) -> RecoveryReport:
     return account
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("revision", "created"), [(20, 1), (21, 2)])
 def test_the_log_or_the_running_member_counts_never_both(plan: Plan, revision: int, created: int) -> None:
     now = UNCHANGED | {"configmaps shop/a": (20, 20), "configmaps shop/b": (21, 21)}
@@ -135,6 +137,7 @@ def test_the_log_or_the_running_member_counts_never_both(plan: Plan, revision: i
     assert found[0].data["taken"] == "", "the date of a file that was just built says nothing"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("revision", [5, 500])
 def test_a_wiped_node_is_not_taken_for_the_chosen_history(plan: Plan, revision: int) -> None:
     now = serves({"namespaces default": (3, 3)}, revision)
@@ -143,6 +146,7 @@ def test_a_wiped_node_is_not_taken_for_the_chosen_history(plan: Plan, revision: 
     assert [f.data["beside"] for f in found if "beside" in f.data] == ["m1"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("how", "on_disk", "severity"),
     [
@@ -163,6 +167,7 @@ def test_no_bump_is_advised_if_the_disks_show_the_revision(
     assert found.severity is severity
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("strategy", "measured"), [("swap", "/proc"), ("new-directory", "")])
 def test_the_room_for_a_rollback_is_measured_where_its_copies_go(tmp_path: Path, strategy: Any, measured: str) -> None:
     """The data directory is another file system than its parent."""
@@ -191,6 +196,7 @@ def test_only_a_usable_disk_gets_a_tick(plan: Plan) -> None:
     assert {row[1]: row[0] for row in rows if row[1] in disks} == dict.fromkeys(disks, "-") | {"usable": "✓"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("standing", ["same", "other"])
 def test_the_plan_of_a_history_says_what_has_become_of_the_others(plan: Plan, standing: str) -> None:
     account = RecoveryReport("m1", LAST)

@@ -123,6 +123,7 @@ def machine(tmp_path):
 BY_VARIABLE = ("    image:", "    env: [{name: ETCD_FORCE_NEW_CLUSTER, value: 'true'}]\n    image:")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "now", "former", "reference"),
     [
@@ -198,6 +199,7 @@ def test_a_finished_upgrade_goes_back_whole_by_one_version_and_after_its_kubelet
     assert "revert-version-skew" in machine.blocking()
 
 
+@pytest.mark.slow
 def test_both_ways_around_a_lower_etcd_pass(machine):
     machine.edit("former", "etcd", ("3.6.4", "3.5.21"))
     machine.edit("now", API, NEWER)

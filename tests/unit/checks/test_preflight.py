@@ -51,6 +51,7 @@ def unreachable(text: str) -> Change:
     return where(REACH, says(f"0 10.0.1.10 2380 \n{text}\n"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("plan", [PLAN, THERE, replace(PLAN, owner="etcd:etcd")], ids=["local", "on a node", "owner"])
 def test_all_are_silent_on_healthy_hosts(plan: Plan) -> None:
     found = findings(plan=plan)
@@ -58,6 +59,7 @@ def test_all_are_silent_on_healthy_hosts(plan: Plan) -> None:
     assert {f.check for f in found} == {c.id() for c in all_checks("preflight") if c.applies(plan)}
 
 
+@pytest.mark.slow
 def test_a_given_token_is_not_called_new_where_no_etcd_can_be_asked() -> None:
     """Kubeadm's manifest has no token of an earlier restore: only the living cluster's id tells of one."""
     plan = replace(PLAN, cluster=Cluster(token="mine"))
@@ -68,6 +70,7 @@ def test_a_given_token_is_not_called_new_where_no_etcd_can_be_asked() -> None:
     golden(*(f.saw for f in dead if f.severity is WARNS))
 
 
+@pytest.mark.slow
 def test_a_lost_manifest_does_not_make_an_external_etcd() -> None:
     """Somebody has parked etcd.yaml by hand: that is what is told, and not that etcd is elsewhere."""
     own = manifest(NODES[1], "kube-apiserver")
@@ -110,6 +113,7 @@ def test_a_refused_port_is_an_answer_and_a_dead_hosts_is_not_asked_for() -> None
     assert bad(peer_ports(unreachable("124 10.0.1.12 2380 "), silent=["m3"])) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "blocked"),
     [
@@ -134,6 +138,7 @@ def test_the_page_about_the_checks_is_in_step() -> None:
     assert page == docs.page(), "run: make docs"
 
 
+@pytest.mark.slow
 def test_a_plan_may_name_a_certificate_of_a_client() -> None:
     """It need not be valid for any address, and is not compared with what etcd itself uses."""
     pki = "/etc/kubernetes/pki"
@@ -153,6 +158,7 @@ def test_half_a_pair_is_not_a_certificate_of_a_client() -> None:
     assert "EtcdManifest" in {f.check for f in bad(findings(plan=plan)) if f.severity is BLOCKS}
 
 
+@pytest.mark.slow
 def test_a_dead_cluster_is_no_fault_of_the_commands() -> None:
     dead = [
         "Error: context deadline exceeded",

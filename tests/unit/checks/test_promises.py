@@ -51,6 +51,7 @@ def local(path: Path, **changes: Any) -> Plan:
     return replace(PLAN, snapshot=replace(Snapshot(str(path), path), **changes))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "damage",
     [
@@ -72,6 +73,7 @@ def test_a_damaged_snapshot_is_refused(tmp_path: Path, damage: Callable[[bytes],
     assert found[0].do
 
 
+@pytest.mark.slow
 def test_a_snapshot_that_is_another_than_planned_missing_or_changed(tmp_path: Path) -> None:
     assert "SHA-256" in bad(findings(plan=local(DB, sha256="0" * 64)))[0].saw
     golden(bad(findings(plan=local(tmp_path / "none.db")))[0].saw)
@@ -129,6 +131,7 @@ def test_a_dead_cluster_has_nothing_to_compare_with() -> None:
     golden(told.saw)
 
 
+@pytest.mark.slow
 def test_two_needs_on_one_file_system_are_added_up(tmp_path: Path) -> None:
     file = tmp_path / "big.db"
     with file.open("wb") as f:
@@ -146,6 +149,7 @@ def test_two_needs_on_one_file_system_are_added_up(tmp_path: Path) -> None:
     assert not short(apart, free - GIB // 4096)
 
 
+@pytest.mark.slow
 def test_a_rollback_needs_room_for_what_it_discards() -> None:
     """On the first host it saves that as a snapshot; with the disk full in the outage nothing could be started."""
     back = Generation(1, OLD, was="complete", token="t", source="m2", sha256="a" * 64)
@@ -172,6 +176,7 @@ echo --initial-cluster-token --initial-advertise-peer-urls --skip-hash-check --b
 """
 
 
+@pytest.mark.slow
 def test_tools_that_are_brought_along(tmp_path: Path) -> None:
     plan = replace(PLAN, tools=Tools(upload=tmp_path))
     found = [f for f in bad(findings(plan=plan)) if f.check == "EtcdTools"]

@@ -98,6 +98,7 @@ def blocks(entries: str, fault: str) -> bool:
     return bool(blocking)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", FAULTS)
 def test_a_fault_blocks_only_the_repairs_that_it_concerns(fault: str) -> None:
     assert {verb for verb in VERBS if blocks(f"{verb}: m2", fault)} == {*FAULTS[fault][2].split()}

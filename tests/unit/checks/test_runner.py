@@ -144,6 +144,7 @@ def test_a_check_that_may_still_pass_is_repeated_even_after_a_slow_first_pass(fa
     assert len(hosts.asked) == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("said", [Result(124), Result(1, err="Error: context deadline exceeded")])
 def test_whether_etcd_lives_is_asked_again(said: Result) -> None:
     """On a busy machine a living cluster would be taken for a dead one."""

@@ -113,6 +113,7 @@ def test_programs_that_work_on_the_data_are_seen_without_their_words(words: tupl
     assert "s3cret" not in result.out + result.err
 
 
+@pytest.mark.slow
 def test_another_program_that_names_them_is_none_of_them() -> None:
     argv = [sys.executable, "-c", "import time; time.sleep(30)", "etcdctl", "snapshot", "save"]
     process = subprocess.Popen(argv, stdin=subprocess.DEVNULL)
@@ -136,6 +137,7 @@ def test_the_signs_of_a_distribution(tmp_path: Path) -> None:
     assert f"sign {tmp_path / 'none'}" not in lines
 
 
+@pytest.mark.slow
 def test_owner_mode_and_label(tmp_path: Path) -> None:
     data = tmp_path / "etcd"
     assert sh(ownership.LOOK, data).out == ""

@@ -96,6 +96,7 @@ def test_it_is_fetched_as_the_plan_reaches_its_host() -> None:
     assert len(set(fetching.asked)) == 1  # so that all share one
 
 
+@pytest.mark.slow
 def test_its_revision_is_known_where_the_host_has_no_etcdutl() -> None:
     found = findings(NO_ETCDUTL, plan=THERE)
     assert [f.saw for f in found if f.check == "Bump" and f.severity is OK]
@@ -120,6 +121,7 @@ def test_a_copy_that_is_damaged_though_the_host_says_it_is_whole() -> None:
     assert "its database is damaged" in bad(found)[0].saw
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("error", "severity", "text"),
     [
@@ -179,6 +181,7 @@ def test_another_users_port_and_key_reach_it(tmp_path: Path) -> None:
     assert all(word in address for word in ('"ops"', "2222", '"bastion"', str(tmp_path / "key")))
 
 
+@pytest.mark.slow
 def test_the_sum_is_told_wherever_it_was_found_out() -> None:
     """The preview's head says it."""
     assert summed_up(findings(plan=THERE)) == "a" * 64

@@ -77,6 +77,7 @@ EDITS: dict[str, tuple[Edit, dict[str, str]]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("edit", "expected"), EDITS.values(), ids=EDITS.keys())
 def test_a_fault_is_found(monkeypatch: pytest.MonkeyPatch, edit: Edit, expected: dict[str, str]) -> None:
     assert objections(monkeypatch, edit) == expected

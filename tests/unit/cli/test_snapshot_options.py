@@ -55,6 +55,7 @@ def test_what_is_typed_next_reaches_the_same_store(
     assert typed.command == f"runbook snapshot list s3://bucket/x {' '.join(options)}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("packed", [False, True])
 def test_a_snapshot_of_another_tool(packed: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """RKE2 writes them without an ending; some jobs pack them, whatever the name."""

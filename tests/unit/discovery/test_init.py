@@ -334,6 +334,7 @@ def test_a_packed_snapshot_on_a_host(desk: Desk, name: str, first: str, command:
     assert not desk.out.exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("path", "kind", "url"),
     [
@@ -441,6 +442,7 @@ def test_two_names_of_one_machine_are_refused(desk: Desk) -> None:
     assert "192.168.0.7" not in done.stderr.partition("Type next:")[2]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shared", ["machine-id", "host-key", "boot", "machine-id host-key boot"])
 def test_hosts_cloned_from_one_template_are_hosts_of_their_own(desk: Desk, shared: str) -> None:
     """Names and addresses tell them apart; what they share that each should have for itself is a warning."""

@@ -111,6 +111,7 @@ def test_without_etcd_there_is_no_order(files: Mapping[str, str], tmp_path: Path
     golden(error.means)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("files", "options", "joins"),
     [

@@ -71,6 +71,7 @@ def test_the_api_server_of_an_empty_cluster_is_not_believed(desk):
     assert workers(desk, "member://freshest") == ["10.0.2.2", "10.0.2.1"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "source", ["a.db", "a.db?until=5", "copy", "host://m2/a.db", "{}?latest=verified", "{}?latest"]
 )

@@ -171,6 +171,7 @@ def test_a_silent_host_while_preparing_halts_and_undoes_nothing() -> None:
     assert life.session("forward") == "complete"
 
 
+@pytest.mark.slow
 def test_a_silent_host_keeps_a_rollback_from_beginning() -> None:
     """It may hold a later run's data: nothing is undone on a guess, and the run stays what it is."""
     life = Life(plan())
@@ -214,6 +215,7 @@ def test_a_run_is_not_rolled_back_once_another_runs_data_is_in_place() -> None:
     assert [line["event"] for line in life.lines[number:]] == ["engine"], "not even a line of it"
 
 
+@pytest.mark.slow
 def test_later_data_that_was_given_the_same_inode_is_still_another() -> None:
     """`finish` of the run before frees an inode, which the file system may give to what comes next."""
     life = Life(plan())

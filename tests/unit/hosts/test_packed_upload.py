@@ -67,6 +67,7 @@ def line(tmp_path):
     return Line(tmp_path)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("unpackers", "most"), [(packing.UNPACKERS, 0.62), (("missing", "gzip"), 0.62), (("missing",), 1.02)]
 )
@@ -83,6 +84,7 @@ def test_a_later_command_continues_the_part(line):
     assert line.deliver() < 0.12
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [1 << 20, 7 << 20])
 def test_a_part_that_a_power_cut_has_torn_is_sent_anew(line, size):
     (line.home / f"db.{SHA}.part").write_bytes(bytes(size))

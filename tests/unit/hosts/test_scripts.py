@@ -586,6 +586,7 @@ def test_a_large_file_comes_through_a_large_pipe_where_the_host_can(
     assert holds == (1 << 16 if len(lacks) == 2 else 1 << 20)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("content", [b"", b"it's $(a) 'plan'\n\n", bytes(range(1, 256))])
 def test_a_small_file_travels_in_the_script_itself(host: Host, content: bytes) -> None:
     text, dest, nonce = content.decode("utf-8", "surrogateescape"), host.dir / "the file", secrets.token_hex(16)
@@ -598,6 +599,7 @@ def test_a_small_file_travels_in_the_script_itself(host: Host, content: bytes) -
     assert parts(host) == []
 
 
+@pytest.mark.slow
 def test_a_file_that_was_proven_is_read_again_only_when_somebody_touched_it(host: Host, tmp_path: Path) -> None:
     upload = Upload(host)
     upload.finish(CONTENT)
@@ -645,6 +647,7 @@ def test_a_wrong_file_of_the_same_size_is_replaced(host: Host) -> None:
     assert upload.dest.read_bytes() == CONTENT
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("data", [CONTENT[:-1] + b"x", CONTENT + b"x"])
 def test_a_damaged_file_is_refused_and_removed(host: Host, data: bytes) -> None:
     (host.dir / "the file").write_text("old")
@@ -658,6 +661,7 @@ def test_a_damaged_file_is_refused_and_removed(host: Host, data: bytes) -> None:
     assert Upload(host, size=len(data)).finish(b"")[0] == "1", "the result is found again by its key"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("share", [0, 0.5])
 def test_a_file_cut_off_leaves_nothing_and_may_be_tried_again(host: Host, share: float) -> None:
     upload = Upload(host)

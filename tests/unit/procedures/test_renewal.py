@@ -65,6 +65,7 @@ def test_a_ca_in_the_trust_store_does_not_change_the_issuer(tmp_path: Path, monk
     assert (read(file).not_valid_after_utc - datetime.now(UTC)).days == 364
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("days", [366, 36500])
 def test_a_certificate_is_never_shortened(days: int, tmp_path: Path) -> None:
     host = Host(tmp_path)

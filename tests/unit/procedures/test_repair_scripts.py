@@ -97,6 +97,7 @@ def test_a_renewal_keeps_names_usages_and_key_replaces_a_lost_key_and_its_undo_s
     read("server").verify_directly_issued_by(read("ca"))
 
 
+@pytest.mark.slow
 def test_of_another_installers_certificates_only_those_that_are_due_are_renewed(tmp_path: Path) -> None:
     ca, words = Authority("etcd-ca"), (tmp_path, tmp_path / "pki", tmp_path)
     issued = {"member-a": ca.issue("a", [CLIENT], days=-1), "admin-a": ca.issue("a", [CLIENT], days=36500)}

@@ -83,6 +83,7 @@ def test_an_empty_cluster_returns_only_on_request(life):
     assert roll_back(life, older=True, keep_uncertain=True) == "m1"
 
 
+@pytest.mark.slow
 def test_a_damaged_database_is_not_the_source(life):
     life.world.damaged |= {"m1", "m2"}
     assert isinstance(roll_back(life, source="m1"), Refused)

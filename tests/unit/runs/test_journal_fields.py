@@ -24,6 +24,7 @@ def desk(tmp_path, monkeypatch):
     return desk
 
 
+@pytest.mark.slow
 def test_no_field_of_a_released_journal_is_renamed_or_dropped(desk):
     desk.type("resume", "--plan", str(desk.plan_path))
     desk.type("rollback", "--discard-writes")
@@ -38,6 +39,7 @@ def told(desk, *words):
     return [event for event in events if event["event"] == "build"]
 
 
+@pytest.mark.slow
 def test_the_same_steps_are_continued_without_a_word_also_by_another_user_with_other_settings(desk):
     desk.patch.setenv("HOME", str(desk.home / "another user"))
     settings = desk.home / "settings.yaml"
@@ -47,6 +49,7 @@ def test_the_same_steps_are_continued_without_a_word_also_by_another_user_with_o
     assert not json.loads(desk.type("status", "--output", "json").out)["other_steps"]
 
 
+@pytest.mark.slow
 def test_other_steps_are_said_and_both_builds_are_journalled(desk):
     header = all_runs()[0].lines()[0]
     desk.patch.setattr(scripts, "SWAP", f"{scripts.SWAP}\n")

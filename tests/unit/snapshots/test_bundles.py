@@ -167,6 +167,7 @@ def verified(store: Files, sidecar: Sidecar) -> dict:
     return verify(source, print).document()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", ["complete", "incomplete", "damaged"])
 def test_verify_judges_the_bundle_and_the_snapshot_stays_good(store: Files, tmp_path: Path, state: str) -> None:
     sidecar = put_without_keys(store, 1, None) if state == "incomplete" else put(store, 1)

@@ -254,6 +254,7 @@ def test_a_page_whose_elements_or_values_do_not_fit() -> None:
 # --- in a process of its own ---
 
 
+@pytest.mark.slow
 def test_it_is_read_once_as_long_as_nobody_touches_it(tmp_path: Path) -> None:
     path = tmp_path / "s.db"
     path.write_bytes(SAMPLE.read_bytes())
@@ -265,6 +266,7 @@ def test_it_is_read_once_as_long_as_nobody_touches_it(tmp_path: Path) -> None:
     assert reader.begin(path, ["/registry/pods/a/b"]).result(30).present == ("/registry/pods/a/b",)
 
 
+@pytest.mark.slow
 def test_what_cannot_be_read_is_told(tmp_path: Path) -> None:
     with pytest.raises(FileNotFoundError):
         reader.begin(tmp_path / "none").result(30)
@@ -276,6 +278,7 @@ def test_what_cannot_be_read_is_told(tmp_path: Path) -> None:
         reader.begin(tmp_path).result(30)
 
 
+@pytest.mark.slow
 def test_the_reading_process_ends_with_whoever_wants_to_know(tmp_path: Path) -> None:
     """Here nobody does: its parent is another than it was told."""
     path = tmp_path / "s.db"

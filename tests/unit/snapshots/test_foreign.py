@@ -81,6 +81,7 @@ def test_a_plan_takes_every_packing(ending, home):
     assert (revision, snapshot.by_date) == (1000, "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", PACKERS)
 def test_a_file_that_is_cut_anywhere_is_refused_or_whole(ending, home):
     packed = PACKERS[ending](GOOD)

@@ -39,6 +39,7 @@ def seal(data: bytes, recipients: tuple[str, ...] = (PUBLIC,), *, compress: bool
     return stored, Sidecar("a-20260409t140000z-3f2a.db", "a", "2026-04-09T14:00:00Z", plain.sha256, plain.size, told, 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("compress", [True, False])
 @pytest.mark.parametrize("recipients", [(), (PUBLIC,), (PUBLIC, str(pyrage.x25519.Identity.generate().to_public()))])
 def test_what_is_sealed_can_be_opened(recipients: tuple[str, ...], compress: bool) -> None:

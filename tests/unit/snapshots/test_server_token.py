@@ -61,12 +61,14 @@ FITTING = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", FITTING)
 def test_each_form_of_the_token_fits(form: str) -> None:
     result = checked(FITTING[form])
     assert (result["token_fits"], result["warnings"]) == (True, [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("word", [ZIP, ZIP.as_uri()], ids=["path", "url"])
 def test_the_token_fits_a_zip(word: object) -> None:
     golden(typed("verify", word, "--token-file", TOKEN).stdout)
@@ -103,6 +105,7 @@ def test_a_token_in_place_of_the_path_is_neither_shown_nor_logged(monkeypatch: p
     assert PASSWORD not in typed(*words, code=2).output + Path("log").read_text()
 
 
+@pytest.mark.slow
 def test_after_a_rotation_only_the_new_token_fits() -> None:
     data = having([(3, key(PASSWORD), sealed(PASSWORD)), (4, key("a:b"), sealed("a:b")), (5, key(PASSWORD), None)])
     assert checked(f"{K10}::server:a:b", data)["token_fits"]
@@ -111,16 +114,19 @@ def test_after_a_rotation_only_the_new_token_fits() -> None:
     golden(error["error"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("password", "warnings"), [(FULL, 0), ("", 1)], ids=["whole token", "none"])
 def test_what_old_releases_encrypted_with(password: str, warnings: int) -> None:
     assert len(checked(FULL, having([(3, key(password), sealed(password))]))["warnings"]) == warnings
 
 
+@pytest.mark.slow
 def test_the_right_key_is_not_enough() -> None:
     for value in (sealed("other"), b"salt:!", b"salt:AAAA"):
         assert checked(FULL, having([(3, key(PASSWORD), value)]), code=3)["reference"] == "bootstrap-data-damaged"
 
 
+@pytest.mark.slow
 def test_a_snapshot_without_bootstrap_data() -> None:
     for data in ((SAMPLES / "shop-before.db").read_bytes(), having([(3, key(PASSWORD), b"")])):
         assert checked(FULL, data, code=3)["reference"] == "bootstrap-data-missing"

@@ -105,6 +105,7 @@ def failure(store):
     return caught.value
 
 
+@pytest.mark.slow
 def test_a_profile_s_keys_region_endpoint_and_ca(secure, profile, installed, tmp_path):
     profile(f"{KEYS}region = eu-central-1\nendpoint_url = {secure.endpoint}\nca_bundle = {tmp_path}/ca.pem\n")
     list_at_the_profile_s_endpoint(secure)

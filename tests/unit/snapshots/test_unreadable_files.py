@@ -55,6 +55,7 @@ def chosen(store, at="", cluster=""):
     return find(store, Reference(store.url, at=at), NOW, cluster).name
 
 
+@pytest.mark.slow
 @FAULTS
 def test_an_old_sidecar(mock, scheme, fault, reason):
     oldest, old, new = stored(mock, 3, 2, 1)

@@ -160,6 +160,7 @@ def whole() -> tuple[Files, Log]:
     return files, read(files.files)
 
 
+@pytest.mark.slow
 def test_a_tail_cut_off_at_every_byte_is_torn() -> None:
     files, expected = whole()
     data = files.files[files.name]

@@ -134,6 +134,7 @@ def test_a_host_that_is_lost_on_the_way(tmp_path: Path) -> None:
     assert found == "connection lost"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "answer",
     [

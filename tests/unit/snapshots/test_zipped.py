@@ -35,6 +35,7 @@ def left(home: Path) -> list[Path]:
     return [path for path in (*home.glob("*/*"), *held) if path.is_relative_to(home) and not path.is_dir()]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("word", ["s.zip", "{url}/s.zip", "{url}/etcd-snapshot-s1-1719006129"])
 def test_a_zip_is_verified_as_the_snapshot_in_it(word: str, home: Path) -> None:
     for name in ("s.zip", "etcd-snapshot-s1-1719006129"):
@@ -96,6 +97,7 @@ def test_no_more_is_written_than_the_zip_declares(home: Path) -> None:
         assert file.tell() <= inside.size
 
 
+@pytest.mark.slow
 def test_any_changed_byte_of_the_frame_is_refused_or_harmless(home: Path) -> None:
     data, file = ZIP.read_bytes(), home / "s.zip"
     for at in (*range(4, 100), *range(len(data) - 140, len(data))):

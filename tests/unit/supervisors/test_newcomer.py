@@ -48,6 +48,7 @@ def init(new):
     return next(yaml.safe_load_all(new.kubeadm_config()))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", FORMS)
 @pytest.mark.parametrize("name", ["etcd", "kube-apiserver"])
 def test_a_manifest_in_any_form_gets_the_settings_of_the_other_host(form, name):

@@ -77,6 +77,7 @@ def test_a_stopped_unit_stays_stopped(tmp_path: Path) -> None:
     assert host.is_as_it_was()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", ["active", "inactive"])
 def test_an_undo_starts_only_what_was_running(tmp_path: Path, state: str) -> None:
     """Also after the restored etcd was started and stopped in between."""
@@ -111,6 +112,7 @@ def test_a_start_that_is_cut_off_anywhere_is_not_taken_for_done(tmp_path: Path) 
     assert cut > 5
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file", ["units/etcd.service", "etcd.env", "etcd.yml"])
 def test_changed_files_are_not_started_until_they_are_accepted(tmp_path: Path, file: str) -> None:
     host = Host(tmp_path)
@@ -158,6 +160,7 @@ def test_two_commands_run_in_turn(tmp_path: Path) -> None:
     assert host.run(in_turn(Command(("false",)), words)) == Result(1)
 
 
+@pytest.mark.slow
 def test_a_configuration_file_is_edited_by_the_parser_and_only_while_the_unit_is_held(tmp_path: Path) -> None:
     host, file = Host(tmp_path), tmp_path / "etcd.yml"
     file.write_text(text := "{name: a, force-new-cluster: yes}\n")

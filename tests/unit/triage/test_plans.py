@@ -46,6 +46,7 @@ def test_a_restore_starts_stopped_kubelets_but_a_living_cluster_tries_them_first
     assert Path(way.plan).name == ("before-snapshot.yaml" if prepared else "snapshot.yaml")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cure", [Cure.SURVIVOR, Cure.SNAPSHOT, Cure.POINT])
 @pytest.mark.parametrize("fault", [{"forces_new_cluster": True}, {"stopped": (RUNTIME,)}, {"stray": "/etcd.yaml"}, {}])
 def test_a_restore_that_would_be_refused_is_written_by_a_later_step(cure, fault, tmp_path, monkeypatch):
@@ -80,6 +81,7 @@ def test_the_objects_can_be_extracted_before_the_hosts_are_prepared(tmp_path, mo
     assert f"--plan {tmp_path}/point-in-time.yaml -n payments" in way.extract
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", [{}, {"forces_new_cluster": True}, {"stopped": (RUNTIME,)}, {"stray": "/etcd.yaml"}])
 def test_no_plan_of_a_dispute_starts_the_stopped_side(fault, tmp_path, monkeypatch):
     desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.plan_from

@@ -124,6 +124,7 @@ def triage(tmp_path):
     return typed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("case", "code"), [({}, 0), ({"control_planes": 2}, 10), ({"hosts": {"m3": None}}, 9)])
 def test_exit_codes(triage, case, code):
     text = saved.text_of(facts_of(case))

@@ -53,6 +53,7 @@ def check(c):
         assert not [one for one in s.analysis.roots if one.host in started and one.prevents & TO_RUN_ETCD]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", STATES)
 def test_each_state_beside_the_usual_others(state):
     for others in ("", "up up", "up wiped", "stopped stopped", "waits silent", "wiped empty"):

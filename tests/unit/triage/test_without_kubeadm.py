@@ -51,6 +51,7 @@ def new(*nodes: int, **how):
     return [member(node, 900, history="new", **how) for node in nodes]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("configured", "snapshot", "kind"),
     [
@@ -73,6 +74,7 @@ def test_a_member_that_started_alone_is_replaced() -> None:
     assert way("up up up", wiped(), *new(2, 3, configured=True)).id is Cure.REPLACE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("configured", [True, False])
 @pytest.mark.parametrize("left", ["database", "log", "lower revision"])
 def test_a_majority_never_overrules_a_disk_that_may_be_the_real_cluster(left: str, configured: bool) -> None:
@@ -106,6 +108,7 @@ def test_a_renewal_lets_no_api_server_read_wrong_data(data: Data) -> None:
     assert (work("waits").repairs, len(work("waits").by_hand)) == ([], 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("key", "is_in_use"),
     [

@@ -154,6 +154,7 @@ def test_there_are_no_files(site: Site, path: str) -> None:
     assert answer.endswith(b"\r\n\r\nNot Found.\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "request_",
     [
@@ -260,6 +261,7 @@ def test_a_journal_that_cannot_be_read_any_more(site: Site) -> None:
         assert {"over": True} in events
 
 
+@pytest.mark.slow
 def test_at_most_32_streams(site: Site) -> None:
     with contextlib.ExitStack() as readers:
         for _ in range(32):

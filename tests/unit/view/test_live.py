@@ -80,6 +80,7 @@ def test_the_clock_is_first_then_steps_go_down_and_hosts_across() -> None:
     assert "OUTAGE BEGINS" in out.getvalue()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("width", [60, 80, 120, 200])
 def test_the_reason_for_a_wait_is_never_cut(width: int) -> None:
     life, until = lines_until("StopEtcd", "ACTING")
@@ -263,6 +264,7 @@ def test_an_upload_tells_how_far_the_slowest_is() -> None:
     assert sending({"m2": Upload(788 << 20, 788 << 20)}) == "", "the host verifies the checksum"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", ["StageSnapshot", "StopEtcd"])
 def test_a_question_mark_shows_what_ctrl_c_would_do(step: str) -> None:
     life, until = lines_until(step, "ACTING")
@@ -327,6 +329,7 @@ def test_a_rollback_that_only_prepares_is_no_outage() -> None:
     assert first[-1].startswith("rolling back")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("state", "command", "wanted"),
     [

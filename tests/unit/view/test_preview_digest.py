@@ -169,6 +169,7 @@ def test_the_digest_changes_with_the_procedure(monkeypatch: pytest.MonkeyPatch) 
     assert preview.digest(full_plan(), BOUND, PROCEDURE) not in digests
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "change",
     [

@@ -41,6 +41,7 @@ def question(change: Change, shown: Plan = PLAN, screen: Screen = SCREEN) -> lis
     return re.sub(r"\d+ d( \d+ h)?( \d+ min)?\b|\d+ h( \d+ min)?", "AGE", text).splitlines()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", CASES)
 def test_the_decision_fits_the_last_screen(case: str) -> None:
     lines = question(CASES[case])

@@ -50,6 +50,7 @@ def test_the_first_screen_answers_what_happened_how_long_and_what_was_lost(runs:
     assert any("2026-04-09 07:51:20 UTC" in text for text in said(page, ".lost p"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("run", "mood", "lost"),
     [
@@ -102,6 +103,7 @@ def test_the_evidence_is_on_the_page(runs: dict[str, dict[str, Any]]) -> None:
         assert text in page
 
 
+@pytest.mark.slow
 def test_the_head_of_the_chain_is_what_the_next_line_would_name(monkeypatch: pytest.MonkeyPatch) -> None:
     lifelike.checked(monkeypatch)
     whole = lifelike.told(lifelike.halted()).lines
@@ -169,6 +171,7 @@ def test_the_rows_of_the_list_are_as_high_as_the_drawing_expects(runs: dict[str,
 # Self-contained, and harmless.
 
 
+@pytest.mark.slow
 def test_the_page_needs_nothing_else_and_its_policy_allows_nothing_else(runs: dict[str, dict[str, Any]]) -> None:
     for report in runs.values():
         text = html.page(report)

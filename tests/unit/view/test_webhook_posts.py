@@ -73,6 +73,7 @@ def test_a_redirect_is_not_followed(ca: Path, status: int) -> None:
         assert (len(source.paths), target.paths) == (1, [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("status", "retry_after", "pauses"),
     [

@@ -31,6 +31,7 @@ PURGED = Host("old", 60, 60, 3, log_term=3, first=40)
 FORCED = Host("forced", 15, 25, 3)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("first", "others", "names"),
     [

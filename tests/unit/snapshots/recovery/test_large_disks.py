@@ -53,6 +53,7 @@ def ends(files: dict[str, bytes]):
             yield log, dict(entries.between(0, entries.last))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [3000, 300_000])
 def test_each_end_of_a_log_is_an_end_of_the_whole(size):
     files = wal.begun()

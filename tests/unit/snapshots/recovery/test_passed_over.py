@@ -160,6 +160,7 @@ def test_equal_databases_pass_nobody_over(tmp_path):
     assert "passed-over" not in noted(recover(tmp_path, DATABASE, DATABASE, DATABASE))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("hosts", "others"),
     [
@@ -180,6 +181,7 @@ def test_triage_recommends_no_source_that_the_run_refuses(tmp_path, hosts, other
     assert judged.histories == (("m1",), others)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("hosts", "names"),
     [
