@@ -118,7 +118,8 @@ class Encryption(OfContent, id="Encryption"):
                 used = _keys(content.encrypted) or "no encryption"
                 said = names.tail() or "no answer"
                 saw = f"cannot read the API server's encryption configuration: {said}; the snapshot uses {used}"
-                yield self.warns(node.name, saw, "check manually that the configuration has the snapshot's keys")
+                do = "open the file that its --encryption-provider-config names, and look for the snapshot's keys"
+                yield self.warns(node.name, saw, do)
                 continue
             yield self._one(node, api, content, configurations(names.out))
 

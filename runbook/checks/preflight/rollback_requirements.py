@@ -96,7 +96,8 @@ class WayBack(Check, id="WayBack"):
         """One host with readable data is enough."""
         faults = {node.name: fault.out.strip() for node, (*_, fault) in heard(answers, plan.members)}
         if faults and all(faults.values()):
-            each = listed(f"{name}: {fault}" for name, fault in faults.items())
+            kinds = dict.fromkeys(faults.values())
+            each = "; ".join(f"{listed(name for name in faults if faults[name] == kind)}: {kind}" for kind in kinds)
             saw = f"no host has readable old data, so a rollback is impossible once API servers have started ({each})"
             do = "make sure that this is the right source; old files stay until `runbook finish`"
             yield self.warns("", saw, do, NO_WAY_BACK if len(faults) == len(plan.members) else {})

@@ -90,7 +90,7 @@ def stakes(plan: Plan, bound: RunInputs, procedure: Procedure, findings: Sequenc
         Row(
             "Source", "; ".join(f.saw for f in sources) or other or "the cluster's current data; no backup is restored"
         ),
-        Row("You lose", f"any write that {other} lacks" if other else _loss(dropped, newer)),
+        Row("You lose", f"any write that {other} lacks" if other else _loss(plan, newer)),
         newer_data(newer, (f"perhaps on {f.host}" for f in newer)) if newer else Row("Newer data", ""),
         Row("Rollback", f"possible until {until}"),
     ]
@@ -102,12 +102,17 @@ def stakes(plan: Plan, bound: RunInputs, procedure: Procedure, findings: Sequenc
     )
 
 
-def _loss(dropped: Sequence[str], newer: Sequence[Finding]) -> str:
+def _loss(plan: Plan, newer: Sequence[Finding]) -> str:
+    lost = []
     if newer:
-        return f"any write that only {listed(dict.fromkeys(f.host for f in newer))} has"
-    if dropped:
-        return f"the copy of the data on {listed(dropped)}; the cluster keeps its own"
-    return "no member's data: none is replaced"
+        lost.append(f"any write that only {listed(dict.fromkeys(f.host for f in newer))} has")
+    elif leaving := listed(repair.target for repair in plan.repair if repair.leaves):
+        lost.append(f"the copy of the data on {leaving}; the cluster keeps its own")
+    elif joining := listed(repair.target for repair in plan.repair if repair.joins):
+        lost.append(f"none of the cluster's data; any old data on {joining} is set aside")
+    if any(repair.defragments for repair in plan.repair):
+        lost.append("etcd's old revisions, which are compacted")
+    return "; ".join(lost) or "no member's data: none is replaced"
 
 
 def question(plan: Plan, bound: RunInputs, procedure: Procedure, findings: Sequence[Finding]) -> str:

@@ -20,6 +20,7 @@ from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 from runbook.snapshots import changes
 from runbook.snapshots.changes import EFFECTS, VERBS
+from runbook.snapshots.foreign.choice import UNSEARCHED
 from runbook.view.preview.stakes import NONE_KNOWN, Row, Stakes, cluster, labelled, newer_data
 
 LABEL = 17
@@ -43,6 +44,7 @@ NEWER = {
     "newer-log": "in the store's shipped log",
     "newer-suspect": "in a suspect snapshot",
     "newer-faulty": "in a faulty backup",
+    UNSEARCHED: "perhaps in a place that was not searched",
     "later-release": "in files of a later release",
     "behind": "in another member's log",
     "passed-over": "on another member's disk",
@@ -60,22 +62,25 @@ def stakes(plan: Plan, bound: RunInputs, findings: Sequence[Finding], screen: Sc
     figures = next((f for f in lost if "taken" in f.data or "created" in f.data), None)
     data = figures.data if figures else {}
     told = [f for f in lost if f is figures or "about" in f.data]
-    warnings = [f for f in finding_text.to_read(findings) if f not in told and not f.has(NO_WAY_BACK)]
+    warnings = [f for f in finding_text.to_read(findings) if f not in told]
     newer = [f for f in warnings if _newer(f)]
     rest = [f for f in warnings if f not in newer]
     advice = figures.do if figures else ""
+    unknown = "unknown: not all changes could be counted" if data.get("at_least") else NONE_KNOWN
+    beside = listed(f.data["beside"] for f in newer if "beside" in f.data)
     objects = [
         *(_table(screen, data, kinds) if "kinds" in data else ()),
         *labelled(screen, _named(lost, counted="kinds" in data and not data.get("at_least")), LABEL),
         *labelled(screen, [Row("Not counted" if "created" in data else "No count", data.get("why", ""))], LABEL),
+        *labelled(screen, [Row("Do first", text) for text in _do_first(lost, advice if newer else "")], LABEL),
         *(_listing(screen, plan, lost) if any(data.get(verb) for verb in VERBS) else []),
     ]
     summary = [
         cluster(plan, bound),
         Row("Source", plan.restore.snapshot.shown),
         Row("Age", _age(data, _revision(lost))),
-        Row("You lose", _loss(data)),
-        newer_data(newer, map(_newer, newer)) if newer else Row("Newer data", advice or NONE_KNOWN),
+        Row("You lose", f"the writes on {beside}; besides, {_loss(data)}" if beside else _loss(data)),
+        newer_data(newer, map(_newer, newer)) if newer else Row("Newer data", advice or unknown),
         Row("Rollback", _rollback(plan, findings, data)),
     ]
     return Stakes(
@@ -90,6 +95,13 @@ def _newer(found: Finding) -> str:
     if "beside" in found.data:
         return f"in the running etcd on {found.data['beside']}"
     return NEWER.get(found.data.get("id") or found.data.get("note", ""), "")
+
+
+def _do_first(lost: Sequence[Finding], advice: str) -> list[str]:
+    """Return the advice on the loss that comes too late after the run."""
+    urgent = {"volumes-gone": "volumes", "jobs": "Jobs"}
+    named = [f"{urgent[f.data['about']]}: {f.do}" for f in lost if f.data.get("about") in urgent]
+    return [*named, advice]
 
 
 def _revision(lost: Sequence[Finding]) -> int | None:

@@ -32,6 +32,7 @@ ELSEWHERE = {
     "etcd-unit",
     "named-certificates",
     "still-reachable",
+    "endpoint-answers",
     "own-checks",
     "held-back",
     "webhooks",

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from runbook.base.layout import Screen
+from runbook.checks.preflight.data_loss import TRIAGE_FIRST
 from runbook.cluster.key_listing import LIST
 from runbook.model.finding import NO_ACTION, NO_WAY_BACK, Finding, Severity
 from runbook.model.plan import Plan, Recovery
@@ -74,7 +75,8 @@ def test_the_last_twelve_lines_have_the_decision_and_no_warning_is_dropped(lengt
     wanted = (PLAN.name, *(n.host for n in PLAN.nodes), "/srv/etcd.db", " UTC", "You lose", "Newer data", "IMPOSSIBLE")
     assert [part for part in wanted if part not in last] == []
     whole = " ".join(text.split())
-    assert all(whole.count(found.saw) == 1 for found in (newer, *others))
+    assert all(whole.count(found.saw) == 1 for found in (newer, gone, *others))
+    assert TRIAGE_FIRST in whole
     assert whole.index(newer.saw) > whole.index(others[-1].saw)
     assert not any(found.saw in whole for found in moot)
     golden(re.sub(r"(?m)^(Age +).*\(", r"\1AGE (", last))

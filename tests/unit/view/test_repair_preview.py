@@ -43,7 +43,9 @@ def test_every_form_has_the_same_digest_and_marks_what_has_no_undo(tmp_path: Pat
     assert "restore" not in texts[0].lower()
 
 
-@pytest.mark.parametrize("entries", ["restart: m1", "replace: m2", EVERY], ids=["restart", "replace", "every"])
+@pytest.mark.parametrize(
+    "entries", ["restart: m1", "replace: m2", "add: m3", EVERY], ids=["restart", "replace", "add", "every"]
+)
 def test_the_last_twelve_lines_before_the_prompt(entries: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "80")
     loaded = plan(entries)

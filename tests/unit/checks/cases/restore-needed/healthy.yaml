@@ -2,4 +2,4 @@ hosts: {}
 finds:
 - host: plan
   severity: warns
-  do: runbook triage
+  do: runbook undelete
