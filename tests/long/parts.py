@@ -80,6 +80,7 @@ DRAWS = {
         Draw("compat/test_interface", ("*0.4.0",)),
         Draw("compat/test_killed_runs", most=2),
         Draw("compat/test_killed_operations", most=2),
+        Draw("compat/test_killed_repairs", most=2),
     ),
     # In this order they need three boots: the first wants a cluster that was never restored.
     "real": (
