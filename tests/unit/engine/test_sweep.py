@@ -4,7 +4,7 @@ CI plays a sample: every eleventh moment at which the engine is killed, resumed 
 nodes, and a wider stride of the rest: a separate WAL directory, one node, power cuts in three kinds, a host that falls
 silent, two accidents in a row. ``make sweep`` (marker ``sweep``) plays every moment of every kind, also with
 hosts at uneven paces, and 4,000 pairs of accidents.
-``python -m tests.fake.sweep`` prints the same as a table.
+The release gate plays ``test_sweep_places.py``.
 
 Then each safeguard is taken away, and the sweep must notice: a sweep that cannot fail proves nothing.
 """

@@ -292,7 +292,6 @@ def test_a_lost_key_of_kubeadm_is_made_anew_first(states: str) -> None:
     assert Cure.RENEW not in [way.id for way in decide(wrong) if way.open]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("snapshot", [Source(), Source("file:///s", revision=400)])
 def test_a_routine_deletion_changes_no_recommendation(snapshot: Source) -> None:
     for states in STATES:

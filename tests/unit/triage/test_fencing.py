@@ -41,7 +41,6 @@ def test_a_replacement_that_can_run_needs_no_fence():
     assert [decide(changed(c, full=full))[0].id for full in (False, True)] == [Cure.REPLACE, Cure.FENCE]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("state", ["fenced", "fenced-empty"])
 @pytest.mark.parametrize("expired", [(), ("peer.crt",)])
 def test_no_repair_starts_a_fenced_host_on_its_own_data(state, expired):

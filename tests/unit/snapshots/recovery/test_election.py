@@ -97,7 +97,6 @@ def test_only_intact_logs_of_voters_make_a_majority():
     assert elect([member(1, 50, voters=(1,))]).complete
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("last", [20, 3000], ids=["lower-revision", "higher-revision"])
 @pytest.mark.parametrize("first", [1, 500], ids=["logs-overlap", "old-log-purged"])
 def test_a_wiped_node_loses_with_the_old_ids_and_the_highest_term(first, last):
