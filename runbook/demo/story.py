@@ -16,9 +16,11 @@ from runbook.demo.hosts import API, CLIENTS, PEERS, SSH, PlainHost
 from runbook.demo.narrator import Narrator
 from runbook.lab.errors import Missing
 from runbook.model.plan import Paths
+from runbook.model.step import Effect
+from runbook.procedures.registry import RESTORE
 
 PREFIX = "/registry/configmaps/shop/"
-KILLED_IN = "SwapData"
+KILLED_IN = RESTORE.effects[Effect.REPLACES_DATA]
 
 
 @dataclass(frozen=True)

@@ -171,4 +171,4 @@ def test_one_story_has_them_all(tmp_path, monkeypatch):
         desk.at_lab("down")
     assert "properties" in json.loads(desk.says("schema", "restore"))
     assert "runbook" in desk.says("completion", "bash")
-    assert set(commands(cli)) - desk.typed == set()
+    assert set(commands(cli)) - desk.typed == {("demo",)}, "the demo has hosts of its own, and tests/demo types it"

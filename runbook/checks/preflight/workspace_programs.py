@@ -57,7 +57,7 @@ class WorkspacePrograms(Check, id="WorkspacePrograms"):
                 yield self.blocks(node.name, f"{why}, so {copied} cannot run there", move_or_remount(node, mount))
             elif copied and not mount.ok:
                 saw = f"cannot tell whether {node.paths.workspace} is on a file system with noexec: {mount.tail(1)}"
-                yield self.warns(node.name, saw, "install findmnt, or check the mount manually")
+                yield self.warns(node.name, saw, "install findmnt, or look for noexec in /proc/mounts")
             else:
                 yield self.ok(node.name, "no mount keeps the tools from running")
 

@@ -18,6 +18,7 @@ VERBS = cli.list_commands(click.Context(cli))
 def test_the_contracts_verbs_are_there() -> None:
     wanted = {"validate", "preview", "run", "resume", "rollback", "adopt", "status", "runs", "report", "finish"}
     assert wanted | {
+        "demo",
         "init",
         "history",
         "undelete",
