@@ -88,7 +88,7 @@ def _guarded(analyzer: Analyzer, facts: Facts) -> Iterator[Problem | NotChecked]
 
 def _settled(problem: Problem, facts: Facts) -> Problem:
     """Return the problem with masked evidence. On a worker it is in no way's path, and only a risk while most work."""
-    problem = replace(problem, evidence=_masked(problem.evidence))
+    problem = replace(problem, evidence=_masked(problem.evidence), quote=_masked(problem.quote))
     if not facts.is_worker(problem.host):
         return problem
     severity = problem.severity if facts.nodes.most_workers_are_down else Severity.RISK

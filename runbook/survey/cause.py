@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum, IntEnum, StrEnum, auto
 
 from runbook.base.errors import NextStep
@@ -137,6 +137,7 @@ class Cause:
         steps: tuple[NextStep, ...] = (),
         details: Mapping[str, str] | None = None,
         explains: tuple[str, ...] | None = None,
+        margin: float = 0,
     ) -> Problem:
         """Return a problem of this cause. What is not given is as the catalogue has it."""
         return Problem(
@@ -151,6 +152,7 @@ class Cause:
             steps=steps,
             details=details or {},
             consequences=self.explains if explains is None else explains,
+            margin=margin,
         )
 
 
@@ -175,6 +177,14 @@ class Problem:
     """The IDs of the causes that it explains. A wrong flag of etcd has others than one of the scheduler."""
     may_be_over: bool = False
     """Only the log of the last attempt shows it, and the next attempt may be minutes away."""
+    quote: str = ""
+    """The part of the evidence that another program has said. Only this part may be shortened."""
+    margin: float = 0
+    """How much is left, such as time or space. Of several hosts with this cause, the one with the least is shown."""
+
+    def quoting(self, quote: str) -> Problem:
+        """Return the problem with this part of its evidence marked as another program's words."""
+        return replace(self, quote=quote)
 
     @property
     def id(self) -> str:

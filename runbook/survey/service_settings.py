@@ -43,7 +43,9 @@ def _manifest(view: ServiceView) -> Iterator[Problem]:
         remedy = f"{'unmask or correct' if own.is_unit else 'correct'} {own.origin} on {host}"
         if own.lookalikes:
             remedy += f"; {own.lookalikes[0]} may be an earlier version"
-        yield view.at_next_start(causes.MANIFEST_REFUSED, f"{own.origin} on {host} is invalid: {why}", remedy)
+        yield view.at_next_start(causes.MANIFEST_REFUSED, f"{own.origin} on {host} is invalid: {why}", remedy).quoting(
+            why
+        )
     elif own.differences and (own.copies or view.is_left_alone or (own.changed_ago or 0) > _APPLIED_WITHIN):
         says = f"{own.name} on {host} is not the one in {own.origin}: it {listed(own.differences)}"
         found = view.fault(causes.MANIFEST_NOT_APPLIED, says, in_kubelet_log=True)

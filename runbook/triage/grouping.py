@@ -7,13 +7,15 @@ from collections.abc import Callable, Hashable, Iterable, Sequence
 from typing import TypeVar
 
 from runbook.base.text import listed, printable
-from runbook.survey.cause import Problem
+from runbook.survey.cause import Layer, Problem
 
 Item = TypeVar("Item")
 Finding = Sequence[Problem]
 """The problems that have the same cause and severity."""
 _HOSTS = "\0"
 """Stands for the hosts in a sentence. No printable text has it."""
+_FIGURE = re.compile(r"(?<![\w/.-])(?:[0-9a-f]{12,}|[IWEF]?\d[\w.:-]*)(?: (?:[KMGT]i?B|B|ms|s|min|h|days?)\b)?")
+"""An ID, an address, a time or an amount, but no part of a path or a name."""
 
 
 def grouped(items: Iterable[Item], key: Callable[[Item], Hashable]) -> list[list[Item]]:
@@ -52,18 +54,29 @@ def _filled(form: str, hosts: Sequence[str]) -> str:
     return form.replace(_HOSTS, f"{listed(others)} and {last}")
 
 
-def evidence_of(finding: Finding) -> list[str]:
-    """Return what was seen. Of sentences that differ only in addresses, times and other numbers, one is enough."""
-    said = []
-    for alike in grouped(finding, _words):
-        sentences = merged((one.host, one.evidence) for one in alike)
-        hosts = [one.host for one in alike]
-        if len(sentences) > 1 and all(hosts) and len(set(hosts)) == len(hosts):
-            sentences = [printable(f"{alike[0].evidence} (likewise on {listed(hosts[1:])})")]
-        said += sentences
-    return said
+def evidence_of(finding: Finding, *, all_figures: bool = True) -> list[str]:
+    """Return what was seen. Of quoted lines that differ only in addresses, times and other numbers, one is enough.
+
+    Without ``all_figures`` that holds for our own sentences too, unless they describe a fault of etcd or its data.
+    """
+    if all_figures or (finding[0].is_fault and finding[0].cause.layer is Layer.ETCD):
+        return [text for alike in grouped(finding, _without_quoted_figures) for text in _one_of(alike, "likewise")]
+    groups = grouped(finding, _without_figures)
+    return [text for alike in groups for text in _one_of(alike, "with other figures also")]
 
 
-def _words(problem: Problem) -> tuple[str, ...]:
-    words = re.findall(r"\w+", problem.evidence.replace(problem.host, ""))
-    return problem.service, *(word for word in words if word.isalpha())
+def _one_of(alike: Sequence[Problem], how: str) -> list[str]:
+    sentences = merged((one.host, one.evidence) for one in alike)
+    hosts = [one.host for one in alike]
+    if len(sentences) == 1 or not all(hosts) or len(set(hosts)) < len(hosts):
+        return sentences
+    worst = min(alike, key=lambda one: one.margin)
+    return [printable(f"{worst.evidence} ({how} on {listed(host for host in hosts if host != worst.host)})")]
+
+
+def _without_quoted_figures(one: Problem) -> tuple[str, str]:
+    return one.service, one.evidence.replace(one.quote, _FIGURE.sub("", one.quote)).replace(one.host, "")
+
+
+def _without_figures(one: Problem) -> tuple[str, str]:
+    return one.service, _FIGURE.sub("", one.evidence).replace(one.host, "")

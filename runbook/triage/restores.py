@@ -158,8 +158,8 @@ def _shield_workers(s: Situation) -> Iterator[NextStep]:
     if wiped := names(list(may_start)):
         hosts = wiped if s.cluster.stacked else "all API servers"
         yield by_hand(
-            f"if the run must wait, take {hosts} out of the load balancer, or stop the workers' kubelets, until it "
-            "begins: an empty etcd may start, and kubelets would delete their pods"
+            f"if the run must wait, take {hosts} out of the load balancer, or type `systemctl stop kubelet` on the "
+            "workers, until it begins: an empty etcd may start, and kubelets would delete their pods"
         )
 
 

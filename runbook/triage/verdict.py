@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import IntEnum, auto
+from itertools import takewhile
 
 from runbook.base.errors import Again, NextStep
 from runbook.base.layout import Screen
@@ -50,16 +52,20 @@ class Saving(IntEnum):
     """The comments on runbook's own commands, and the commands that show the same log on further hosts."""
     OUTAGE = auto()
     OTHER_STEPS = auto()
-    """The steps of the options that are not recommended."""
+    """The steps of the options that are not recommended, except what a person must do before their plans."""
     LOGS = auto()
     """The commands that only show more, the remarks below the table, and the empty line."""
+    FIGURES = auto()
+    """The figures of further hosts that have the same finding."""
     RISKS = auto()
     """The remedies of the risks that can wait until the fault is mended."""
+    OTHER_PLANS = auto()
+    """The plans of other options that need a person's work first, together with that work."""
     LONG_QUOTES = auto()
     QUOTES = auto()
 
 
-_LONGEST_EVIDENCE = {Saving.LONG_QUOTES: 300, Saving.QUOTES: 110}
+_LONGEST_QUOTE = {Saving.LONG_QUOTES: 260, Saving.QUOTES: 80}
 
 
 @dataclass(frozen=True)
@@ -103,7 +109,7 @@ class Answer:
         yield from self._said("State:", _lost_quorum(s.cluster))
         yield from self._findings([*self._pressing_risks(), *s.faults])
         if way.id is not Cure.NOTHING:
-            yield from self._said("Why:", way.remark if s.faults else way.why)
+            yield from self._said("Why:", way.remark if s.faults and not options_above else way.why)
         yield from self._said("Untried:", *(gap.why for gap in s.analysis.not_checked if gap.id == REFUSED_WRITE))
         yield from self._said("Source:", way.source)
         changes_hosts = way.id not in (Cure.NOTHING, Cure.INVESTIGATE)
@@ -169,12 +175,18 @@ class Answer:
         """Yield the findings. Those that have the same remedy share it."""
         for group in grouped(findings(problems), self._remedies):
             for finding in group:
-                seen = [_cut(text, _LONGEST_EVIDENCE.get(self.saving, 4000)) for text in evidence_of(finding)]
+                seen = self._evidence(finding)
                 seen[-1] += f" [{finding[0].id}]"
                 yield from self._said("Cause:" if finding[0].is_fault else "Risk:", *seen)
             if with_remedies:
                 yield from self._said("Remedy:", *self._remedies(group[0]))
                 yield from self._commands(self._own_steps([one for finding in group for one in finding]))
+
+    def _evidence(self, finding: Finding) -> list[str]:
+        seen = evidence_of(finding, all_figures=self.saving < Saving.FIGURES)
+        for quote in (printable(one.quote) for one in finding):
+            seen = [text.replace(quote, _cut(quote, _LONGEST_QUOTE.get(self.saving, 4000))) for text in seen]
+        return seen
 
     def _remedies(self, finding: Finding) -> tuple[str, ...]:
         return tuple(merged((one.host, remedy) for one in finding if (remedy := _remedy(one, self.ways[0]))))
@@ -226,8 +238,12 @@ class Answer:
             yield from self._said(label, f"{what}. That loses {way.loses}")
             yield from self._commands(step for step in way.steps if step not in self.ways[0].steps)
         else:
-            plan = f"Its plan is {way.plan}; " if way.plan else ""
+            first = _before_the_plan(way)
+            names_plan = way.plan and not (first and self.saving >= Saving.OTHER_PLANS)
+            plan = f"Its plan is {way.plan}; " if names_plan else ""
             yield from self._said(label, f"{what}. That loses {way.loses}. {plan}--explain has its steps")
+            if names_plan:
+                yield from self._commands(first)
 
     def _deletion(self) -> Iterator[str]:
         """Yield a deletion that is no fault. Its commands wait until no fault is left."""
@@ -246,6 +262,11 @@ class Answer:
             yield from self.screen.wrapped("If that was an accident, this restore undoes it:")
             yield from self._commands(undo.steps)
             yield from self._said("Lost:", undo.loses)
+
+
+def _before_the_plan(way: Way) -> list[NextStep]:
+    """Return the steps without which a way's plan must not be run."""
+    return list(takewhile(lambda step: shlex.quote(way.plan) not in step.command, way.steps))
 
 
 def _first_open(ways: Sequence[Way], *ids: Cure) -> Way | None:
@@ -280,7 +301,7 @@ def _remedy(one: Problem, way: Way) -> str:
 
 
 def _cut(text: str, most: int) -> str:
-    """Cut out the middle: a sentence names its subject first, and a log's line has the error at its end."""
+    """Cut out the middle: a log's line names its subject first, and has the error at its end."""
     return text if len(text) <= most else f"{text[: most * 2 // 5].rstrip()} … {text[3 - most * 3 // 5 :].lstrip()}"
 
 

@@ -132,6 +132,12 @@ def by_hand(work: str) -> NextStep:
     return NextStep("", work)
 
 
+def stop_etcd(s: Situation, m: Member, why: str) -> str:
+    """Return the work of stopping a member, with the commands for its host."""
+    work, halt = f"stop etcd on {m.name}: {why}", s.process(m).halt
+    return f"{work}; there, type `{'; '.join(halt)}`" if halt else work
+
+
 def said(problems: Iterable[Problem]) -> str:
     """Join the evidence of problems."""
     return "; ".join(one.evidence for one in problems)

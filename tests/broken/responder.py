@@ -26,8 +26,8 @@ Json = dict[str, Any]
 ROUNDS = 12
 LOCKED = 6
 PREPARES = (
-    ("remove force-new-cluster from etcd.service on {}", "force-no-cluster"),
-    ("start the kubelet on {}", "start-kubelet"),
+    ("remove force-new-cluster from etcd.service on {}, and type `systemctl daemon-reload`", "force-no-cluster"),
+    ("start the kubelet on {} with `systemctl start kubelet`", "start-kubelet"),
     (UNPLANNED_NODE, "delete_node"),
 )
 STOP_FIRST = "stop etcd on {}: with new certificates"

@@ -43,14 +43,15 @@ def api_servers(facts: Facts) -> Iterator[Problem | NotChecked]:
             continue
         if api.secret_error:
             said = f"{API_SERVER} on {host.name} cannot decrypt Secrets with its encryption keys: {api.secret_error}"
-            yield causes.SECRETS_UNREADABLE.seen(host.name, said, service=API_SERVER)
+            yield causes.SECRETS_UNREADABLE.seen(host.name, said, service=API_SERVER).quoting(api.secret_error)
         elif api.ready and not api.reads_secrets:
             yield NotChecked("secrets", host.name, f"whether {host.name} decrypts Secrets: it did not list them")
         if api.ready:
             continue
         if may_run(host, API_SERVER):
             said = f"{API_SERVER} on {host.name} was not ready: {api.said}"
-            yield causes.API_NOT_READY.seen(host.name, said, service=API_SERVER, steps=log_of(host, API_SERVER))
+            steps = log_of(host, API_SERVER)
+            yield causes.API_NOT_READY.seen(host.name, said, service=API_SERVER, steps=steps).quoting(api.said)
         if re.search(causes.ADMIN_FORBIDDEN.pattern, api.said):
             said = f"{API_SERVER} on {host.name} forbids the admin even to ask whether it is ready: {api.said}"
             yield causes.ADMIN_FORBIDDEN.seen(host.name, said, service=API_SERVER, explains=(causes.API_NOT_READY.id,))
@@ -115,7 +116,9 @@ def backends(facts: Facts) -> Iterator[Problem]:
             said = f"`kubectl logs` fails, because {API_SERVER} cannot ask the kubelet on {host.name}"
             is_closed = host.kubelet.daemon.has_settled and _KUBELET_IS_CLOSED.search(requests.kubelet_error)
             severity = Severity.FAULT if is_closed or _KUBELET_FORBIDS.search(requests.kubelet_error) else Severity.RISK
-            yield causes.KUBELET_UNREACHABLE.seen(host.name, f"{said}: {requests.kubelet_error}", severity=severity)
+            yield causes.KUBELET_UNREACHABLE.seen(
+                host.name, f"{said}: {requests.kubelet_error}", severity=severity
+            ).quoting(requests.kubelet_error)
 
 
 def _of_write(facts: Facts, host: HostFacts, requests: Requests, attempt: Attempt) -> Problem | NotChecked:
@@ -123,7 +126,7 @@ def _of_write(facts: Facts, host: HostFacts, requests: Requests, attempt: Attemp
     said = f"no {attempt.what} can be created (a dry run on {host.name}): "
     refused = NotChecked(REFUSED_WRITE, "", f"a whole write: the dry run of a {attempt.what} ended with: {error}")
     if found := logs.first([error], Log.WRITE):
-        return found.cause.seen("", said + found.line)
+        return found.cause.seen("", said + found.line).quoting(found.line)
     if _DENIED.search(error):
         return refused
     if failed := admission.FAILED.search(error):

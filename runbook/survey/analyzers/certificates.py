@@ -102,6 +102,7 @@ def _problem(facts: Facts, host: HostFacts, cause: Cause, group: Sequence[Flaw])
         prevents=frozenset(need for flaw in group for need in _prevented(cause, flaw, fails=flaw in failing)),
         explains=tuple(dict.fromkeys((*cause.explains, *follows))),
         details={"paths": listed(paths)},
+        margin=first.file.not_after if first.cause in OF_DATES else 0,
     )
 
 

@@ -79,10 +79,10 @@ def _of_daemon(host: HostFacts, daemon: Daemon, otherwise: Cause) -> Problem | N
     last = daemon.last_words[-1:] or (daemon.failure,)
     found = logs.first((*last, daemon.failure), Log.DAEMON) or logs.Match(otherwise, logs.quoted(last[0]))
     if found.cause in (NO_SPACE, otherwise) and host.disks and any(disk.is_full for disk in host.disks.disks):
-        return _stopped(host, unit, f": {found.line}")
+        return _stopped(host, unit, f": {found.line}").quoting(found.line)
     often = f" ({plural(daemon.restarts, 'restart')})" if daemon.restarts else ""
     words = logs.with_reason(found.line, daemon.last_words)
-    return _problem(host, found.cause, f"{unit} on {host.name} ends at each start{often}: {words}", unit)
+    return _problem(host, found.cause, f"{unit} on {host.name} ends at each start{often}: {words}", unit).quoting(words)
 
 
 def _of_runtime(host: HostFacts, kubelet: Kubelet) -> Problem | NotChecked | None:
@@ -95,7 +95,7 @@ def _of_runtime(host: HostFacts, kubelet: Kubelet) -> Problem | NotChecked | Non
     if not error:
         return None
     if not runtime:
-        return _stopped(host, "", f": {logs.quoted(error)}")
+        return _stopped(host, "", f": {logs.quoted(error)}").quoting(logs.quoted(error))
     said = logs.first([error], Log.DAEMON)
     if not said or said.cause is not causes.RUNTIME_WITHOUT_CRI:
         said = logs.first([*kubelet.current, *kubelet.daemon.last_words[-1:]], Log.KUBELET)
@@ -103,7 +103,7 @@ def _of_runtime(host: HostFacts, kubelet: Kubelet) -> Problem | NotChecked | Non
         says = f"{runtime.unit} runs on {host.name}, but does not serve the kubelet: {said.line}"
         if kubelet.plugin_errors:  # the later plugins fail for lack of the first
             says += f"; at its start it logged: {logs.quoted(kubelet.plugin_errors[0])}"
-        return _problem(host, said.cause, says, runtime.unit)
+        return _problem(host, said.cause, says, runtime.unit).quoting(said.line)
     return NotChecked("containers", host.name, f"the containers on {host.name}: crictl fails: {logs.quoted(error)}")
 
 
@@ -158,7 +158,7 @@ def _complaints(facts: Facts, host: HostFacts, kubelet: Kubelet) -> Iterator[Pro
             says = f"the kubelet on {host.name} says: {found.line}"
             if found.cause is HOSTNAME_CHANGED and host.machine:
                 says = f"the hostname of {host.name} is {host.machine.hostname}, and its kubelet says: {found.line}"
-            problem = _problem(host, found.cause, says)
+            problem = _problem(host, found.cause, says).quoting(found.line)
             yield replace(
                 problem,
                 prevents=problem.prevents & found.cause.prevents,
@@ -167,7 +167,8 @@ def _complaints(facts: Facts, host: HostFacts, kubelet: Kubelet) -> Iterator[Pro
     if down and (error := logs.decisive(lines)):
         why = f" ({down.why})" if down.ready == "False" and down.why else ""
         says = f"the Node of {host.name} is not Ready{why}, and its kubelet logs: {error}"
-        yield causes.KUBELET_COMPLAINS.seen(host.name, says, service=KUBELET, steps=(log_of_unit(host, KUBELET),))
+        steps = (log_of_unit(host, KUBELET),)
+        yield causes.KUBELET_COMPLAINS.seen(host.name, says, service=KUBELET, steps=steps).quoting(error)
 
 
 @Analyzer

@@ -72,15 +72,20 @@ def _of_file_system(facts: Facts, host: HostFacts, same: Sequence[Disk]) -> Prob
         cured_by=() if is_fault and not is_down else None,
         steps=(Look(ssh_command(host.place, *look), "shows why"),),
         explains=(*cause.explains, *(OF_ETCD if of_etcd else ())),
+        margin=disk.free_inodes if disk.lacks_inodes else disk.free,
     )
 
 
 def _nearly_full(host: HostFacts, disk: Disk) -> Problem | None:
     where = f"the disk of {disk.directory} on {host.name}"
     if disk.free < min(disk.size / 10, _PLENTY):
-        return causes.DISK_NEARLY_FULL.seen(host.name, f"{where} has only {size(disk.free)} of {size(disk.size)} free")
+        return causes.DISK_NEARLY_FULL.seen(
+            host.name, f"{where} has only {size(disk.free)} of {size(disk.size)} free", margin=disk.free
+        )
     if disk.free_inodes < disk.inodes / 20:
-        return causes.DISK_NEARLY_FULL.seen(host.name, f"{where} has only {disk.free_inodes:,} free inodes")
+        return causes.DISK_NEARLY_FULL.seen(
+            host.name, f"{where} has only {disk.free_inodes:,} free inodes", margin=disk.free_inodes
+        )
     return None
 
 
@@ -95,7 +100,7 @@ def room_for_copy(facts: Facts) -> Iterator[Problem]:
             if disk.free < needed and not (disk.is_full or disk.defect):
                 says = f"{disk.directory} on {name} has {size(disk.free)} free, and new data needs {size(needed)}"
                 remedy = f"free space for {disk.directory} on {name}; delete none of etcd's files"
-                yield causes.NO_ROOM_FOR_COPY.seen(name, says, remedy=remedy)
+                yield causes.NO_ROOM_FOR_COPY.seen(name, says, remedy=remedy, margin=disk.free)
 
 
 @Analyzer
@@ -104,7 +109,7 @@ def memory(facts: Facts) -> Iterator[Problem]:
     for host in facts.hosts:
         if (machine := host.machine) and 0 < machine.memory_available < _EVICTS_BELOW:
             says = f"{host.name} has only {size(machine.memory_available)} of its {size(machine.memory)} of memory left"
-            yield causes.MEMORY_LOW.seen(host.name, says)
+            yield causes.MEMORY_LOW.seen(host.name, says, margin=machine.memory_available)
 
 
 @Analyzer
@@ -116,12 +121,12 @@ def clocks(facts: Facts) -> Iterator[Problem]:
         by = duration(off) if off < 2 * 86_400 else f"{off // 86_400} days"
         says = f"the clock of {host.name} is {by} {'ahead of' if host.machine.clock > 0 else 'behind'} this machine's"
         if off <= BACKDATED:
-            yield causes.CLOCK_DIFFERS.seen(host.name, says)
+            yield causes.CLOCK_DIFFERS.seen(host.name, says, margin=-off)
         elif host.certificates and (host.certificates.expired or host.certificates.premature):
             says += ", and by that clock its certificates are not valid"
-            yield causes.CLOCK_WRONG.seen(host.name, says, prevents=TO_START | {Need.SIGN})
+            yield causes.CLOCK_WRONG.seen(host.name, says, margin=-off, prevents=TO_START | {Need.SIGN})
         else:
-            yield causes.CLOCK_DIFFERS.seen(host.name, says, prevents=causes.CLOCK_WRONG.prevents)
+            yield causes.CLOCK_DIFFERS.seen(host.name, says, margin=-off, prevents=causes.CLOCK_WRONG.prevents)
 
 
 @Analyzer
@@ -147,4 +152,4 @@ def kernel_log(facts: Facts) -> Iterator[Problem | NotChecked]:
         lines = [line for line in host.machine.kernel_log if names & set(re.findall(r"(?:task )?[\w-]+", line))]
         for found in logs.search(lines, Log.KERNEL):
             says = f"the kernel of {host.name} has logged in the last ten minutes: {found.line}"
-            yield found.cause.seen(host.name, says, severity=Severity.RISK, prevents=frozenset())
+            yield found.cause.seen(host.name, says, severity=Severity.RISK, prevents=frozenset()).quoting(found.line)

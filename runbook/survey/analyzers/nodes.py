@@ -103,7 +103,7 @@ def conditions(facts: Facts) -> Iterator[Problem]:
                 said += f"; it logs: {error}"
             runs_no_pod = error and host.kubelet.daemon.has_settled and not facts.nodes.nodes
             severity = Severity.FAULT if runs_no_pod else Severity.RISK
-            yield causes.NODE_MISSING.seen(host.name, said, service=KUBELET, severity=severity)
+            yield causes.NODE_MISSING.seen(host.name, said, service=KUBELET, severity=severity).quoting(error)
 
 
 @Analyzer

@@ -58,7 +58,7 @@ def running_services(facts: Facts) -> Iterator[Problem]:
                     f"{one.service} on {host.name} {logged}: {found.line}",
                     severity=Severity.FAULT if one.goes_on else Severity.RISK,
                     steps=log_of(host, one.service),
-                )
+                ).quoting(found.line)
 
 
 def _stopped(view: ServiceView) -> Problem | None:
@@ -82,10 +82,10 @@ def _refused(view: ServiceView, refusal: Match) -> Problem:
     own = view.service
     what = f"the image {own.image}" if refusal.cause is causes.IMAGE_MISSING else own.name
     says = f"the kubelet on {view.host.name} cannot start {what}: {refusal.line}"
-    found = view.fault(refusal.cause, says, in_kubelet_log=True)
+    found = view.fault(refusal.cause, says, in_kubelet_log=True).quoting(refusal.line)
     if _is_over(view, refusal):
         says = f"{own.name} on {view.host.name} did not start, for a reason that is gone: {refusal.line}"
-        return replace(view.fault(causes.POD_STOPPED, says), steps=found.steps)
+        return replace(view.fault(causes.POD_STOPPED, says).quoting(refusal.line), steps=found.steps)
     return replace(found, may_be_over=own.has_image)
 
 
@@ -93,7 +93,7 @@ def _not_started(view: ServiceView) -> Problem | None:
     own, kubelet = view.service, view.host.kubelet
     says = f"the kubelet on {view.host.name} does not start {own.name}"
     if error := logs.decisive(view.complaints):
-        return view.fault(causes.NO_CONTAINER, f"{says}: {error}", in_kubelet_log=True)
+        return view.fault(causes.NO_CONTAINER, f"{says}: {error}", in_kubelet_log=True).quoting(error)
     if own.has_container:
         return None
     says, remedy = f"{says}: the host has no such container, neither running nor ended", ""
@@ -106,7 +106,7 @@ def _not_started(view: ServiceView) -> Problem | None:
             f"wait three minutes, or end the container of {API_SERVER} on {view.host.name}: while that runs "
             "without etcd, each of the kubelet's requests must time out first"
         )
-    return view.fault(causes.NO_CONTAINER, says, remedy, in_kubelet_log=True)
+    return view.fault(causes.NO_CONTAINER, says, remedy, in_kubelet_log=True).quoting(error)
 
 
 def _killed(view: ServiceView) -> Problem | None:
@@ -127,7 +127,7 @@ def _killed(view: ServiceView) -> Problem | None:
     )
     if error := logs.decisive(ended.log, Weight.NETWORK):
         says += f"; it had logged: {error}"
-    return view.fault(causes.KILLED_REPEATEDLY, says)
+    return view.fault(causes.KILLED_REPEATEDLY, says).quoting(error)
 
 
 def _running(view: ServiceView) -> Problem | None:
@@ -176,22 +176,25 @@ def _with_errors(view: ServiceView) -> Problem | None:
         return view.fault(of_exits.LOGS_ERRORS, says, "run triage again in a minute, when it has connected again")
     how = f"is not ready: {view.host.api.said}" if own.name == API_SERVER and view.host.api else "renews no Lease"
     says = f"{own.name} runs on {view.host.name}, but {how}; it logs: {error}"
-    return view.fault(of_exits.LOGS_ERRORS, says)
+    return view.fault(of_exits.LOGS_ERRORS, says).quoting(error)
 
 
 def _failed(view: ServiceView, failure: Match) -> Problem:
     own, host, cause = view.service, view.host.name, failure.cause
-    says = f"{own.name} fails on {host}: {logs.with_reason(failure.line, own.exit.log if own.exit else ())}"
+    words = logs.with_reason(failure.line, own.exit.log if own.exit else ())
+    says = f"{own.name} fails on {host}: {words}"
     if cause is of_machine.OUT_OF_MEMORY and own.memory_limit:
         says += f"; its memory limit is {own.memory_limit}"
     is_in_manifest = cause is of_exits.FLAG_INVALID and not (own.is_unit or view.all.config_file)
-    found = replace(view.fault(cause, says), details={"line": failure.line}, may_be_over=not is_in_manifest)
+    found = replace(
+        view.fault(cause, says).quoting(words), details={"line": failure.line}, may_be_over=not is_in_manifest
+    )
     if Cure.REPLACE in cause.cured_by:
         return found
     startable = replace(found, cured_by=(Cure.RESTART,), prevents=frozenset())
     if _is_over(view, failure):
         says = f"{own.name} on {host} ended for a reason that may be gone: {failure.line}"
-        return replace(startable, evidence=says, remedy=f"start {own.name} on {host} again")
+        return replace(startable, evidence=says, quote=failure.line, remedy=f"start {own.name} on {host} again")
     if cause is of_machine.NO_SPACE or (view.is_left_alone and not own.is_unit):
         return startable
     if re.search(of_exits.OF_FIRST_START, failure.line):  # with data, it starts as it is
@@ -247,7 +250,10 @@ def _without_etcd(view: ServiceView) -> Problem | None:
         return None
     log = own.exit.log if own.exit and not (own.running or exits.is_corrected(own)) else own.log
     lines = [line for line in log if re.search(of_exits.ETCD_UNREACHABLE.pattern, line)]
-    return view.fault(of_exits.ETCD_UNREACHABLE, f"{says}: {logs.quoted(lines[-1])}") if lines else None
+    if not lines:
+        return None
+    line = logs.quoted(lines[-1])
+    return view.fault(of_exits.ETCD_UNREACHABLE, f"{says}: {line}").quoting(line)
 
 
 def _with_upgrade(view: ServiceView, found: Problem) -> Problem:

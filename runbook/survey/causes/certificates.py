@@ -1,11 +1,24 @@
 """Certificates, keys and kubeconfigs. What one explains and prevents depends on the service that uses the file."""
 
-from runbook.survey.cause import Cause, Cure, Layer, Severity
+import re
+
+from runbook.model.services import API_SERVER
+from runbook.survey.cause import Cause, Cure, Layer, Problem, Severity
 
 BY_HAND = "by_hand"
 """A detail of a problem that a renewal cures, but not one by runbook."""
 REISSUABLE = "reissuable"
 """A detail of a problem that `reissueCertificates` would end."""
+
+
+def _has_waited_for_etcd(expired: Problem, other: Problem) -> bool:
+    """An API server whose handshake with etcd fails may end with nothing but a time-out."""
+    return (
+        (other.id, other.host, other.service) == ("unknown", expired.host, API_SERVER)
+        and "etcd-unreachable" in expired.consequences
+        and bool(re.search("(?:^|etcd.*)context deadline exceeded", other.quote))
+    )
+
 
 EXPIRED = Cause(
     id="certificate-expired",
@@ -13,6 +26,7 @@ EXPIRED = Cause(
     title="Certificates have expired",
     remedy="renew them, and restart the services that use them",
     cured_by=(Cure.RENEW,),
+    also_explains=_has_waited_for_etcd,
     symptoms=("x509: certificate has expired or is not yet valid", "remote error: tls: expired certificate"),
 )
 KUBELET_EXPIRED = Cause(

@@ -136,7 +136,7 @@ HOSTNAME_CHANGED = Cause(
     id="hostname-changed",
     layer=Layer.HOST,
     title="A host's name is not that of its Node",
-    remedy="give the host its former hostname with `hostnamectl set-hostname`, and restart the kubelet",
+    remedy="give the host its former hostname with `hostnamectl set-hostname`, and type `systemctl restart kubelet`",
     explains=(*OF_NODE, "node-missing"),
     pattern="is not allowed to modify node|can only access node lease with the same name"
     "|cannot read .*only its own Node",

@@ -41,7 +41,7 @@ NODE_MISSING = Cause(
     id="node-missing",
     layer=Layer.NODES,
     title="A kubelet runs, but has no Node",
-    remedy="restart the kubelet, which registers the Node again; then give it its labels and taints",
+    remedy="type `systemctl restart kubelet` there, which registers the Node again; then give it its labels and taints",
     severity=Severity.RISK,
     symptoms=("Error updating node status, will retry",),
 )

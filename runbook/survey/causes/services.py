@@ -36,7 +36,8 @@ MANIFEST_NOT_APPLIED = Cause(
     id="manifest-not-applied",
     layer=Layer.PODS,
     title="The pod that runs is not the one in the manifest",
-    remedy="make sure that the manifest is right; then restart the kubelet, and stop the old pod with `crictl stopp`",
+    remedy="make sure that the manifest is right; then type `systemctl restart kubelet`, and stop the old pod "
+    "with `crictl stopp`",
     severity=Severity.RISK,
 )
 VOLUME_MISSING = Cause(

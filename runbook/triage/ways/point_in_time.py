@@ -39,7 +39,10 @@ class PointInTime(Restore):
         later = _why_not(c, source)
         rank = Rank.OFFER if later else Rank.BEST_RESTORE  # without a quorum, one restore cures both faults
         way = self.restoring(c, rank, why, source, loses, after(deletion.revision - 1), later)
-        return replace(way, remark=why if gone else "")
+        remark = why if gone else f"this restore undoes the deletion of {listed(one.target for one in burst)}"
+        if c.other_source and base == c.other_source.url:
+            remark += f"; the source is {c.other_source.what.removesuffix(',')}"
+        return replace(way, remark=remark)
 
 
 def _why_not(c: Cluster, source: str) -> str:

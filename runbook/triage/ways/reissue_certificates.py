@@ -7,7 +7,7 @@ from runbook.survey.cause import TO_RUN_API, TO_RUN_ETCD, Cure, Need, Problem
 from runbook.survey.causes.certificates import OTHER_CA, REISSUABLE
 from runbook.survey.facts.etcd import Member
 from runbook.triage.situation import Situation
-from runbook.triage.way import Rank, Way, WayOut, Work, said
+from runbook.triage.way import Rank, Way, WayOut, Work, said, stop_etcd
 
 
 class ReissueCertificates(WayOut):
@@ -37,7 +37,7 @@ class ReissueCertificates(WayOut):
             if obstacles := [one for one in s.obstacles(m, self.needs, [self.id, Cure.RENEW]) if one not in own]:
                 work.by_hand += obstacles
             elif m.broken and process.unit and not (process.is_stopped or s.cured(m, self.id)):
-                work.by_hand.append(f"stop etcd on {m.name}: with new certificates, it might start an empty cluster")
+                work.by_hand.append(stop_etcd(s, m, "with new certificates, it might start an empty cluster"))
             else:
                 files_only = m.broken or process.is_fenced
                 work.repairs.append(Reissue(m.name, process.moved_manifest, process.config_file, files_only=files_only))

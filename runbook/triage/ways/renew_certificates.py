@@ -7,7 +7,7 @@ from runbook.survey.cause import TO_RUN_API, TO_RUN_ETCD, Cure, Need
 from runbook.survey.causes.certificates import BY_HAND, KEY_LOST
 from runbook.survey.facts.etcd import COPIED, Data, Member
 from runbook.triage.situation import Situation
-from runbook.triage.way import Rank, Way, WayOut, Work, said
+from runbook.triage.way import Rank, Way, WayOut, Work, said, stop_etcd
 
 
 class RenewCertificates(WayOut):
@@ -38,9 +38,7 @@ class RenewCertificates(WayOut):
             if obstacles:
                 work.by_hand += obstacles
             elif m.broken and not (s.cluster.stacked or process.is_stopped):
-                work.by_hand.append(
-                    f"stop etcd on {m.name}: with new certificates, the API servers would read its data"
-                )
+                work.by_hand.append(stop_etcd(s, m, "with new certificates, the API servers would read its data"))
             else:
                 files_only = _must_not_start(s, m)
                 work.repairs.append(Renew(m.name, process.moved_manifest, process.config_file, files_only=files_only))

@@ -21,6 +21,7 @@ from runbook.triage.situation import Situation
 from runbook.triage.way import Loss, Rank, Way, WayOut, Work, of_separate_clusters
 
 RESTORE_OUTAGE = "the API is down, but pods keep running"
+_RELOAD = "`systemctl daemon-reload`"
 UNPLANNED_NODE = (
     "a restore must stop every control plane: bring {0} back, and name it with --host; "
     "if it is gone or was reset: kubectl delete node {0}"
@@ -150,14 +151,23 @@ def preparation(s: Situation, *, starts_kubelets: bool) -> Work:
         daemons = [name for name in process.stopped_daemons if not (name == KUBELET and starts_kubelets)]
         work.by_hand += s.obstacles(m, Restore.needs)
         if process.unit or not m.node.is_member:
-            work.by_hand += [f"start the {name} on {m.name}" for name in reversed(daemons)]
+            work.by_hand += [_to_start(s, m, name) for name in reversed(daemons)]
             if process.forces_new_cluster:
-                work.by_hand.append(f"remove force-new-cluster from {process.unit} on {m.name}")
+                work.by_hand.append(f"remove force-new-cluster from {process.unit} on {m.name}, and type {_RELOAD}")
         elif process.moved_manifest or process.forces_new_cluster or daemons:
             work.repairs.append(PrepareRestore(m.name, process.moved_manifest, process.config_file))
             if process.is_stopped or process.stopped_daemons or process.moved_manifest:
                 down.append(m)
     return Work(by_hand=[*work.by_hand, *_without_a_start(s, down)]) if s.cluster.dispute and down else work
+
+
+def _to_start(s: Situation, m: Member, daemon: str) -> str:
+    work, host = f"start the {daemon} on {m.name}", s.facts.host(m.name)
+    if daemon == KUBELET:
+        return f"{work} with `systemctl start kubelet`"
+    if host and host.kubelet and host.kubelet.runtime:
+        return f"{work} with `systemctl start {shlex.quote(host.kubelet.runtime.unit)}`"
+    return f"{work} with `systemctl start` and the name of its unit"
 
 
 def room_to_make(s: Situation, snapshot: int) -> Iterator[str]:
@@ -188,7 +198,7 @@ def _to_take_part(s: Situation) -> Iterator[str]:
     for m in gone(s):
         has_data, unit = m.revision and not m.broken, s.process(m).unit
         if unit and (has_data or m.node.is_api_host):
-            yield f"let {unit} start on {m.name}: install it, or remove {hold_of(unit)} and reload systemd"
+            yield f"let {unit} start on {m.name}: install it, or remove {hold_of(unit)} and type {_RELOAD}"
         elif has_data:
             yield f"put the manifests back on {m.name}: a restore needs that data"
     if running := [m for m in left_out(s) if m.serves]:
@@ -207,7 +217,7 @@ def _without_a_start(s: Situation, down: list[Member]) -> Iterator[str]:
         process = s.process(m)
         yield f"on {m.name}, type `systemctl stop kubelet`, and leave it stopped: the restore starts it"
         if RUNTIME in process.stopped_daemons:
-            yield f"start the {RUNTIME} on {m.name}"
+            yield _to_start(s, m, RUNTIME)
         if process.moved_manifest:
             yield f"move {process.moved_manifest} back to {m.node.paths.manifests} on {m.name}"
         if process.forces_new_cluster:

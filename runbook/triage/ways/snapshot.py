@@ -26,7 +26,9 @@ class FromSnapshot(Restore):
             return self.closed("no usable --snapshot was given, and a member still has data")
         given = "a run has kept a snapshot" if c.snapshot == c.kept else "a snapshot was given"
         why = given if has_data else "no disk that was read has a database that can be trusted"
+        remarks = []
         if c.snapshot.searched and c.snapshot.url:
+            remarks.append("the source is the newest good backup on the hosts")
             found = f"the newest good backup on the hosts is {c.snapshot.url}"
             why = found if has_data else f"{why}; {found}"
         later = "it is the last resort"
@@ -39,13 +41,12 @@ class FromSnapshot(Restore):
         elif is_all_that_is_left(s):
             rank, later = Rank.OFFER, "no snapshot is known"
         if c.replay:
-            return self.restoring(c, rank, f"{why}; {c.replay.what}", c.replay.url, c.replay.loses, (), later)
+            way = self.restoring(c, rank, f"{why}; {c.replay.what}", c.replay.url, c.replay.loses, (), later)
+            return replace(way, remark="; ".join((*remarks, c.replay.what)))
         loses = "every change since the snapshot"
         newest = max((m.revision for m in c.members if m.data is Data.INTACT), default=0)
         newest = max(newest, c.other_source.revision if c.other_source else 0)
         if newest >= taken > 0:
             loses += f": it has revision {taken}, and the members have {newest}"
         way = self.restoring(c, rank, why, c.snapshot.url, loses, after(taken), later)
-        if c.snapshot.searched and c.snapshot.url:
-            return replace(way, remark="the source is the newest good backup on the hosts")
-        return way
+        return replace(way, remark="; ".join(remarks))

@@ -50,8 +50,10 @@ class Survivor(Restore):
             state, later = "the cluster has no quorum", "it is needed only if no majority can come back"
         why = f"{state}; {what} can restore the cluster"
         way = self.restoring(c, Rank.OFFER if later else Rank.RESTORE, why, source, loses, losses, later)
-        if s.is_deadlocked or c.serves_its_data:
-            way = replace(way, remark=state)
+        remarks = [state] if s.is_deadlocked or c.serves_its_data else []
+        if c.other_source:
+            remarks.append(f"the source is {what.removesuffix(',')}")
+        way = replace(way, remark="; ".join(remarks))
         return way if c.other_source or c.alarms else with_last_writes(way, c.members)
 
 

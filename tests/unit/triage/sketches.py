@@ -129,6 +129,8 @@ def _service(m, one):
     if m.last_words:
         one = replace(one, exit=Exit(1, ago=5, lasted=0, fatal=(m.last_words,)))
     one = replace(one, origin=m.unit or one.origin, is_unit=bool(m.unit))
+    if m.unit:
+        one = replace(one, halt=(f"systemctl stop {m.unit}",))
     return replace(one, moved_to=m.stray, copies=m.copies, listens=m.lost_addresses)
 
 
