@@ -41,7 +41,8 @@ class PointInTime(Restore):
         way = self.restoring(c, rank, why, source, loses, after(deletion.revision - 1), later)
         remark = why if gone else f"this restore undoes the deletion of {listed(one.target for one in burst)}"
         if c.other_source and base == c.other_source.url:
-            remark += f"; the source is {c.other_source.what.removesuffix(',')}"
+            origin = f"; the source is {c.other_source.what.removesuffix(',')}"
+            return replace(way, why=way.why + origin, remark=remark + origin)
         return replace(way, remark=remark)
 
 
