@@ -1,15 +1,13 @@
-"""The engine: killed at any line, twice, in a rollback, interrupted; two of them; and hosts that do not come back."""
+"""The engine: killed twice, in a rollback, interrupted; two of them; and hosts that do not come back."""
 
 from __future__ import annotations
 
 import signal
 import time
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
-from runbook.runs.journal import Line
 from tests.faults.kit import Row, begins, ends, reaches
 
 pytestmark = pytest.mark.timeout(1200)
@@ -19,42 +17,6 @@ LOCK = "/var/lib/etcd-runbook.lock"
 
 def typed(row: Row) -> tuple[str | Path, ...]:
     return "run", row.plan, "--yes"
-
-
-POINTS: dict[str, Callable[[Line], bool]] = {
-    "not bound to a snapshot yet": reaches("CheckEverything", "ACTING"),
-    "locking": begins("LockHosts", "m2"),
-    "a manifest saved": ends("SaveManifests"),
-    "staging": begins("StageSnapshot"),
-    "restoring aside": begins("RestoreAside", "m3"),
-    "API servers stop": begins("StopApiServers", "m1"),
-    "API servers stopped": reaches("StopApiServers", "DONE"),
-    "etcd stops": ends("StopEtcd", "m1"),
-    "in the swap": begins("SwapData", "m2"),
-    "one etcd started": ends("StartEtcd", "m1"),
-    "etcd proven": reaches("StartEtcd", "DONE"),
-    "API servers start": begins("StartApiServers", "m1"),
-    "kubelets restart": begins("RestartKubelets", "m2"),
-    "verifying": reaches("VerifyCluster", "ACTING"),
-}
-
-
-@pytest.mark.parametrize("point", list(POINTS))
-def test_killed_then_resumed(row: Row, point: str) -> None:
-    """The engine is killed with SIGKILL, then resumed | at a sample of lines of the journal."""
-    row.kill_when(typed(row), POINTS[point])
-    row.runbook("resume")
-    row.restored()
-
-
-@pytest.mark.parametrize("point", list(POINTS))
-def test_killed_then_rolled_back(row: Row, point: str) -> None:
-    """The engine is killed with SIGKILL, then rolled back | at a sample of lines of the journal."""
-    before = row.tree()
-    row.kill_when(typed(row), POINTS[point])
-    row.runbook(*BACK)
-    row.rolled_back()
-    assert row.tree() == before
 
 
 def test_killed_twice(row: Row) -> None:

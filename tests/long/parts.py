@@ -35,7 +35,7 @@ DRAWS = {
         Draw("unit/snapshots/recovery/test_replay", ("*3.7",), most=3),
         Draw("stores/test_contract", most=20),
     ),
-    "proof": (Draw("unit/engine/test_sweep_places", ("the_sweep_notices",)),),
+    "proof": (Draw("unit/engine/test_sweep_places", ("the_sweep_notices", "a_fault_that")),),
     "sweep": (Draw("unit/engine/test_sweep_places", ("each_accident", "pairs")),),
     "labs": (
         Draw("lab/test_every_command"),

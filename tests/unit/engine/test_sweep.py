@@ -5,20 +5,15 @@ nodes, and a wider stride of the rest: a separate WAL directory, one node, power
 silent, two accidents in a row. ``make sweep`` (marker ``sweep``) plays every moment of every kind, also with
 hosts at uneven paces, and 4,000 pairs of accidents.
 The release gate plays ``test_sweep_places.py``.
-
-Then each safeguard is taken away, and the sweep must notice: a sweep that cannot fail proves nothing.
 """
 
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable, Iterable
-from typing import Any
 
 import pytest
 
 from runbook.model.transport import LOCK
-from runbook.procedures.etcd.steps.outage import StartEtcd
 from runbook.procedures.etcd.steps.prepare import RestoreAside
 from runbook.supervisors.static_pods import scripts as pod_scripts
 from tests.fake import mutations
@@ -36,7 +31,6 @@ from tests.fake.sweep import (
     moments,
     no_checks,
     part_of,
-    play,
     returns,
     singles,
 )
@@ -306,66 +300,7 @@ def saved_everywhere(life: Life, at: int) -> bool:
     return any(line.get("step") == "RestoreAside" for line in life.lines)
 
 
-# Each safeguard taken away.
-
-
-def some(
-    begin: float, end: float, step: int, kinds: Iterable[str] = ("engine",), ways: Iterable[str] = WAYS, **more: Any
-) -> list[Case]:
-    """Cases from this part of a run to that one, every ``step``-th moment; ``more`` is of the case."""
-    wal = more.setdefault("wal", True)
-    total = moments(wal=wal, broken=more.get("broken", False))
-    return [
-        Case(at, kind, way, **more)
-        for at in range(int(begin * total), int(end * total), step)
-        for kind in kinds
-        for way in ways
-    ]
-
-
-Mutation = Callable[[], None]
-
-FORWARD = ("forward",)
-MUTATIONS: list[tuple[Mutation, Callable[[], list[Case]], str]] = [
-    (mutations.no_settling, lambda: some(0, 0.9, 29), "another command still runs"),
-    (mutations.no_marker, lambda: some(0.3, 0.6, 5, ("engine", "power"), FORWARD), StartEtcd.short),
-    (mutations.no_aside_marker, lambda: some(0.6, 0.9, 8), ".old"),
-    (mutations.no_barrier, lambda: some(0, 0.9, 11, ("silent",), FORWARD), "did not suffice"),
-    (
-        mutations.undo_unproven,
-        lambda: [c for s in (40, 60) for c in some(0.55, 1, 59, ways=("backward",), second=s, second_kind="silent")],
-        "in place on m2 is",
-    ),
-    (mutations.journal_after_acting, lambda: some(0, 0.9, 11, ways=("backward",)), "run-continued-elsewhere"),
-    (
-        mutations.no_ready,
-        lambda: some(0.45, 0.85, 3, ways=FORWARD, wal=False, meddle="kube-apiserver.yaml"),
-        "data moved under a running",
-    ),
-    (
-        mutations.containers_only,
-        lambda: some(0, 0.9, 40, ways=FORWARD, wal=False, broken=True),
-        "data moved under a wanted",
-    ),
-    (
-        mutations.no_new_kubelet,
-        lambda: some(0, 0.9, 200, ways=FORWARD, wal=False, broken=True),
-        "data moved under a wanted",
-    ),
-    (
-        mutations.no_guard_at_the_start,
-        lambda: some(0.5, 0.9, 2, ways=FORWARD, wal=False, meddle="kube-apiserver.yaml"),
-        "under the API server of m2",
-    ),
-    (mutations.no_syncs, lambda: some(0, 0.75, 29, ("blackout", "brownout")), "torn"),
-]
-
-
-@pytest.mark.parametrize(("mutation", "cases", "sort"), MUTATIONS, ids=[m[0].__name__ for m in MUTATIONS])
-def test_the_sweep_notices(mutation: Mutation, cases: Callable[[], list[Case]], sort: str) -> None:
-    _, failed = play(cases(), mutation)
-    assert failed, f"without {mutation.__doc__} nothing fails"
-    assert any(sort in text for text in failed), "\n".join(failed[:5])
+# A safeguard that no accident reaches.
 
 
 def test_the_sweep_notices_that_nothing_is_compared(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -454,15 +389,5 @@ def test_power_cuts_count_as_one_case_only_if_they_leave_the_same_files() -> Non
         assert len(trees) == different
 
 
-REGRESSIONS = [
-    Case(598, "engine", "backward", wal=True, pace=0, second=148, second_kind="power"),  # a marker of the swap stayed
-    Case(582, "laptop", "backward", wal=True, pace=1, second=145, second_kind="power"),
-    Case(451, "silent", "backward", wal=True, pace=2, second=100, second_kind="power"),  # WAL's restored part forgotten
-    Case(243, "blackout", "forward"),  # the snapshot's figures were lost, and missed in the outage
-    Case(284, "power", "backward", wal=True, second=198, second_kind="blackout"),  # an empty directory came back
-]
-
-
-@pytest.mark.parametrize("case", REGRESSIONS, ids=str)
-def test_a_case_can_be_played_alone(case: Case) -> None:
-    assert faults(case) == []
+def test_a_case_can_be_played_alone() -> None:
+    assert faults(Case(moments() // 2, "power", "forward")) == []

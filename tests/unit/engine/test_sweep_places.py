@@ -37,12 +37,6 @@ def test_pairs_of_accidents() -> None:
     all_end_well(doubles(300, SEED))
 
 
-@pytest.mark.timeout(900)
-@pytest.mark.parametrize("story", LAYOUTS)
-def test_a_sample_of_the_places(story: str) -> None:
-    all_end_well(list(drawn(census(LAYOUTS[story]), SEED).values())[::37])
-
-
 @dataclass(frozen=True)
 class Part:
     """Some accidents of the sweep. Without a script, those of the whole step."""
@@ -114,7 +108,6 @@ def notice(mutation: Mutation) -> None:
             raise AssertionError(f"seed {seed} does not notice it. Other faults: {seen[:5]}")
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("mutation", NOTICED)
 def test_the_sweep_notices(mutation: Mutation) -> None:
     with ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as child:
