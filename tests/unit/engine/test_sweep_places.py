@@ -61,7 +61,7 @@ REGRESSIONS = {
     "a marker of the swap stayed": (UNDO, Part("undo", "SwapData", "power", "backward", "SWAP_BACK")),
     "the restored WAL was forgotten": (EARLY_UNDO, Part("undo", "RestoreAside", "power", "backward", "UNRESTORE")),
     "the snapshot's figures were lost": (OWN_WAL, Part("restore", "StageSnapshot", "blackout", "forward", "FIGURES")),
-    "an empty directory came back": (EARLY_UNDO, Part("undo", "LockHosts", "blackout", "backward", "SWEEP")),
+    "an empty directory came back": (EARLY_UNDO, Part("undo", "CheckEverything", "blackout", "backward", "SWEEP")),
 }
 
 
