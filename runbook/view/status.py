@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from runbook.base import invocation
 from runbook.base.clock import between
-from runbook.base.errors import NextStep, last_screen
+from runbook.base.errors import Halted, NextStep, last_screen
 from runbook.base.layout import LABEL, Screen
 from runbook.base.text import columns, duration, printable, stamp, visible
 from runbook.guidance import explanation, host_facts, run_commands
@@ -131,7 +131,7 @@ def text(document: Mapping[str, Any], past: RunState) -> str:
         *((f"on {', '.join(hosts)}", said) for said, hosts in _by_state(document, past).items()),
         *_labelled("absent", explanation.absent_node_notes(past)),
         *_labelled("accepted", [_accepted(m) for m in document["accepted_manifests"]]),
-        *_labelled("means", explanation.statements(past)),
+        *_labelled("means", [*explanation.statements(past), *_may_be_outdated(document, past)]),
         *_labelled("other runs", [f"{o['run']} ({o['state']}): runbook status {o['run']}" for o in document["others"]]),
         *_labelled("note", [*explanation.about_builds(past), *_none_open(document["all_closed"])]),
     ]
@@ -147,6 +147,13 @@ def text(document: Mapping[str, Any], past: RunState) -> str:
     card = ["By hand:", *(f"  {line}" for line in document["by_hand"])] if document["by_hand"] else []
     verdict = printable(f"{document['run']}: {_state(document, past)}")
     return visible("\n".join(last_screen(verdict, [*lines, *card], (), _advice(document, past), screen, headed=False)))
+
+
+def _may_be_outdated(document: Mapping[str, Any], past: RunState) -> list[str]:
+    """Another machine may have adopted a run that has stopped, and only the hosts know that."""
+    if document["engine"] or exit_code(past, None) != Halted.code:
+        return []
+    return ["no host was asked: if the run was adopted, ask on that machine"]
 
 
 def _none_open(all_closed: int) -> list[str]:
