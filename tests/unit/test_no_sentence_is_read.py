@@ -21,6 +21,7 @@ READERS = {
     "supervisors/static_pods/observer/__init__.py": "crictl",
     "survey/analyzers/services.py": "the kubelet",
     "survey/analyzers/api.py": "kube-apiserver",
+    "survey/causes/certificates.py": "kube-apiserver",
     "survey/logs.py": "etcd and Kubernetes",
     "cluster/admission.py": "kube-apiserver",
     "survey/collectors/api.py": "kubectl",
