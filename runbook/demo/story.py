@@ -94,7 +94,7 @@ class Story:
         narrator.heading("4. The restore, killed during the outage")
         self._follow("run", "plan.yaml", "--yes", kill_in=KILLED_IN)
         narrator.types("runbook", "status")
-        narrator.lines(list(filter(None, self._desk.runbook("status"))), most=16)
+        narrator.lines(list(filter(None, self._desk.runbook("status")))[-16:])
         narrator.heading("5. Resume asks the hosts what was done, and does the rest")
         self._follow("resume")
         restored = self.prove("resume", saved.config_maps, above=damaged.revision)
