@@ -160,13 +160,17 @@ def sandbox() -> Iterator[Sandbox]:
     parent = Path(scratch.place()).absolute()
     _tidy(parent)
     directory = parent / f"{PREFIX}{secrets.token_hex(6)}"
-    directory.mkdir(0o700)
     pipe, null = subprocess.PIPE, subprocess.DEVNULL
     # The group's leader also ends the group, in case the janitor is killed.
-    with _locked(directory), subprocess.Popen(["sh", "-c", "cat; kill -9 0"], stdin=pipe, process_group=0) as leader:
+    with (
+        contextlib.ExitStack() as held,
+        subprocess.Popen(["sh", "-c", "cat; kill -9 0"], stdin=pipe, process_group=0) as leader,
+    ):
         down = (*RUNBOOK, "lab", "--name", directory.name, "down")
         argv = ["sh", "-c", JANITOR, "janitor", str(leader.pid), str(directory), *down]
         with subprocess.Popen(argv, stdin=pipe, stdout=null, stderr=null, start_new_session=True):
+            directory.mkdir(0o700)  # only now, because a signal may end the drill at any line
+            held.enter_context(_locked(directory))
             box = Sandbox(directory, leader.pid)
             try:
                 yield box

@@ -1,0 +1,23 @@
+"""A drill that is stopped while it makes its sandbox leaves no directory."""
+
+import subprocess
+
+import pytest
+
+from runbook.drill import sandbox
+
+
+@pytest.mark.parametrize("started", [0, 1])
+def test_a_signal_before_the_janitor_runs(started, tmp_path, monkeypatch):
+    allowed = [subprocess.Popen] * started
+
+    def popen(*args, **options):
+        if not allowed:
+            raise SystemExit
+        return allowed.pop()(*args, **options)
+
+    monkeypatch.setattr(sandbox.scratch, "place", lambda: tmp_path)
+    monkeypatch.setattr(subprocess, "Popen", popen)
+    with pytest.raises(SystemExit), sandbox.sandbox():
+        pass
+    assert list(tmp_path.iterdir()) == []
