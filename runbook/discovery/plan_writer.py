@@ -12,14 +12,17 @@ from runbook.discovery.draft import Draft, preview_command, run_command
 from runbook.discovery.observations import NO_TOOL, HostSurvey
 from runbook.discovery.settings import etcd_version
 from runbook.model.durations import format_duration
-from runbook.model.plan import ApiServer, FreshHosts, Node, StoreLocation, Worker
+from runbook.model.plan import ApiServer, FreshHosts, NewerCopy, Node, StoreLocation, Worker
 from runbook.model.snapshot_url import is_reference
 from runbook.planfile.builder import FIELDS
+from runbook.planfile.formats import line
 from runbook.planfile.schema import RESTORE, path_of
-from runbook.planfile.writer import MODELINE, Noted, document
+from runbook.planfile.writer import MODELINE, Noted, document, one_line
 from runbook.survey.facts.snapshot import Source
 
 KEYS = {field: key for key, field in FIELDS.items()}
+_MOST_COPIES = 99
+"""As in the schema."""
 PLACEHOLDER = "name-the-snapshot-here.db"
 """Placeholder for a missing snapshot: ``validate`` accepts it, ``run`` reports that the file does not exist."""
 
@@ -207,7 +210,21 @@ def _snapshot(
         "sha256": Noted(source.sha256, behind="" if source.sha256 else unknown),
         "allowMissingTrailer": Noted(False, raw),
         **({"store": reaching(store)} if reaching(store) else {}),
+        **({"newerCopies": _newer_copies(source.newer_copies)} if source.newer_copies else {}),
     }
+
+
+def _newer_copies(copies: Sequence[NewerCopy]) -> Noted:
+    """No file name and no number of files may make the plan invalid."""
+    entries = []
+    for one in copies[:_MOST_COPIES]:
+        place = one_line(one.source)
+        if line(place):
+            place = f"{place[:200]}…{place[-200:]}"
+        known = {"source": place, "revision": one.revision, "lastWrite": one.last_write}
+        entries.append({key: value for key, value in known.items() if value})
+    more = f"; so do {len(copies) - len(entries)} more" if len(copies) > len(entries) else ""
+    return Noted(entries, [f"these have writes that this restore loses{more}"])
 
 
 def _node(draft: Draft, node: Node, seen: Sequence[HostSurvey]) -> Noted:

@@ -237,6 +237,16 @@ class ChoiceWarning:
 
 
 @dataclass(frozen=True)
+class NewerCopy:
+    """A copy of the data with writes that the snapshot lacks. It is only named, never opened. 0 and "": unknown."""
+
+    source: str
+    revision: int = 0
+    last_write: str = ""
+    """A time such as 2026-04-09T14:00:00Z."""
+
+
+@dataclass(frozen=True)
 class Snapshot:
     """The snapshot to restore. ``path`` is on ``node`` for ``host://NODE/path``, else on the responder's machine.
 
@@ -544,6 +554,7 @@ class RestorePlan(Plan):
     strategy: Literal["swap", "new-directory"] = "swap"
     start_kubelet: bool = False
     fresh_hosts: FreshHosts | None = None
+    newer_copies: tuple[NewerCopy, ...] = ()
     readdress: tuple[Move, ...] = ()
     endpoint: str = ""
 

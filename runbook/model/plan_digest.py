@@ -19,7 +19,7 @@ FORMS: Forms = {
     model.Plan: Form(_OF_ANY_PLAN, when_set="notify runs_as", left_out="file text"),
     model.RestorePlan: Form(
         f"{_OF_ANY_PLAN} snapshot cluster owner",
-        when_set="notify runs_as strategy start_kubelet fresh_hosts readdress endpoint",
+        when_set="notify runs_as strategy start_kubelet fresh_hosts readdress endpoint newer_copies",
         left_out="file text",
     ),
     model.RepairPlan: Form(
@@ -52,6 +52,7 @@ FORMS: Forms = {
         when_set="member_dir salvage accepts_unprotected",
         left_out="decrypt",
     ),
+    model.NewerCopy: Form("source revision last_write"),
     model.Cluster: Form("token bump_revision mark_compacted"),
     model.FreshHosts: Form("endpoint old_endpoint files remove_nodes old_servers taint"),
     model.Move: Form("node old_address"),

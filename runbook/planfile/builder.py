@@ -19,6 +19,7 @@ from runbook.model.plan import (
     Cluster,
     FreshHosts,
     Move,
+    NewerCopy,
     Node,
     OwnCheck,
     Paths,
@@ -71,6 +72,7 @@ FIELDS = {
     "clientURLs": "client_urls",
     "from": "source",
     "allowMissingTrailer": "allow_missing_trailer",
+    "lastWrite": "last_write",
     "signedBy": "signed_by",
     "manifestFrom": "manifest_from",
     "configFile": "config_file",
@@ -121,7 +123,9 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
         how["fresh_hosts"] = FreshHosts(**_fields(fresh | lists))
     how["readdress"] = tuple(Move(**_fields(one)) for one in how.get("readdress", ()))
     how["endpoint"] = spec.get("endpoint", "")
-    return RestorePlan(**shared, snapshot=snapshot_of(spec["snapshot"], base), cluster=cluster, **how)
+    source = dict(spec["snapshot"])
+    how["newer_copies"] = tuple(NewerCopy(**_fields(one)) for one in source.pop("newerCopies", ()))
+    return RestorePlan(**shared, snapshot=snapshot_of(source, base), cluster=cluster, **how)
 
 
 def built_runs_as(spec: Values) -> RunsAs:

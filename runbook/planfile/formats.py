@@ -17,6 +17,7 @@ from runbook.model.cron import cron
 from runbook.model.durations import parse_age, parse_duration
 from runbook.model.network_address import url_address
 from runbook.model.object_name import FORMS, parse_object, rbac_path, secret_path
+from runbook.model.times import parse_time
 from runbook.planfile.characters import LOGIN, MEMBER, USER, Check, strange, word
 from runbook.planfile.locations import (
     endpoint_url,
@@ -131,6 +132,15 @@ def line(text: str) -> str:
     if len(text) > 500:
         return f"has {len(text)} characters, more than 500"
     return "" if text.isprintable() else "has more than one line, or a control character"
+
+
+def moment(text: str) -> str:
+    """Check a time that means the same whenever it is read."""
+    try:
+        parse_time(text, in_utc=True)
+    except ValueError as error:
+        return str(error)
+    return ""
 
 
 def title(text: str) -> str:
@@ -252,6 +262,7 @@ def network(text: str) -> str:
 FORMATS: dict[str, Format] = {
     "plan-name": Format("at most 40 characters: a-z, 0-9 and -, but no - at the start or end", plan_name),
     "line": Format("one line of text, at most 500 characters", line),
+    "time-or-empty": Format('a time such as 2026-04-09T14:00:00Z; "" for none', or_empty(moment)),
     "title": Format("one line of text, at most 100 characters", title),
     "snapshot-url": Format(
         "file:///path, a path relative to the plan file, host://NODE/path, or a store's URL (s3://, gs://, az://, "

@@ -14,6 +14,7 @@ _PLACES = {
     "ticket": "metadata.ticket",
     "fresh_hosts": "spec.restore.freshHosts",
     "readdress": "spec.restore.readdress",
+    "newer_copies": "spec.snapshot.newerCopies",
     "owner": "spec.restore.owner",
     "strategy": "spec.restore.strategy",
 }

@@ -14,11 +14,11 @@ from datetime import datetime
 from runbook.base import formats
 from runbook.base.text import duration, utc
 from runbook.model.snapshot_url import PACKED, SEALED, Reference
-from runbook.snapshots import catalogue
+from runbook.snapshots import catalogue, cluster_names
 from runbook.snapshots.foreign import choice, names
 from runbook.snapshots.foreign.choice import Backup, Choice, Intact
 from runbook.snapshots.format.content import Content
-from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar, cluster_of, is_name
+from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar, is_name
 from runbook.snapshots.stores.base import Entry, NotThere, Store, StoreTrouble
 
 _MOUNT = "mount the disk, and try again"
@@ -157,7 +157,9 @@ def usable(
     store: Store, listed: catalogue.Catalogue, until: datetime | None, now: datetime, cluster: str
 ) -> list[Sidecar]:
     """Return the cluster's good snapshots up to a time, newest first. Raises NoneFits instead of returning none."""
-    seen = _of_cluster(store, listed.items, cluster)
+    seen = cluster_names.of_cluster(listed.items, cluster)
+    if seen is None:
+        raise NoneFits(f"{store.url} has {cluster_names.several(listed.items)}", cluster_names.CHOOSE)
     good = [i.sidecar for i in seen if i.good and i.sidecar and (until is None or i.sidecar.taken <= until)]
     if not good and (hidden := [i for i in listed.unreadable("", None, until) if i in seen]):
         raise _unreadable(hidden[0], "")
@@ -190,23 +192,6 @@ def _unreadable(item: catalogue.Item, otherwise: str) -> StoreTrouble:
     return StoreTrouble(
         f"{item.name} may be the snapshot that was asked for: {cause.what}", cause.do + otherwise, cause.reason
     )
-
-
-def _of_cluster(store: Store, seen: Sequence[catalogue.Item], cluster: str) -> Sequence[catalogue.Item]:
-    """Return the snapshots of the requested cluster. Raises NoneFits if it is unclear which one that is.
-
-    Faulty snapshots count too: if the cluster has only faulty ones, another cluster's must not be used instead.
-    """
-    owners = [i.sidecar.cluster if i.sidecar else cluster_of(i.name) if i.trouble or i.later else "" for i in seen]
-    clusters = sorted(set(owners) - {""})
-    if cluster in clusters:
-        return [item for item, owner in zip(seen, owners, strict=True) if owner in ("", cluster)]
-    if len(clusters) > 1:
-        what = f"{store.url} has snapshots of {len(clusters)} clusters: {', '.join(clusters)}"
-        raise NoneFits(
-            what, "choose a snapshot by name, or the cluster: with --plan, or with metadata.name in a restore plan"
-        )
-    return seen
 
 
 def _named(store: Store, name: str) -> Found:

@@ -91,8 +91,10 @@ FORMS: Forms = {
     ),
     services.Logged: Form("service line goes_on"),
     snapshot.Source: Form(
-        "url sha256 revision raw members damage hints marked_empty unread absent searched store size recipients"
+        "url sha256 revision raw members damage hints marked_empty unread absent searched store size recipients",
+        when_set="newer_copies cluster",
     ),
+    plan.NewerCopy: Form("source revision last_write"),
     snapshot.StoreState: Form("url newest trouble failed listed"),
     EndpointStatus: Form(
         "endpoint cluster_id member_id revision raft_term raft_index version db_size is_learner leader errors"

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
 from runbook.cluster.member_database import Written
+from runbook.model.plan import NewerCopy
 
 
 @dataclass(frozen=True)
@@ -49,3 +50,7 @@ class Source:
     """In bytes; 0 if unknown."""
     recipients: tuple[str, ...] = ()
     """The public keys for which it is encrypted."""
+    newer_copies: tuple[NewerCopy, ...] = ()
+    """The copies that have writes which it lacks, the best first."""
+    cluster: str = ""
+    """The hosts' name in a store that several clusters share. A plan must have that name to find the snapshot."""
