@@ -11,12 +11,11 @@ from runbook.base.errors import Refused
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.hosts.upload import SourceTrouble
 from runbook.snapshots import scratch
-from runbook.snapshots.format.object_names import RESTLESS, kind_of
+from runbook.snapshots.format.object_names import RESTLESS, ROUTINE, kind_of
 from runbook.snapshots.format.protobuf import origin
 from runbook.snapshots.recovery.account import names
 from runbook.snapshots.recovery.disks import Disk
 from runbook.snapshots.recovery.keyspace import Keyspace
-from runbook.snapshots.recovery.missing_writes import ROUTINE
 from runbook.snapshots.recovery.moment import lease_time, rfc3339
 from runbook.snapshots.recovery.rebuild import LogToApply, opened, readable, replay
 from runbook.snapshots.wal.remote_reader import Unreadable

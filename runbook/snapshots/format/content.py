@@ -95,6 +95,8 @@ class Content:
     """The keys of the Jobs that have not ended, or that are encrypted."""
     inventory: tuple[str, ...] = field(default=(), compare=False, repr=False)
     """The keys of all live objects; see :mod:`runbook.snapshots.format.inventory`."""
+    deleted: tuple[str, ...] = field(default=(), compare=False, repr=False)
+    """Likewise, the keys whose deletion is not yet compacted."""
     kept: Mapping[str, str] = field(default_factory=dict, compare=False, repr=False)
     """A few values by key; see :mod:`runbook.snapshots.format.kept_values`."""
     authorities: tuple[str, ...] = field(default=(), repr=False)
@@ -110,6 +112,7 @@ class Content:
         value["members"] = tuple(Member(**m | {"peer_urls": tuple(m["peer_urls"])}) for m in value["members"])
         value["near"] = {key: tuple(names) for key, names in value["near"].items()}
         value["identity"] = Identity(**value["identity"])
+        value["deleted"] = tuple(value.get("deleted", ()))
         lists = ("volumes", "namespaces", "present", "voters", "touched", "unfinished_jobs", "inventory", "authorities")
         return Content(**value | {name: tuple(value[name]) for name in lists})
 
@@ -198,6 +201,7 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         touched=before,
         unfinished_jobs=tuple(sorted(found.unfinished_jobs)),
         inventory=tuple(found.inventory),
+        deleted=tuple(found.deleted),
         kept=found.kept(database),
     )
 

@@ -9,6 +9,8 @@ from runbook.snapshots.format.tally import place_of, plain
 
 RESTLESS = (*(f"/registry/{kind}/".encode() for kind in kinds.RESTLESS), b"compact_rev_key")
 """Keys that a cluster writes all the time."""
+ROUTINE = (*RESTLESS, b"/registry/minions/", b"/registry/pods/kube-system/", b"/registry/ranges/")
+"""What kubelets and controllers write again by themselves."""
 
 
 def kind_of(key: bytes) -> str:

@@ -61,6 +61,7 @@ class Tally:
     renewed: float = 0.0
     lacks: str = ""
     inventory: list[str] = field(default_factory=list)
+    deleted: list[str] = field(default_factory=list)
     unfinished_jobs: list[str] = field(default_factory=list)
     identifying: dict[bytes, bytes] = field(default_factory=dict)
     """The values of the keys that may identify the cluster, below any prefix."""
@@ -75,6 +76,7 @@ class Tally:
         self.namespaces += other.namespaces[: _NAMES - len(self.namespaces)]
         self.present += other.present
         self.inventory += other.inventory
+        self.deleted += other.deleted
         self.unfinished_jobs += other.unfinished_jobs[: _NAMES - len(self.unfinished_jobs)]
         self.alike += other.alike[: _ALIKE - len(self.alike)]
         self.renewed = max(self.renewed, other.renewed)
@@ -134,6 +136,7 @@ class _Pass:
         places, floor, most, wanted = self.tally.places, self.floor, self.most, self.wanted
         kinds, alike, revisions = self.kinds, self.tally.alike, Revisions(self.database.compacted())
         objects: list[bytes] = []
+        deleted: list[bytes] = []
         for revision, head, offset, size in self.database.newest_first(b"key"):
             revisions.take(revision)
             if not size:  # written by a restore with --bump-revision, only so that the revision exists
@@ -150,10 +153,14 @@ class _Pass:
                 seen.add(code)
                 if len(seen) > most:
                     raise _TooMany
-            if len(revision) == 18:
-                continue
             if prefix and key.startswith(prefix):
                 key = b"/registry/" + key.removeprefix(prefix)
+            if len(revision) == 18:
+                deleted.append(revision[:8] + key)
+                if len(deleted) == inventory.CHUNK:
+                    self.tally.deleted.append(inventory.pack(deleted))
+                    deleted.clear()
+                continue
             directory = key[: key.rfind(b"/")]
             if (place := known.get(directory)) is None:
                 place = self._place(key)
@@ -180,6 +187,7 @@ class _Pass:
         revisions.end()
         self.tally.lacks = revisions.first_gap
         self.tally.inventory.append(inventory.pack(objects))
+        self.tally.deleted.append(inventory.pack(deleted))
         return self.tally
 
     def _place(self, key: bytes) -> bytes:

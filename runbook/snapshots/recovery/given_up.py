@@ -10,11 +10,11 @@ from typing import IO
 
 from runbook.base.text import listed, plural
 from runbook.snapshots import changes
+from runbook.snapshots.format.object_names import ROUTINE
 from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.at_the_stop import Keys, last_keys, stored_keys
 from runbook.snapshots.recovery.candidate import Relation, relation
 from runbook.snapshots.recovery.disks import Disk
-from runbook.snapshots.recovery.missing_writes import ROUTINE
 
 
 def note(others: Sequence[Disk], snapshot: IO[bytes], account: RecoveryReport) -> None:

@@ -11,15 +11,13 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 
 from runbook.snapshots.format.bolt import Database
-from runbook.snapshots.format.object_names import RESTLESS
+from runbook.snapshots.format.object_names import ROUTINE
 from runbook.snapshots.format.protobuf import fields
 from runbook.snapshots.recovery.candidate import Candidate
 from runbook.snapshots.wal import requests
 
 LOOKUPS, ROUTINE_LOOKUPS, ENOUGH = 200, 40, 5
 """The most keys that are looked up, the most routine ones among them, and how many missing ones are worth naming."""
-ROUTINE = (*RESTLESS, b"/registry/minions/", b"/registry/pods/kube-system/", b"/registry/ranges/")
-"""What kubelets and controllers write again by themselves."""
 
 
 @dataclass(frozen=True)
