@@ -17,6 +17,7 @@ from hypothesis import settings
 
 from runbook.base import invocation, terminal
 from runbook.hosts import this_machine
+from runbook.snapshots.opening import held_copy
 from tests.examples import PROFILE, examples
 from tests.waits import set_waits
 
@@ -97,6 +98,12 @@ def _no_local_host(monkeypatch: pytest.MonkeyPatch) -> None:
 def _plain_commands(monkeypatch: pytest.MonkeyPatch) -> None:
     """What one test records about the program's start must not show in the next one's commands."""
     monkeypatch.setattr(invocation, "_start", invocation.NAME)
+
+
+@pytest.fixture(autouse=True)
+def _no_earlier_downloads() -> None:
+    """A command's plain copies end with its process, but tests share one."""
+    held_copy.release_all()
 
 
 @pytest.fixture(autouse=True)

@@ -11,11 +11,14 @@ from pathlib import Path
 from typing import IO
 
 from runbook.backup.arguments import Source, Tell
-from runbook.backup.verify import Proof, marked_if_damaged, naming, prove, reference_of, select
+from runbook.backup.verify import Proof, marked_if_damaged, naming, reference_of, select
 from runbook.base.errors import NextStep, UsageError
 from runbook.base.text import size
 from runbook.model.snapshot_url import PACKED
-from runbook.snapshots.download import Coming, bring
+from runbook.snapshots.download import backup_of
+from runbook.snapshots.opening.flaws import Use
+from runbook.snapshots.opening.held_copy import HeldCopy
+from runbook.snapshots.opening.opener import Download, open_snapshot
 
 
 def fetch(source: Source, into: Path | None, tell: Tell) -> tuple[Path, Proof]:
@@ -30,17 +33,15 @@ def fetch(source: Source, into: Path | None, tell: Tell) -> tuple[Path, Proof]:
         file = into or _plain_name(found.name)
         require_free(file)
         tell(f"fetching {found.name} from {store.url} ({size(found.size)}) to {file}")
-        with marked_if_damaged(store, found, tell), contextlib.ExitStack() as held:
-            with _writing(file):
-                out, path = held.enter_context(_unnamed(file.parent))
-                bring(store, found, source.identities, out, str(file.parent), Coming(found.name, found.size))
-                os.fsync(out.fileno())
-            proof = prove(path, found.name, found.sidecar)
-            with _writing(file):
-                try:
-                    _name(path, file)
-                except FileExistsError:
-                    require_free(file)
+        with marked_if_damaged(store, found, tell), contextlib.ExitStack() as held, _writing(file):
+            out, path = held.enter_context(_unnamed(file.parent))
+            download = Download(source.identities, into=HeldCopy(out, path), where=str(file.parent))
+            proof = Proof.of(open_snapshot(backup_of(store, found), Use.TRUST, name=found.name, download=download))
+            os.fsync(out.fileno())
+            try:
+                _name(path, file)
+            except FileExistsError:
+                require_free(file)
     return file, proof
 
 

@@ -15,14 +15,12 @@ from runbook.hosts.upload import SourceTrouble
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs, Target
 from runbook.planfile import load as planfile
-from runbook.runs.directory import state_dir
 from runbook.snapshots import scratch
-from runbook.snapshots.foreign import unpacking
 from runbook.snapshots.format.bolt import NotBolt
-from runbook.snapshots.format.integrity import inspect_file
 from runbook.snapshots.format.trailer import NotASnapshot
 from runbook.snapshots.objects.encryption import EncryptionKey
 from runbook.snapshots.objects.index import Index, Wanted
+from runbook.snapshots.opening.flaws import Use
 from runbook.snapshots.recovery.disks import host_disks
 from runbook.snapshots.recovery.rebuild import opened
 from runbook.snapshots.wal.remote_reader import Unreadable
@@ -37,8 +35,10 @@ def indexed(source: Source, wanted: Wanted, keys: Sequence[EncryptionKey]) -> It
                 file = held.enter_context(scratch.room(0))
                 name = _copy_cluster(planfile.load_hosts(Path(source.word)), file, source.tell)
             else:
-                name, path = _snapshot(source, held)
-                file = held.enter_context(path.open("rb"))
+                snapshot = held.enter_context(verify.open_typed(source, Use.READ))
+                for warning in snapshot.warnings():
+                    source.tell(f"warning: {warning}")
+                name, file = snapshot.name, held.enter_context(snapshot.path.open("rb"))
         yield index_of(name, file, source, wanted, keys)
 
 
@@ -56,20 +56,6 @@ def index_of(name: str, file: IO[bytes], source: Source, wanted: Wanted, keys: S
             raise NotASnapshot(f"{name}: the database {error}") from error
     source.tell(f"{name}: revision {index.revision}")
     return index
-
-
-def _snapshot(source: Source, held: contextlib.ExitStack) -> tuple[str, Path]:
-    name = source.word
-    if not verify.is_local_file(name):
-        reference = verify.reference_of(source)
-        store = source.store(reference.place_url)
-        found = verify.select(store, reference, source.cluster, source.tell)
-        name, path = found.name, held.enter_context(verify.opened(store, found, source.identities, source.tell))
-    else:
-        path = held.enter_context(unpacking.plain(Path(name), state_dir))
-    if not inspect_file(path, allow_missing_trailer=True, shown=name).has_trailer:
-        source.tell(f"warning: {name} has no checksum at its end, so damage may go unnoticed")
-    return name, path
 
 
 def _copy_cluster(plan: Plan, out: IO[bytes], tell: Tell) -> str:

@@ -21,8 +21,10 @@ from runbook.base.state_directory import state_path
 from runbook.base.text import columns, printable, size
 from runbook.runs.directory import state_dir
 from runbook.snapshots.foreign import choice, names
-from runbook.snapshots.foreign.choice import Backup, Skipped
+from runbook.snapshots.foreign.choice import Skipped
 from runbook.snapshots.format.content import Content
+from runbook.snapshots.opening import flaws, held_copy
+from runbook.snapshots.opening.stored import Backup
 from runbook.snapshots.selection import aged
 from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.upload import rfc3339
@@ -44,7 +46,7 @@ class Reading:
     def of(content: Content) -> Reading:
         """Describe an intact snapshot."""
         members = printable(",".join(member.name for member in content.members[:7]))
-        why = choice.EMPTY if choice.is_empty(content) and not choice.may_be_young(content) else ""
+        why = choice.EMPTY if flaws.is_empty(content) and not choice.may_be_young(content) else ""
         return Reading(content.revision, printable(content.identity.uid), members, why)
 
 
@@ -65,11 +67,11 @@ def readings(backups: Sequence[Backup]) -> dict[Backup, Reading | None]:
             budget -= backup.entry.size
             with contextlib.suppress(OSError, StoreTrouble):  # the row then says that it was not read
                 one = choice.read(backup)
+                held_copy.release(backup.place)
                 if isinstance(one, Skipped) and one.unrelated:
                     continue
                 reading = Reading(why=one.why) if isinstance(one, Skipped) else Reading.of(one.content)
         found[backup] = reading
-    choice.release()
     return found
 
 

@@ -12,14 +12,13 @@ from runbook.backup import metrics, verify
 from runbook.backup.arguments import Source, Tell, Where, translate_errors
 from runbook.backup.origin import Origin
 from runbook.backup.suspicion import Baseline
-from runbook.backup.verify import PIECE, Proof, _sidecar_of, naming, prove
+from runbook.backup.verify import PIECE, Proof, naming
 from runbook.base.text import size
 from runbook.checks.preflight.data_loss import taken
 from runbook.model.plan import StoreLocation
-from runbook.runs.directory import state_dir
 from runbook.snapshots import catalogue, upload
-from runbook.snapshots.foreign import unpacking
 from runbook.snapshots.format.trailer import NotASnapshot
+from runbook.snapshots.opening.flaws import Use
 from runbook.snapshots.sidecar import Sidecar
 from runbook.snapshots.signing_key import load_key
 
@@ -46,6 +45,8 @@ def push(
         listed = catalogue.read(at.store, datetime.now(UTC))
     baseline = Baseline() if new_cluster else Baseline.of(listed, name)
     with _proven(file, tell) as (path, proof):
+        for warning in proof.warnings:
+            tell(f"warning: {warning}")
         tell(
             f"{proof.name}: intact, {size(proof.facts.size)}, revision {proof.facts.revision}; "
             f"storing it in {at.store.url}"
@@ -79,18 +80,10 @@ def push(
 def _proven(file: Path, tell: Tell) -> Iterator[tuple[Path, Proof]]:
     """Yield the verified snapshot of a file that may be packed, or the newest good one of a directory."""
     source = Source(str(file), StoreLocation(""), None, (), tell)
-    with contextlib.ExitStack() as held:
-        with naming(str(file), source.listing()):
-            if file.is_file() or verify.is_local_file(str(file)):
-                path = held.enter_context(unpacking.plain(file, state_dir))
-                proof = prove(path, str(file), _sidecar_of(file))
-            else:
-                reference = verify.reference_of(source)
-                store = source.store(reference.place_url)
-                found = verify.select(store, reference, "", tell)
-                path = held.enter_context(verify.opened(store, found, (), tell))
-                proof = prove(path, found.name, found.sidecar)
-        yield path, proof
+    with naming(str(file), source.listing()):
+        opened = verify.open_local(file, Use.TRUST) if file.is_file() else verify.open_typed(source, Use.TRUST)
+    with opened:
+        yield opened.path, Proof.of(opened)
 
 
 def _pieces(file: Path, proof: Proof) -> Iterator[bytes]:

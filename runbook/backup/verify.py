@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import stat
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
@@ -26,19 +25,17 @@ from runbook.base.text import plural, size
 from runbook.model.snapshot_url import SEALED, Reference, about, parse_reference
 from runbook.planfile.locations import store_url
 from runbook.planfile.sources import through_store
-from runbook.runs.directory import state_dir
 from runbook.snapshots import choice_warnings, selection, server_token, upload
-from runbook.snapshots.download import Coming, bring
-from runbook.snapshots.foreign import choice, unpacking
-from runbook.snapshots.foreign.choice import Backup
-from runbook.snapshots.format import reader
+from runbook.snapshots.download import backup_of
+from runbook.snapshots.foreign import choice
 from runbook.snapshots.format.bolt import NotBolt
-from runbook.snapshots.format.content import Changed, Content
-from runbook.snapshots.format.integrity import SnapshotDamaged, SnapshotFacts, inspect_file
+from runbook.snapshots.format.content import Content
+from runbook.snapshots.format.integrity import SnapshotFacts
 from runbook.snapshots.format.trailer import NotASnapshot
+from runbook.snapshots.opening.flaws import Flawed, Use
+from runbook.snapshots.opening.opener import Download, Opened, open_snapshot
+from runbook.snapshots.opening.stored import Backup
 from runbook.snapshots.recovery import rebuild
-from runbook.snapshots.scratch import held, place
-from runbook.snapshots.sealing import Locked, Unsealable
 from runbook.snapshots.server_token import Token
 from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar, is_name
 from runbook.snapshots.stores.base import Entry, Store, StoreTrouble
@@ -63,6 +60,11 @@ class Proof:
     warnings: tuple[str, ...] = ()
     token_fits: bool = False
     bundle: Verdict | None = None
+
+    @staticmethod
+    def of(opened: Opened) -> Proof:
+        """Describe a snapshot that was opened for ``Use.TRUST``."""
+        return Proof(opened.name, opened.facts, opened.content, opened.sidecar is not None, opened.warnings())
 
     def document(self) -> dict[str, Any]:
         """The result for ``--output json``."""
@@ -94,43 +96,6 @@ class Proof:
         )
 
 
-def prove(path: Path, name: str, sidecar: Sidecar | None) -> Proof:
-    """Read a plain file completely and verify its trailer, database and keys, and the values in its sidecar.
-
-    Raises SnapshotDamaged, NotASnapshot if the file is intact but not the expected snapshot, OSError.
-    """
-    content = reader.begin(path)  # a separate process, in parallel with the hashing
-    shown = "" if name == str(path) else name
-    facts = inspect_file(path, sha256=sidecar.sha256 if sidecar else None, shown=shown)
-    try:
-        held_ = content.result()
-    except (NotBolt, Changed) as error:
-        raise NotASnapshot(f"{name}: it {error}") from error
-    if not held_.keys:
-        raise NotASnapshot(f"{name} is empty: it has no keys")
-    if held_.lacks:
-        raise NotASnapshot(f"{name} lacks {held_.lacks}: the member's database was damaged when it was taken")
-    differs = _agrees(name, facts, held_, sidecar) if sidecar else ()
-    warnings = facts.warnings() if shown == "" else ()  # the mode of a copy says nothing about the stored file
-    return Proof(name, facts, held_, sidecar is not None, (*warnings, *differs))
-
-
-def _agrees(name: str, facts: SnapshotFacts, content: Content, sidecar: Sidecar) -> tuple[str, ...]:
-    """Return differences from the sidecar as warnings. Raises NotASnapshot if the size or the revision differs.
-
-    The checksum already identifies the file. Object counts may differ, because the sidecar's come from a key listing
-    that omits some keys that are not Kubernetes objects.
-    """
-    for what, has, says in (("size", facts.size, sidecar.size), ("revision", facts.revision, sidecar.revision)):
-        if has != says:
-            raise NotASnapshot(f"{name}: its {what} is {has}, but its metadata file says {says}")
-    kinds = {*content.kinds, *sidecar.kinds} - {"other"} if sidecar.kinds else set()
-    pairs = [(kind, content.kinds.get(kind, 0), sidecar.kinds.get(kind, 0)) for kind in sorted(kinds)]
-    return tuple(
-        f"the snapshot has {has} {kind}, but its metadata file says {says}" for kind, has, says in pairs if has != says
-    )
-
-
 def verify(source: Source, tell: Tell, token: Token | None = None) -> Proof:
     """Verify a local file or a stored snapshot, and that a token fits it. A stored one's sidecar gets the result."""
     word = source.word
@@ -144,13 +109,28 @@ def verify(source: Source, tell: Tell, token: Token | None = None) -> Proof:
         with (
             marked_if_damaged(store, found, tell),
             _remembered(store, found.entry) as note,
-            opened(store, found, source.identities, tell) as path,
+            _open_stored(store, found, source.identities, tell, Use.TRUST) as opened,
         ):
-            proof = _with_token(prove(path, found.name, found.sidecar), path, token)
-            proof = _with_bundle(proof, store, found, source.identities, path)
+            proof = _with_token(Proof.of(opened), opened.path, token)
+            proof = _with_bundle(proof, store, found, source.identities, opened.path)
             note(proof.content)
     _noted(store, found, upload.rfc3339(datetime.now(UTC)), "", tell, proof.bundle)
     return proof
+
+
+def open_typed(source: Source, use: Use) -> Opened:
+    """Open what a command line names. Raises what :func:`naming` converts."""
+    if is_local_file(source.word):
+        return open_local(Path(source.word), use)
+    reference = reference_of(source)
+    store = source.store(reference.place_url)
+    found = select(store, reference, source.cluster, source.tell)
+    return _open_stored(store, found, source.identities, source.tell, use)
+
+
+def open_local(path: Path, use: Use) -> Opened:
+    """Open a local file. To be trusted, it must also match the sidecar beside it."""
+    return open_snapshot(path, use, sidecar=_sidecar_of(path) if use >= Use.TRUST else None)
 
 
 @contextlib.contextmanager
@@ -161,9 +141,9 @@ def marked_if_damaged(store: Store, found: selection.Found, tell: Tell) -> Itera
     """
     try:
         yield
-    except (NotASnapshot, Unsealable, SnapshotDamaged) as error:
-        if not isinstance(error, Locked) and getattr(error, "reason", "trailer") in _DAMAGE:
-            _noted(store, found, "", f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}: {error}".splitlines()[0], tell)
+    except Flawed as error:
+        if error.flaw.is_damage:
+            _noted(store, found, "", f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}: {error.flaw.found}", tell)
         raise
 
 
@@ -197,9 +177,9 @@ def _remembered(store: Store, entry: Entry | None) -> Iterator[Callable[[Content
 
     try:
         yield lambda content: keep(Reading.of(content))
-    except (unpacking.BadArchive, SnapshotDamaged) as error:
-        if getattr(error, "reason", "trailer") in _DAMAGE:
-            keep(Reading(why=error.found))
+    except Flawed as error:
+        if error.flaw.is_damage:
+            keep(Reading(why=error.flaw.found))
         raise
 
 
@@ -207,13 +187,9 @@ def _local(given: Path, token: Token | None) -> Proof:
     real, entry = Path(os.path.realpath(given)), None
     with contextlib.suppress(OSError):
         entry = Entry(real.name, real.stat().st_size, datetime.fromtimestamp(real.stat().st_mtime, UTC))
-    with _remembered(Files(real.parent), entry) as note, unpacking.plain(given, state_dir) as path:
-        proof = prove(path, str(given), _sidecar_of(given))
-        note(proof.content)
-        if path != given:  # the packed file's mode counts, and not that of the copy
-            facts = replace(proof.facts, world_readable=bool(given.stat().st_mode & stat.S_IROTH))
-            proof = replace(proof, facts=facts, warnings=(*facts.warnings(), *proof.warnings))
-        return _with_token(proof, path, token)
+    with _remembered(Files(real.parent), entry) as note, open_local(given, Use.TRUST) as opened:
+        note(opened.content)
+        return _with_token(Proof.of(opened), opened.path, token)
 
 
 def _with_token(proof: Proof, path: Path, token: Token | None) -> Proof:
@@ -239,10 +215,6 @@ def select(store: Store, reference: Reference, cluster: str, tell: Tell) -> sele
             if not reference.at:
                 other_backups.remember(one.backup, Reading(why=one.why))
     return found
-
-
-_DAMAGE = ("empty", "truncated", "altered", "no-trailer", "trailer", "not-bolt", "bolt", "sha256")
-"""Reasons of SnapshotDamaged that mean a damaged snapshot, not a problem on this machine."""
 
 
 def _noted(
@@ -309,13 +281,9 @@ def reference_of(source: Source) -> Reference:
     return reference
 
 
-@contextlib.contextmanager
-def opened(store: Store, found: selection.Found, identities: Sequence[Any], tell: Tell) -> Iterator[Path]:
-    """Fetch a stored snapshot into a temporary plain file. Raises StoreTrouble, Unsealable, Refused, OSError."""
+def _open_stored(store: Store, found: selection.Found, identities: Sequence[Any], tell: Tell, use: Use) -> Opened:
     tell(f"fetching {found.name} from {store.url}: {size(found.size)}")
-    with held(found.plain_size, state_dir) as (file, path):
-        bring(store, found, identities, file, place(), Coming(found.name, found.size))
-        yield path
+    return open_snapshot(backup_of(store, found), use, name=found.name, download=Download(identities))
 
 
 @contextlib.contextmanager
@@ -325,8 +293,8 @@ def naming(word: str, listing: str) -> Iterator[None]:
     with translate_errors([look]):
         try:
             yield
-        except SnapshotDamaged as error:
-            if "://" in word:
+        except Flawed as error:
+            if not is_local_file(word):
                 error.next = (look,)
             raise
         except OSError as error:

@@ -21,11 +21,12 @@ from runbook.discovery.output_file import NO_PLAN
 from runbook.model.network_address import url_address
 from runbook.model.plan import ApiServer, FreshHosts
 from runbook.planfile.builder import snapshot_of
-from runbook.snapshots import scratch
-from runbook.snapshots.download import UNAVAILABLE, Coming, bring, located
+from runbook.snapshots.download import UNAVAILABLE, backup_of, located
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.objects.index import Index, Wanted
 from runbook.snapshots.objects.nodes import nodes_in
+from runbook.snapshots.opening.flaws import Use
+from runbook.snapshots.opening.opener import Download, open_snapshot
 from runbook.snapshots.recovery.rebuild import opened
 from runbook.snapshots.sealing import Locked
 from runbook.supervisors.kubeadm import control_plane, needs
@@ -60,10 +61,9 @@ def read(url: str, again: str) -> Backup:
         )
     try:
         store, found = located(source.source)
-        keys = age_keys.of_environment()
-        with scratch.room(found.plain_size) as file:
-            unpacked = bring(store, found, keys, file, scratch.place(), Coming(found.name, found.size))
-            bundle = for_new_machines(store, found, file, unpacked.files, _keys_for)
+        download = Download(age_keys.of_environment())
+        with open_snapshot(backup_of(store, found), Use.READ, download=download) as copy, copy.path.open("rb") as file:
+            bundle = for_new_machines(store, found, file, copy.unpacked.files, _keys_for)
             plane = control_plane.of(bundle)
             if obstacles := "; ".join(plane.obstacles()):
                 raise ParseError(f"the manifests in {bundle.name} do not work on other machines: {obstacles}")

@@ -26,7 +26,8 @@ from runbook.planfile.locations import snapshot_url
 from runbook.planfile.sources import through_store, url_of
 from runbook.snapshots.format.bolt import Database, NotBolt
 from runbook.snapshots.format.file_kind import unpacking
-from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_once
+from runbook.snapshots.opening.flaws import Use
+from runbook.snapshots.opening.opener import open_snapshot
 from runbook.survey.facts.snapshot import Source
 
 MOST = 100
@@ -248,7 +249,7 @@ def _usage(word: str, fault: str, means: str, next_: str) -> UsageError:
 
 
 def source(wanted: Named) -> Source:
-    """Read a local snapshot once, completely. Raises SnapshotDamaged (exit code 3) if it is unusable.
+    """Read a local snapshot once, completely. Raises Flawed (exit code 3) if it is unusable.
 
     For a snapshot in a store, read only the sidecar, if the store answers.
     """
@@ -258,14 +259,6 @@ def source(wanted: Named) -> Source:
         return Source()
     path = Path(wanted.path)
     url = f"file://{quote(wanted.path)}"
-    try:
-        facts = inspect_once(path)
-    except SnapshotDamaged as error:
-        if error.reason != "no-trailer":
-            raise
-        facts = inspect_once(path, allow_missing_trailer=True)
-    found = Source(url, facts.sha256, facts.revision, raw=not facts.has_trailer, members=members(path), size=facts.size)
-    warnings = list(facts.warnings(trailer=False))
-    if not facts.has_trailer:
-        warnings.append(f"{path} {stored_snapshot.RAW}")
-    return replace(found, damage="; ".join(warnings))
+    with open_snapshot(path, Use.READ) as opened:
+        facts, damage = opened.facts, "; ".join(opened.warnings())
+        return Source(url, facts.sha256, facts.revision, not facts.has_trailer, members(path), damage, size=facts.size)

@@ -26,9 +26,9 @@ from runbook.model.recovery_url import FRESHEST
 from runbook.planfile.builder import snapshot_of
 from runbook.snapshots import scratch
 from runbook.snapshots.download import UNAVAILABLE, downloaded
-from runbook.snapshots.foreign import choice
 from runbook.snapshots.format.reader import beside
 from runbook.snapshots.objects.nodes import nodes_in
+from runbook.snapshots.opening import held_copy
 from runbook.snapshots.recovery.disks import HostDisk
 
 _Nodes = tuple[KubeNode, ...]
@@ -99,7 +99,7 @@ def _source(seen: Sequence[HostSurvey], url: str) -> tuple[list[tuple[str, _Read
     source = source.base if source and source.recovery else source
     if source is None:
         return [], []
-    if source.store or choice.is_kept(source.source):
+    if source.store or held_copy.named(source.source):
         return [], [(source.source, partial(_in_store, source.source, prefix))]
     if source.node:
         hosts = [s for s in seen if s.name == source.node]

@@ -16,8 +16,12 @@ from runbook.model.recovery_url import parse_recovery, snapshot_part
 from runbook.model.snapshot_url import Reference, is_reference, parse_reference
 from runbook.snapshots import catalogue
 from runbook.snapshots.foreign import choice, names
-from runbook.snapshots.foreign.choice import Backup, Choice, Intact
+from runbook.snapshots.foreign.choice import Choice, Intact
 from runbook.snapshots.format.reader import beside
+from runbook.snapshots.opening import held_copy
+from runbook.snapshots.opening.flaws import Use
+from runbook.snapshots.opening.opener import Download, open_snapshot
+from runbook.snapshots.opening.stored import Backup
 from runbook.snapshots.selection import NoneFits, find
 from runbook.snapshots.stores.base import NO_DIRECTORY, Store, StoreTrouble
 from runbook.snapshots.stores.host import HostFiles
@@ -26,7 +30,6 @@ from runbook.survey.facts.snapshot import Source, StoreState
 
 STORE_TIMEOUT = 20.0
 """Seconds to wait for a store's list; a plan can be written without it."""
-RAW = "has no checksum at its end: `run` refuses it unless spec.snapshot.allowMissingTrailer is true"
 
 
 @contextlib.contextmanager
@@ -133,12 +136,13 @@ def read(source: Source, seen: Sequence[HostSurvey]) -> Source:
             found = find(store, reference, datetime.now(UTC))
             if not found.entry:
                 return source
-            intact = choice.opened(Backup(store, found.entry))
+            backup = Backup(store, found.entry)
+            intact = Intact(backup, open_snapshot(backup, Use.READ, download=Download(may_be_anything=True)))
     except NoneFits as error:
         raise Refused(str(error), reference="snapshot-invalid") from error
     except (StoreTrouble, OSError) as error:
         return replace(source, damage=f"{source.url} was not checked: {error}")
-    choice.also_known_as(source.url)
+    held_copy.also_known_as(backup.place, source.url)
     made = replace(source_of(intact, found.chosen or Choice(intact)), url=source.url, store=source.store)
     if reference.name:
         return made
@@ -150,14 +154,12 @@ def read(source: Source, seen: Sequence[HostSurvey]) -> Source:
 
 def source_of(intact: Intact, chosen: Choice) -> Source:
     """Return the source that names exactly this backup."""
-    facts = intact.facts
-    warnings = [*(one.saw for one in chosen.warnings()), *facts.warnings(trailer=False)]
-    if not facts.has_trailer:
-        warnings.append(f"{intact.url} {RAW}")
+    facts = intact.opened.facts
+    warnings = [*(one.saw for one in chosen.warnings()), *intact.opened.warnings()]
     members = tuple(Written(m.name, m.peer_urls, ()) for m in intact.content.members)
-    hints = ("sha256 is that of the unpacked snapshot",) if intact.unpacked.packing else ()
+    hints = ("sha256 is that of the unpacked snapshot",) if intact.opened.unpacked.packing else ()
     return Source(
-        intact.url,
+        intact.opened.url,
         facts.sha256,
         facts.revision,
         not facts.has_trailer,

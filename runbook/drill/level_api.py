@@ -17,11 +17,11 @@ from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.drill import api_objects
 from runbook.drill.record import Record
 from runbook.drill.sandbox import LOOPBACK, ProgramFailed, Sandbox, free_ports
-from runbook.drill.snapshot import Verified
 from runbook.lab.guest.jsonhttp import Client
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import OwnCheck
 from runbook.snapshots.objects.encryption import providers_in
+from runbook.snapshots.opening.opener import Opened
 
 FLAGS = (
     *("--etcd-cafile=ca.crt", "--etcd-certfile=tls.crt", "--etcd-keyfile=tls.key", "--etcd-compaction-interval=0"),
@@ -82,7 +82,7 @@ def start(
     return url
 
 
-def prove(box: Sandbox, client: Client, drill: Drill, snapshot: Verified, record: Record) -> None:
+def prove(box: Sandbox, client: Client, drill: Drill, snapshot: Opened, record: Record) -> None:
     """Read every kind and the plan's objects, ask for permissions, and run the plan's own checks."""
     encrypted = {found.kind for found in snapshot.content.encrypted}
     locked = set() if drill.encryption_config else encrypted

@@ -19,7 +19,6 @@ from runbook.base.text import duration, plural
 from runbook.drill.level_data import QUOTA, RESTORE, differences, kinds
 from runbook.drill.record import Json, Record
 from runbook.drill.sandbox import RUNBOOK, Sandbox
-from runbook.drill.snapshot import Verified
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from runbook.lab.fill import etcd_of
@@ -32,13 +31,14 @@ from runbook.procedures.registry import for_plan
 from runbook.procedures.replay import replay
 from runbook.runs import journal
 from runbook.runs.run_state import at
+from runbook.snapshots.opening.opener import Opened
 
 LARGE = 1 << 30
 """Bytes: half of etcd's default quota."""
 KEYS = "/etc/kubernetes/pki/encryption.yaml"
 
 
-def prove(box: Sandbox, drill: Drill, programs: Path, snapshot: Verified, record: Record) -> None:
+def prove(box: Sandbox, drill: Drill, programs: Path, snapshot: Opened, record: Record) -> None:
     """Boot a lab with the etcd in the directory ``programs``, and restore. Raises Refused and Unavailable."""
     nodes = drill.nodes or len(snapshot.content.members) or 1
     try:
@@ -57,7 +57,7 @@ def prove(box: Sandbox, drill: Drill, programs: Path, snapshot: Verified, record
     lab.in_operator(lambda: _compare(lab, snapshot, record))
 
 
-def disk_for(snapshot: Verified) -> str:
+def disk_for(snapshot: Opened) -> str:
     """Return the size of each host's disk, in bytes."""
     return str((6 << 30) + 3 * snapshot.path.stat().st_size)
 
@@ -142,7 +142,7 @@ def _figures(file: Path) -> Json:
     }
 
 
-def _compare(lab: Lab, snapshot: Verified, record: Record) -> None:
+def _compare(lab: Lab, snapshot: Opened, record: Record) -> None:
     """Ask each member itself, at the revision that the restore gave the snapshot."""
     revision = snapshot.content.revision + Cluster().bump_revision
     for host in lab.nodes:

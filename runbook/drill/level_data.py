@@ -13,12 +13,12 @@ from runbook.base.errors import Refused
 from runbook.base.text import plural
 from runbook.drill.record import Record
 from runbook.drill.sandbox import LOOPBACK, ProgramFailed, Sandbox, free_ports
-from runbook.drill.snapshot import Verified
 from runbook.lab.guest.etcdkv import Etcd, EtcdError, b64, end_of
 from runbook.lab.guest.jsonhttp import Client
 from runbook.snapshots.format.content import named
 from runbook.snapshots.format.hashkv import hashkv
 from runbook.snapshots.format.tally import place_of, plain
+from runbook.snapshots.opening.opener import Opened
 
 RESTORE, REQUEST = 1800.0, 120.0
 """Time limits in seconds."""
@@ -27,7 +27,7 @@ REGISTRY = b"/registry/"
 _TLS = ("cert-file=tls.crt", "key-file=tls.key", "trusted-ca-file=ca.crt", "client-cert-auth")
 
 
-def prove(box: Sandbox, tls: ssl.SSLContext, program: Path, snapshot: Verified, record: Record) -> str:
+def prove(box: Sandbox, tls: ssl.SSLContext, program: Path, snapshot: Opened, record: Record) -> str:
     """Restore, serve and compare. Return the URL of etcd, which keeps running. Raises Refused and Unavailable."""
     member = ["--data-dir=data", "--name=default"]
     try:
@@ -48,7 +48,7 @@ def prove(box: Sandbox, tls: ssl.SSLContext, program: Path, snapshot: Verified, 
     return url
 
 
-def _unblock(box: Sandbox, etcdctl: Path, url: str, snapshot: Verified, record: Record) -> None:
+def _unblock(box: Sandbox, etcdctl: Path, url: str, snapshot: Opened, record: Record) -> None:
     """Do in the copy what a responder must do by hand in a real restore, and warn about it."""
     access = [f"--endpoints={url}", "--cacert=ca.crt", "--cert=tls.crt", "--key=tls.key"]
     content = snapshot.content
@@ -62,7 +62,7 @@ def _unblock(box: Sandbox, etcdctl: Path, url: str, snapshot: Verified, record: 
             record.note(words[0], "warned", f"a real restore halts until you type `etcdctl {' '.join(words)}`")
 
 
-def _compare(etcd: Etcd, snapshot: Verified, record: Record) -> None:
+def _compare(etcd: Etcd, snapshot: Opened, record: Record) -> None:
     """Everything is read at the snapshot's revision, because etcd soon deletes the keys of expired leases."""
     try:
         served = etcd.call("/v3/maintenance/hashkv", {"revision": snapshot.revision})

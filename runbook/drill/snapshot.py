@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import secrets
-from dataclasses import dataclass
+from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import IO, Any
@@ -19,15 +20,15 @@ from runbook.model.drill_plan import Drill
 from runbook.model.plan import Recovery
 from runbook.model.snapshot_url import Reference
 from runbook.snapshots import catalogue, scratch
-from runbook.snapshots.download import Coming, bring
+from runbook.snapshots.download import backup_of
 from runbook.snapshots.followed import restoring
 from runbook.snapshots.foreign import choice, names
-from runbook.snapshots.foreign.unpacking import Unpacked
-from runbook.snapshots.format import content
-from runbook.snapshots.format.bolt import NotBolt
-from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_file
+from runbook.snapshots.opening import flaws
+from runbook.snapshots.opening.flaws import Flawed, Use
+from runbook.snapshots.opening.held_copy import HeldCopy
+from runbook.snapshots.opening.opener import Download, Opened, open_snapshot
 from runbook.snapshots.provenance import is_signed
-from runbook.snapshots.sealing import Locked, Unsealable
+from runbook.snapshots.sealing import Locked
 from runbook.snapshots.selection import Found, NoneFits, find, refuse_gap
 from runbook.snapshots.sidecar import Sidecar, cluster_of
 from runbook.snapshots.stores.base import Store
@@ -39,19 +40,6 @@ IDLE = 3600.0
 """Seconds. A working cluster renews its Leases every few seconds."""
 
 
-@dataclass(frozen=True)
-class Verified:
-    """A plain, intact snapshot on this machine."""
-
-    path: Path
-    content: content.Content
-
-    @property
-    def revision(self) -> int:
-        """The revision that etcd starts at. A compaction removes the last entry if that is a deletion."""
-        return max(self.content.revision, self.content.compacted)
-
-
 def identities(drill: Drill) -> list[Any]:
     """Return the keys that decrypt snapshots. Raises UsageError."""
     file = drill.identity_file or os.environ.get(IDENTITY)
@@ -61,7 +49,23 @@ def identities(drill: Drill) -> list[Any]:
         raise UsageError(f"cannot use the private keys in {file}: {error}", reference="identity-invalid") from error
 
 
-def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record: Record) -> Verified:
+@contextlib.contextmanager
+def _by_kind() -> Iterator[None]:
+    """Give some flaws a reference of their own, by which monitoring tells them apart."""
+    try:
+        yield
+    except Locked as error:
+        raise Refused(str(error), reference="snapshot-locked") from error
+    except Flawed as error:
+        if error.flaw.id in ("empty", flaws.NO_KEYS, flaws.NO_OBJECTS):
+            raise Refused(error.message, reference="snapshot-empty") from error
+        if error.flaw.id == "truncated":
+            raise Refused(error.message, reference="snapshot-truncated") from error
+        raise
+
+
+@_by_kind()
+def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record: Record) -> Opened:
     """Put the plain snapshot into ``directory``. Raises Refused for a bad backup, StoreTrouble, and OSError."""
     if drill.follow and (drill.until or not choice.listed(store)):
         return _followed(drill, store, keys, directory, record)
@@ -72,16 +76,18 @@ def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record:
     path = directory / "snapshot.db"
     with record.phase("fetch"):
         with _new(path, found.plain_size) as file:
-            unpacked = _fetch(store, found, keys, file)
-        if unpacked.packing:
-            record.snapshot |= {"stored_sha256": unpacked.sha256, "bytes": path.stat().st_size}
+            download, wanted = Download(keys, into=HeldCopy(file, path)), tuple(drill.wanted.values())
+            backup = backup_of(store, found)
+            opened = open_snapshot(backup, Use.IDENTIFY, name=found.name, wanted=wanted, download=download)
+        if opened.unpacked.packing:
+            record.snapshot |= {"stored_sha256": opened.unpacked.sha256, "bytes": path.stat().st_size}
             scratch.require_room(str(directory.parent), path.stat().st_size + scratch.RESERVE)
     with record.phase("verify"):
-        verified = _verified(drill, path, found, record)
+        verified = _verified(opened, record)
     bundle.judge(store, found.sidecar, keys, verified.path, verified.content, record)
     # A file without a sidecar has only the time of its last copy, which says nothing about its data.
     renewed = verified.content.renewed
-    taken = found.taken if found.sidecar else datetime.fromtimestamp(renewed, UTC) if renewed else None
+    taken = found.taken if found.sidecar else verified.last_write
     if taken:
         _not_ahead(found.name, taken)
         if renewed and (idle := taken.timestamp() - renewed) > IDLE:
@@ -106,16 +112,7 @@ def _new(path: Path, octets: int) -> IO[bytes]:
     return open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb")
 
 
-def _fetch(store: Store, found: Found, keys: list[Any], file: IO[bytes]) -> Unpacked:
-    try:
-        return bring(store, found, keys, file, scratch.place(), Coming(found.name, found.size))
-    except Locked as error:
-        raise Refused(str(error), reference="snapshot-locked") from error
-    except Unsealable as error:
-        raise Refused(f"{found.name}: {error}", reference="snapshot-altered") from error
-
-
-def _followed(drill: Drill, store: Store, keys: list[Any], directory: Path, record: Record) -> Verified:
+def _followed(drill: Drill, store: Store, keys: list[Any], directory: Path, record: Record) -> Opened:
     """Build the snapshot from a followed log. The end of that log decides the RPO."""
     with record.phase("select"):
         try:
@@ -129,8 +126,9 @@ def _followed(drill: Drill, store: Store, keys: list[Any], directory: Path, reco
             found = _accepted(drill, store, base.sidecar.name, record)
             log = restoring.StoredLog(base, keys, drill.signed_by)
             try:
-                with scratch.room(3 * found.plain_size) as file:
-                    _fetch(store, found, keys, file)
+                scratch.require_room(scratch.place(), 3 * found.plain_size)
+                opened = open_snapshot(backup_of(store, found), Use.IDENTIFY, name=found.name, download=Download(keys))
+                with opened, opened.path.open("rb") as file:
                     account = log.build(file, Recovery(until=drill.until), out)
                 break
             except Refused as error:
@@ -147,7 +145,7 @@ def _followed(drill: Drill, store: Store, keys: list[Any], directory: Path, reco
     record.snapshot |= {"name": name, "taken": rfc3339(end), "bytes": path.stat().st_size}
     record.rpo = max(0, round((record.began - end).total_seconds()))
     with record.phase("verify"):
-        verified = _verified(drill, path, Found(name), record)
+        verified = _verified(open_snapshot(path, Use.IDENTIFY, name=name, wanted=tuple(drill.wanted.values())), record)
     bundle.judge(store, found.sidecar, keys, verified.path, verified.content, record)
     return verified
 
@@ -236,21 +234,12 @@ def _not_ahead(name: str, taken: datetime) -> None:
         raise Refused(f"{name} is dated {utc(taken)}, in the future", reference="snapshot-from-future")
 
 
-def _verified(drill: Drill, path: Path, found: Found, record: Record) -> Verified:
-    try:
-        facts = inspect_file(path, sha256=found.sha256 or None, shown=found.name)
-        record.snapshot["sha256"] = facts.sha256
-        verified = Verified(path, content.read(path, drill.wanted.values()))
-    except NotBolt as error:
-        raise Refused(f"{found.name} {error}", reference="snapshot-invalid") from error
-    except SnapshotDamaged as error:
-        if error.reason == "empty":
-            raise Refused(error.message, reference="snapshot-empty") from error
-        if error.reason == "truncated":
-            raise Refused(error.message, reference="snapshot-truncated") from error
-        raise
-    if not (objects := verified.content.objects):
-        raise Refused(f"{found.name} contains no Kubernetes objects", reference="snapshot-empty")
-    record.snapshot |= {"revision": verified.revision, "kinds": dict(verified.content.kinds)}
-    record.note("intact", "passed", f"{found.name} is intact: {size(facts.size)}, {plural(objects, 'object')}")
-    return verified
+def _verified(opened: Opened, record: Record) -> Opened:
+    record.snapshot["sha256"] = opened.facts.sha256
+    opened.require(Use.DRILL)
+    record.snapshot |= {"revision": opened.revision, "kinds": dict(opened.content.kinds)}
+    objects = plural(opened.content.objects, "object")
+    record.note("intact", "passed", f"{opened.name} is intact: {size(opened.facts.size)}, {objects}")
+    for flaw in opened.flaws:
+        record.note(flaw.id, "warned", f"{opened.name}: {flaw.found}")
+    return opened

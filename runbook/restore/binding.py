@@ -22,7 +22,8 @@ from runbook.model.step import Command, RunInputs
 from runbook.model.transport import Hosts
 from runbook.procedures.file_digest import DIGEST
 from runbook.restore.repair_hosts import require_needed
-from runbook.snapshots.format.integrity import inspect_source
+from runbook.snapshots.opening.flaws import Use
+from runbook.snapshots.opening.opener import open_snapshot
 from runbook.view.progress import waiting
 
 
@@ -70,7 +71,7 @@ def preview_binding(plan: Plan) -> tuple[RunInputs, str]:
         return bound, f"{which}; the run will determine its SHA-256 and check it first"
     if not _there(source.path):
         return bound, f"{source.path} does not exist yet; the run will determine its SHA-256 and check it first"
-    facts = inspect_source(source)
+    facts = open_snapshot(source, Use.IDENTIFY).facts
     return replace(bound, sha256=facts.sha256), f"{facts.size} bytes, revision {facts.revision}"
 
 
@@ -115,7 +116,7 @@ def full_binding(plan: Plan, bound: RunInputs, hosts_of: Callable[[RunInputs], H
     if bound.known or not isinstance(plan, RestorePlan):
         return bound
     if plan.snapshot.fetched:
-        return replace(bound, sha256=inspect_source(plan.snapshot).sha256)
+        return replace(bound, sha256=open_snapshot(plan.snapshot, Use.IDENTIFY).facts.sha256)
     if plan.snapshot.node is None:
         raise Refused(
             f"spec.snapshot.from: {plan.snapshot.path} does not exist",

@@ -24,8 +24,9 @@ from runbook.model.step import Target
 from runbook.runs.run_state import RECOVERED, RunState
 from runbook.snapshots import changes, scratch
 from runbook.snapshots.changes import Changes
-from runbook.snapshots.copying import held_copy
-from runbook.snapshots.format.integrity import inspect_source
+from runbook.snapshots.opening import held_copy
+from runbook.snapshots.opening.flaws import Use
+from runbook.snapshots.opening.opener import open_snapshot
 from runbook.snapshots.recovery import at_the_stop
 from runbook.snapshots.recovery.account import SALVAGED
 from runbook.snapshots.recovery.disks import HostDisk
@@ -95,7 +96,7 @@ def _snapshot(n: Target, disk: HostDisk, held: contextlib.ExitStack) -> IO[bytes
     source = n.plan.restore.snapshot
     here = not source.node and (source.fetched or not source.supplied)
     with contextlib.suppress(RunbookError, OSError):
-        if here and inspect_source(source).sha256 == n.bound.sha256:
+        if here and open_snapshot(source, Use.IDENTIFY).facts.sha256 == n.bound.sha256:
             return held.enter_context(source.path.open("rb"))
     if path := held_copy.path_of(n.bound.sha256):
         return held.enter_context(path.open("rb"))

@@ -23,8 +23,9 @@ from runbook.restore import snapshot_supply
 from runbook.runs.directory import state_dir
 from runbook.snapshots import scratch
 from runbook.snapshots.changes import VERBS
-from runbook.snapshots.format.integrity import inspect_file
 from runbook.snapshots.objects.encryption import EncryptionKey, decrypt, keys_in
+from runbook.snapshots.opening.flaws import Use
+from runbook.snapshots.opening.opener import open_snapshot
 from runbook.snapshots.recovery.disks import HostDisk
 from runbook.supervisors.kubeadm.needs import encryption_file
 
@@ -66,11 +67,18 @@ def built(
         notes = [*map(vars, made.warnings), *(json.loads(made.account)["notes"] if made.account else ())]
         warnings = {note["saw"]: note["id"] for note in notes if note["do"] and note["id"] not in VERBS}
         path = made.path if made.supplied else _plain_file(plan, held)
+        if not made.recovery:  # a recovery has verified what it has built, and its notes say what is missing
+            try:
+                opened = held.enter_context(open_snapshot(path, Use.READ, name=made.shown))
+            except OSError as error:
+                raise Refused(f"{source.source}: {error}", reference="snapshot-unavailable") from error
+            path = opened.path
+            warnings |= {flaw.text(opened.name): flaw.id for flaw in opened.flaws}
         yield Copy(path, warnings, partial(_bundled_keys, replace(plan, snapshot=made)))
 
 
 def _plain_file(plan: RestorePlan, held: contextlib.ExitStack) -> Path:
-    """Return a verified file on this machine for a snapshot that is in no store."""
+    """Return a file on this machine for a snapshot that is in no store."""
     source = plan.snapshot
     try:
         if source.node:
@@ -82,7 +90,6 @@ def _plain_file(plan: RestorePlan, held: contextlib.ExitStack) -> Path:
             path = source.path
     except (OSError, SourceTrouble) as error:
         raise Refused(f"{source.source}: {error}", reference="snapshot-unavailable") from error
-    inspect_file(path, allow_missing_trailer=True, shown=source.source)
     return path
 
 

@@ -18,8 +18,9 @@ from runbook.restore.host_keys import keys_of
 from runbook.runs import directory as runs
 from runbook.snapshots import scratch
 from runbook.snapshots.followed.restoring import StoredLog
-from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_open, inspect_source
 from runbook.snapshots.format.reader import beside
+from runbook.snapshots.opening.flaws import Flawed, Use
+from runbook.snapshots.opening.opener import open_snapshot
 from runbook.snapshots.recovery import kept_history, sources
 from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.disks import CopiedDisk, HostDisk, host_disks
@@ -49,7 +50,7 @@ def built(
         )
     else:
         if base and not base.node:
-            beside(lambda: inspect_source(base))
+            beside(lambda: open_snapshot(base, Use.IDENTIFY))
         enter_lab(plan)
         nodes = [Target(plan, RunInputs(), node) for node in plan.members]
 
@@ -68,11 +69,13 @@ def built(
 
 def _on_snapshot(base: Snapshot, disks: Sequence[HostDisk], how: Recovery, out: IO[bytes]) -> RecoveryReport:
     if not base.node:
-        inspect_source(base)  # waits for the verification that `built` has started
+        open_snapshot(base, Use.IDENTIFY)  # waits for the verification that `built` has started
     with scratch.room(0) if base.node else base.path.open("rb") as file:
         if base.node:
             next(disk for disk in disks if disk.name == base.node).download(str(base.path), file)
-            inspect_open(base.path, file.fileno(), allow_missing_trailer=base.allow_missing_trailer, sha256=base.sha256)
+            open_snapshot(
+                file, Use.IDENTIFY, name=str(base.path), allow_raw=base.allow_missing_trailer, sha256=base.sha256
+            )
         return sources.from_snapshot(file, disks, how, out)
 
 
@@ -91,9 +94,9 @@ def from_a_host(plan: RestorePlan, bound: RunInputs, held: contextlib.ExitStack)
     def fetch() -> bool:
         enter_lab(plan)
         for n in (Target(plan, bound, node) for node in plan.members):
-            with contextlib.suppress(SourceTrouble, SnapshotDamaged), contextlib.closing(HostDisk(n)) as disk:
+            with contextlib.suppress(SourceTrouble, Flawed), contextlib.closing(HostDisk(n)) as disk:
                 disk.download(str(bound.back.snapshot(n.run_dir)), out)
-                inspect_open(path, out.fileno(), allow_missing_trailer=False, sha256=bound.sha256)
+                open_snapshot(out, Use.IDENTIFY, sha256=bound.sha256)
                 return True
         return False
 

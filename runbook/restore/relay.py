@@ -14,8 +14,8 @@ from runbook.hosts.connection import Link
 from runbook.hosts.upload import SourceTrouble
 from runbook.model.plan import Plan
 from runbook.model.step import Action, Upload
-from runbook.snapshots.copying import held_copy
 from runbook.snapshots.copying.host_files import HostFiles
+from runbook.snapshots.opening import held_copy
 
 
 def relayed(plan: Plan, actions: Mapping[str, Sequence[Action]]) -> dict[str, list[Action]]:

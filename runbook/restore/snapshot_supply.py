@@ -38,16 +38,18 @@ from runbook.model.step import Effect, RunInputs
 from runbook.model.transport import Claim
 from runbook.planfile.sources import packed_on_its_node
 from runbook.restore import kept_moment, recovered_snapshot
-from runbook.runs import directory as runs
 from runbook.runs.run_state import FOUND, RECOVERED
-from runbook.snapshots import bundles, catalogue, choice_warnings, scratch
+from runbook.snapshots import bundles, catalogue, choice_warnings
 from runbook.snapshots.copying import shared_copy
-from runbook.snapshots.download import Coming, bring
+from runbook.snapshots.download import backup_of
 from runbook.snapshots.followed import restoring
 from runbook.snapshots.foreign import choice
 from runbook.snapshots.format import file_kind
 from runbook.snapshots.format.bolt import NotBolt
-from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_source
+from runbook.snapshots.opening import flaws
+from runbook.snapshots.opening.flaws import Flawed, Use
+from runbook.snapshots.opening.opener import Download, open_snapshot
+from runbook.snapshots.opening.stored import Coming
 from runbook.snapshots.provenance import is_signed
 from runbook.snapshots.recovery.early_copy import COMPACTED
 from runbook.snapshots.sealing import Unsealable
@@ -114,7 +116,7 @@ def _described(found: Found) -> str:
         written = "taken" if sidecar else "written"
         words.insert(0, f"{written} {utc(found.taken)} ({aged(found.taken, datetime.now(UTC))})")
     if found.chosen and found.chosen.chosen:
-        return ", ".join([*words, f"not made by runbook, intact, revision {found.chosen.chosen.facts.revision}"])
+        return ", ".join([*words, f"not made by runbook, intact, revision {found.chosen.chosen.opened.facts.revision}"])
     if sidecar is None:
         return ", ".join([*words, "not made by runbook, not checked yet"])
     verified = f"verified {utc(datetime.fromisoformat(sidecar.verified))}" if sidecar.verified else "never verified"
@@ -261,11 +263,11 @@ class Supply:
         source, account = plan.snapshot, self.past.header.get(RECOVERED, {})
         with _building():
             found = kept_moment.reopened(plan, self._held, self.past.run)
-            if not found or inspect_source(found.snapshot).sha256 != self.sha256:
+            if not found or open_snapshot(found.snapshot, Use.IDENTIFY).facts.sha256 != self.sha256:
                 found = recovered_snapshot.from_a_host(plan, RunInputs(self.past.run, self.sha256), self._held)
         if not found:
             found = _fetched(replace(plan, snapshot=recovered_snapshot.pinned(source, account)), self._held, stream)
-        if inspect_source(found.snapshot).sha256 != self.sha256:
+        if open_snapshot(found.snapshot, Use.IDENTIFY).facts.sha256 != self.sha256:
             back = NextStep(f"runbook rollback {self.past.run}", "then start a new run")
             raise SnapshotUnavailable("the members' data has changed since the run began", "start a new run", (back,))
         own = replace(source, path=found.snapshot.path, account=json.dumps(account), bundle=found.snapshot.bundle)
@@ -361,8 +363,10 @@ def _translate_errors(place: StoreLocation, name: str = "", opened: str = "") ->
         yield
     except StoreTrouble as error:
         raise SnapshotUnavailable(error.what, error.do, another if isinstance(error, NoneFits) else ()) from error
-    except SnapshotDamaged as error:
-        raise SnapshotUnavailable(error.message, "nothing was sent to any host", another) from error
+    except Flawed as error:
+        is_of_an_archive = error.flaw.id in (error.reference, flaws.NO_SNAPSHOT)
+        reference = error.reference if is_of_an_archive else ""
+        raise SnapshotUnavailable(error.message, "nothing was sent to any host", another, reference) from error
     except Refused as error:
         raise SnapshotUnavailable(error.message, "nothing was sent to any host", another, error.reference) from error
     except NotBolt as error:
@@ -443,12 +447,17 @@ def _fetched(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO | Non
     identities, opened = _identities(source, found, where)
     coming = Coming(f"fetching {where}", found.size)
     with _translate_errors(source.store, found.name, opened):
-        file, path = held.enter_context(scratch.held(found.plain_size, runs.state_dir))
-        mine = replace(source, path=path, name=found.name, fingerprints=_fingerprints(found))
-        mine = replace(mine, warnings=_warnings(store, source, found))
+        warnings = _warnings(store, source, found)
         with waiting.notices(stream, lambda: str(coming)) if stream else contextlib.nullcontext():
-            unpacked = bring(store, found, identities, file, scratch.place(), coming)
-            facts = inspect_source(mine)
+            copy = open_snapshot(
+                backup_of(store, found),
+                Use.IDENTIFY,  # the checks report the other flaws, together with all else
+                sha256=source.sha256 or None,
+                allow_raw=source.allow_missing_trailer,
+                download=Download(identities, coming),
+            )
+        held.enter_context(copy)
+        mine = replace(source, path=copy.path, name=found.name, fingerprints=_fingerprints(found), warnings=warnings)
         if not (found.sidecar or parse_reference(source.source).name):
             mine = replace(mine, by_date=where)
         if plan.fresh_hosts:
@@ -456,11 +465,12 @@ def _fetched(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO | Non
             def keys_for(name: str) -> list[Any]:
                 return identities or _keys(source, name, "")[0]
 
-            bundle = for_new_machines(
-                store, found, file, unpacked.files, keys_for, source.signed_by, plan.rebuild.files
-            )
+            with copy.path.open("rb") as file:
+                bundle = for_new_machines(
+                    store, found, file, copy.unpacked.files, keys_for, source.signed_by, plan.rebuild.files
+                )
             mine = replace(mine, bundle=bundle)
-    _same(where, facts.sha256, bound)
+    _same(where, copy.facts.sha256, bound)
     return replace(plan, snapshot=mine)
 
 

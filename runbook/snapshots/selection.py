@@ -16,8 +16,9 @@ from runbook.base.text import duration, utc
 from runbook.model.snapshot_url import PACKED, SEALED, Reference
 from runbook.snapshots import catalogue, cluster_names
 from runbook.snapshots.foreign import choice, names
-from runbook.snapshots.foreign.choice import Backup, Choice, Intact
+from runbook.snapshots.foreign.choice import Choice, Intact
 from runbook.snapshots.format.content import Content
+from runbook.snapshots.opening.stored import Backup
 from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar, is_name
 from runbook.snapshots.stores.base import Entry, NotThere, Store, StoreTrouble
 

@@ -20,8 +20,9 @@ from runbook.discovery.observations import HostSurvey
 from runbook.model.step import Target
 from runbook.model.transport import Hosts
 from runbook.snapshots.foreign import belonging, choice, names
-from runbook.snapshots.foreign.choice import Backup, Choice, Intact
+from runbook.snapshots.foreign.choice import Choice, Intact
 from runbook.snapshots.format.content import Content
+from runbook.snapshots.opening.stored import Backup
 from runbook.snapshots.recovery.disks import Disk
 from runbook.snapshots.selection import newest_good
 from runbook.snapshots.stores.base import NUMBERED, Store, StoreTrouble
@@ -65,7 +66,7 @@ def _described(intact: Intact, found: Choice, cas: Sequence[str], uids: set[str]
     source = stored_snapshot.source_of(intact, found)
     if belonging.is_certain(intact.content, cas, uids):
         return source
-    doubt = f"nothing proves that {intact.url} is of this cluster: {belonging.UNPROVEN}"
+    doubt = f"nothing proves that {intact.opened.url} is of this cluster: {belonging.UNPROVEN}"
     return replace(source, damage="; ".join(filter(None, (source.damage, doubt))))
 
 

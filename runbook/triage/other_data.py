@@ -23,6 +23,7 @@ from runbook.snapshots import scratch
 from runbook.snapshots.download import UNAVAILABLE, downloaded
 from runbook.snapshots.foreign import choice
 from runbook.snapshots.format.bolt import NotBolt
+from runbook.snapshots.opening import held_copy
 from runbook.snapshots.recovery.candidate import started_empty
 from runbook.snapshots.recovery.disks import Disk, HostDisk, State, in_parallel
 from runbook.snapshots.recovery.election import Standing, undisputed
@@ -194,7 +195,7 @@ def _replay(cluster: Cluster, disks: Sequence[HostDisk]) -> OtherSource | None:
 
 def open_snapshot(snapshot: Source, disks: Sequence[HostDisk], held: contextlib.ExitStack) -> IO[bytes] | None:
     """Open the snapshot; None if it cannot be read yet, for example because only the plan will name its key."""
-    if copy := choice.reopened(snapshot.url):
+    if copy := held_copy.reopened(snapshot.url):
         return held.enter_context(copy)
     parts = urlsplit(snapshot.url)
     if is_reference(snapshot.url):

@@ -16,6 +16,7 @@ from runbook.model.step import RunInputs, Target
 from runbook.planfile.load import load
 from runbook.procedures.etcd.proof import same_data_everywhere
 from runbook.snapshots.format.integrity import inspect_source
+from runbook.snapshots.opening import flaws
 from tests.faults.conftest import Fresh
 from tests.faults.kit import Row, reaches
 from tests.lab.conftest import eventually
@@ -263,7 +264,7 @@ def test_authentication_in_the_snapshot(row: Row) -> None:
     said = row.runbook("run", row.plan, "--yes", code=4)
     facts = inspect_source(load(row.plan).snapshot)
     assert facts.asks_for_a_login
-    assert facts.warnings()[-1].partition(":")[0] in said.stdout + said.stderr, "told before anything is touched"
+    assert list(flaws.of_file(facts))[-1].found in said.stdout + said.stderr, "told before anything is touched"
     assert "auth disable" in said.stderr, said.stderr
     assert not begun(row, "StartApiServers")
     disable()

@@ -15,7 +15,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from runbook.model.snapshot_url import Reference
-from runbook.snapshots.foreign import choice
+from runbook.snapshots.opening import held_copy
 from runbook.snapshots.selection import find
 from runbook.snapshots.stores.base import AlreadyThere, NotThere, Store, StoreTrouble
 from tests.stores.conftest import Site
@@ -118,7 +118,7 @@ def test_the_newest_good_backup_of_another_tool(site: Site) -> None:
     site.foreign("staging/etcd-2026-04-11.db", at_revision(3000))
     store = site.open()
     found = find(store, Reference(store.url, latest="verified"), datetime.now(UTC))
-    choice.release()
+    held_copy.release_all()
     assert (found.name, len(found.chosen.skipped)) == ("etcd-2026-04-09_02:00:01/snapshot.db", 1)
 
 

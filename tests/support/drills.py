@@ -17,8 +17,8 @@ from runbook.cli.main import cli
 from runbook.drill import level_data, programs
 from runbook.drill.record import Json, Record
 from runbook.drill.sandbox import Sandbox, sandbox
-from runbook.drill.snapshot import Verified
-from runbook.snapshots.format import content
+from runbook.snapshots.opening.flaws import Use
+from runbook.snapshots.opening.opener import open_snapshot
 from tests.patience import PATIENT
 from tests.support.events import check_events
 from tests.support.snapshot_file import snapshot
@@ -80,7 +80,7 @@ class Source:
 
     def __init__(self, box: Sandbox, series: str) -> None:
         self.box, self.tls, self.etcd = box, box.credentials(), programs.etcd(None, series).path
-        self.url = level_data.prove(box, self.tls, self.etcd, Verified(SAMPLE, content.read(SAMPLE)), Record(print))
+        self.url = level_data.prove(box, self.tls, self.etcd, open_snapshot(SAMPLE, Use.DRILL), Record(print))
 
     def etcdctl(self, *words: str) -> str:
         access = [f"--endpoints={self.url}", "--cacert=ca.crt", "--cert=tls.crt", "--key=tls.key", *PATIENT]

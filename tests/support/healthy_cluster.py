@@ -74,7 +74,7 @@ from runbook.model.step import Action, Command, Result, RunInputs, Target
 from runbook.model.transport import Witness
 from runbook.snapshots.format.content import read
 from runbook.snapshots.format.integrity import inspect_file
-from runbook.snapshots.format.remote_reader import Fetched, There
+from runbook.snapshots.opening.on_node import Fetched, There
 from runbook.supervisors import observing
 from runbook.supervisors.static_pods import manifest_files, observer
 from runbook.supervisors.static_pods.observer import probes
@@ -543,8 +543,8 @@ class Fetching:
 
     def _copy(self, there: There) -> Fetched:
         facts = inspect_file(self.path, allow_missing_trailer=there.allow_missing_trailer)
-        warnings = (f"{there.path} has no checksum at its end",) if there.allow_missing_trailer else facts.warnings()
-        return Fetched(self.sha256, facts.size, facts.revision, warnings, read(self.path, there.wanted))
+        facts = replace(facts, sha256=self.sha256, has_trailer=not there.allow_missing_trailer)
+        return Fetched(facts, read(self.path, there.wanted))
 
     @property
     def hosts(self) -> set[str]:

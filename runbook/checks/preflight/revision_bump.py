@@ -22,6 +22,7 @@ from runbook.model.generation import HIGHEST
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.snapshots.format.bolt import Database, NotBolt
+from runbook.snapshots.opening.flaws import Flawed
 from runbook.snapshots.recovery.account import BUILT_EARLIER
 
 UNREAD = "snapshot-revision-unknown"
@@ -83,8 +84,8 @@ class Bump(Check, id="Bump"):
         if not plan.restore.snapshot.node:
             return [local_revision(plan.restore.snapshot.path), now]
         try:
-            return [Result(0, str(fetched(plan).result().revision)), now]
-        except (ValueError, OSError) as error:
+            return [Result(0, str(fetched(plan).result().facts.revision)), now]
+        except (Flawed, ValueError, OSError) as error:
             return [Result(1, err=str(error)), now]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:

@@ -13,27 +13,24 @@ from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Future
 
-from runbook.base.errors import RunbookError
 from runbook.base.text import listed, plural
 from runbook.checks.host_configs import config_of, plane_of, read_config
 from runbook.checks.preflight.members import own_status, statuses
 from runbook.cluster import etcd_versions
-from runbook.cluster.identity import Profile, Stage
 from runbook.hosts.address import Address
 from runbook.hosts.commands import is_member
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.snapshots.format.bolt import NotBolt
-from runbook.snapshots.format.content import Changed, Content, NotWhole
-from runbook.snapshots.format.integrity import inspect_source
-from runbook.snapshots.format.reader import begin
-from runbook.snapshots.format.remote_reader import Fetched, There, begin_there
+from runbook.snapshots.format.content import Content
+from runbook.snapshots.opening import flaws, opener
+from runbook.snapshots.opening.flaws import Flawed, Use
+from runbook.snapshots.opening.on_node import Fetched, There, begin_there
+from runbook.snapshots.opening.opener import open_snapshot
 
 NOT_WHOLE, DAMAGED, UNREAD, RESTLESS, LATE = 2, 3, 4, 5, 6
 """Result codes of a failed ``look``. Another check reports an incomplete file."""
-OLDER = "use an older snapshot, from before the cluster lost its data"
 MOST = 10
 """Maximum number of kinds in a message, the most frequent first."""
 
@@ -57,7 +54,7 @@ def begin_reading(plan: Plan) -> None:
     """
     source = plan.restore.snapshot
     if source.node is None and (not source.supplied or source.fetched):
-        begin(plan.restore.snapshot.path, tuple(wanted(plan).values()))
+        opener.begin_reading(plan.restore.snapshot.path, tuple(wanted(plan).values()))
 
 
 def named(plan: Plan) -> str:
@@ -67,7 +64,7 @@ def named(plan: Plan) -> str:
 
 
 def fetched(plan: Plan) -> Future[Fetched]:
-    """Download a node's snapshot, once for all checks that need it. Errors are those of ``remote_reader.fetch``."""
+    """Download a node's snapshot, once for all checks that need it. Errors are those of ``on_node.fetch``."""
     source = plan.restore.snapshot
     node = plan.node(source.node or "")
     address = Address.to(node.name, node.host, node.ssh).to_json()
@@ -79,23 +76,16 @@ def _content(plan: Plan) -> Content:
     source = plan.restore.snapshot
     if source.node:
         return fetched(plan).result().content
-    reading = begin(source.path, tuple(wanted(plan).values()))
-    inspect_source(source)
-    return reading.result()
+    return open_snapshot(source, Use.READ, wanted=tuple(wanted(plan).values())).content
 
 
 def look(plan: Plan) -> Sequence[Result]:
     """Return the snapshot's content, and the current time in seconds since 1970."""
     try:
         return [Result(0, _content(plan).json()), Result(0, str(time.time()))]
-    except RunbookError as error:
-        return [Result(NOT_WHOLE, err=error.message)]
-    except NotWhole as error:
-        return [Result(NOT_WHOLE, err=str(error))]
-    except Changed as error:
-        return [Result(RESTLESS, err=f"{named(plan)} {error}")]
-    except NotBolt as error:
-        return [Result(DAMAGED, err=f"{named(plan)}: cannot read the content: the file {error}")]
+    except Flawed as error:
+        code = {flaws.CHANGED: RESTLESS, flaws.BAD_PAGE: DAMAGED}.get(error.flaw.id, NOT_WHOLE)
+        return [Result(code, error.flaw.do, f"{named(plan)}: {error.flaw.found}")]
     except TimeoutError as error:
         return [Result(LATE, err=f"{named(plan)}: {error}")]
     except (OSError, subprocess.SubprocessError) as error:
@@ -150,10 +140,8 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
             "whether the hosts have the keys of encrypted Secrets, whether the file is of this cluster and this etcd "
             "version, and whether one of its members still runs outside the plan"
         )
-        if seen.code == DAMAGED:
-            yield self.blocks("", seen.err, "use another snapshot: with this one, etcd would fail or lose keys")
-        elif seen.code == RESTLESS:
-            yield self.blocks("", seen.err, "wait until nothing writes to the file, then try again")
+        if seen.code in (DAMAGED, RESTLESS):
+            yield self.blocks("", seen.err, seen.out)
         elif seen.code == LATE:
             yield self.blocks("", seen.err, "try again, or name a copy on a local disk in spec.snapshot.from")
         elif seen.code == UNREAD:
@@ -169,17 +157,13 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
         return [read_config(n), own_status(n)]
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
-        """Block on a snapshot of an empty etcd: it is intact, but restores nothing."""
-        path = named(plan)
+        """Report the flaws of the content, and compare its version and its members with the plan's."""
+        found = list(flaws.of_content(content, is_raw=plan.restore.snapshot.allow_missing_trailer))
+        for flaw in found:
+            say = self.blocks if flaw.rules_out(Use.RESTORE) else self.warns
+            yield say("", f"{named(plan)}: {flaw.found}", flaw.do or self.advice)
         if not content.keys:
-            yield self.blocks("", f"{path} contains no keys, so there is nothing to restore", "use another snapshot")
             return
-        if content.lacks:
-            saw = f"{path} lacks {content.lacks}, so writes are missing"
-            if plan.restore.snapshot.allow_missing_trailer:
-                yield self.blocks("", saw, "copy the database again while etcd is stopped, or use another member's")
-            else:
-                yield self.warns("", f"{saw}: its member was damaged", "use a snapshot of another member, if you can")
         version = content.storage_version or content.cluster_version
         minor = ".".join((version or "").split(".")[:2])  # etcd stores no patch version
         summary = (
@@ -193,13 +177,7 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
             members = listed(f"{m.name} ({listed(m.peer_urls)})" for m in content.members)
             saw = f"the snapshot is from other etcd members than those in the plan: {members}"
             yield self.warns("", saw, "make sure that the snapshot is from this cluster")
-        if content.keys > MOST and not content.objects:
-            saw = f"{path} contains no Kubernetes objects: {summary}"
-            yield self.warns("", saw, "check that the snapshot is from the main etcd of a Kubernetes cluster")
-        elif _is_empty(content):
-            saw = f"{path} is of an empty cluster, without kubeadm's ConfigMap, a Secret or a workload: {summary}"
-            yield self.warns("", saw, OLDER)
-        else:
+        if not found:
             yield self.ok("", summary)
 
     def _versions(self, plan: Plan, content: Content, answers: Answers) -> Iterator[Finding]:
@@ -222,11 +200,6 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
                     yield self.warns(node.name, saw, do)
 
 
-def _is_empty(content: Content) -> bool:
-    """Return True for a cluster that was never set up, by the test that `snapshot save` makes."""
-    return Profile(content.identity, content.kinds).stage is not Stage.SET_UP
-
-
 def _minor(text: str) -> tuple[int, int] | None:
     found = re.match(r"(\d{1,4})\.(\d{1,4})\.\d+", text)
     return (int(found[1]), int(found[2])) if found else None
@@ -247,8 +220,8 @@ class KnownObjects(OfContent, id="KnownObjects"):
         if missing:
             lost = [f"{name}{_similar(content.near.get(key, ()))}" for name, key in missing.items()]
             do = "correct spec.verify in the plan, or restore a snapshot that contains these objects"
-            if content.objects and _is_empty(content):
-                do = f"this cluster is empty: {OLDER}"
+            if content.objects and flaws.is_empty(content):
+                do = f"this cluster is empty: {flaws.OLDER}"
             # With another --etcd-prefix, no key looks like an object, so nothing is certain.
             say = self.blocks if content.objects else self.warns
             yield say("", f"the snapshot does not contain: {names(lost)}", do)

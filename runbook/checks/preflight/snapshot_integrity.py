@@ -21,8 +21,10 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.snapshots.format import file_kind
-from runbook.snapshots.format.content import NotWhole
-from runbook.snapshots.format.integrity import TRAILER, inspect_source
+from runbook.snapshots.format.integrity import TRAILER, SnapshotFacts
+from runbook.snapshots.opening import flaws
+from runbook.snapshots.opening.flaws import Flaw, Flawed, Use
+from runbook.snapshots.opening.opener import open_snapshot
 
 READ = Script(
     "snapshot.READ",
@@ -97,10 +99,10 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
         if source.trouble:
             return [Result(1, err=source.trouble)]
         try:
-            facts = inspect_source(source)
+            facts = open_snapshot(source, Use.IDENTIFY).facts
         except RunbookError as error:
             return [Result(1, err=json.dumps({"saw": error.message, "do": " ".join(error.next)}))]
-        return [Result(0, _facts(facts.sha256, facts.size, facts.revision, facts.warnings()))]
+        return [Result(0, _facts(facts))]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge a local file directly; for a file on a node, first the host's answer, then the downloaded copy."""
@@ -125,8 +127,9 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
         else:
             saw = f"{path}: {size(facts['size'])}, revision {facts['revision']}, sha256 {facts['sha256']}"
             yield replace(self.ok(host, saw, {"bytes": facts["size"]}), value=facts["sha256"])
-        for text in facts["warns"]:
-            yield self.warns(host, text, MIND)
+        for flaw in (Flaw(**values) for values in facts["flaws"]):
+            say = self.blocks if flaw.rules_out(Use.RESTORE) else self.warns
+            yield say(host, f"{path}: {flaw.found}", flaw.do or MIND)
 
     def _changed(self, bound: RunInputs, host: str, path: str, sha256: str) -> Finding | None:
         """Report a file that was replaced after the run was bound to it."""
@@ -193,15 +196,18 @@ def _copy(plan: Plan) -> Result:
     """Return the facts of a downloaded copy as for a local file; code 2 without a copy, which another check reports."""
     try:
         copy = fetched(plan).result()
-    except NotWhole as error:
-        return Result(1, err=json.dumps({"saw": str(error), "do": OTHER_COPY}))
+    except Flawed as error:
+        if error.flaw.id in (flaws.CHANGED, flaws.BAD_PAGE):
+            return Result(2, err=error.message)
+        return Result(1, err=json.dumps({"saw": error.message, "do": OTHER_COPY}))
     except (ValueError, OSError) as error:
         return Result(2, err=str(error))
-    return Result(0, _facts(copy.sha256, copy.size, copy.revision, copy.warnings))
+    return Result(0, _facts(copy.facts))
 
 
-def _facts(sha256: str, octets: int, revision: int, warns: Sequence[str]) -> str:
-    return json.dumps({"sha256": sha256, "size": octets, "revision": revision, "warns": warns})
+def _facts(facts: SnapshotFacts) -> str:
+    found = [vars(flaw) for flaw in flaws.of_file(facts)]
+    return json.dumps({"sha256": facts.sha256, "size": facts.size, "revision": facts.revision, "flaws": found})
 
 
 def _damage(plan: Plan, facts: Mapping[str, str]) -> str:

@@ -23,7 +23,6 @@ from runbook.drill.level_cluster import configure, disk_for, install, restore_pl
 from runbook.drill.level_data import RESTORE
 from runbook.drill.record import Record
 from runbook.drill.sandbox import environment
-from runbook.drill.snapshot import Verified
 from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from runbook.lab.handle import OPERATOR
@@ -31,6 +30,7 @@ from runbook.lab.layout import SHARED
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import Cluster
 from runbook.planfile.schema import DRILL, path_of
+from runbook.snapshots.opening.opener import Opened
 
 DESK = "desk"
 HOME = Path("/root")
@@ -49,7 +49,7 @@ def node_names(members: Sequence[str], count: int) -> list[str]:
     return list(dict.fromkeys([*own, *(f"m{number + 1}" for number in range(count))]))[:count]
 
 
-def boot(name: str, drill: Drill, programs: Path, snapshot: Verified, record: Record) -> Lab:
+def boot(name: str, drill: Drill, programs: Path, snapshot: Opened, record: Record) -> Lab:
     """Boot a lab with the cluster's names, and furnish the desk. Raises LabError."""
     members = [member.name for member in snapshot.content.members]
     names = node_names(members, drill.nodes or len(members) or 1)

@@ -17,10 +17,11 @@ from runbook.model.recovery_url import BEFORE_DELETE
 from runbook.model.times import parse_time
 from runbook.snapshots import catalogue
 from runbook.snapshots.followed import segment
-from runbook.snapshots.foreign.choice import Backup, missing_disks
+from runbook.snapshots.foreign.choice import missing_disks
 from runbook.snapshots.foreign.names import taken
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.reader import beside
+from runbook.snapshots.opening.stored import Backup
 from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.moment import rfc3339
 from runbook.snapshots.recovery.rebuild import LogToApply, opened, rebuild
@@ -127,7 +128,7 @@ def among_backups(store: Store, backups: Sequence[Backup], until: str, name: str
             if number:
                 return
             raise
-        entry, facts = intact.backup.entry, intact.facts
+        entry, facts = intact.backup.entry, intact.opened.facts
         at = rfc3339(int(intact.content.renewed or taken(entry).timestamp()))
         described = Sidecar(entry.name, "", at, facts.sha256, facts.size, Stored(entry.size, ""), facts.revision)
         yield Base(store, described, (), warnings=chosen.warnings())

@@ -1,35 +1,23 @@
-"""Choose among other tools' backups. No sidecar vouches for them, so they are read, newest first, until one is good.
-
-The copy of the chosen file is kept, without a name, until a download takes it over: it travels only once.
-"""
+"""Choose among other tools' backups. No sidecar vouches for them, so they are read until one is good."""
 
 from __future__ import annotations
 
-import atexit
-import contextlib
-import os
 import posixpath
-from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field, replace
-from pathlib import Path
-from typing import IO
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
 
-from runbook.base.errors import Refused
-from runbook.base.packing import HEAD, packing
 from runbook.base.text import plural
-from runbook.cluster.identity import SYSTEM_NAMESPACES, Profile, Stage
+from runbook.cluster.identity import SYSTEM_NAMESPACES
 from runbook.model.plan import ChoiceWarning
-from runbook.planfile.sources import url_of
-from runbook.snapshots import scratch
 from runbook.snapshots.catalogue import Catalogue
 from runbook.snapshots.foreign import names
-from runbook.snapshots.foreign.unpacking import BadArchive, NoSnapshot, Unpacked, unpack
-from runbook.snapshots.format.bolt import NotBolt
-from runbook.snapshots.format.content import Content, read_open
-from runbook.snapshots.format.integrity import SnapshotDamaged, SnapshotFacts, inspect_open, refuse_part
-from runbook.snapshots.sealing import PIECE, Unsealable
+from runbook.snapshots.format.content import Content
+from runbook.snapshots.opening import held_copy
+from runbook.snapshots.opening.flaws import NO_KEYS, NO_SNAPSHOT, Flaw, Use, is_empty
+from runbook.snapshots.opening.opener import Opened, open_candidate
+from runbook.snapshots.opening.stored import Backup
 from runbook.snapshots.sidecar import is_name
-from runbook.snapshots.stores.base import Entry, NotThere, Store
+from runbook.snapshots.stores.base import Entry, Store
 
 EMPTY = "it is of an empty cluster"
 UNSEARCHED = "folders-unsearched"
@@ -40,42 +28,16 @@ _NAMED = 5
 
 
 @dataclass(frozen=True)
-class Backup:
-    """A file in a store that may hold a snapshot."""
-
-    store: Store
-    entry: Entry
-
-    @property
-    def place(self) -> str:
-        """Where it is, for messages."""
-        return f"{self.store.url}/{self.entry.name}"
-
-    def pieces(self) -> Generator[bytes, None, None]:
-        """Yield the file. Raises Unsealable if its size is not the listed one, so that no store can fill the disk."""
-        came, size = 0, self.entry.size
-        for piece in self.store.read(self.entry.name):
-            came += len(piece)
-            if came > size:
-                raise Unsealable(f"the store sent more than the {size} bytes that it lists")
-            yield piece
-        if came != size:
-            raise Unsealable(f"the download is incomplete: {came} of {size} bytes")
-
-
-@dataclass(frozen=True)
 class Intact:
     """A backup that was read to its end."""
 
     backup: Backup
-    facts: SnapshotFacts
-    content: Content
-    unpacked: Unpacked = field(repr=False)
+    opened: Opened
 
     @property
-    def url(self) -> str:
-        """The URL that names exactly this file."""
-        return url_of(self.backup.store.url, self.backup.entry.name, plain=not self.unpacked.packing)
+    def content(self) -> Content:
+        """What it holds."""
+        return self.opened.content
 
 
 @dataclass(frozen=True)
@@ -118,24 +80,6 @@ def some(words: Sequence[str]) -> str:
     """Name the first few, and count the rest."""
     more = f", and {len(words) - _NAMED} more" if len(words) > _NAMED else ""
     return ", ".join(words[:_NAMED]) + more
-
-
-@dataclass
-class Copy:
-    """The plain copy of a backup, and the ``urls`` that mean it in this process."""
-
-    intact: Intact
-    file: IO[bytes]
-    urls: set[str]
-
-
-_kept: list[Copy] = []
-"""At most one, because a copy takes as much room as the database."""
-
-
-def is_empty(content: Content) -> bool:
-    """Return True if nothing shows that a snapshot's cluster was ever set up."""
-    return Profile(content.identity, content.kinds).stage is not Stage.SET_UP
 
 
 def may_be_young(content: Content) -> bool:
@@ -199,9 +143,11 @@ def choose(backups: Iterable[Backup], objection: Callable[[Content], str] = lamb
         elif why := objection(one.content):
             skipped.append(Skipped(backup, why))
         else:
+            if doubtful and doubtful.chosen:
+                doubtful.chosen.opened.release()
             return _choice(one, skipped)
-    if not (doubtful and doubtful.chosen and kept(doubtful.chosen.backup)):
-        release()
+        if not (doubtful and doubtful.chosen is one):
+            held_copy.release(backup.place)
     return doubtful or _choice(None, skipped)
 
 
@@ -213,93 +159,13 @@ def _choice(chosen: Intact | None, skipped: Iterable[Skipped]) -> Choice:
 
 
 def read(backup: Backup) -> Intact | Skipped:
-    """Like :func:`opened`, but return a fault of the file. Raises StoreTrouble and OSError."""
-    try:
-        one = opened(backup)
-    except NoSnapshot as error:
-        return Skipped(backup, error.found, bool(backup.entry.size) and not names.promises_snapshot(backup.entry.name))
-    except (BadArchive, SnapshotDamaged) as error:
-        return Skipped(backup, error.found)
-    except Refused as error:
-        return Skipped(backup, error.message)
-    if not one.facts.has_trailer:
-        return Skipped(backup, "it has no checksum at its end, so it is used only if you name it")
-    return Skipped(backup, f"it lacks {one.content.lacks}") if one.content.lacks else one
-
-
-def opened(backup: Backup) -> Intact:
-    """Download, unpack and verify a backup, and keep its copy. Raises Refused, StoreTrouble and OSError."""
-    if copy := kept(backup):
-        return copy.intact
-    release()
-    name = backup.entry.name
-    refuse_part(Path(name))
-    with contextlib.ExitStack() as held:
-        file = held.enter_context(scratch.room(0))
-        try:
-            unpacked = _download(backup, file)
-            facts = inspect_open(Path(name), file.fileno(), allow_missing_trailer=True)
-            one = Intact(backup, replace(facts, path=backup.place), read_open(file.fileno()), unpacked)
-        except NotBolt as error:
-            raise BadArchive(backup.place, f"its database {error}", reference="snapshot-invalid") from error
-        except (Unsealable, NotThere) as error:
-            raise BadArchive(backup.place, "it changed while it was read", reference="snapshot-invalid") from error
-        _kept.append(Copy(one, file, {one.url}))
-        held.pop_all()
-    return one
-
-
-def _download(backup: Backup, into: IO[bytes]) -> Unpacked:
-    """Any other file than a ``.db`` is streamed, because its first bytes may show that it is none."""
-    if backup.entry.name.endswith(".db") and backup.store.copy_compressed(backup.entry.name, into):
-        if not packing(os.pread(into.fileno(), HEAD, 0)):
-            return Unpacked()
-        with scratch.room(backup.entry.size) as packed:
-            scratch.write(from_the_start(into), packed, scratch.place())
-            into.truncate(into.seek(0))
-            return unpack(from_the_start(packed), backup.place, into, scratch.place())
-    with contextlib.closing(backup.pieces()) as pieces:
-        return unpack(pieces, backup.place, into, scratch.place(), only_snapshots=True)
-
-
-def from_the_start(file: IO[bytes]) -> Iterator[bytes]:
-    """Yield a whole open file in pieces."""
-    file.seek(0)
-    yield from iter(lambda: file.read(PIECE), b"")
-
-
-def kept(backup: Backup) -> Copy | None:
-    """Return the copy of this backup, unless the file has changed since."""
-    for copy in _kept:
-        own = copy.intact.backup
-        if (own.place, own.entry.size, own.entry.at) == (backup.place, backup.entry.size, backup.entry.at):
-            return copy
-    return None
-
-
-def also_known_as(url: str) -> None:
-    """Let another URL mean the copy that was just opened."""
-    for copy in _kept:
-        copy.urls.add(url)
-
-
-def is_kept(url: str) -> bool:
-    """Return True if this URL needs no download."""
-    return any(url in copy.urls for copy in _kept)
-
-
-def reopened(url: str) -> IO[bytes] | None:
-    """Open the copy that this URL means, if it is kept."""
-    for copy in _kept:
-        if url in copy.urls:
-            file = os.fdopen(os.dup(copy.file.fileno()), "rb")
-            file.seek(0)
-            return file
-    return None
-
-
-@atexit.register
-def release() -> None:
-    """Give up the copy."""
-    while _kept:
-        _kept.pop().file.close()
+    """Open a backup, or return why it cannot be chosen. Raises StoreTrouble and OSError."""
+    one = open_candidate(backup)
+    if isinstance(one, Flaw):
+        is_other = one.id == NO_SNAPSHOT and bool(backup.entry.size) and not names.promises_snapshot(backup.entry.name)
+        return Skipped(backup, one.found, is_other)
+    flaw = one.obstacle(Use.TRUST)
+    if flaw and flaw.id != NO_KEYS:
+        one.release()
+        return Skipped(backup, flaw.found)
+    return Intact(backup, one)

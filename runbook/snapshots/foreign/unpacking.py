@@ -7,17 +7,15 @@ refused before it is unpacked.
 
 from __future__ import annotations
 
-import contextlib
 import itertools
 import os
 import tarfile
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import IO
 
 from runbook.base.errors import Refused
-from runbook.base.packing import HEAD, READABLE, is_packed, packing
+from runbook.base.packing import HEAD, READABLE, packing
 from runbook.base.text import listed, printable, size
 from runbook.model.bundle import File
 from runbook.snapshots import scratch, tars, zipped
@@ -95,19 +93,6 @@ def small_files(pieces: Iterable[bytes], name: str) -> list[File]:
     search = _Search(name, None, "")
     search.look(Stream(pieces))
     return search.files
-
-
-@contextlib.contextmanager
-def plain(path: Path, private: Callable[[], Path]) -> Iterator[Path]:
-    """Yield a local path itself, or that of an unpacked copy, as in ``scratch.held``. Raises Refused and OSError."""
-    if not is_packed(path):
-        yield path
-        return
-    with path.open("rb") as packed, scratch.held(0, private) as (file, copy):
-        unpack(_pieces(packed), str(path), file, scratch.place())
-        written = os.fstat(packed.fileno()).st_mtime
-        os.utime(file.fileno(), (written, written))
-        yield copy
 
 
 class _Search:

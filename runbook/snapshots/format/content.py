@@ -35,10 +35,6 @@ class Changed(ValueError):
     """The file was written to while it was read."""
 
 
-class NotWhole(ValueError):
-    """The snapshot to fetch is not intact, or not the intended one. The message names the file."""
-
-
 @dataclass(frozen=True)
 class Encrypted:
     """Live values of one kind that are encrypted with one key. ``provider``: ``aescbc``, ``kms v2`` and so on."""

@@ -10,7 +10,6 @@ from __future__ import annotations
 import hashlib
 import os
 import re
-import shlex
 import stat
 import threading
 from collections.abc import Callable
@@ -18,15 +17,11 @@ from concurrent.futures import Future
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-from runbook.base.errors import NextStep, Refused
+from runbook.base.errors import Refused
 from runbook.snapshots.format import file_kind
 from runbook.snapshots.format.alterations import alteration
 from runbook.snapshots.format.bolt import Database, NotBolt
-
-if TYPE_CHECKING:
-    from runbook.model.plan import Snapshot
 
 TRAILER = 32
 _CHUNK = 2 << 20  # fits the L2 cache; otherwise hashing takes a third longer
@@ -47,17 +42,8 @@ class SnapshotDamaged(Refused):
 
     def __init__(self, path: Path | str, reason: str, found: str, do: str) -> None:
         """``path`` is a local path, or the URL of a snapshot in a store."""
-        self.reason, self.found = reason, found
-        where = f"ls -l {shlex.quote(str(Path(path).parent))}"
-        if "://" in str(path):
-            where = f"runbook snapshot list {shlex.quote(str(path).rpartition('/')[0])}"
-        super().__init__(
-            f"{path}: {found}. {do}",
-            reference="snapshot-invalid",
-            true="nothing was sent to any host",
-            means="this command has not changed the cluster",
-            next=(NextStep(where, "look for another snapshot"),),
-        )
+        self.reason, self.found, self.do = reason, found, do
+        super().__init__(f"{path}: {found}. {do}", reference="snapshot-invalid")
 
 
 @dataclass(frozen=True)
@@ -80,21 +66,6 @@ class SnapshotFacts:
     asks_for_a_login: bool
     has_alarms: bool
     world_readable: bool
-
-    def warnings(self, *, trailer: bool = True) -> tuple[str, ...]:
-        """Return problems that do not block a restore; a missing checksum only with ``trailer``."""
-        found = []
-        if self.world_readable:
-            said = f"{self.path} holds every Secret of the cluster, and every user on that machine can read it"
-            found.append(f"{said}: chmod 600 {shlex.quote(str(self.path))}")
-        if trailer and not self.has_trailer:
-            found.append(f"{self.path} has no checksum at its end: only the plan's sha256 can verify it")
-        halts = "the run will stop in the outage, before the API servers start; type the command it shows, then resume"
-        if self.asks_for_a_login:
-            found.append(f"{self.path} has etcd authentication enabled: {halts} (etcdctl auth disable)")
-        if self.has_alarms:
-            found.append(f"{self.path} has an active alarm, probably NOSPACE: {halts} (etcdctl alarm disarm)")
-        return tuple(found)
 
 
 def inspect_file(
@@ -133,7 +104,7 @@ def inspect_file(
 
 
 def inspect_open(
-    path: Path, fd: int, *, allow_missing_trailer: bool = False, sha256: str | None = None
+    path: Path | str, fd: int, *, allow_missing_trailer: bool = False, sha256: str | None = None
 ) -> SnapshotFacts:
     """Like ``inspect_file``, for an open copy without a name on this machine; ``path`` is that of the original.
 
@@ -141,7 +112,7 @@ def inspect_open(
         SnapshotDamaged: as in ``inspect_file``.
         OSError: the copy cannot be read, which says nothing about the original.
     """
-    return _Reading(path, fd, named=False).facts(allow_missing_trailer, sha256, None)
+    return _Reading(Path(path), fd, named=False, shown=str(path)).facts(allow_missing_trailer, sha256, None)
 
 
 def refuse_part(path: Path) -> None:
@@ -155,16 +126,6 @@ def refuse_part(path: Path) -> None:
 
 _SEEN: dict[tuple[object, ...], Future[SnapshotFacts]] = {}
 _MUTEX = threading.Lock()
-
-
-def inspect_source(source: Snapshot) -> SnapshotFacts:
-    """Inspect a plan's snapshot that is on this machine, or was downloaded from a store; see :func:`inspect_once`."""
-    return inspect_once(
-        source.path,
-        allow_missing_trailer=source.allow_missing_trailer,
-        sha256=source.sha256 or None,
-        shown=source.shown if source.supplied else "",
-    )
 
 
 def inspect_once(

@@ -26,6 +26,7 @@ from runbook.snapshots.foreign import choice, names
 from runbook.snapshots.foreign.unpacking import small_files
 from runbook.snapshots.objects import encryption
 from runbook.snapshots.objects.index import Index, Wanted
+from runbook.snapshots.opening.stored import Backup
 from runbook.snapshots.recovery.rebuild import opened
 from runbook.snapshots.selection import Found
 from runbook.snapshots.stores.base import Store
@@ -68,7 +69,7 @@ def _archives(
     others.sort(key=lambda one: (names.promises_snapshot(one.name), abs(names.taken(one) - (found.taken or one.at))))
     for entry in others[:_ARCHIVES]:
         try:
-            with contextlib.closing(choice.Backup(store, entry).pieces()) as pieces:
+            with contextlib.closing(Backup(store, entry).pieces()) as pieces:
                 files = small_files(pieces, entry.name)
         except Refused as error:
             faults.append(error.message)

@@ -22,7 +22,8 @@ from runbook.model.step import Effect
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
 from runbook.runs.run_state import RunState, at
-from runbook.snapshots.copying import held_copy, progress
+from runbook.snapshots.copying import progress
+from runbook.snapshots.opening import held_copy
 
 if TYPE_CHECKING:
     from runbook.model.finding import Finding

@@ -22,6 +22,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.planfile.writer import Noted, document
 from runbook.runs.journal import without_secrets
 from runbook.snapshots.format.integrity import SnapshotFacts
+from runbook.snapshots.opening import flaws
 from tests.examples import examples
 from tests.patience import patient
 from tests.support.golden import golden
@@ -458,7 +459,7 @@ def test_the_phrases_that_are_kept_are_in_use_and_hide_no_secret() -> None:
 
 def test_advice_about_a_readable_snapshot_reaches_the_journal() -> None:
     facts = SnapshotFacts("/srv/x.db", 100, "0" * 64, True, 5, 4096, False, False, True)
-    (warning,) = [text for text in facts.warnings() if text.endswith(" 600 /srv/x.db")]
+    (warning,) = [flaw.text("/srv/x.db") for flaw in flaws.of_file(facts) if flaw.id == flaws.WORLD_READABLE]
     found = Finding("SnapshotWhole", "", Severity.WARNS, warning, "mind it")
     golden(found.saw)
     assert without_secrets({"saw": found.saw}) == {"saw": warning}

@@ -14,7 +14,6 @@ from pathlib import Path
 
 import pytest
 
-from runbook.backup.verify import prove
 from runbook.checks.preflight import data_loss, snapshot_content
 from runbook.cluster.key_listing import LIST, RESTLESS
 from runbook.hosts.commands import script
@@ -22,7 +21,9 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Cluster, Plan, Snapshot, Verify
 from runbook.model.step import Result
 from runbook.snapshots.format.content import Content
-from runbook.snapshots.format.trailer import NotASnapshot
+from runbook.snapshots.opening import flaws, opener
+from runbook.snapshots.opening.flaws import Flawed, Use
+from runbook.snapshots.opening.opener import open_snapshot
 from tests.support.broken_clusters import etcd_yaml, no_etcd
 from tests.support.check_cases import timeless
 from tests.support.cluster_data import CONFIG, empty, objects
@@ -96,7 +97,7 @@ def test_a_snapshot_of_an_empty_cluster_is_named(tmp_path: Path, keys, is_empty,
     plan = planned(tmp_path, [(number, *pair) for number, pair in enumerate(keys.items(), 2)])
     plan = replace(plan, snapshot=replace(plan.snapshot, node=node))
     (told,) = [f for f in findings(plan=plan, fetching=Fetching(plan.snapshot.path)) if f.check == "SnapshotContent"]
-    assert (told.severity, told.do) == ((WARNS, snapshot_content.OLDER) if is_empty else (OK, ""))
+    assert (told.severity, told.do) == ((WARNS, flaws.OLDER) if is_empty else (OK, ""))
 
 
 def test_a_tree_that_is_damaged_though_the_checksum_is_right(tmp_path: Path) -> None:
@@ -112,7 +113,7 @@ def test_a_tree_that_is_damaged_though_the_checksum_is_right(tmp_path: Path) -> 
 def test_a_reading_that_fails_is_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
     failed: Future[Content] = Future()
     failed.set_exception(OSError("the reading process died (exit -9)"))
-    monkeypatch.setattr(snapshot_content, "begin", lambda *_: failed)
+    monkeypatch.setattr(opener, "_content", lambda *_: failed.result())
     found = bad(findings())
     assert [(f.check, f.severity) for f in found] == [("SnapshotContent", WARNS)]
     assert "the reading process died (exit -9)" in found[0].saw
@@ -379,5 +380,5 @@ def test_missing_revisions_are_named_and_a_raw_copy_with_them_is_refused(tmp_pat
     for source, severity in ((plan, WARNS), (raw, BLOCKS)):
         (told,) = bad(of("SnapshotContent", plan=source))
         assert (told.severity, "4 to 8" in told.saw) == (severity, True)
-    with pytest.raises(NotASnapshot):
-        prove(plan.snapshot.path, "s.db", None)
+    with pytest.raises(Flawed):
+        open_snapshot(plan.snapshot.path, Use.TRUST)

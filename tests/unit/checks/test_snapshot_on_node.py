@@ -17,7 +17,9 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan, Snapshot, Verify
 from runbook.model.step import Result
 from runbook.snapshots.format.bolt import NotBolt
-from runbook.snapshots.format.content import Changed, NotWhole
+from runbook.snapshots.format.content import Changed
+from runbook.snapshots.opening import flaws
+from runbook.snapshots.opening.flaws import Flaw, Flawed
 from tests.support.broken_clusters import THERE, lock
 from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, NODES, PLAN, Change, Fetching, bad, findings, says, where
@@ -115,7 +117,9 @@ def test_what_came_over_is_what_the_host_has() -> None:
 
 def test_a_copy_that_is_damaged_though_the_host_says_it_is_whole() -> None:
     """Its database may be, which a host without etcdutl cannot tell."""
-    damage = NotWhole("/opt/etcd.db: its database is damaged: it has no bbolt magic number. Use another snapshot.")
+    damage = Flawed(
+        "/opt/etcd.db", Flaw("trailer", "its database is damaged: it has no bbolt magic number. Use another snapshot.")
+    )
     found = findings(NO_ETCDUTL, plan=THERE, fetching=Fetching(fails=damage))
     assert of(found, "SnapshotWhole", "SnapshotContent") == [("SnapshotWhole", "m2", BLOCKS)]
     assert "its database is damaged" in bad(found)[0].saw
@@ -127,8 +131,12 @@ def test_a_copy_that_is_damaged_though_the_host_says_it_is_whole() -> None:
     [
         (OSError("m2 (cp2.internal:22): no answer for 15 s"), WARNS, "m2 (cp2.internal:22): no answer for 15 s"),
         (TimeoutError("no progress"), BLOCKS, "no progress"),
-        (Changed("was changed or replaced while it was being fetched"), BLOCKS, "m2 was changed or replaced while"),
-        (NotBolt("has at byte 7 what is no key"), BLOCKS, "has at byte 7"),
+        (
+            Flawed("/opt/etcd.db", flaws.of_error(Changed("was changed or replaced while it was being fetched"))),
+            BLOCKS,
+            "m2 was changed or replaced while",
+        ),
+        (Flawed("/opt/etcd.db", flaws.of_error(NotBolt("has at byte 7 what is no key"))), BLOCKS, "has at byte 7"),
     ],
     ids=["lost", "late", "changed", "damaged"],
 )
@@ -144,7 +152,11 @@ def test_what_did_not_come_over_is_told_once(error: Exception, severity: Severit
 def test_a_copy_that_is_cut_short_is_no_raw_copy() -> None:
     """The host tells only that there is no checksum; the file's own head, which came over, how long it was."""
     cut = where(snapshot_integrity.READ, lambda _n, _r: Result(0, f"size 24576\nmagic edda0ced\nwhole {'a' * 64}\n"))
-    found = findings(cut, plan=THERE, fetching=Fetching(fails=NotWhole("/opt/etcd.db: it is cut short: it has 24576")))
+    found = findings(
+        cut,
+        plan=THERE,
+        fetching=Fetching(fails=Flawed("/opt/etcd.db", Flaw("trailer", "it is cut short: it has 24576"))),
+    )
     (told,) = [f for f in bad(found) if f.check == "SnapshotWhole"]
     assert "it is cut short" in told.saw
     assert "allowMissingTrailer" not in told.saw + told.do
@@ -152,7 +164,9 @@ def test_a_copy_that_is_cut_short_is_no_raw_copy() -> None:
 
 def test_of_a_file_that_is_not_whole_on_the_host_one_check_tells() -> None:
     damaged = where(snapshot_integrity.READ, lambda _n, r: Result(0, r.out.replace("trailer bb", "trailer bc")))
-    found = findings(damaged, plan=THERE, fetching=Fetching(fails=NotWhole("/opt/etcd.db: its checksum is wrong")))
+    found = findings(
+        damaged, plan=THERE, fetching=Fetching(fails=Flawed("/opt/etcd.db", Flaw("trailer", "its checksum is wrong")))
+    )
     assert of(found, "SnapshotWhole", "SnapshotContent", "Encryption") == [("SnapshotWhole", "m2", BLOCKS)]
 
 

@@ -13,6 +13,7 @@ from runbook.discovery.observations import HostSurvey, third
 from runbook.hosts.remote_script import CLEAN
 from runbook.model.step import Result, RunInputs, Target
 from runbook.snapshots.foreign import choice
+from runbook.snapshots.opening import held_copy
 from runbook.snapshots.selection import newest_good
 from runbook.snapshots.stores.files import Files
 from runbook.snapshots.stores.host import STRANGE_OWNER
@@ -130,6 +131,6 @@ def test_in_a_named_place_only_a_strange_owner_warns(tmp_path, monkeypatch, chan
     monkeypatch.setenv("SUDO_UID", str(LOGIN))
     store = Files(tmp_path / "backup/app")
     _, chosen = newest_good(store, choice.listed(store), None)
-    choice.release()
+    held_copy.release_all()
     assert [one.id for one in chosen.warnings()] == (["strange-owner"] if warns else [])
     assert ask(STRANGE_OWNER, store.path, "etcd.db", tmp_path / "etcd").out == (f"{OTHER}\n" if warns else "")

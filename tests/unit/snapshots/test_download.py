@@ -18,10 +18,13 @@ import pytest
 
 from runbook.hosts.upload import LocalFile, SourceTrouble
 from runbook.snapshots import scratch
-from runbook.snapshots.download import Coming, bring
+from runbook.snapshots.download import backup_of
 from runbook.snapshots.format.content import touched
-from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_once
+from runbook.snapshots.format.integrity import inspect_once
 from runbook.snapshots.format.reader import begin
+from runbook.snapshots.opening.flaws import Flawed, Use
+from runbook.snapshots.opening.opener import Download, open_snapshot
+from runbook.snapshots.opening.stored import Coming, bring
 from runbook.snapshots.sealing import Unsealable
 from runbook.snapshots.selection import Found
 from runbook.snapshots.sidecar import Sidecar
@@ -49,7 +52,7 @@ def found(told: Sidecar) -> Found:
 
 def bring_into(shelf: Shelf, what: Found, file: IO[bytes], keys: tuple[object, ...] = (IDENTITY,)) -> Coming:
     coming = Coming(f"fetching {what.name}", what.size)
-    bring(shelf.store, what, keys, file, "here", coming)
+    bring(backup_of(shelf.store, what), keys, file, "here", coming, only_snapshots=False)
     return coming
 
 
@@ -57,12 +60,12 @@ def bring_into(shelf: Shelf, what: Found, file: IO[bytes], keys: tuple[object, .
 @pytest.mark.parametrize("compress", [True, False])
 def test_it_is_what_was_taken(shelf: Shelf, compress: bool, recipients: tuple[str, ...]) -> None:
     told = shelf.put(compress=compress, recipients=recipients, hours=7)
-    with scratch.held(told.size, private) as (file, path):
-        coming = bring_into(shelf, found(told), file)
+    coming = Coming(f"fetching {told.name}", told.stored.size)
+    with open_snapshot(backup_of(shelf.store, found(told)), Use.TRUST, download=Download([IDENTITY], coming)) as opened:
+        path, facts = opened.path, opened.facts
         assert path.read_bytes() == SAMPLE.read_bytes()
         assert path.stat().st_mtime == told.taken.timestamp()  # what tells its age, where no Lease does
-        facts = inspect_once(path, shown=f"{shelf.url}/{told.name}")
-        assert (facts.sha256, facts.revision, facts.warnings()) == (told.sha256, REVISION, ())
+        assert (facts.sha256, facts.revision, facts.world_readable) == (told.sha256, REVISION, False)
         assert coming.came == told.stored.size
         assert str(coming) == f"fetching {told.name}: all {coming.size / 1024:.0f} KiB downloaded, verifying"
 
@@ -122,8 +125,8 @@ def test_messages_name_it_as_the_store_does(shelf: Shelf) -> None:
     with scratch.held(10_000, private) as (file, path):
         file.write(b"x" * 9000)
         file.flush()
-        with pytest.raises(SnapshotDamaged) as caught:
-            inspect_once(path, shown="s3://bucket/a b/x.db")
+        with pytest.raises(Flawed) as caught:
+            open_snapshot(path, Use.READ, name="s3://bucket/a b/x.db")
         source = LocalFile(str(path), "s3://bucket/x.db")
         source.open()
         file.write(b"y")
@@ -181,7 +184,9 @@ def test_a_store_that_breaks_off(shelf: Shelf) -> None:
             raise StoreTrouble("the connection was lost", "try again")
 
     with scratch.held(told.size, private) as (file, _), pytest.raises(StoreTrouble, match="the connection was lost"):
-        bring(Broken(shelf.path), found(told), [IDENTITY], file, "here", Coming("it", 1))
+        bring(
+            backup_of(Broken(shelf.path), found(told)), [IDENTITY], file, "here", Coming("it", 1), only_snapshots=False
+        )
 
 
 def test_a_full_disk_is_told_as_this_machines(shelf: Shelf) -> None:

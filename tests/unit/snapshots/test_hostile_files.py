@@ -30,7 +30,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.states import Verdict, judge
 from runbook.model.step import Command, Question, Result, RunInputs, Target
 from runbook.planfile import load as planfile
-from runbook.snapshots.format import remote_reader
+from runbook.snapshots.opening import on_node
 from runbook.snapshots.sidecar import NoSidecar, Sidecar
 from runbook.supervisors import log_lines
 from runbook.supervisors.static_pods import container_logs, crictl, manifest_files, pod_manifest
@@ -194,7 +194,7 @@ def test_numbers_of_hosts_are_read_without_a_traceback() -> None:
         assert list(key_listing.objects([f"pods {text} {text} x"])) == []
         assert data_loss.living(Result(0, f"plain\npage {text} {text} end\npods {text} {text} x")) is None
         with raises_golden(OSError, mask=r"(?s)(?<=: ).*"):
-            remote_reader._parsed(f"{text} {text} {text} {text} {text} {text} x\nabc")
+            on_node._parsed(f"{text} {text} {text} {text} {text} {text} x\nabc")
 
 
 def test_a_plan_with_numbers_of_5000_digits_is_refused(tmp_path: Path) -> None:

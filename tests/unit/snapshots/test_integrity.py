@@ -23,6 +23,7 @@ from runbook.snapshots.format.integrity import (
     inspect_file,
     inspect_once,
 )
+from runbook.snapshots.opening import flaws
 from tests.examples import examples
 from tests.support.golden import golden
 from tests.support.snapshot_file import Writer, database
@@ -44,7 +45,6 @@ def refused(path: Path, *, allow: bool = False, sha256: str | None = None) -> Sn
         inspect_file(path, allow_missing_trailer=allow, sha256=sha256)
     assert caught.value.code == 3
     assert str(path) in str(caught.value)
-    assert caught.value.next
     return caught.value
 
 
@@ -62,7 +62,7 @@ def test_a_whole_one(snapshot: Path) -> None:
         has_alarms=False,
         world_readable=False,
     )
-    assert facts.warnings() == ()
+    assert not list(flaws.of_file(facts))
     assert told[-1] == len(WHOLE)
     assert told == sorted(told)
 
@@ -73,13 +73,13 @@ def test_a_raw_copy_only_where_the_plan_allows_it(snapshot: Path) -> None:
     facts = inspect_file(snapshot, allow_missing_trailer=True)
     assert (facts.has_trailer, facts.revision) == (False, 39)
     assert facts.sha256 == hashlib.sha256(BODY).hexdigest()
-    golden(*facts.warnings())
+    golden(*(flaw.text("FILE") for flaw in flaws.of_file(facts)))
 
 
 def test_what_will_halt_the_run_in_the_outage_is_told_before(snapshot: Path) -> None:
     body = database([5], auth=[(0, b"authEnabled", b"\1")], alarms=[(0, b"\x10\x01", b"")])
     snapshot.write_bytes(body + hashlib.sha256(body).digest())
-    login, alarm = inspect_file(snapshot).warnings()
+    login, alarm = (flaw.text("FILE") for flaw in flaws.of_file(inspect_file(snapshot)))
     golden(login, alarm)
 
 
@@ -92,7 +92,7 @@ def test_readable_by_all_is_warned_of(snapshot: Path) -> None:
     snapshot.chmod(0o644)
     facts = inspect_file(snapshot)
     assert facts.world_readable
-    assert any("chmod 600" in w for w in facts.warnings())
+    assert any("chmod 600" in flaw.do for flaw in flaws.of_file(facts))
 
 
 @pytest.mark.parametrize(
@@ -115,7 +115,7 @@ def test_damage_has_its_reason(snapshot: Path, content: bytes, reason: str) -> N
     snapshot.write_bytes(content)
     error = refused(snapshot)
     assert error.reason == reason
-    golden(error.message, *error.next)
+    golden(error.message)
     assert reason != "no-trailer" or "allowMissingTrailer" in str(error)
 
 
@@ -128,7 +128,7 @@ def test_one_that_is_cut_where_a_raw_copy_could_end(snapshot: Path, page_size: i
     snapshot.write_bytes(body[:-cut])
     error = refused(snapshot, allow=allow)
     assert error.reason == "truncated"
-    golden(error.message, *error.next)
+    golden(error.message)
     assert "allowMissingTrailer" not in str(error)
 
 

@@ -49,7 +49,7 @@ def test_a_zip_is_verified_as_the_snapshot_in_it(word: str, home: Path) -> None:
 def test_a_zip_that_everybody_can_read(mode: int, warnings: int, home: Path) -> None:
     (home / "s.zip").write_bytes(ZIP.read_bytes())
     (home / "s.zip").chmod(mode)
-    assert len(answer("verify", "s.zip")["warnings"]) == warnings
+    assert sum("chmod 600" in text for text in answer("verify", "s.zip")["warnings"]) == warnings
 
 
 @pytest.mark.parametrize("word", [ZIP, ZIP.as_uri()], ids=["path", "url"])

@@ -21,12 +21,10 @@ from runbook.hosts.address import Address
 from runbook.hosts.upload import SourceTrouble
 from runbook.model.step import Command, Result
 from runbook.snapshots import scratch
-from runbook.snapshots.copying import held_copy
-from runbook.snapshots.format import remote_reader
-from runbook.snapshots.format.bolt import NotBolt
-from runbook.snapshots.format.content import Changed, NotWhole, read, touched
-from runbook.snapshots.format.remote_reader import There, begin_there
-from tests.support.golden import golden
+from runbook.snapshots.format.content import read, touched
+from runbook.snapshots.opening import flaws, held_copy, on_node
+from runbook.snapshots.opening.flaws import Flawed
+from runbook.snapshots.opening.on_node import There, begin_there
 from tests.support.golden_errors import raises_golden
 from tests.support.snapshot_file import keyspace, snapshot
 
@@ -65,7 +63,7 @@ class Host:
 def host(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Host:
     made = Host()
     monkeypatch.setattr(remote_command, "ask", made.ask)
-    monkeypatch.setattr(remote_reader, "HostFiles", lambda _link: made)
+    monkeypatch.setattr(on_node, "HostFiles", lambda _link: made)
     (tmp_path / "tmp").mkdir()
     monkeypatch.setenv("TMPDIR", str(tmp_path / "tmp"))
     return made
@@ -81,9 +79,9 @@ def there(tmp_path: Path) -> There:
 
 def test_it_is_what_it_would_be_on_this_machine(host: Host, there: There) -> None:
     path = Path(there.path)
-    found = remote_reader.fetch(there)
-    assert found.sha256 == hashlib.sha256(path.read_bytes()).hexdigest()
-    assert (found.size, found.revision, found.warnings) == (path.stat().st_size, 51, ())
+    found = on_node.fetch(there)
+    assert found.facts.sha256 == hashlib.sha256(path.read_bytes()).hexdigest()
+    assert (found.facts.size, found.facts.revision, tuple(flaws.of_file(found.facts))) == (path.stat().st_size, 51, ())
     plain = read(path, WANTED)
     assert plain.present
     assert replace(found.content, touched=()) == replace(plain, touched=())
@@ -92,18 +90,18 @@ def test_it_is_what_it_would_be_on_this_machine(host: Host, there: There) -> Non
 
 
 def test_it_is_fetched_again_only_after_a_change(host: Host, there: There) -> None:
-    first, host.streamed = remote_reader.fetch(there), False
-    assert (remote_reader.fetch(there), host.streamed) == (first, False)
-    assert held_copy.path_of(first.sha256).read_bytes() == SAMPLE.read_bytes()
+    first, host.streamed = on_node.fetch(there), False
+    assert (on_node.fetch(there), host.streamed) == (first, False)
+    assert held_copy.path_of(first.facts.sha256).read_bytes() == SAMPLE.read_bytes()
     os.utime(there.path, (1, 1))
-    remote_reader.fetch(there)
+    on_node.fetch(there)
     assert host.streamed
 
 
 def test_a_file_that_everybody_may_read_there_is_told(host: Host, there: There) -> None:
     Path(there.path).chmod(0o604)
-    (told,) = remote_reader.fetch(there).warnings
-    assert "chmod 600" in told
+    (told,) = flaws.of_file(on_node.fetch(there).facts)
+    assert "chmod 600" in told.do
 
 
 def test_the_copy_has_no_name_and_is_nobody_elses(host: Host, there: There, tmp_path: Path) -> None:
@@ -117,7 +115,7 @@ def test_the_copy_has_no_name_and_is_nobody_elses(host: Host, there: There, tmp_
                     copies.append(os.fstat(int(fd)))
 
     host.meanwhile = look
-    remote_reader.fetch(there)
+    on_node.fetch(there)
     assert [(s.st_nlink, stat.S_IMODE(s.st_mode)) for s in copies] == [(0, 0o600)]
 
 
@@ -153,8 +151,8 @@ def test_what_is_not_whole_is_not_read(
 ) -> None:
     path = Path(there.path)
     path.write_bytes(change(path.read_bytes()))
-    with raises_golden(NotWhole) as caught:
-        remote_reader.fetch(there)
+    with raises_golden(Flawed) as caught:
+        on_node.fetch(there)
     assert there.path in str(caught.value)
     assert host.streamed == streamed
 
@@ -162,25 +160,24 @@ def test_what_is_not_whole_is_not_read(
 def test_a_raw_copy_where_the_plan_allows_it(host: Host, there: There) -> None:
     path = Path(there.path)
     path.write_bytes(path.read_bytes()[:-32])
-    found = remote_reader.fetch(replace(there, allow_missing_trailer=True))
-    assert len(found.warnings) == 1
-    golden(found.warnings[0])
+    found = on_node.fetch(replace(there, allow_missing_trailer=True))
+    assert [flaw.id for flaw in flaws.of_file(found.facts)] == ["no-trailer"]
 
 
 def test_the_plans_sum_is_that_of_what_came_over(host: Host, there: There) -> None:
     sha256 = hashlib.sha256(Path(there.path).read_bytes()).hexdigest()
-    assert remote_reader.fetch(replace(there, sha256=sha256.upper())).sha256 == sha256
-    with raises_golden(NotWhole, match=f"{sha256}.*ffff"):
-        remote_reader.fetch(replace(there, sha256="f" * 64))
+    assert on_node.fetch(replace(there, sha256=sha256.upper())).facts.sha256 == sha256
+    with raises_golden(Flawed, match=f"{sha256}.*ffff"):
+        on_node.fetch(replace(there, sha256="f" * 64))
 
 
 def test_what_is_not_there_or_not_complete_is_not_fetched(host: Host, there: There, tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe.db")
     for name in ("none.db", "tmp", "pipe.db"):
-        with raises_golden(NotWhole):
-            remote_reader.fetch(replace(there, path=str(tmp_path / name)))
-    with raises_golden(NotWhole):
-        remote_reader.fetch(replace(there, path=f"{there.path}.part"))
+        with raises_golden(Flawed):
+            on_node.fetch(replace(there, path=str(tmp_path / name)))
+    with raises_golden(Flawed):
+        on_node.fetch(replace(there, path=f"{there.path}.part"))
     assert not host.streamed
 
 
@@ -188,8 +185,8 @@ def test_a_damaged_tree_below_a_right_checksum(host: Host, there: There) -> None
     raw = bytearray(keyspace([(i, b"/registry/pods/a/b", b"v") for i in range(2, 9)]))
     raw[raw.index(b"/registry/pods") - 2] = 0x12
     Path(there.path).write_bytes(snapshot(bytes(raw)))
-    with raises_golden(NotBolt):
-        remote_reader.fetch(there)
+    with raises_golden(Flawed):
+        on_node.fetch(there)
 
 
 @pytest.mark.parametrize("how", ["written", "appended", "replaced", "removed", "written, and lost"])
@@ -209,13 +206,13 @@ def test_a_file_that_changes_meanwhile(host: Host, there: There, tmp_path: Path,
             raise SourceTrouble("9 of 10 bytes arrived")
 
     host.meanwhile = change
-    with raises_golden(Changed):
-        remote_reader.fetch(there)
+    with raises_golden(Flawed):
+        on_node.fetch(there)
 
 
 def test_another_mode_is_no_other_content(host: Host, there: There) -> None:
     host.meanwhile = lambda: Path(there.path).chmod(0o640)
-    assert remote_reader.fetch(there).size == Path(there.path).stat().st_size
+    assert on_node.fetch(there).facts.size == Path(there.path).stat().st_size
 
 
 def test_where_nobody_can_say_whether_it_changed(host: Host, there: There) -> None:
@@ -224,7 +221,7 @@ def test_where_nobody_can_say_whether_it_changed(host: Host, there: There) -> No
 
     host.meanwhile = silence
     with raises_golden(OSError):
-        remote_reader.fetch(there)
+        on_node.fetch(there)
 
 
 def test_a_full_disk_of_this_machine_is_told_as_its_own(
@@ -233,31 +230,31 @@ def test_a_full_disk_of_this_machine_is_told_as_its_own(
     full = open("/dev/full", "wb", buffering=0)  # noqa: SIM115 # closed by whom it is given to
     monkeypatch.setattr(tempfile, "TemporaryFile", lambda dir: full)
     with raises_golden(OSError):
-        remote_reader.fetch(there)
+        on_node.fetch(there)
 
 
 def test_a_link_that_dies_half_way(host: Host, there: There, tmp_path: Path) -> None:
     host.dies = True
     with pytest.raises(TimeoutError, match=r"on m2 \(127.0.0.1:22\): \d+ of \d+ bytes arrived"):
-        remote_reader.fetch(there)
+        on_node.fetch(there)
     assert list((tmp_path / "tmp").iterdir()) == []
 
 
 def test_no_room_is_told_before_anything_comes(host: Host, there: There, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(scratch, "RESERVE", 1 << 60)
     with raises_golden(OSError, match="TMPDIR", mask=r"[\d,.]+(?= MiB)"):
-        remote_reader.fetch(there)
+        on_node.fetch(there)
     monkeypatch.setenv("TMPDIR", "/none/such")
     with raises_golden(OSError):
-        remote_reader.fetch(there)
+        on_node.fetch(there)
     assert not host.streamed
 
 
 def test_a_date_without_fractions_is_the_seconds_end() -> None:
-    assert remote_reader._parsed("600 1 2 3 4 5 2026-04-09 14:00:00.250000000 +0000\nx\n")[0][3] == 4_250_000_000
-    assert remote_reader._parsed("600 1 2 3 4 5 2026-04-09 14:00:00\nx")[0][3] == 4_999_999_999
+    assert on_node._parsed("600 1 2 3 4 5 2026-04-09 14:00:00.250000000 +0000\nx\n")[0][3] == 4_250_000_000
+    assert on_node._parsed("600 1 2 3 4 5 2026-04-09 14:00:00\nx")[0][3] == 4_999_999_999
     with raises_golden(OSError):
-        remote_reader._parsed("stat: usage")
+        on_node._parsed("stat: usage")
 
 
 @pytest.fixture

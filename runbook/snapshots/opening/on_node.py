@@ -25,13 +25,15 @@ from runbook.hosts.connection import Link
 from runbook.hosts.upload import SourceTrouble
 from runbook.model.step import Command, Result
 from runbook.snapshots import scratch, scripts
-from runbook.snapshots.copying import held_copy
 from runbook.snapshots.copying.host_files import HostFiles
 from runbook.snapshots.copying.wire import Failed
 from runbook.snapshots.format.bolt import MAGIC
-from runbook.snapshots.format.content import WRITTEN, Changed, Content, NotWhole
-from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_open, refuse_part
-from runbook.snapshots.format.reader import begin, beside
+from runbook.snapshots.format.content import WRITTEN, Changed, Content
+from runbook.snapshots.format.integrity import SnapshotDamaged, SnapshotFacts, refuse_part
+from runbook.snapshots.format.reader import beside
+from runbook.snapshots.opening import flaws, held_copy
+from runbook.snapshots.opening.flaws import Flawed, Use
+from runbook.snapshots.opening.opener import open_snapshot
 
 GONE = 3
 """The exit code of ``LOOK`` if the file does not exist."""
@@ -58,16 +60,9 @@ class There:
 
 @dataclass(frozen=True)
 class Fetched:
-    """The properties and contents of a snapshot fetched from a host: intact, and the one that the plan means.
+    """The properties and contents of a snapshot fetched from a host: intact, and the one that the plan means."""
 
-    ``size`` is in bytes, ``sha256`` is that of the whole file in hex. ``warnings`` are those of
-    :meth:`runbook.snapshots.format.integrity.SnapshotFacts.warnings`.
-    """
-
-    sha256: str
-    size: int
-    revision: int
-    warnings: tuple[str, ...]
+    facts: SnapshotFacts
     content: Content
 
 
@@ -89,9 +84,7 @@ def fetch(there: There) -> Fetched:
     """Fetch a snapshot, verify it and read it, unless this command has it already.
 
     Raises:
-        NotWhole: the file is missing, is not an intact snapshot, or is not the one that the plan means.
-        NotBolt: the file is intact, but its database is damaged.
-        Changed: the file was written to meanwhile.
+        Flawed: the file is missing, is not intact, was written to, or is not the one that the plan means.
         TimeoutError: the data stopped coming.
         OSError: the file could not be fetched, or the copy could not be read.
     """
@@ -100,21 +93,21 @@ def fetch(there: There) -> Fetched:
     try:
         refuse_part(path)
         before, mode = _seen(link, path)
-        if (known := _KNOWN.get((there, before, mode))) and held_copy.path_of(known.sha256):
+        if (known := _KNOWN.get((there, before, mode))) and held_copy.path_of(known.facts.sha256):
             return known
         with held_copy.new(before[2]) as held:
-            copy = held.file
-            _stream(link, path, copy, before)
-            trailer = there.allow_missing_trailer
-            facts = inspect_open(path, copy.fileno(), allow_missing_trailer=trailer, sha256=there.sha256 or None)
-            facts = replace(facts, world_readable=bool(mode & stat.S_IROTH))  # the original's mode, not the copy's
-            content = replace(begin(held.path, there.wanted).result(), touched=before)
+            _stream(link, path, held.file, before)
+            sha256, raw = there.sha256 or None, there.allow_missing_trailer
+            opened = open_snapshot(
+                held.path, Use.READ, name=there.path, sha256=sha256, allow_raw=raw, wanted=there.wanted
+            )
+            facts = replace(opened.facts, world_readable=bool(mode & stat.S_IROTH))  # the original's, not the copy's
             held.sha256 = facts.sha256
-    except SnapshotDamaged as error:
-        raise NotWhole(error.message) from error
+    except (SnapshotDamaged, Changed) as error:
+        raise Flawed(there.path, flaws.of_error(error)) from error
     finally:
         link.drop()
-    found = _KNOWN[there, before, mode] = Fetched(facts.sha256, facts.size, facts.revision, facts.warnings(), content)
+    found = _KNOWN[there, before, mode] = Fetched(facts, replace(opened.content, touched=before))
     return found
 
 
@@ -124,16 +117,16 @@ def _ask(link: Link, path: Path) -> Result:
 
 
 def _seen(link: Link, path: Path) -> tuple[tuple[int, ...], int]:
-    """Return the file's attributes and mode. Raises NotWhole before the fetch if the file is not a snapshot."""
+    """Return the file's attributes and mode. Raises SnapshotDamaged if the file is not a snapshot."""
     result = _ask(link, path)
     if result.code == GONE:
-        raise NotWhole(f"{path}: {result.tail()}")
+        raise SnapshotDamaged(path, "missing", result.tail(), "")
     if not result.ok:
         why = result.tail() or f"the size and date of {path} cannot be read (exit code {result.code})"
         raise OSError(f"{link.address.label}: {why}")
     touched, mode, magic = _parsed(result.out)
     if magic != MAGIC.to_bytes(4, "little").hex():
-        raise NotWhole(f"{path}: not an etcd snapshot: bbolt's magic number is missing")
+        raise SnapshotDamaged(path, "not-bolt", "not an etcd snapshot: bbolt's magic number is missing", "")
     return touched, mode
 
 
