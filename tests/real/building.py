@@ -81,8 +81,11 @@ def apiserver(kubernetes: str = releases.DEFAULT) -> Path:
     """Get only kube-apiserver, and put it where drills look for it. Raises Missing."""
     target = cached_apiserver()
     target.parent.mkdir(parents=True, exist_ok=True)
-    with locked(cache_dir() / "real"):
-        shutil.copy(_kubernetes(kubernetes, [target.name])[target.name], target.with_suffix(".new"))
+    if _lacking(kubernetes, [target.name]):  # a build of another version holds this lock for half an hour
+        with locked(cache_dir() / "real"):
+            _kubernetes(kubernetes, [target.name])
+    with locked(program(kubernetes, target.name).parent):
+        shutil.copy(program(kubernetes, target.name), target.with_suffix(".new"))
         return target.with_suffix(".new").replace(target)
 
 
