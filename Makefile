@@ -34,9 +34,9 @@ test-more: more-tools ## the rest of CI: slow tests, S3, labs, a real cluster (n
 
 SEED_OPTION = $(if $(SEED),--seed $(SEED))
 
-release-gate: ## what a release must pass, on a frozen copy of HEAD (needs root); PARTS="sweep kills", SEED=1, COMMIT=main
+release-gate: ## what a release must pass, on a frozen copy of HEAD (needs root); PARTS="sweep kills", SEED=1, FAILED=1, COMMIT=main
 	@sh tools/frozen.sh $(or $(COMMIT),HEAD) python -m tests.long.gate \
-		--results "$(CURDIR)/.cache/release-gate.jsonl" $(SEED_OPTION) $(PARTS)
+		--results "$(CURDIR)/.cache/release-gate.jsonl" $(SEED_OPTION) $(if $(FAILED),--failed) $(PARTS)
 
 soak: soak-tools ## other long tests, drawn by a seed (needs root); MINUTES=30, SEED=1, ONLY=PATH
 	$(BIN)/python -m tests.long.soak $(if $(MINUTES),--minutes $(MINUTES)) $(SEED_OPTION) $(ONLY)

@@ -32,15 +32,31 @@ def run_part(name: str, cases: Sequence[Case], sitting: Sitting) -> list[str]:
     return [str(case) for case in cases if case not in sitting.passed]
 
 
+def _rows(results: Path) -> list[dict]:
+    return [json.loads(line) for line in results.read_text().splitlines()] if results.exists() else []
+
+
+def failed_before(results: Path, name: str, seed: int, cases: Sequence[Case]) -> list[Case]:
+    """Return the cases that the part's last run with this seed has not passed. Raises LookupError."""
+    rows = [row for row in _rows(results) if (row["part"], row["seed"]) == (name, seed)]
+    if not rows or not rows[-1]["failed"]:
+        raise LookupError(f"{results} has no open failure of {name} with seed {seed}")
+    failed = set(rows[-1]["failed"])
+    if gone := failed - set(map(str, cases)):
+        raise LookupError(f"run all of {name}, because it has no such test: {', '.join(sorted(gone))}")
+    return [case for case in cases if str(case) in failed]
+
+
 def summary(results: Path, commit: str) -> list[str]:
     """Return a line for each part, with its last result on this commit."""
-    rows = map(json.loads, results.read_text().splitlines())
-    last = {row["part"]: row for row in rows if row["commit"] == commit}
+    last = {row["part"]: row for row in _rows(results) if row["commit"] == commit}
     lines = []
     for name in parts.NAMES:
         line = f"{name:8} has not run"
         if row := last.get(name):
             line = f"{name:8} {row['result']} in {row['seconds'] / 60:.1f} minutes"
+            if row.get("only"):
+                line += f", only the {len(row['only'])} that had failed"
             if row["failed"]:
                 line += f"; after a fix: make release-gate PARTS={name} SEED={row['seed']}"
         lines.append(line)
@@ -55,12 +71,18 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=int(commit[:4], 16), help="default: from the commit")
     parser.add_argument("--results", type=Path, default=ROOT / ".cache/release-gate.jsonl")
     parser.add_argument("--list", action="store_true", help="only print the tests of each part")
+    parser.add_argument("--failed", action="store_true", help="only the tests that last failed with this seed")
     asked = parser.parse_args()
     if unknown := [name for name in asked.parts if name not in parts.NAMES]:
         parser.error(f"there is no part {', '.join(unknown)}; the parts are {', '.join(parts.NAMES)}")
 
     cases = collect(parts.files(asked.parts))
     chosen = {name: parts.chosen(name, cases, asked.seed) for name in asked.parts}
+    if asked.failed:
+        try:
+            chosen = {name: failed_before(asked.results, name, asked.seed, tests) for name, tests in chosen.items()}
+        except LookupError as error:
+            parser.error(str(error))
     if asked.list:
         for name, tests in chosen.items():
             print(f"{name}:", *(tests or [f"make {parts.TARGETS[name]}"]), sep="\n  ")
@@ -74,6 +96,8 @@ def main() -> int:
         began = time.monotonic()
         failed = run_part(name, tests, Sitting(ROOT, asked.results.with_suffix(".logs"), asked.seed))
         row = {"part": name, "commit": commit, "seed": asked.seed, "result": "failed" if failed else "passed"}
+        if asked.failed:
+            row["only"] = [str(case) for case in tests]
         with asked.results.open("a") as file:
             print(json.dumps({**row, "seconds": round(time.monotonic() - began), "failed": failed}), file=file)
         if failed:

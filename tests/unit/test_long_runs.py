@@ -48,6 +48,16 @@ def test_the_gate_reports_only_the_last_results_of_its_commit(tmp_path):
     assert lines["real"] == "has not run"
 
 
+def test_a_repeat_has_the_last_failures_of_its_seed_and_forgets_none(tmp_path):
+    file, cases = tmp_path / "results", [Case("one"), Case("two", etcd="3.7")]
+    runs = [(7, ["one", "two@etcd-3.7"]), (7, ["two@etcd-3.7"]), (8, []), (9, ["one", "renamed"])]
+    file.write_text("\n".join(json.dumps({"part": "labs", "seed": seed, "failed": failed}) for seed, failed in runs))
+    assert gate.failed_before(file, "labs", 7, cases) == cases[1:]
+    for seed in (8, 9, 10):
+        with pytest.raises(LookupError):
+            gate.failed_before(file, "labs", seed, cases)
+
+
 @pytest.mark.slow
 def test_each_part_of_the_gate_has_its_tests():
     cases = collect(parts.files(parts.NAMES))
