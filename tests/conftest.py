@@ -82,6 +82,15 @@ def _unlike_hosts(request: pytest.FixtureRequest) -> Iterator[None]:
         yield
 
 
+@pytest.fixture(scope="session", autouse=True)
+def _own_state(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    """No test reads or writes the developer's state directory."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.delenv("RUNBOOK_STATE_DIR", raising=False)
+        patch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
+        yield
+
+
 @pytest.fixture(autouse=True)
 def _golden_file(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> None:
     golden.begin(request.node, tmp_path_factory.getbasetemp())
