@@ -17,6 +17,7 @@ from tests.broken.judge import Outcome, Verdict, Write, judge
 from tests.broken.responder import Loop
 from tests.faults.triage.damage import do
 from tests.faults.triage.kit import Responder
+from tests.lab.kit import enlarged
 from tests.lab.repairkit import furnished
 from tests.patience import patient
 from tests.waits import set_waits
@@ -47,7 +48,7 @@ def trial(seed: int, home: Path, limit: float = 600) -> tuple[Verdict, dict[str,
 
 
 def _play(case: Incident, desk: Responder, limit: float) -> tuple[Outcome, list[str]]:
-    lab = desk.lab
+    lab = enlarged(desk.lab)
     lab.fill(objects=40)
     furnished(desk)
     with eyes.writing(lab) as log:

@@ -9,6 +9,7 @@ import contextlib
 import functools
 import itertools
 import json
+import math
 import os
 import re
 import shutil
@@ -26,6 +27,7 @@ import zstandard
 
 from runbook.lab import Lab
 from runbook.runs.journal import Line, read
+from runbook.triage.depth import SMALL
 from tests import launcher
 from tests.patience import PATIENT
 from tests.support.events import check_events
@@ -42,6 +44,12 @@ def etcd_ids(text: str) -> list[str]:
 def mentions(text: str, *facts: str) -> bool:
     """Whether one line of the text has all of these facts."""
     return any(all(fact in line for fact in facts) for line in text.splitlines())
+
+
+def enlarged(lab: Lab) -> Lab:
+    """As in production, make each database so large that triage only skims it."""
+    lab.fill(objects=0, mb=math.ceil(SMALL / len(lab.nodes) / 2**20))
+    return lab
 
 
 @functools.lru_cache(maxsize=1)

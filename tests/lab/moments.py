@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -13,6 +14,8 @@ Moment = tuple[str, ...]
 """A step that is done, or a step and, last, the number of its command that has ended. () is no moment."""
 PARTS = 4
 """A sweep that begins a new run for each moment is cut into so many tests, so that each takes only minutes."""
+KILLS = 3
+"""How many commands the seed draws."""
 ALL, SEEDED = "all", "seeded"
 RESUMED, ROLLED_BACK = (SEEDED, ALL), (SEEDED, *range(PARTS))
 """The values of ``part`` for the two kinds of sweep."""
@@ -23,8 +26,6 @@ class Moments:
     """The moments that a sweep has met, and those that it has tried."""
 
     part: int | str = ALL
-    kills: int = 3
-    """How many commands the seed draws."""
     met: dict[Moment, int] = field(default_factory=dict)
     tried: set[Moment] = field(default_factory=set)
     steps: list[str] = field(default_factory=list)
@@ -44,7 +45,15 @@ class Moments:
             for host in step["hosts"].values()
             for number in range(len(host["commands"]) + len(host["uploads"]))
         }
-        self.drawn = sorted(seeds.chance(self.steps).sample(sorted(commands), min(self.kills, len(commands))))
+        # One from each third: a run may skip its last steps, and would then come to none that were all drawn there.
+        chance, ordered = seeds.chance(self.steps), sorted(commands)
+        bounds = sorted({len(ordered) * share // KILLS for share in range(KILLS + 1)})
+        self.drawn = [chance.choice(ordered[start:end]) for start, end in itertools.pairwise(bounds)]
+
+    @property
+    def is_over(self) -> bool:
+        """Whether a run has met no new moment, or all drawn ones were tried."""
+        return () in self.tried or 0 < len(self.drawn) <= len(self.tried)
 
     def is_new(self, moment: Moment) -> bool:
         if not moment or moment in self.tried:
@@ -55,7 +64,7 @@ class Moments:
     def _is_drawn(self, moment: Moment) -> bool:
         """A run leaves out a command whose work is done already. The next moment then stands for it."""
         step, *command = moment
-        if step not in self.steps or len(self.tried) >= len(self.drawn):
+        if step not in self.steps or self.is_over:
             return False
         return (self.steps.index(step), float(command[-1] if command else "inf")) >= self.drawn[len(self.tried)]
 

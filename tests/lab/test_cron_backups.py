@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from tests.faults.kit import begins
-from tests.lab.kit import Desk
+from tests.lab.kit import Desk, enlarged
 from tests.lab.repairkit import on
 from tests.support import cluster_data
 from tests.support.cron_backups import at_revision, write
@@ -21,7 +21,7 @@ DESTROY = "systemctl stop kubelet; crictl ps -q | xargs -r crictl stop --timeout
 @pytest.fixture
 def desk(fresh_lab, tmp_path):
     """Three nightly backups, of which the newest is cut short."""
-    made = Desk(fresh_lab(nodes=1), tmp_path)
+    made = Desk(enlarged(fresh_lab(nodes=1)), tmp_path)
     on(made, "m1", "mkdir -p /opt/backup")
     for day in ("07", "08", "09"):
         made.put("day", day)

@@ -15,7 +15,7 @@ from runbook.lab import Lab
 from tests.faults.triage.damage import do
 from tests.faults.triage.kit import Responder
 from tests.lab.conftest import NAME, eventually
-from tests.lab.kit import BUMP
+from tests.lab.kit import BUMP, enlarged
 from tests.lab.repairkit import LEFT, on
 
 pytestmark = pytest.mark.lab
@@ -25,7 +25,7 @@ API_HOSTS = [{"name": "a1", "host": "10.0.1.30"}, {"name": "a2", "host": "10.0.1
 @pytest.fixture(scope="module")
 def external() -> Iterator[Lab]:
     try:
-        yield Lab.up(f"{NAME}-external", api_hosts=2, wait=180)
+        yield enlarged(Lab.up(f"{NAME}-external", api_hosts=2, wait=180))
     finally:
         Lab(f"{NAME}-external").down()
 

@@ -6,6 +6,7 @@ import pytest
 
 from tests.faults.triage.damage import do, takes_writes
 from tests.faults.triage.kit import Responder
+from tests.lab.kit import enlarged
 from tests.lab.repairkit import furnished, restore_alone, writing
 
 pytestmark = pytest.mark.lab
@@ -34,7 +35,7 @@ def assert_only(desk: Responder, chosen: str) -> None:
 
 @pytest.mark.parametrize(("alone", "chosen", "units"), [("m3", "m2", "etcd"), ("m1", "m1", "")])
 def test_two_clusters_serve(alone, chosen, units, fresh_lab, tmp_path):
-    desk = furnished(Responder(fresh_lab(units=units), tmp_path))
+    desk = furnished(Responder(enlarged(fresh_lab(units=units)), tmp_path))
     restore_alone(desk, alone)
     for host in (alone, "m2"):
         takes_writes(desk, host)
@@ -49,7 +50,7 @@ def test_two_clusters_serve(alone, chosen, units, fresh_lab, tmp_path):
 
 @pytest.mark.parametrize("chosen", ["m1", "m2"])
 def test_a_forced_cluster_beside_stopped_members(chosen, fresh_lab, tmp_path):
-    desk = furnished(Responder(fresh_lab(), tmp_path))
+    desk = furnished(Responder(enlarged(fresh_lab()), tmp_path))
     do(desk, "stop m1")
     takes_writes(desk, "m2")
     desk.etcdctl("m2", "put", f"/registry/{OWN}m2", "{}")

@@ -19,7 +19,7 @@ from tests.faults.kit import begins
 from tests.faults.triage.damage import NAMESPACE, expire, takes_writes
 from tests.faults.triage.kit import Responder
 from tests.lab.conftest import NAME, eventually
-from tests.lab.kit import BUMP
+from tests.lab.kit import BUMP, enlarged
 from tests.lab.moments import RESUMED, ROLLED_BACK, Moment, Moments
 from tests.lab.repairkit import SSH_CLIENT, on, writing
 
@@ -91,7 +91,7 @@ def moment(line: Line) -> Moment:
 @pytest.fixture(scope="module", params=LAYOUTS)
 def layout(request: pytest.FixtureRequest) -> Iterator[Lab]:
     try:
-        yield Lab.up(f"{NAME}-layout", wait=180, **LAYOUTS[request.param])
+        yield enlarged(Lab.up(f"{NAME}-layout", wait=180, **LAYOUTS[request.param]))
     finally:
         Lab(f"{NAME}-layout").down()
 
@@ -127,8 +127,8 @@ def test_a_restore_and_its_rollback_are_resumed_after_each_command(desk: Operato
 @pytest.mark.sweep
 @pytest.mark.parametrize("part", ROLLED_BACK)
 def test_a_restore_is_rolled_back_after_each_command(desk: Operator, part: int | str) -> None:
-    before, seen = desk.files(), Moments(part, kills=1)
-    while True:
+    before, seen = desk.files(), Moments(part)
+    while not seen.is_over:
         desk.lab.snapshot(desk.snapshot)
         desk.put("era", era := f"after snapshot {len(seen.tried)}")
         desk.init(desk.snapshot)
@@ -139,8 +139,6 @@ def test_a_restore_is_rolled_back_after_each_command(desk: Operator, part: int |
         if not desk.status()["closed"]:
             desk.runbook("finish", "--yes")
         assert desk.files() == before, found
-        if not found:
-            break
     seen.assert_swept(16)
 
 

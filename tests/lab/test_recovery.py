@@ -17,7 +17,7 @@ from runbook.model.step import RunInputs, Target
 from runbook.planfile.load import load
 from runbook.snapshots.recovery.disks import HostDisk, host_disks
 from runbook.snapshots.recovery.rebuild import opened
-from tests.lab.kit import BUMP, Desk
+from tests.lab.kit import BUMP, Desk, enlarged
 from tests.lab.moments import PARTS
 
 pytestmark = pytest.mark.lab
@@ -109,7 +109,7 @@ def test_a_running_member_streams_its_database(desk: Desk, monkeypatch: pytest.M
 
 @pytest.mark.long
 def test_one_disk_of_three_with_its_own_wal_directory(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
-    desk = Desk(lab := fresh_lab(nodes=3, wal_dir=WAL_DIR), tmp_path)
+    desk = Desk(lab := enlarged(fresh_lab(nodes=3, wal_dir=WAL_DIR)), tmp_path)
     # m1 will start an empty cluster, whose revision would overtake that of a young lab within seconds.
     lab.exec("m3", ["python3", "-c", MANY_WRITES], check=True, timeout=180)
     desk.etcdctl("m3", "put", "era", "kept")
@@ -151,7 +151,7 @@ def test_killed_at_every_line_before_the_hosts_have_the_snapshot(
     fresh_lab: Callable[..., Lab], tmp_path: Path, part: int
 ) -> None:
     """From then on, the source plays no part, and the sweep on the fake hosts applies."""
-    desk = Desk(fresh_lab(nodes=1), tmp_path)
+    desk = Desk(enlarged(fresh_lab(nodes=1)), tmp_path)
     desk.put("era", "kept")
     run = ("run", desk.write_plan(snapshot={"from": "member://freshest?force=true"}), "--yes")
     desk.runbook(*run)

@@ -11,6 +11,7 @@ from runbook.lab import Lab
 from tests.faults.triage.damage import do, takes_writes
 from tests.faults.triage.kit import Responder
 from tests.lab.conftest import eventually
+from tests.lab.kit import enlarged
 from tests.lab.repairkit import MANIFESTS, finish, furnished, members, on, plan, writing
 
 pytestmark = pytest.mark.lab
@@ -23,7 +24,7 @@ for f in *.conf; do echo "$f $(grep certificate-data "$f" | cksum)"; done
 
 @pytest.fixture
 def desk(lab: Lab, tmp_path: Path) -> Responder:
-    return furnished(Responder(lab, tmp_path))
+    return furnished(Responder(enlarged(lab), tmp_path))
 
 
 def at(step: str, to: str = "ACTING"):

@@ -10,6 +10,7 @@ import pytest
 from tests.faults.triage.damage import do
 from tests.faults.triage.kit import Responder
 from tests.lab.conftest import eventually
+from tests.lab.kit import enlarged
 from tests.lab.repairkit import MANIFESTS, finish, furnished, members, on
 from tests.support.kubeadm_host import pod
 
@@ -18,7 +19,7 @@ pytestmark = pytest.mark.lab
 
 @pytest.fixture
 def desk(fresh_lab, tmp_path: Path) -> Responder:
-    return furnished(Responder(fresh_lab(), tmp_path))
+    return furnished(Responder(enlarged(fresh_lab()), tmp_path))
 
 
 def test_a_host_that_was_reset_gets_its_files_and_the_edits_of_the_serving_member(desk: Responder) -> None:

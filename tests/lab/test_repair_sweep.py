@@ -140,7 +140,7 @@ def test_resumed_after_each_command(desk: Responder, name: str, part: str) -> No
 @pytest.mark.parametrize("name", CASES)
 def test_rolled_back_after_each_command(desk: Responder, name: str, part: int | str) -> None:
     """Without ``--give-up``, members and files are as before. With it, the next repair makes the cluster whole."""
-    case, seen, whole = CASES[name], Moments(part, kills=1), True
+    case, seen, whole = CASES[name], Moments(part), True
     with writing(desk, "m1") as writes:
         while True:
             if whole:
@@ -163,7 +163,7 @@ def test_rolled_back_after_each_command(desk: Responder, name: str, part: int | 
                 mending = case.entry if case.mends in case.entry else {case.mends: "m3"}
                 desk.runbook("run", plan(desk, mending), "--yes")
                 desk.runbook("finish", "--yes")
-            if not found:
+            if whole and seen.is_over:
                 seen.assert_swept(6)
                 break
         desk.etcdctl("m1", "alarm", "disarm")

@@ -10,6 +10,7 @@ import pytest
 from runbook.checks.preflight.unlisted_members import KEEP_APART
 from tests.faults.triage.damage import _change_members, do
 from tests.faults.triage.kit import Responder
+from tests.lab.kit import enlarged
 from tests.lab.repairkit import members, on
 
 pytestmark = pytest.mark.lab
@@ -18,7 +19,7 @@ pytestmark = pytest.mark.lab
 @pytest.fixture
 def desk(fresh_lab, tmp_path: Path) -> Responder:
     """m1 serves an empty cluster, and the others have a write that the snapshot lacks."""
-    made = Responder(fresh_lab(), tmp_path)
+    made = Responder(enlarged(fresh_lab()), tmp_path)
     made.take_snapshot()
     do(made, "stop m1", "wipe m1", "start_empty m1")
     made.runbook("init", *made.logins(hosts="m1"), "--snapshot", made.snapshot, "-o", made.plan, "--force")

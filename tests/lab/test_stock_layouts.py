@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from tests.lab.kit import Desk
+from tests.lab.kit import Desk, enlarged
 from tests.lab.repairkit import members, on
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
@@ -41,7 +41,7 @@ def replace_m3(desk):
 
 
 def test_units_with_a_shell_and_without_a_deployment(fresh_lab, tmp_path):
-    desk = Desk(fresh_lab(units="all", wait=180), tmp_path)
+    desk = Desk(enlarged(fresh_lab(units="all", wait=180)), tmp_path)
     for host in desk.lab.nodes:
         on(desk, host.name, THROUGH_A_SHELL)
     desk.lab.wait_healthy(90)
@@ -57,7 +57,7 @@ def test_units_with_a_shell_and_without_a_deployment(fresh_lab, tmp_path):
 
 def test_a_member_of_an_external_etcd_with_its_own_prefix_is_replaced(fresh_lab, tmp_path):
     """The lab's API server knows no prefix, so only the keys that show the cluster's setup move."""
-    desk = Desk(fresh_lab(api_hosts=1, wait=180), tmp_path)
+    desk = Desk(enlarged(fresh_lab(api_hosts=1, wait=180)), tmp_path)
     for key in ("/calico/ipam/a", f"/k8s/prod{CONFIG}", "/k8s/prod/namespaces/kube-system"):
         desk.put(key, "{}")
     forget_setup(desk)

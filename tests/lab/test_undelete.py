@@ -183,8 +183,8 @@ def test_resumed_after_each_command(desk: Responder, part: str) -> None:
 @pytest.mark.sweep
 @pytest.mark.parametrize("part", ROLLED_BACK)
 def test_rolled_back_after_each_command(desk: Responder, part: int | str) -> None:
-    desk.stops_between_commands, seen, moment = True, Moments(part, kills=1), True
-    while moment:
+    desk.stops_between_commands, seen = True, Moments(part)
+    while not seen.is_over:
         delete(desk)
         desk.forget_runs()
         moment = killed_at_a_new_moment(desk, ("run", plan(desk, {"undelete": "namespace/shop"}), "--yes"), seen)

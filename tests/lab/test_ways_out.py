@@ -10,14 +10,14 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
-from tests.lab.kit import BUMP, Desk
+from tests.lab.kit import BUMP, Desk, enlarged
 
 pytestmark = pytest.mark.lab
 
 
 @pytest.mark.parametrize(("nodes", "dead"), [(3, 1), (5, 2)])
 def test_the_printed_commands_lead_out(fresh_lab: Callable[..., Lab], tmp_path: Path, nodes: int, dead: int) -> None:
-    desk = Desk(fresh_lab(nodes=nodes), tmp_path)
+    desk = Desk(enlarged(fresh_lab(nodes=nodes)), tmp_path)
     desk.write_plan()
     revision = desk.take_snapshot()
     for host in desk.lab.nodes[-dead:]:
@@ -36,7 +36,7 @@ def test_the_printed_commands_lead_out(fresh_lab: Callable[..., Lab], tmp_path: 
 
 @pytest.mark.parametrize("nodes", [3, 5])
 def test_the_survivor_has_the_newest_data(fresh_lab: Callable[..., Lab], tmp_path: Path, nodes: int) -> None:
-    desk = Desk(fresh_lab(nodes=nodes), tmp_path)
+    desk = Desk(enlarged(fresh_lab(nodes=nodes)), tmp_path)
     desk.write_plan()
     desk.take_snapshot()
     for host in desk.lab.nodes[nodes // 2 :]:

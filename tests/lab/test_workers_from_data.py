@@ -5,7 +5,7 @@ import json
 import pytest
 import yaml
 
-from tests.lab.kit import Desk
+from tests.lab.kit import Desk, enlarged
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 MANIFESTS = "/etc/kubernetes/manifests"
@@ -13,7 +13,7 @@ LINK = f"mkdir /srv/m; cd {MANIFESTS}; for f in *.yaml; do cp -a $f /srv/m; ln -
 
 
 def test_a_restore_of_the_survivor(fresh_lab, tmp_path):
-    lab = fresh_lab(nodes=3, workers=1)
+    lab = enlarged(fresh_lab(nodes=3, workers=1))
     desk, worker = Desk(lab, tmp_path), next(host for host in lab.hosts if host.name == "w1")
     lab.exec("m1", ["sh", "-ec", LINK], check=True)
     desk.put(

@@ -63,8 +63,7 @@ DRAWS = {
         Draw("lab/test_wal_etcd", ("every_acknowledged_write_is_in_the_snapshot",), most=1),
     ),
     "kills": (
-        Draw("lab/test_layouts", ("*are_resumed*seeded",), mixed=True),
-        Draw("lab/test_layouts", ("*is_rolled_back*seeded",), most=1, mixed=True),
+        Draw("lab/test_layouts", SEEDED, mixed=True),
         Draw("lab/test_repair_sweep", SEEDED, mixed=True),
         Draw("lab/test_undelete", SEEDED, mixed=True),
     ),

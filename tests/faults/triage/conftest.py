@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import math
 import os
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,9 +11,9 @@ from typing import Any
 import pytest
 
 from runbook.lab import Lab
-from runbook.triage.depth import SMALL
 from tests.faults.triage.damage import NAMESPACE
 from tests.faults.triage.kit import Responder, Up
+from tests.lab.kit import enlarged
 
 
 @pytest.fixture
@@ -27,7 +26,9 @@ def up(tmp_path: Path) -> Iterator[Up]:
 
     def boot(*, small: bool = False, **options: Any) -> Responder:
         desk = Responder(Lab.up(name, wait=180, **options), tmp_path)
-        desk.lab.fill(mb=0 if small else math.ceil(SMALL / len(desk.lab.nodes) / 2**20))
+        if not small:
+            enlarged(desk.lab)
+        desk.lab.fill()
         desk.put(NAMESPACE, json.dumps({"metadata": {"name": "payments"}}))
         desk.put("era", "old")
         desk.lab.snapshot(desk.snapshot)
