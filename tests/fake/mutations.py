@@ -131,7 +131,7 @@ def no_syncs() -> None:
 def partial_edits_stay() -> None:
     """The undo of an edit that was cut off leaves its partial files."""
     text = _replaced(file_edits.END_EDIT, 'if [ -e "$part" ]; then rm -f -- "$part"; fi', "")
-    file_edits.END_EDIT = _replaced(text, 'if [ -n "$4" ]; then rm -f -- "$4.part"; fi', "")
+    file_edits.END_EDIT = _replaced(text, 'if [ -n "$first" ]; then rm -f -- "$first.part"; fi', "")
 
 
 def upload_after_the_last_change() -> None:
