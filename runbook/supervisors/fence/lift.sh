@@ -25,9 +25,10 @@ for fence in "$2"/*.d/zz-runbook-fence.*; do
     systemctl start --no-block -- "$unit"
   fi
   rm -f -- "$lifted"
-  sync -d -- "$directory"
-  rmdir -- "$directory" 2> /dev/null || :
+  if rmdir -- "$directory" 2> /dev/null; then sync -d -- "$2"; else sync -d -- "$directory"; fi
 done
 for mark in "$4"/.*.fenced; do
-  [ ! -e "$mark" ] || rm -f -- "$mark"
+  [ -e "$mark" ] || continue
+  rm -f -- "$mark"
+  sync -d -- "$4"
 done
