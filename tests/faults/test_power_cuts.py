@@ -1,4 +1,4 @@
-"""The scripts that move a host's data, manifests and certificates lose the page cache. Needs root, but boots no lab.
+"""The scripts that move a host's data, manifests, units and certificates lose the page cache. Needs root, but no lab.
 
 The power fails before each `sync` of a script, which is then repeated, and must leave what it leaves without a cut. It
 fails again after the script, whose result must last. Each place has its own file system, so no sync covers another.
@@ -17,6 +17,7 @@ from pathlib import Path
 import pytest
 
 import runbook
+from runbook.supervisors.systemd import scripts as systemd
 from tests.faults.loop_disk import MKFS, LoopDisk, Loss, NotOurs, cut_power, with_own_mounts
 
 pytestmark = pytest.mark.long
@@ -28,6 +29,13 @@ echo $((left - 1)) > "$0.left"
 PATH=${PATH#*:} exec sync "$@"
 """
 """Kills the script, which has a session of its own, after so many calls."""
+SYSTEMCTL = """#!/bin/sh
+case $1 in
+  is-active) echo inactive ;;
+  show) printf '%s\\n' LoadState=loaded ActiveState=active "FragmentPath=$PWD/etc/system/etcd.service" ;;
+esac
+"""
+"""Knows one unit, which stops at once. The scripts must never reach this machine's systemd."""
 FILES = """mkdir -p etc/manifests data/etcd/member/snap wal/wal var/runs/r
 echo old > data/etcd/member/snap/db; echo old > wal/wal/0.wal; echo old > wal/wal/1.wal
 echo pod > etc/manifests/etcd.yaml; echo old > etc/a.crt
@@ -49,8 +57,9 @@ class Host:
         self.manifests, self.data, self.wal = home / "etc/manifests", home / "data/etcd", home / "wal/wal"
         self.run = home / "var/runs/r"
         (home / "bin").mkdir()
-        (home / "bin/sync").write_text(SYNC)
-        (home / "bin/sync").chmod(0o755)
+        for name, text in (("sync", SYNC), ("systemctl", SYSTEMCTL)):
+            (home / "bin" / name).write_text(text)
+            (home / "bin" / name).chmod(0o755)
         self.prepare(FILES)
 
     def prepare(self, text):
@@ -79,7 +88,7 @@ class Host:
     def step(self, text, *arguments, first=None, scratch=()):
         """``first``: the earlier commands of its step, which are repeated too.
 
-        ``scratch``: what the script removes without a sync. It may come back, and `finish` removes it.
+        ``scratch``: what the script writes or removes without a sync. Nothing relies on it, and `finish` removes it.
         """
 
         def attempt(syncs=-1):
@@ -96,7 +105,7 @@ class Host:
                 cut_power(self.disks, self.loss)
                 assert attempt()
             cut_power(self.disks, self.loss)
-            assert self.files(scratch) == wanted, f"after {syncs} syncs of {text[:200]}"
+            assert self.files(scratch) == wanted, f"after {syncs} syncs of …{text[-200:]!r}"
             if is_whole:
                 return
 
@@ -127,6 +136,73 @@ def restore_and_rollback(h):
     h.step(script(f"{RESTORE}/unlock"), lock, "r")
     h.step(script(f"{RESTORE}/sweep"), *places, h.run, "")
     assert h.files() == before
+
+
+def new_directory(h):
+    """The story above cuts the scripts that both strategies share."""
+    new, staging = h.home / "data/etcd-r", h.home / "data/.r.new"
+    places, sha256 = (staging, h.wal, "r"), hashlib.sha256(b"new\n").hexdigest()
+
+    def move(action):
+        draft = h.run / "blocker"  # it is written anew before each use
+        h.step(script(f"{RESTORE}/move_directory"), action, h.data, new, new, "r", h.run, scratch=[draft])
+
+    h.prepare("echo new > var/runs/r/snapshot.db")
+    move("stage")
+    move("unstage")
+    assert not staging.exists()
+    move("stage")
+    assert h.ends(script(f"{RESTORE}/restore"), (h.run, *places, sha256, "keep", "sh", "-ec", ETCDUTL))
+    move("retire")
+    assert str(new) in (h.data / "member" if h.data.is_symlink() else h.data).read_text()
+    assert h.ends(script(f"{RESTORE}/swap"), (*places, h.run))
+    move("enter")
+    h.has("new", new / "member/snap/db", h.wal / "0.wal")
+    h.has("old", h.home / "data/.r.old/member/snap/db")
+    move("leave")
+    assert h.ends(script(f"{RESTORE}/swap_back"), (*places, h.run))
+    move("unretire")
+    h.serves("old")
+    h.has("new", staging / ".r.discarded/member/snap/db")
+
+
+def new_directory_beside_a_link(h):
+    h.prepare("mv data/etcd etc/elsewhere; ln -s ../etc/elsewhere data/etcd")
+    new_directory(h)
+
+
+def units(h):
+    system, saved, fenced, unit = h.home / "etc/system", h.run / "units", h.run / "fenced", "etcd.service"
+    hold, fence = (system / f"{unit}.d/zz-{name}.conf" for name in ("runbook", "runbook-fence"))
+    stop = (system, saved, h.run, "r", "5", "10", unit)
+    h.prepare("mkdir etc/system; echo 'etcd --force-new-cluster' > etc/system/etcd.service")
+    h.step(systemd.SAVE, system, saved, unit)
+    h.step(systemd.STOP, *stop)
+    assert f"ConditionPathExists=!{hold}" in hold.read_text()
+    h.step(systemd.EDIT, system, saved, unit, "")
+    h.has("etcd --force-new-cluster=false", system / unit)
+    h.has("etcd --force-new-cluster", Path(f"{saved}/{unit}.before{system}/{unit}"))
+    h.step(systemd.START, system, saved, h.run, "", "", unit)
+    assert not hold.parent.exists()
+
+    h.step(systemd.FENCE, system, fenced, "5", "10", unit)
+    assert h.ends(systemd.STOP, stop)
+    h.step(systemd.START, system, saved, "", "", "lift", unit)
+    assert not fence.exists()
+    assert h.ends(systemd.STOP, stop)
+    h.step(systemd.PUT_BACK, system, saved, h.run, "", "", unit)
+    assert f"ConditionPathExists=!{fence}" in fence.read_text()
+    h.step(script("supervisors/fence/lift"), "", system, fenced, saved)
+    assert not fence.exists()
+
+    assert h.ends(systemd.STOP, stop)
+    h.step(systemd.RETIRE, system, saved, unit)
+    h.step(systemd.KEEP, system, h.run / "later", unit)
+    assert (h.run / f"later/.{unit}.retired").exists()
+    h.prepare("echo corrected > etc/system/etcd.service")
+    checked = hashlib.sha256(f"# {system / unit}\ncorrected\n\n".encode()).hexdigest()
+    h.step(systemd.ACCEPT, system, saved, checked, unit, scratch=[saved / f"{unit}.2"])  # a repetition adds a copy
+    h.has("corrected", Path(f"{saved}/.{unit}.files{system}/{unit}"))
 
 
 def data_of_a_replaced_member(h):
@@ -178,6 +254,18 @@ def certificates(h):
     h.has("old", file)
 
 
+STORIES = (
+    restore_and_rollback,
+    new_directory,
+    new_directory_beside_a_link,
+    units,
+    data_of_a_replaced_member,
+    manifests,
+    edits,
+    certificates,
+)
+
+
 @pytest.fixture(autouse=True)
 def _no_images_are_left(tmp_path):
     yield
@@ -188,7 +276,7 @@ def _no_images_are_left(tmp_path):
 @pytest.mark.parametrize("loss", Loss, ids=lambda loss: loss.name.lower())
 @pytest.mark.parametrize("kind", MKFS)
 class TestCuts:
-    @pytest.mark.parametrize("story", [restore_and_rollback, data_of_a_replaced_member, manifests, edits, certificates])
+    @pytest.mark.parametrize("story", STORIES)
     def test_the_scripts_survive(self, story, kind, loss, tmp_path):
         with_own_mounts(lambda: story(Host(tmp_path, kind, loss)))
 
