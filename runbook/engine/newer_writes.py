@@ -35,7 +35,7 @@ def objections(hosts: Hosts, step: Step, nodes: Sequence[Target], past: RunState
     guarded = Effect.BEGINS_OUTAGE in step.effects or Effect.REPLACES_DATA in step.effects
     if not (nodes and account and guarded) or nodes[0].bound.joining:
         return {}
-    places = {n.name: (data_places.before_swap(n), place_in_use(n).directory) for n in nodes}
+    places = {n.name: (data_places.before_swap(n), place_in_use(n)) for n in nodes}
     try:
         found = later_writes(hosts, places, account, setup_of(nodes[0].plan))
     except OSError as error:

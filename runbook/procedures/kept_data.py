@@ -14,7 +14,6 @@ from runbook.cluster import etcd
 from runbook.model import data_places
 from runbook.model.generation import HIGHEST
 from runbook.model.step import Command, Result, Target
-from runbook.snapshots.wal.remote_reader import LogPlace
 from runbook.snapshots.wal.source import source_of
 
 if TYPE_CHECKING:
@@ -29,17 +28,17 @@ SERIES = "series"
 """Another journal field: the series of etcd that wrote the data ("3.5"), or "" if unknown."""
 
 
-def log_place(n: Target) -> LogPlace:
-    """The location of the log of the data that was set aside for the data in place."""
+def log_place(n: Target) -> str:
+    """The directory with the log of the data that was set aside for the data in place."""
     tag, _ = n.base
     if n.node.paths.wal_dir:
-        return LogPlace(f"{n.node.paths.wal_dir}/.{tag}.old")
-    return LogPlace(f"{data_place(n)}/member/wal")
+        return f"{n.node.paths.wal_dir}/.{tag}.old"
+    return f"{data_place(n)}/member/wal"
 
 
-def place_in_use(n: Target) -> LogPlace:
-    """The location of the log of the data in place."""
-    return LogPlace(n.node.paths.wal_dir or f"{data_places.before_swap(n)}/member/wal")
+def place_in_use(n: Target) -> str:
+    """The directory with the log of the data in place."""
+    return n.node.paths.wal_dir or f"{data_places.before_swap(n)}/member/wal"
 
 
 def data_place(n: Target) -> str:

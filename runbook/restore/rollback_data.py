@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import NoReturn
 
 from runbook.base.errors import Halted, NextStep, Refused
@@ -20,7 +20,8 @@ from runbook.procedures import kept_data
 from runbook.restore import rollback_source
 from runbook.snapshots.recovery.election import Election
 from runbook.snapshots.wal import summary as wal
-from runbook.snapshots.wal.remote_reader import Silent, read_logs
+from runbook.snapshots.wal.remote_reader import Unanswered, Unreadable
+from runbook.snapshots.wal.writes import Uncertain
 
 
 class RollbackData(Generations):
@@ -132,16 +133,16 @@ class RollbackData(Generations):
         Entries that only the other hosts had are lost, so the responder must decide in any case.
         """
         live = self.live
-        n = next(n for n in live.executor.members if n.name == winner)
+        logs = next(kept_data.log_place(n) for n in live.executor.members if n.name == winner)
         keep = live.options.keep_uncertain
         first, last = known + 1, log.last_index
         if keep is None:
             above = known < last
-            again = (
-                read_logs(live.hosts, {winner: replace(kept_data.log_place(n), known=known)})[winner] if above else ""
-            )
-            named = again.uncertain.writes if isinstance(again, wal.Log) else ()
-            writing = again.uncertain.writing if isinstance(again, wal.Log) else 0
+            uncertain = Uncertain()
+            if above:
+                with contextlib.suppress(Unreadable):
+                    uncertain = rollback_source.log_in(live.hosts, winner, logs, known=known).uncertain
+            named, writing = uncertain.writes, uncertain.writing
             back = self._repeated()
             why = "no majority of the members has an intact write-ahead log of this history"
             if chosen.best != chosen.winner:
@@ -168,15 +169,15 @@ class RollbackData(Generations):
             )
         if keep or known == last:
             return log
-        cut = read_logs(live.hosts, {winner: replace(kept_data.log_place(n), upto=known)})[winner]
-        if isinstance(cut, Silent):
-            self._stuck({winner: cut}, f"the write-ahead log of the {live.back.incoming} data could not be read")
-        if isinstance(cut, str):
+        try:
+            return rollback_source.log_in(live.hosts, winner, logs, upto=known)
+        except Unanswered as error:
+            self._stuck({winner: str(error)}, f"the write-ahead log of the {live.back.incoming} data could not be read")
+        except Unreadable as error:
             self.refused(
                 "the log cannot be read",
-                f"the write-ahead log of the {live.back.incoming} data on {winner} cannot be read: {cut}",
+                f"the write-ahead log of the {live.back.incoming} data on {winner} cannot be read: {error}",
             )
-        return cut
 
     def _figures(self) -> None:
         """Journal the snapshot's SHA-256, revision, and the bump that lifts it above all revisions seen by clients."""
@@ -235,13 +236,19 @@ class RollbackData(Generations):
         live = self.live
         shown = kept_data.living(live.hosts, live.executor.members, live.procedure.etcd_status)
         silent = [n for n in live.executor.members if n.name not in shown]
-        logs = read_logs(live.hosts, {n.name: kept_data.place_in_use(n) for n in silent if begun})
-        bounds = {name: wal.highest_revision(log, begun) for name, log in logs.items() if isinstance(log, wal.Log)}
+        bounds, unheard = {}, {}
+        for n in silent if begun else ():
+            try:
+                log = rollback_source.log_in(live.hosts, n.name, kept_data.place_in_use(n))
+                bounds[n.name] = wal.highest_revision(log, begun)
+            except Unreadable as error:
+                if isinstance(error, Unanswered):
+                    unheard[n.name] = str(error)
         shown |= {name: bound for name, bound in bounds.items() if bound is not None and bound <= HIGHEST}
         # A majority has every revision that clients have seen, so at least one of this many hosts has it.
         everyone = len(live.plan.members)
         if not live.options.above and len(shown) < everyone - everyone // 2:
-            if unheard := {name: said for name, said in logs.items() if isinstance(said, Silent)}:
+            if unheard:
                 self._stuck(unheard, "the current revision of the cluster could not be read")
             unknown = [n.name for n in live.executor.members if n.name not in shown]
             back = self._repeated()

@@ -8,21 +8,26 @@ from dataclasses import dataclass, field, replace
 
 from runbook.base.errors import Refused
 from runbook.cluster.identity import setup_of
-from runbook.hosts.address import Address
-from runbook.hosts.connection import Link
 from runbook.model.recovery_url import FRESHEST
 from runbook.model.step import Target
 from runbook.model.transport import Hosts
 from runbook.procedures import kept_data
-from runbook.snapshots.copying.host_files import HostFiles
+from runbook.snapshots import scratch
+from runbook.snapshots.copying.host_files import LARGE
+from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.position import Position
 from runbook.snapshots.recovery import databases, passed_over
+from runbook.snapshots.recovery.byte_sources import InAnswers
 from runbook.snapshots.recovery.candidate import Candidate
-from runbook.snapshots.recovery.disks import Disk
+from runbook.snapshots.recovery.disks import ALL_FILES, Disk, HostDisk, in_parallel, read_whole_logs
 from runbook.snapshots.recovery.election import APART, Election, Standing, gather, undisputed
 from runbook.snapshots.recovery.emptiness import is_wiped
-from runbook.snapshots.recovery.kept_disk import KeptDisk, read_kept_logs
 from runbook.snapshots.recovery.sources import in_order
+from runbook.snapshots.wal.remote_reader import Unreadable
+from runbook.snapshots.wal.summary import Log
+
+_ONE_FILE = 100_000_000
+"""Bytes. A larger log has a full file; a single one may be almost only zeros."""
 
 
 @dataclass(frozen=True)
@@ -119,18 +124,39 @@ class KeptData:
 def read(hosts: Hosts, nodes: Sequence[Target]) -> Iterator[KeptData]:
     """Yield the data that was set aside for the data in place. Raises OSError for this machine's disk."""
     with contextlib.ExitStack() as held:
-        disks = []
-        for n in nodes:
-            disk = KeptDisk(hosts, n.name, kept_data.data_place(n), kept_data.log_place(n).directory, setup_of(n.plan))
-            disks.append(held.enter_context(contextlib.closing(disk)))
-            link = Link(Address.of(n))
-            held.callback(link.drop)
-            disk.files = HostFiles(link)
-            disk.read_position()
-        read_kept_logs(disks)
+        streamed = _is_worth_streaming(hosts, nodes)
+        disks = [held.enter_context(contextlib.closing(_disk(hosts, n, streamed=streamed))) for n in nodes]
+        in_parallel(disks, Disk.read_position)
+        read_whole_logs(disks, after=ALL_FILES)  # as the etcd that makes the rollback's snapshot will
         gather(disks)
         wiped = [d.name for d in disks if is_wiped(d.candidate()) and not (d.marks and d.marks.workloads)]
         yield KeptData(disks, wiped)
+
+
+def _disk(hosts: Hosts, n: Target, *, streamed: bool) -> Disk:
+    member, logs = f"{kept_data.data_place(n)}/member", kept_data.log_place(n)
+    if streamed:
+        return HostDisk(n, member_dir=member, wal_dir=logs)
+    disk = Disk(n.name, InAnswers(hosts, n.name), f"{member}/snap", logs)
+    disk.setup = setup_of(n.plan)
+    return disk
+
+
+def _is_worth_streaming(hosts: Hosts, nodes: Sequence[Target]) -> bool:
+    """Return True for large data, if this machine has the room that streams need. Its lack must not stop a rollback."""
+    database = log = 0
+    for n in nodes:
+        source = InAnswers(hosts, n.name)
+        with contextlib.suppress(Unreadable, NotBolt):  # reading the disk then shows what is wrong
+            log = max(log, sum(source.logs(kept_data.log_place(n)).values()))
+            database = max(database, source.database(f"{kept_data.data_place(n)}/member/snap/db").meta.size)
+    return (database >= LARGE or log > _ONE_FILE) and scratch.has_room(3 * database + len(nodes) * (log + _ONE_FILE))
+
+
+def log_in(hosts: Hosts, name: str, directory: str, upto: int | None = None, known: int | None = None) -> Log:
+    """Return :meth:`Disk.scan_log` of a directory on a host. Raises Unreadable."""
+    with contextlib.closing(Disk(name, InAnswers(hosts, name), "", directory)) as disk:
+        return disk.scan_log(upto, known)
 
 
 def _verified(ordered: Sequence[Disk], chosen: Election, *, named: bool) -> str:

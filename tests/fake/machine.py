@@ -373,7 +373,10 @@ class FakeHost(Files):
 
     def _piece_of_database(self, args: list[str], out: list[str], err: list[str]) -> Step:
         """A real database that says what it has applied, and of which series it is."""
-        yield from ()
+        if args[0].endswith(".wal"):
+            directory, _, name = args[0].rpartition("/")
+            out.append(f"{len(self.wal_of(directory)[name])}\n")
+            return (yield from self._piece_of_log([directory, name, *args[1:]], out, err))
         if self.read(args[0]) is None:
             err.append(f"stat: cannot statx '{args[0]}': No such file or directory\n")
             return 1

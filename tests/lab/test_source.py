@@ -14,7 +14,7 @@ from runbook.lab import Lab
 from runbook.model.step import Target
 from runbook.procedures import kept_data
 from runbook.procedures.etcd import host, source
-from runbook.snapshots.wal.remote_reader import LogPlace, read_logs
+from runbook.restore.rollback_source import log_in
 from runbook.snapshots.wal.source import Source, source_of
 from runbook.snapshots.wal.summary import Log, Tail
 from tests.lab.conftest import NAME, eventually
@@ -75,10 +75,6 @@ def kill_and_put_aside(rig: Rig) -> tuple[set[str], int]:
     return written, revision
 
 
-def place(n: Target) -> LogPlace:
-    return LogPlace(f"{DATA}/.{RUN}.old/member/wal")
-
-
 def old(n: Target, log: Log) -> Source:
     return source_of(
         log,
@@ -100,10 +96,8 @@ def test_every_acknowledged_write_of_killed_etcds_is_in_the_snapshot(rig: Rig) -
     assert None not in versions
     written, revision = kill_and_put_aside(rig)
 
-    places = {n.name: place(n) for n in rig.nodes}
-    found = lab.in_operator(lambda: read_logs(rig._fleet, places))
-    logs = {name: log for name, log in found.items() if isinstance(log, Log)}
-    assert set(logs) == set(nodes), found
+    kept = f"{DATA}/.{RUN}.old/member/wal"
+    logs = lab.in_operator(lambda: {name: log_in(rig._fleet, name, kept) for name in nodes})
     assert {log.tail for log in logs.values()} <= {Tail.WHOLE, Tail.TORN}
     winner = max(logs, key=lambda name: (logs[name].last_term, logs[name].last_index))
     assert logs[winner].voters == frozenset(log.node_id for log in logs.values())

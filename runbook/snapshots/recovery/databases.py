@@ -14,12 +14,13 @@ from runbook.snapshots import scratch
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.recovery import comparison
 from runbook.snapshots.recovery.account import RecoveryReport
+from runbook.snapshots.recovery.byte_sources import is_silence
 from runbook.snapshots.recovery.disks import Disk, in_parallel
 from runbook.snapshots.recovery.fingerprint import Fingerprint
 from runbook.snapshots.recovery.keyspace import Keyspace
 from runbook.snapshots.recovery.rebuild import LogToApply, Replayed, granted, opened, readable, replay
 from runbook.snapshots.wal.entries import Entries
-from runbook.snapshots.wal.remote_reader import Unanswered, Unreadable
+from runbook.snapshots.wal.remote_reader import Unreadable
 
 _TRY_ANOTHER = ("member-data-unreadable", "wal-gap", "wal-of-other-cluster")
 
@@ -170,7 +171,7 @@ class _Vote:
                 yield
         except (Unreadable, SourceTrouble) as error:
             copy.fault = str(error)
-            copy.disk.silent |= isinstance(error, Unanswered)
+            copy.disk.silent |= is_silence(error)
         except Refused as error:
             if error.reference not in _TRY_ANOTHER:
                 raise

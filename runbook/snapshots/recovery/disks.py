@@ -6,9 +6,7 @@ import base64
 import collections
 import contextlib
 import os
-import shutil
 import threading
-from abc import ABC, abstractmethod
 from collections.abc import Callable, Generator, Iterator, Sequence
 from concurrent.futures import wait
 from dataclasses import dataclass, replace
@@ -27,7 +25,7 @@ from runbook.hosts.upload import SourceTrouble
 from runbook.model.step import Command, Result, Target
 from runbook.snapshots import scratch
 from runbook.snapshots.copying import shared_copy
-from runbook.snapshots.copying.host_files import HostFile, HostFiles
+from runbook.snapshots.copying.host_files import HostFiles
 from runbook.snapshots.copying.wire import Failed
 from runbook.snapshots.format.bolt import Database, NotBolt
 from runbook.snapshots.format.bolt_writer import write_snapshot
@@ -35,6 +33,7 @@ from runbook.snapshots.format.position import Position, is_blank, position_of
 from runbook.snapshots.format.reader import beside
 from runbook.snapshots.format.verification import verified_changes
 from runbook.snapshots.recovery import comparison
+from runbook.snapshots.recovery.byte_sources import ByteSource, OnThisMachine, Streamed, is_silence
 from runbook.snapshots.recovery.candidate import Candidate, started_empty
 from runbook.snapshots.recovery.fingerprint import Fingerprint
 from runbook.snapshots.recovery.keyspace import Keyspace
@@ -43,7 +42,7 @@ from runbook.snapshots.recovery.stored_values import StoredValues
 from runbook.snapshots.wal import holes, records, remote_reader
 from runbook.snapshots.wal.entries import Entries
 from runbook.snapshots.wal.reader import Reader
-from runbook.snapshots.wal.remote_database import position_at_once, position_in, remote_database
+from runbook.snapshots.wal.remote_database import position_at_once, position_in
 from runbook.snapshots.wal.remote_reader import Unanswered, Unreadable
 from runbook.snapshots.wal.summary import Log, Tail
 
@@ -51,6 +50,8 @@ BLOCK = 1 << 20
 _ZEROS = bytes(BLOCK)
 ATTEMPTS = 3
 """A running member changes its files while they are read."""
+ALL_FILES = -1
+"""For ``read_log``: skip no file, not even a damaged one that the database does not need."""
 _ONE_KEYSPACE = threading.Lock()
 """Databases are copied side by side, but verified in turn: all keys of one are in memory meanwhile."""
 _NOT_COPIED = (Unreadable, SourceTrouble, OSError)
@@ -84,23 +85,23 @@ class Verdict:
     fingerprint: Fingerprint | None = None
 
 
-class Disk(ABC):
-    """One member's data. ``why`` says what could not be read, and ``silent`` that its host did not answer.
+class Disk:
+    """One member's data: the directory ``snap`` with its database, and ``logs`` with its log.
+
+    ``why`` says what could not be read, and ``silent`` that its host did not answer.
 
     The figures in ``position`` belong together only if ``settled``. ``changing``: the database could not be read,
     because etcd kept writing to it. ``old_damage`` is in a file of the log that the database does not need any more;
     etcd reads that file at its start anyway. ``shortened``: the log's last file lacks the zeros that etcd preallocates.
     """
 
-    parallel = True
-    """Whether it may be read in another thread."""
-    log_is_local = True
-    """Whether the last file of the log can be searched to its end without travelling again."""
     setup = identity.BY_KUBEADM
     peer_urls: frozenset[str] = frozenset()
     """Those of the member that is meant to run on it, if they are known."""
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, source: ByteSource, snap: str, logs: str) -> None:
+        self._source, self._snap, self._logs = source, snap, logs
+        self.parallel = source.parallel
         self.name, self.why, self.silent = name, "", False
         self.position, self.settled, self.changing = Position(), False, False
         self.log: Log | None = None
@@ -140,6 +141,15 @@ class Disk(ABC):
         if not (own and self.log) or self.log.node_id in own or self.log.node_id not in members:
             return ""
         return min(members[self.log.node_id].peer_urls, default="")
+
+    @property
+    def database_path(self) -> str:
+        """The database's file."""
+        return f"{self._snap}/{self._file}"
+
+    def log_paths(self) -> list[str]:
+        """Return the log's files, the oldest first. Raises Unreadable."""
+        return [f"{self._logs}/{name}" for name in sorted(self._wal_files())]
 
     def candidate(self) -> Candidate:
         """Return what was read, for the election."""
@@ -228,10 +238,11 @@ class Disk(ABC):
         damage, damaged_after = "", 0
         for _ in range(0 if self.silent else ATTEMPTS):
             try:
+                self.silent = False
                 names = sorted(self._wal_files())
                 begun = [number for number, name in enumerate(names) if remote_reader.first_index(name) <= after]
                 skipped = names[: max(begun, default=0)]
-                log = self.take_log(self._read(names[len(skipped) :]))
+                log = self._read(names[len(skipped) :])
                 if log.tail is Tail.CORRUPT and not after:
                     # It may be in a file that the database does not need, or be a record that etcd was just writing.
                     after, damage, damaged_after = self.applied, log.why, log.last_index
@@ -239,15 +250,38 @@ class Disk(ABC):
                     self.old_damage = damage if skipped and damaged_after < log.first_index else ""
                     return
             except (Unreadable, SourceTrouble) as error:
-                self.log, self.silent = None, isinstance(error, Unanswered)
+                self.log, self.silent = None, is_silence(error)
                 self.why = str(error) if self.applied or self.silent else self.why or str(error)
-                if self.silent:
+                if isinstance(error, Unanswered):
                     return
                 if isinstance(error, _NoEntries) and not after:
                     after, damage = self.applied, str(error)
 
-    def take_log(self, log: Log) -> Log:
-        """Take the log whose entries were read, and see whether the database fits it."""
+    def scan_log(self, upto: int | None = None, known: int | None = None) -> Log:
+        """Return the figures of the log, and keep no entry. The arguments are those of :class:`Reader`.
+
+        Raises Unreadable and SourceTrouble.
+        """
+        names = sorted(self._wal_files())
+        for attempts_left in reversed(range(ATTEMPTS)):
+            try:
+                log, _ = self._parsed(names, Reader(upto, known))
+            except Unreadable as error:
+                if is_silence(error) or not attempts_left or names == (names := sorted(self._wal_files())):
+                    raise
+            else:  # a running etcd begins new files, and removes old ones
+                if names[-1:] == (names := sorted(self._wal_files()))[-1:]:
+                    break
+        if not log.end.file:
+            raise Unreadable(f"{self._logs}: {log.why or 'there is no write-ahead log'}")
+        return log
+
+    def take_log(self, log: Log, size: int) -> Log:
+        """Take the log whose entries were read, whole or only at its end, and see whether the database fits it.
+
+        Its last file has at least ``size`` bytes. Raises Unreadable.
+        """
+        self.shortened = log.tail is not Tail.CORRUPT and (size <= log.end.offset or size < self._end_of_torn(log))
         if log.snapshot_index > self.applied:
             self._take_leaders_snapshot(log.snapshot_index)
         if log.last_index < self.applied:
@@ -280,9 +314,10 @@ class Disk(ABC):
             return Verdict(State.UNKNOWN, "not-read", str(error))
         except Refused as error:
             return Verdict(State.DAMAGED, "database-damaged", error.message)
-        return self._judge_log(applied, fingerprint)
+        return self.judge_log(applied, fingerprint)
 
-    def _judge_log(self, applied: int, fingerprint: Fingerprint | None) -> Verdict:
+    def judge_log(self, applied: int, fingerprint: Fingerprint | None = None) -> Verdict:
+        """Judge what was read of the log, beside a sound database that ends at the entry ``applied``."""
         log = self.log
         if not log:
             return Verdict(State.DAMAGED, "no-log", self.why)
@@ -315,7 +350,17 @@ class Disk(ABC):
 
     def _read(self, names: Sequence[str]) -> Log:
         self.entries.truncate(0)
-        reader, size = Reader(sink=self.entries), 0
+        with self._source.one_look():
+            log, size = self._parsed(names, Reader(sink=self.entries))
+            if not log.last_index:
+                raise _NoEntries(log.why or "there is no write-ahead log")
+            if log.tail is not Tail.WHOLE or not self._source.sends_zeros:
+                log = holes.judged(log, self._wal(log.end.file))
+            return self.take_log(log, size)
+
+    def _parsed(self, names: Sequence[str], reader: Reader) -> tuple[Log, int]:
+        """Feed these files to a reader, up to any damage. Also return the bytes that it has needed of the last one."""
+        size = 0
         for name in names:
             reader.begin(name)
             size = 0
@@ -325,26 +370,18 @@ class Disk(ABC):
                     if not reader.feed(block):
                         break
             reader.finish()
-        log = reader.log()
-        if not log.last_index:
-            raise _NoEntries(log.why or "there is no write-ahead log")
-        self.shortened = log.tail is not Tail.CORRUPT and (size <= log.end.offset or size < self._end_of_torn(log))
-        if log.tail is Tail.WHOLE and not self.log_is_local:
-            return log
-        return holes.judged(log, self._wal(log.end.file))
+            if reader.broken:
+                break
+        try:
+            return reader.log(names), size
+        except ValueError as error:
+            raise Unreadable(f"{self._logs}: {error}") from None
 
     def _end_of_torn(self, log: Log) -> int:
         """Return where the torn record would end; 0 if there is none."""
         if log.tail is not Tail.TORN:
             return 0
-        header, position = b"", 0
-        with contextlib.closing(self._wal(log.end.file)) as blocks:
-            for block in blocks:
-                header += block[max(0, log.end.offset - position) :][: records.HEADER - len(header)]
-                position += len(block)
-                if len(header) == records.HEADER:
-                    break
-        return holes.end_of_next(log, header)
+        return holes.end_of_next(log, self._source.read(f"{self._logs}/{log.end.file}", log.end.offset, records.HEADER))
 
     def close(self) -> None:
         """Remove the copy of the log."""
@@ -362,9 +399,15 @@ class Disk(ABC):
         """Copy the database of a member that may have no quorum."""
         self.copy_database(out)
 
-    @abstractmethod
     def copy_database(self, out: IO[bytes]) -> None:
         """Write a consistent copy of the database. Raises Unreadable, SourceTrouble, NotBolt and OSError."""
+        for _ in range(ATTEMPTS):
+            before = self._database().meta.txid
+            out.truncate(out.seek(0))
+            self.copy_as_it_is(out)
+            if before == self._database().meta.txid:
+                return
+        raise Changing(f"a running etcd writes to {self.database_path}")
 
     def log_files(self) -> Iterator[tuple[str, bytes]]:
         """Yield name and content of each file of the log, unchecked. Raises Unanswered, SourceTrouble and OSError."""
@@ -375,72 +418,34 @@ class Disk(ABC):
         except Unreadable:
             return
         for name in names:
-            blocks = [_ZEROS if block == _ZEROS else block for block in self._wal(name)]
+            with self._source.one_look():
+                blocks = [_ZEROS if block == _ZEROS else block for block in self._wal(name)]
             while len(blocks) > 1 and blocks[-2] is _ZEROS and blocks[-1] == _ZEROS[: len(blocks[-1])]:
                 blocks.pop()  # most of what etcd has preallocated
             yield name, b"".join(blocks)
 
     def copy_as_it_is(self, out: IO[bytes]) -> None:
         """Write the database's file, however damaged; nothing if there is none. Raises SourceTrouble and OSError."""
-        self.copy_database(out)
+        with contextlib.suppress(FileNotFoundError):
+            out.writelines(self._source.blocks(self.database_path))
+        out.flush()
 
-    @abstractmethod
-    def _database(self) -> Database: ...
+    def _database(self) -> Database:
+        return self._source.database(self.database_path)
 
-    @abstractmethod
-    def _wal_files(self) -> list[str]: ...
+    def _wal_files(self) -> list[str]:
+        return list(self._source.logs(self._logs))
 
-    @abstractmethod
-    def _wal(self, name: str) -> Generator[bytes, None, None]: ...
+    def _wal(self, name: str) -> Generator[bytes, None, None]:
+        return self._source.blocks(f"{self._logs}/{name}")
 
 
 class CopiedDisk(Disk):
     """A directory on this machine with ``member``. A separate WAL directory belongs in ``member/wal`` or ``wal``."""
 
     def __init__(self, directory: Path, name: str = "") -> None:
-        super().__init__(name or str(directory))
-        self._snap = directory / "member/snap"
-        self._logs = directory / ("wal" if (directory / "wal").is_dir() else "member/wal")
-
-    def copy_database(self, out: IO[bytes]) -> None:
-        """See :class:`Disk`."""
-        path = self._snap / self._file
-        for _ in range(ATTEMPTS):
-            before = self._database().meta.txid
-            out.truncate(out.seek(0))
-            with path.open("rb") as file:
-                shutil.copyfileobj(file, out, BLOCK)
-            out.flush()
-            if before == self._database().meta.txid:
-                return
-        raise Changing(f"a running etcd writes to {path}")
-
-    def copy_as_it_is(self, out: IO[bytes]) -> None:
-        """See :class:`Disk`."""
-        with contextlib.suppress(FileNotFoundError), (self._snap / self._file).open("rb") as file:
-            shutil.copyfileobj(file, out, BLOCK)
-        out.flush()
-
-    def _database(self) -> Database:
-        path = self._snap / self._file
-
-        def read(offset: int, length: int) -> bytes:
-            with path.open("rb") as file:
-                file.seek(offset)
-                return file.read(length)
-
-        try:
-            return Database(read, path.stat().st_size)
-        except OSError as error:
-            raise Unreadable(f"{path}: {error.strerror}") from error
-
-    def _wal_files(self) -> list[str]:
-        return [path.name for path in self._logs.glob("*.wal") if remote_reader.NAME.fullmatch(path.name)]
-
-    def _wal(self, name: str) -> Generator[bytes, None, None]:
-        with (self._logs / name).open("rb") as file:
-            while block := file.read(BLOCK):
-                yield block
+        logs = directory / ("wal" if (directory / "wal").is_dir() else "member/wal")
+        super().__init__(name or str(directory), OnThisMachine(), str(directory / "member/snap"), str(logs))
 
 
 class HostDisk(Disk):
@@ -451,17 +456,16 @@ class HostDisk(Disk):
     """
 
     def __init__(self, n: Target, window: int = WINDOW, *, member_dir: str = "", wal_dir: str = "") -> None:
-        super().__init__(n.name)
-        self.setup, self.peer_urls = identity.setup_of(n.plan), frozenset(n.node.peer_urls)
         self._target, self._paths, self._no_quorum = n, n.node.paths, False
         self._link = Link(Address.to(n.name, n.node.host, n.node.ssh), window)
         self.files = HostFiles(self._link)
-        self.values: StoredValues | None = None
+        self.stream = Streamed(self.files)
+        member = member_dir or f"{self._paths.data_dir}/member"
+        logs = (wal_dir if member_dir else self._paths.wal_dir) or f"{member}/wal"
+        super().__init__(n.name, self.stream, f"{member}/snap", logs)
+        self.setup, self.peer_urls = identity.setup_of(n.plan), frozenset(n.node.peer_urls)
+        self.detached = bool(member_dir)
         self._again = partial(type(self), n, window, member_dir=member_dir, wal_dir=wal_dir)
-        self._logged: HostFile | None = None
-        self.detached, member = bool(member_dir), member_dir or f"{self._paths.data_dir}/member"
-        self._snap = f"{member}/snap"
-        self._logs = (wal_dir if member_dir else self._paths.wal_dir) or f"{member}/wal"
         self._other_logs: list[str] = []
         if member_dir and not wal_dir and self._paths.wal_dir:  # where a repair and a restore put a separate log
             hidden = PurePosixPath(member_dir).parent
@@ -472,15 +476,6 @@ class HostDisk(Disk):
         """Also drop the connection."""
         self._link.drop()
         super().close()
-
-    @property
-    def database_path(self) -> str:
-        """The database's file on the host."""
-        return f"{self._snap}/{self._file}"
-
-    def log_paths(self) -> list[str]:
-        """Return the log's files on the host, the oldest first. Raises Unreadable."""
-        return [f"{self._logs}/{name}" for name in sorted(self._wal_files())]
 
     def _position_at_once(self) -> Position | None:
         path = self.database_path
@@ -538,12 +533,6 @@ class HostDisk(Disk):
             self.download(self.database_path, out)
         out.flush()
 
-    def log_files(self) -> Iterator[tuple[str, bytes]]:
-        """See :class:`Disk`."""
-        with scratch.spooled() as self._log_file:
-            self._logged = None
-            yield from super().log_files()
-
     def _copied(self, out: IO[bytes]) -> bool:
         """Each commit changes one of the first two pages. One before these were read may have made the file longer."""
         for _ in range(ATTEMPTS):
@@ -565,35 +554,13 @@ class HostDisk(Disk):
         """Put a read-only question to the host."""
         return self.files.ask(command)
 
-    def _database(self) -> Database:
-        return remote_database(self.ask, self.database_path)
-
     def _wal_files(self) -> list[str]:
         for directory in self._other_logs:
             with contextlib.suppress(Unreadable):
-                if names := self._listed(directory):
+                if names := list(self.stream.logs(directory)):
                     self._logs = directory
                     return names
-        return self._listed(self._logs)
-
-    def _listed(self, directory: str) -> list[str]:
-        return list(remote_reader.sizes(self.ask(remote_reader.command(remote_reader.LIST, directory)), directory))
-
-    def _read(self, names: Sequence[str]) -> Log:
-        """A torn record is looked at several times, always in the same copy of its file."""
-        with scratch.spooled() as self._log_file:
-            self._logged = None
-            return super()._read(names)
-
-    def _wal(self, name: str) -> Generator[bytes, None, None]:
-        file, path = self._logged, f"{self._logs}/{name}"
-        if not file or file.path != path:
-            (file,) = self.files.measure([path])
-            self.files.copy(file, self._log_file, self.values.in_log(self.files, file) if self.values else None)
-            self._logged = file
-        for at in range(0, file.size, BLOCK):
-            self._log_file.seek(at)
-            yield self._log_file.read(BLOCK).ljust(min(BLOCK, file.size - at), b"\0")
+        return super()._wal_files()
 
 
 def in_parallel(disks: Sequence[D], work: Callable[[D], T]) -> list[T]:
@@ -605,10 +572,10 @@ def in_parallel(disks: Sequence[D], work: Callable[[D], T]) -> list[T]:
     return [future.result() for future in futures]
 
 
-def read_whole_logs(disks: Sequence[Disk], member: str = "", *, if_serving: bool = True) -> None:
+def read_whole_logs(disks: Sequence[Disk], member: str = "", *, if_serving: bool = True, after: int = 0) -> None:
     """Read all logs, for a caller that then copies a database: that of ``member``, if this names one. Raises OSError.
 
-    Without ``if_serving``, the caller needs no database of a cluster with quorum.
+    Without ``if_serving``, the caller needs no database of a cluster with quorum. ``after`` is for ``read_log``.
     """
     remote = [disk for disk in disks if isinstance(disk, HostDisk)]
     with contextlib.ExitStack() as held:
@@ -617,9 +584,9 @@ def read_whole_logs(disks: Sequence[Disk], member: str = "", *, if_serving: bool
             values = StoredValues(partial(best.copy_beside, if_serving=if_serving))
             held.callback(values.close)
             for disk in remote:
-                disk.values = values
-                held.callback(setattr, disk, "values", None)
-        in_parallel(disks, Disk.read_log)
+                disk.stream.values = values
+                held.callback(setattr, disk.stream, "values", None)
+        in_parallel(disks, lambda disk: disk.read_log(after))
 
 
 @contextlib.contextmanager

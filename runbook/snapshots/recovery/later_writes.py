@@ -16,9 +16,10 @@ from runbook.cluster.identity import BY_KUBEADM, Setup
 from runbook.model.step import Command, Result
 from runbook.model.transport import Hosts
 from runbook.snapshots.format.object_names import RESTLESS, name_of
+from runbook.snapshots.recovery.byte_sources import InAnswers
 from runbook.snapshots.recovery.candidate import started_empty
+from runbook.snapshots.recovery.disks import ALL_FILES, Disk
 from runbook.snapshots.recovery.election import Standing
-from runbook.snapshots.recovery.kept_disk import KeptDisk
 from runbook.snapshots.wal import records, remote_reader, requests
 from runbook.snapshots.wal.reader import AHEAD, Reader
 from runbook.snapshots.wal.remote_reader import STRIDE, Unanswered, Unreadable
@@ -134,7 +135,9 @@ def _of_member(
         files = []
     if writes.found or not files:
         return writes.later()
-    with contextlib.closing(KeptDisk(hosts, name, *place, built.setup)) as disk:
+    data, logs = place
+    with contextlib.closing(Disk(name, InAnswers(hosts, name), f"{data}/member/snap", logs)) as disk:
+        disk.setup = built.setup
         return _of_whole_disk(disk, built)
 
 
@@ -165,10 +168,10 @@ def _continued(
     return reader.log(files).tail is not Tail.CORRUPT
 
 
-def _of_whole_disk(disk: KeptDisk, built: _Built) -> Later:
+def _of_whole_disk(disk: Disk, built: _Built) -> Later:
     """For a log that was unreadable then, or is damaged or replaced now. Raises Unanswered."""
     disk.read_position()
-    disk.read_log()
+    disk.read_log(ALL_FILES)
     if disk.silent:
         raise Unanswered(disk.why)
     noted, candidate, writes = built.disks.get(disk.name, {}), disk.candidate(), _Writes(built.end)

@@ -18,7 +18,7 @@ from runbook.snapshots import scripts
 from runbook.snapshots.copying.host_files import HostFile
 from runbook.snapshots.format.protobuf import fields, origin
 from runbook.snapshots.recovery.candidate import Relation, relation, started_empty
-from runbook.snapshots.recovery.disks import ATTEMPTS, HostDisk
+from runbook.snapshots.recovery.disks import ATTEMPTS, HostDisk, State
 from runbook.snapshots.wal import log_end, records, requests
 from runbook.snapshots.wal.remote_reader import Unanswered, Unreadable, command, first_index
 from runbook.snapshots.wal.summary import Tail
@@ -58,11 +58,16 @@ def skim(disk: HostDisk, *, serves: bool) -> bool:
     for _ in range(0 if disk.silent else ATTEMPTS if serves else 1):
         try:
             if _read_end(disk, serves):
-                return bool(disk.applied and disk.log and (serves or disk.applied >= disk.log.snapshot_index))
+                return bool(disk.applied) and (serves or _is_ordinary(disk))
         except (Unreadable, SourceTrouble, OSError) as error:
             disk.why, disk.silent = disk.why or str(error), isinstance(error, Unanswered)
         disk.log = None
     return False
+
+
+def _is_ordinary(disk: HostDisk) -> bool:
+    """Apply the rules for a whole log to the end of a stopped member's."""
+    return disk.judge_log(disk.applied).state is State.VERIFIED and not disk.shortened
 
 
 def _read_end(disk: HostDisk, serves: bool) -> bool:
@@ -75,7 +80,8 @@ def _read_end(disk: HostDisk, serves: bool) -> bool:
         if _last_request(disk, log.last_index) and (serves or log.first_index <= disk.applied + 1):
             if not serves and _may_have_hole(disk, files[log.end.file].path, log.end.offset):
                 return False
-            return disk.take_log(log).tail is not Tail.CORRUPT and disk.position.term <= log.last_term
+            taken = disk.take_log(log, files[log.end.file].size)
+            return taken.tail is not Tail.CORRUPT and disk.position.term <= log.last_term
     return False
 
 

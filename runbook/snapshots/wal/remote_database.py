@@ -81,13 +81,13 @@ class _Pieces:
 
 
 def piece_command(path: str, offset: int, length: int) -> Command:
-    """Return the command that reads a piece of a database file."""
+    """Return the command that reads a piece of a file."""
     return Command(("sh", "-c", PIECE, "runbook", path, str(offset + 1), str(length)), TIME, changes=False)
 
 
-def parsed_piece(result: Result | None, most: int = LENGTH) -> tuple[int, bytes]:
+def parsed_piece(result: Result | None, most: int = LENGTH, what: str = "the database") -> tuple[int, bytes]:
     """Return the size of the file, and the piece. Raises Unreadable."""
-    size, _, text = checked(result, "the database").partition("\n")
+    size, _, text = checked(result, what).partition("\n")
     if not size.isdecimal() or len(size) > 15:
-        raise Unreadable("the host did not report the size of the database")
-    return int(size), piece(text, "the database", most)
+        raise Unreadable(f"the host did not report the size of {what}")
+    return int(size), piece(text, what, most)

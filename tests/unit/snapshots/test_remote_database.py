@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 from runbook.model.step import Command, Result
-from runbook.snapshots.recovery.kept_disk import KeptDisk
+from runbook.snapshots.recovery.byte_sources import InAnswers
+from runbook.snapshots.recovery.disks import Disk
 from runbook.snapshots.wal import remote_database
 from runbook.snapshots.wal.remote_database import LENGTH
 from tests.support.golden import golden
@@ -17,8 +18,8 @@ from tests.support.snapshot_file import database, keyspace
 from tests.unit.snapshots.test_wal_remote import Local
 
 
-def read_database(hosts: Local, directory: str) -> KeptDisk:
-    with contextlib.closing(KeptDisk(hosts, "m1", directory, "")) as disk:
+def read_database(hosts: Local, directory: str) -> Disk:
+    with contextlib.closing(Disk("m1", InAnswers(hosts, "m1"), f"{directory}/member/snap", "")) as disk:
         disk.read_position()
     return disk
 

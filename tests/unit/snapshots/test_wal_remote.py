@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import subprocess
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -12,8 +13,11 @@ import pytest
 from runbook.checks.runner import run_here
 from runbook.model.step import Action, Command, Result
 from runbook.model.transport import Witness
+from runbook.restore.rollback_source import log_in
+from runbook.snapshots.recovery import byte_sources
 from runbook.snapshots.wal import remote_reader
-from runbook.snapshots.wal.remote_reader import LIST, PIECE, LogPlace, read_logs
+from runbook.snapshots.wal.remote_database import PIECE
+from runbook.snapshots.wal.remote_reader import LIST, Unreadable
 from runbook.snapshots.wal.summary import Log, Tail
 from tests.support.golden import golden
 from tests.support.wal import Files, begun, put, read
@@ -47,14 +51,14 @@ class Local:
         """There is nothing to close."""
 
 
-def laid(place: Path, files: Mapping[str, bytes], *, spare: int = 64 << 20) -> LogPlace:
+def laid(place: Path, files: Mapping[str, bytes], *, spare: int = 64 << 20) -> str:
     """These files, the last one preallocated as etcd does."""
     place.mkdir(parents=True, exist_ok=True)
     for name, data in files.items():
         (place / name).write_bytes(data)
     with (place / max(files)).open("r+b") as last:
         last.truncate(max(spare, last.seek(0, 2)))
-    return LogPlace(str(place))
+    return str(place)
 
 
 def big(last: int = 40, size: int = 200_000) -> Files:
@@ -67,6 +71,13 @@ def big(last: int = 40, size: int = 200_000) -> Files:
     return files.state(2, 1, last)
 
 
+def scanned(hosts: Local, directory: str, name: str = "m1", **wanted: int) -> Log | str:
+    try:
+        return log_in(hosts, name, directory, **wanted)
+    except Unreadable as error:
+        return str(error)
+
+
 def a_log(found: Log | str) -> Log:
     assert isinstance(found, Log), found
     return found
@@ -77,28 +88,30 @@ def test_logs_of_several_hosts_are_read_to_the_end_of_their_records(tmp_path: Pa
     small = begun().entry(2, 2, put("/a"))
     hosts = Local()
     places = {"m1": laid(tmp_path / "it's m1", files.files), "m2": laid(tmp_path / "m2", small.files)}
-    found = read_logs(hosts, places)
+    found = {name: scanned(hosts, place, name) for name, place in places.items()}
     assert a_log(found["m1"]) == read(files.files, 1 << 20)
     assert a_log(found["m2"]).last_index == 2
     pieces = [c for c in hosts.asked if c.argv[2] == PIECE]
-    assert len(pieces) < sum(map(len, files.files.values())) / (1 << 20) + 8, "preallocated zeros stay where they are"
+    assert len(pieces) < sum(map(len, files.files.values())) / (1 << 20) + 3 * byte_sources.AT_ONCE, (
+        "preallocated zeros stay where they are"
+    )
 
 
 @pytest.mark.slow
 def test_places_can_ask_for_a_cut_and_for_names(tmp_path: Path) -> None:
     place = laid(tmp_path, big().files)
-    log = a_log(read_logs(Local(), {"m1": LogPlace(place.directory, upto=20, known=30, names=2)})["m1"])
+    log = a_log(scanned(Local(), place, upto=20, known=30))
     assert (log.cut.index, log.end.index, log.uncertain.entries) == (20, 40, 10)
-    assert [w.key for w in log.uncertain.writes] == ["/k/31", "/k/32"]
-    refused = read_logs(Local(), {"m1": LogPlace(place.directory, upto=50)})["m1"]
+    assert [w.key for w in log.uncertain.writes] == [f"/k/{index}" for index in range(31, 41)]
+    refused = scanned(Local(), place, upto=50)
     assert isinstance(refused, str)
     assert "50" in refused
 
 
 def test_a_size_that_is_a_multiple_of_the_piece(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     files = big(10, 100)
-    monkeypatch.setattr(remote_reader, "STRIDE", len(files.files[files.name]) // 2)
-    log = a_log(read_logs(Local(), {"m1": laid(tmp_path, files.files, spare=0)})["m1"])
+    monkeypatch.setattr(byte_sources, "STRIDE", len(files.files[files.name]) // 2)
+    log = a_log(scanned(Local(), laid(tmp_path, files.files, spare=0)))
     assert log.last_index == 10
 
 
@@ -108,7 +121,7 @@ def test_a_host_without_a_log(tmp_path: Path, hold: str) -> None:
         (tmp_path / "wal").mkdir()
     if hold == "dir":
         (tmp_path / "wal" / f"{0:016x}-{0:016x}.wal").mkdir()
-    found = read_logs(Local(), {"m1": LogPlace(str(tmp_path / "wal"))})["m1"]
+    found = scanned(Local(), str(tmp_path / "wal"))
     assert isinstance(found, str)
     assert str(tmp_path / "wal") in found
 
@@ -118,7 +131,7 @@ def test_a_silent_host_hides_nothing_of_the_others(tmp_path: Path) -> None:
         return Result(None, err="no route to host") if host == "m2" else result
 
     places = {name: laid(tmp_path / name, big(20).files) for name in ("m1", "m2")}
-    found = read_logs(Local(meddle), places)
+    found = {name: scanned(Local(meddle), place, name) for name, place in places.items()}
     assert a_log(found["m1"]).last_index == 20
     assert found["m2"] == "no route to host"
 
@@ -130,7 +143,7 @@ def test_a_host_that_is_lost_on_the_way(tmp_path: Path) -> None:
         seen.append(host)
         return Result(None, err="connection lost") if len(seen) > 4 else result
 
-    found = read_logs(Local(meddle), {"m1": laid(tmp_path, big().files)})["m1"]
+    found = scanned(Local(meddle), laid(tmp_path, big().files))
     assert found == "connection lost"
 
 
@@ -149,9 +162,9 @@ def test_hostile_pieces(tmp_path: Path, answer: Result) -> None:
     """What a host says instead of a piece is refused, and never quoted."""
 
     def meddle(host: str, command: Command, result: Result) -> Result:
-        return answer if command.argv[2] == PIECE else result
+        return replace(answer, out=f"9\n{answer.out}") if command.argv[2] == PIECE else result
 
-    found = read_logs(Local(meddle), {"m1": laid(tmp_path, big().files)})["m1"]
+    found = scanned(Local(meddle), laid(tmp_path, big().files))
     assert isinstance(found, str)
     assert "s3cret" not in found
 
@@ -166,13 +179,13 @@ def test_hostile_listings(tmp_path: Path) -> None:
         return Result(0, listed) if command.argv[2] == LIST else result
 
     hosts = Local(meddle)
-    assert a_log(read_logs(hosts, {"m1": place})["m1"]).last_index == 20
+    assert a_log(scanned(hosts, place)).last_index == 20
     assert not any("shadow" in word for command in hosts.asked for word in command.words())
 
 
 def test_a_log_without_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(remote_reader, "MOST_BYTES", 3 << 20)
-    found = read_logs(Local(), {"m1": laid(tmp_path, big().files)})["m1"]
+    monkeypatch.setattr(byte_sources, "MOST_BYTES", 2 << 20)
+    found = scanned(Local(), laid(tmp_path, big().files))
     assert isinstance(found, str)
     golden(found)
 
@@ -192,13 +205,7 @@ def test_a_running_etcd_begins_a_file_and_removes_another(tmp_path: Path) -> Non
             return Result(0, "".join(f"1 {name}\n" for name in names))
         return result
 
-    log = a_log(read_logs(Local(meddle), {"m1": place})["m1"])
-    assert (log.first_index, log.last_index, log.tail) == (15, 40, Tail.WHOLE)
-
-
-def test_of_very_many_files_the_newest_are_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(remote_reader, "MOST_FILES", 2)
-    log = a_log(read_logs(Local(), {"m1": laid(tmp_path, big().files)})["m1"])
+    log = a_log(scanned(Local(meddle), place))
     assert (log.first_index, log.last_index, log.tail) == (15, 40, Tail.WHOLE)
 
 
@@ -207,7 +214,7 @@ def test_the_log_ends_at_damage_and_later_files_are_not_read(tmp_path: Path) -> 
     names = sorted(files.files)
     data = bytearray(files.files[names[1]])
     data[len(data) // 2] ^= 1
-    log = a_log(read_logs(Local(), {"m1": laid(tmp_path, {**files.files, names[1]: bytes(data)})})["m1"])
+    log = a_log(scanned(Local(), laid(tmp_path, {**files.files, names[1]: bytes(data)})))
     assert log.tail is Tail.CORRUPT
     assert log.beyond(log.end) == (names[2],)
 

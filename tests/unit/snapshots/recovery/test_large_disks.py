@@ -22,13 +22,15 @@ from runbook.checks.repair.whole_log import WholeLog
 from runbook.model.finding import Severity
 from runbook.model.plan import Recovery
 from runbook.model.step import Result
+from runbook.procedures import kept_data
+from runbook.restore import rollback_source
+from runbook.snapshots import scratch
 from runbook.snapshots.copying import shared_copy
 from runbook.snapshots.objects.nodes import nodes_in
 from runbook.snapshots.recovery import history, log_search, skimming, sources
 from runbook.snapshots.recovery.candidate import Relation, relation
 from runbook.snapshots.recovery.disks import CopiedDisk, HostDisk
 from runbook.snapshots.recovery.election import elect
-from runbook.snapshots.recovery.kept_disk import KeptDisk, read_kept_logs
 from runbook.snapshots.wal import log_end
 from runbook.snapshots.wal.entries import Entries
 from runbook.snapshots.wal.remote_database import position_at_once, position_in
@@ -270,32 +272,39 @@ def test_a_value_travels_once_and_is_still_compared_with_the_log(dead, host, tmp
     assert refused.value.reference == "member-data-unreadable"
 
 
-@pytest.mark.slow
-def test_a_rollback_fetches_each_value_once_and_keeps_no_copy(dead, host):
+@pytest.fixture
+def set_aside(dead, host, monkeypatch):
     files = host.disk(dead.data).files
     hosts = SimpleNamespace(ask=lambda asked: {"m1": [files.ask(command) for command in asked["m1"]]})
-    disk = KeptDisk(hosts, "m1", str(dead.data), f"{dead.data}/member/wal")
-    with contextlib.closing(disk), shared_copy.meanwhile():
-        disk.files = files
-        disk.read_position()
-        read_kept_logs([disk])
+    monkeypatch.setattr(kept_data, "data_place", lambda _: str(dead.data))
+    return rollback_source.read(hosts, [target(dead.data)])
+
+
+@pytest.mark.slow
+def test_a_rollback_needs_no_room_for_streams(set_aside, monkeypatch):
+    monkeypatch.setattr(scratch, "has_room", lambda _: False)
+    monkeypatch.delattr(rollback_source, "HostDisk")
+    with set_aside as kept:
+        assert kept.source().disk.name == "m1"
+
+
+@pytest.mark.slow
+def test_a_rollback_fetches_each_value_once_and_keeps_no_copy(set_aside, host):
+    with shared_copy.meanwhile(), set_aside as kept:
+        (disk,) = kept.disks
         assert disk.verify().state == "verified"
     assert host.spent() < 5_500_000
     assert not shared_copy.place().exists()
 
 
 @pytest.mark.slow
-def test_a_rollback_reads_large_data_compressed_and_knows_a_lost_host(dead, host, monkeypatch):
-    files = host.disk(dead.data).files
-    hosts = SimpleNamespace(ask=lambda asked: {"m1": [files.ask(command) for command in asked["m1"]]})
-    with contextlib.closing(KeptDisk(hosts, "m1", str(dead.data), f"{dead.data}/member/wal")) as disk:
-        disk.files = files
-        disk.read_position()
-        disk.read_log()
+def test_a_rollback_reads_large_data_compressed_and_knows_a_lost_host(set_aside, host, monkeypatch):
+    with set_aside as kept:
+        (disk,) = kept.disks
         assert (disk.verify().state, disk.shortened) == ("verified", False)
         assert host.spent() < 11_000_000
         monkeypatch.setattr(WAITS, "lost_host", 0)
-        host.cuts = [1000]
+        host.cuts = [1000] * 3
         disk.read_log()
         assert disk.silent
 
