@@ -53,7 +53,7 @@ def push(
         )
         facts = upload.Facts(  # the file has the cluster version, not the version of the etcd binary
             cluster=name,
-            at=datetime.fromtimestamp(taken(proof.content)[0], UTC),
+            at=datetime.fromtimestamp(taken(proof.content, datetime.now(UTC).timestamp())[0], UTC),
             revision=proof.facts.revision,
             kinds=dict(proof.content.kinds),
             etcd=known.etcd,

@@ -1,6 +1,7 @@
 # Arguments: this host's client URL, the URLs of the hosts before it, seconds, the revision (0: the current one),
-# the kinds to leave out, separated by spaces, then etcdctl with its flags. Only the first host with a running
-# etcd lists the keys. Etcd also reads the values of all requested keys, so each request is for about 64 MiB of values,
+# the kinds to leave out, separated by spaces, then etcdctl with its flags. A host lists nothing if an earlier one has
+# the same leader and the same namespace kube-system, and is not behind.
+# Etcd also reads the values of all requested keys, so each request is for about 64 MiB of values,
 # and for at most ten thousand keys. Prints each key's place below /registry, its two revisions, and the rest of it.
 # If /registry has no key, prints the cluster's own prefix, and lists that instead.
 
@@ -9,14 +10,21 @@ own=$1 before=$2 seconds=$3 rev=$4 skipped=$5
 shift 5
 command -v -- "$1" > /dev/null || { echo "none $1 is not installed on the host"; exit 0; }
 if open=$(ss -Hltn sport = ":${own##*:}" 2> /dev/null) && [ -z "$open" ]; then echo closed; exit 0; fi
+figure() { printf '%s\n' "$1" | awk -v name="\"$2\"" '$1 == name { print $3; exit }'; }
+namespace() { "$@" get /registry/namespaces/kube-system --consistency=s --print-value-only --hex 2> /dev/null; }
+ours=$("$@" --endpoints="$own" endpoint status -w fields 2> /dev/null)
+size=$(figure "$ours" DBSize) leader=$(figure "$ours" Leader) reached=$(figure "$ours" Revision)
 for url in $before; do
-  if "$@" --endpoints="$url" --dial-timeout=1s --command-timeout=1500ms endpoint status > /dev/null 2>&1; then
-    echo "elsewhere $url"; exit 0
+  theirs=$("$@" --endpoints="$url" --dial-timeout=1s --command-timeout=1500ms endpoint status -w fields 2> /dev/null) ||
+    continue
+  if [ -n "$reached" ]; then
+    if [ "$leader" = 0 ] || [ "$(figure "$theirs" Leader)" != "$leader" ]; then continue; fi
+    [ "$(figure "$theirs" Revision)" -ge "$reached" ] || continue
+    [ "$(namespace "$@" --endpoints="$url")" = "$(namespace "$@" --endpoints="$own")" ] || continue
   fi
+  echo "elsewhere $url"; exit 0
 done
 end=$(( $(cut -d. -f1 /proc/uptime) + seconds )) root=/registry from=/registry/ limit=20 known=
-size=$("$@" --endpoints="$own" endpoint status -w fields 2> /dev/null |
-  awk '$1 == "\"DBSize\"" { size = $3 } END { print size }')
 list() {
   while :; do
     page=$("$@" --endpoints="$own" get "$from" "${root}0" --rev="$rev" --limit="$limit" --keys-only --consistency=s \
@@ -47,6 +55,7 @@ list() {
         continue
       fi ;;
     esac
+    [ -n "$known" ] || [ "$leader" != 0 ] || echo leaderless
     printf '%s\n' "$page"
     case $last in page\ *\ more\ *) ;; *) return ;; esac
     [ "$rev" != 0 ] || { rev=${last#page }; rev=${rev%% *}; }

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from runbook.base.errors import RunbookError
-from runbook.checks.preflight.data_loss import WhatIsLost, living, written
+from runbook.checks.preflight.running_keys import listing, living, written
 from runbook.hosts.commands import is_member
 from runbook.hosts.connecting import hosts_of, targets
 from runbook.model.transport import Claim
@@ -53,7 +53,9 @@ def counted(plan: Plan, bound: RunInputs, past: RunState) -> Writes:
         closing(hosts_of(plan, Claim(0))(bound)) as hosts,
     ):
         if began := restored_revision(hosts, there, past.back, plan.restore.cluster.bump_revision):
-            for (listing,) in hosts.ask({n.name: WhatIsLost().asks(n) for n in there}).values():
-                if listing.ok and (now := living(listing)) and now.revision >= began:
-                    return Writes(now.revision - began, written(now, began) if now.whole else None)
+            answers = hosts.ask({n.name: [listing(n)] for n in there}).values()
+            lists = (one for (answer,) in answers if answer.ok and (one := living(answer)))
+            now = max(lists, key=lambda one: one.revision, default=None)
+            if now and now.revision >= began:
+                return Writes(now.revision - began, written(now, began) if now.whole else None)
     return Writes()

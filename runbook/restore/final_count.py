@@ -10,7 +10,6 @@ import contextlib
 import functools
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from pathlib import Path
 from typing import IO, Any
 
@@ -19,7 +18,6 @@ from runbook.base.files import replace_file
 from runbook.hosts.upload import SourceTrouble
 from runbook.model import data_places
 from runbook.model.plan import Plan, RestorePlan
-from runbook.model.services import CLIENTS
 from runbook.model.step import Target
 from runbook.runs.run_state import RECOVERED, RunState
 from runbook.snapshots import changes, scratch
@@ -60,22 +58,17 @@ def final_count(directory: Path, nodes: Sequence[Target], past: RunState) -> dic
                 loss = at_the_stop.count(disks, snapshot, account, set_aside=set_aside)
     except (RunbookError, SourceTrouble, OSError) as error:
         return {"why": error.message if isinstance(error, RunbookError) else str(error), "failed": True}
-    if loss.changes:
-        loss.changes = without_stopped_pods(loss.changes, nodes[0].plan)
-    beside = [{"hosts": list(b.hosts), "writes": b.writes, **changes.named(b.keys)} for b in loss.beside if b.writes]
+    beside = [
+        {"hosts": list(one.hosts), "writes": one.writes, "set_up": one.set_up, **changes.named(one.keys)}
+        for one in loss.beside
+        if one.writes
+    ]
     fields = {"why": loss.why, "beside": beside, **_listed(directory / LIST, loss)}
     if loss.changes is None:
         return fields
     summary = loss.changes.summary()
     counts = {key: summary[key] for key in (*changes.VERBS, "named")}
     return {**fields, **counts, "member": loss.member, "revision": loss.revision, "details": _details(summary)}
-
-
-def without_stopped_pods(found: Changes, plan: Plan) -> Changes:
-    """Leave out the deletions that the run has caused: a kubelet deletes the mirror of a static pod that is stopped."""
-    pods = (f"{service}-{host.name}" for service in CLIENTS for host in plan.api_hosts)
-    stopped = {f"/registry/pods/kube-system/{pod}".encode() for pod in pods}.difference(found.created)
-    return replace(found, deleted=[key for key in found.deleted if key not in stopped])
 
 
 def _details(summary: Mapping[str, Any]) -> list[str]:
@@ -111,7 +104,7 @@ def _listed(path: Path, loss: at_the_stop.Loss) -> Mapping[str, str]:
     for one in loss.beside:
         # The restored cluster may have an object of the same name, so these are not "gone".
         lines += [
-            f"{line}  (in the empty cluster on {', '.join(one.hosts)})"
+            f"{line}  (in the {'other' if one.set_up else 'empty'} cluster on {', '.join(one.hosts)})"
             for line in Changes(one.keys).lines("write discarded")
         ]
     return _written(path, lines)

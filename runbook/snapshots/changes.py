@@ -6,11 +6,13 @@ The question, the checks and the count after the restore all use :class:`Changes
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from runbook.base.text import listed, plural
+from runbook.cluster.identity import PUBLISHED
+from runbook.model.services import COMPONENTS
 from runbook.snapshots.format.object_names import kind_of, name_of, namespace_of
 from runbook.snapshots.wal.writes import shown
 
@@ -25,6 +27,17 @@ FIRST = 3
 JOBS, CRON_JOBS = b"/registry/jobs/", b"/registry/cronjobs/"
 _ACCESS = ("serviceaccounts", "clusterrolebindings", "rolebindings", "secrets", "clusterroles", "roles")
 """Kinds that grant access, in the order in which they are named."""
+_OF_API_SERVERS = (
+    b"/registry/services/endpoints/default/kubernetes",
+    b"/registry/endpointslices/default/kubernetes",
+    b"/registry/ranges/serviceips",
+    b"/registry/ranges/secondaryserviceips",
+    b"/registry/ranges/servicenodeports",
+    b"/registry/configmaps/kube-system/kube-apiserver-legacy-service-account-token-tracking",
+    f"/registry{PUBLISHED}".encode(),
+)
+"""What API servers write again by themselves when they start."""
+_MIRRORS = tuple(f"/registry/pods/kube-system/{service}-".encode() for service in COMPONENTS)
 
 
 class Stamp(NamedTuple):
@@ -54,15 +67,19 @@ class Changes:
         changed: Iterable[bytes],
         deleted: Iterable[bytes],
         unfinished: Callable[[bytes], bool],
+        known: Container[bytes],
     ) -> Changes:
-        """``unfinished`` says whether a Job had not ended at the restored revision.
+        """Return the changes that count. ``known`` is as for :func:`counts`.
 
+        ``unfinished`` says whether a Job had not ended at the restored revision.
         Such a Job loses the record of its progress. A CronJob loses the time of its last schedule, so its controller
         starts the newest schedule that it now takes for missed.
         """
-        changed, deleted = sorted(changed), sorted(deleted)
+        created, changed, deleted = (
+            sorted(k for k in keys if counts(k, known)) for keys in (created, changed, deleted)
+        )
         jobs = [k for k in (*changed, *deleted) if k.startswith(CRON_JOBS) or (k.startswith(JOBS) and unfinished(k))]
-        return cls(sorted(created), changed, deleted, sorted(jobs, reverse=True, key=lambda k: k.startswith(JOBS)))
+        return cls(created, changed, deleted, sorted(jobs, reverse=True, key=lambda k: k.startswith(JOBS)))
 
     def keys(self) -> dict[str, Sequence[bytes]]:
         """Return the keys by verb."""
@@ -102,6 +119,16 @@ class Changes:
         ]
 
 
+def counts(key: bytes, known: Container[bytes]) -> bool:
+    """Return False for what the control plane keeps by itself, which is no loss. ``known`` has the Nodes' keys."""
+    return key not in _OF_API_SERVERS and not (key.startswith(_MIRRORS) and mirroring_node(key) in known)
+
+
+def mirroring_node(key: bytes) -> bytes:
+    """Return the key of the Node whose kubelet would give this key to a static pod of the control plane; or b""."""
+    return next((b"/registry/minions/" + key.removeprefix(start) for start in _MIRRORS if key.startswith(start)), b"")
+
+
 def compare(
     restored: Mapping[bytes, Stamp], now: Mapping[bytes, Stamp], unfinished: Callable[[bytes], bool]
 ) -> Changes:
@@ -116,7 +143,7 @@ def compare(
             deleted.append(key)
         elif not _same(stamp, then):
             changed.append(key)
-    return Changes.of(created, changed, deleted, unfinished)
+    return Changes.of(created, changed, deleted, unfinished, restored.keys() | created)
 
 
 def continues(later: Mapping[bytes, Stamp], earlier: Mapping[bytes, Stamp], revision: int) -> bool:

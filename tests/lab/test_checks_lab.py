@@ -10,8 +10,6 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from types import SimpleNamespace
-from typing import Any, cast
 
 import pytest
 from cryptography import x509
@@ -21,7 +19,6 @@ from cryptography.x509.oid import NameOID
 
 from runbook.base.clock import RealClock
 from runbook.checks.preflight.connectivity import PeerNames
-from runbook.checks.preflight.data_loss import taken
 from runbook.checks.runner import inspect
 from runbook.cluster.etcd_versions import BAD
 from runbook.hosts.parallel import connect
@@ -97,11 +94,6 @@ def told(found: Sequence[Finding]) -> Told:
     """
     odd = [f for f in found if f.severity is not Severity.OK and f.check not in ("WhatIsLost", "RestoreNeeded")]
     return {(f.check, f.host, f.severity.value) for f in odd if not any(bug in f.saw for *_, bug in BAD)}
-
-
-def by_a_lease() -> str:
-    """What the program says of a snapshot's age if a Lease tells it, and not the file's date."""
-    return taken(cast(Any, SimpleNamespace(renewed=1, touched=(0, 0, 0, 2e9))))[1]
 
 
 def test_all_are_silent_on_a_healthy_lab(lab: Lab, plan: Plan) -> None:
@@ -473,7 +465,7 @@ def test_what_would_be_lost_and_nothing_of_it_right_after_the_snapshot(lab: Lab,
     assert not any(name in nothing.saw for name in ("things.x.io", "pv-old")), nothing
     assert {f.severity for f in (told_, created, deleted)} == {Severity.WARNS}
     assert " m2" in told_.saw
-    assert by_a_lease() in told_.saw
+    assert "dated" not in told_.data
     assert "2 created (persistentvolumes 1, things.x.io 1)" in told_.saw
     assert "1 deleted (persistentvolumes 1)" in told_.saw
     assert "things.x.io 1" in told_.saw.partition("changed ")[2]

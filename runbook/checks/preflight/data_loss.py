@@ -1,40 +1,43 @@
 """Report what a restore would lose: the snapshot's age, and all objects created, changed or deleted since.
 
-The keys of a running etcd are compared with those of the snapshot, by their revisions. Leases and events change all the
-time and are not counted. The cluster goes on writing, so ``runbook.restore.final_count`` counts again afterwards.
+The keys of the cluster's newest running member are compared with those of the snapshot, by their revisions. The cluster
+goes on writing, so ``runbook.restore.final_count`` counts again afterwards.
 """
 
 from __future__ import annotations
 
 import json
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import Any
 
 from runbook.base.text import duration, listed, plural
-from runbook.base.untrusted import whole
+from runbook.checks.preflight import running_keys
+from runbook.checks.preflight.running_keys import Living, living
 from runbook.checks.preflight.snapshot_content import OfContent
-from runbook.cluster import clients, key_listing
-from runbook.cluster.host_config import ETCD_PREFIX
-from runbook.hosts.commands import is_member, script
+from runbook.cluster import identity, key_listing
+from runbook.hosts.commands import is_member
 from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, Target
-from runbook.snapshots import changes
+from runbook.snapshots import changes, newer_copies
+from runbook.snapshots.catalogue import AHEAD
 from runbook.snapshots.changes import VERBS, Changes, Stamp
 from runbook.snapshots.format import inventory
 from runbook.snapshots.format.content import Content
 from runbook.snapshots.format.object_names import RESTLESS
 from runbook.snapshots.recovery.account import SALVAGED
 from runbook.snapshots.recovery.election import Standing
+from runbook.snapshots.sidecar import is_name
 from runbook.snapshots.wal.summary import Tail
 
-SECONDS = 900
-"""Maximum seconds for a host to list its objects. A single page that hangs ends the listing much sooner."""
+Running = Sequence[tuple[Node, Living]]
+"""The members that have listed keys, the highest revision first."""
 SAVE_FIRST = "if you need these changes, ask `runbook triage`, or save the objects first (kubectl get KIND -A -o yaml)"
 TRIAGE_FIRST = "before you restore, run `runbook triage`: a disk may have newer data than the snapshot"
+_DIVERGED = "writes that are only in the diverged data on {}"
 NAMED = {
     "namespaces-gone": (
         "these namespaces are newer than the restored data, and will be gone",
@@ -65,59 +68,23 @@ NAMED = {
 """What each list of :meth:`runbook.snapshots.changes.Changes.summary` means, and what to do about it."""
 
 
-@dataclass
-class Living:
-    """The keys of a running etcd. ``whole``: the list is complete; if not, ``why`` says why."""
-
-    revision: int = 0
-    member: str = ""
-    whole: bool = False
-    why: str = ""
-    keys: dict[bytes, Stamp] = field(default_factory=dict)
-    prefix: str = ETCD_PREFIX
-
-
-def living(result: Result) -> Living | None:
-    """Parse the output of :data:`runbook.cluster.key_listing.LIST`; None if this host's etcd does not answer."""
-    rows, why = key_listing.lines(result)
-    if why:
-        return Living(why=why)
-    found = Living(keys={key: Stamp(mod, create) for key, create, mod in key_listing.keys(rows)})
-    found.prefix = key_listing.prefix(rows)
-    for line in (line for line in rows if line.startswith(("page ", "late", "failed"))):
-        match line.split():
-            case ["page", revision, member, more, *_] if whole(revision) is not None and whole(member, 20) is not None:
-                found.revision = found.revision or int(revision)
-                found.member = f"{int(member):x}"
-                found.whole = more == "end"
-            case ["late"]:
-                found.whole, found.why = False, f"too many objects to list within {duration(SECONDS)}"
-            case ["failed", *said]:
-                found.whole, found.why = False, " ".join(said)[:200] or "etcd does not answer"
-    return found if found.revision or found.why else None
-
-
-def written(now: Living, since: int) -> Changes:
-    """Return the writes to the running cluster after a revision, without deletions."""
-    created = [key for key, stamp in now.keys.items() if stamp.created > since]
-    return Changes(created, [key for key, stamp in now.keys.items() if stamp.created <= since < stamp.changed])
-
-
 @dataclass(frozen=True)
 class _Source:
     """The restored data and its time, in seconds since 1970; 0 if unknown. ``dated``: that is only the file's date.
 
-    ``compared_with`` is the node whose running etcd gave the changes since, if that may have another history.
+    ``compared_with`` is the node whose running etcd gave the changes since. ``foreign`` are those that
+    serve an empty cluster, or another one.
     """
 
     says: str
     at: float
     dated: bool = False
     compared_with: str = ""
+    foreign: tuple[str, ...] = ()
 
     def data(self) -> dict[str, Any]:
         stamp = datetime.fromtimestamp(self.at, UTC).isoformat(timespec="seconds") if self.at else ""
-        optional = {"dated": self.dated, "compared_with": self.compared_with}
+        optional = {"dated": self.dated, "compared_with": self.compared_with, "foreign": list(self.foreign)}
         return {"taken": stamp, **{key: value for key, value in optional.items() if value}}
 
 
@@ -128,21 +95,19 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
     severity, always_shown = Severity.WARNS, True
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """All keys with their revisions, from the first host with a running etcd. This needs no quorum."""
-        if not is_member(n):
+        """All keys with their revisions. Of members with the same data, only the first lists them."""
+        return [running_keys.listing(n)] if is_member(n) else ()
+
+    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+        """Ask an etcd that has listed keys which Kubernetes cluster it holds."""
+        rows = key_listing.lines(results[0])[0] if results else []
+        if not any(row.startswith("page ") for row in rows):
             return ()
-        earlier = n.plan.members[: n.plan.members.index(n.node)]
-        before = " ".join(",".join(node.client_urls) for node in earlier)
-        words = (
-            "".join(n.node.client_urls[:1]),
-            before,
-            str(SECONDS),
-            "0",
-            key_listing.RESTLESS,
-            *clients.etcdctl_words(n, 6),
-        )
-        listing = script(key_listing.LIST, *words, timeout=SECONDS + 6 * len(n.plan.members) + 10)
-        return [replace(listing, large=True, parallel=True)]
+        return running_keys.which_cluster(n, key_listing.prefix(rows))
+
+    def may_follow(self, n: Target) -> Sequence[Command]:
+        """Only the list has the prefix."""
+        return running_keys.which_cluster(n, "$PREFIX") if is_member(n) else ()
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Only warn: the responder decides which losses are acceptable.
@@ -150,26 +115,37 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
         The first finding has the figures: ``taken``, the counts if there are any, and ``why`` they are missing or may
         be too low. A finding that names objects has ``about``, a key of :data:`NAMED`.
         """
-        seen = [(node, living(results[0])) for node, results in heard(answers, plan.members)]
-        lists = sorted(((n, one) for n, one in seen if one), key=lambda pair: not pair[1].revision)
-        serving = lists[0] if lists and lists[0][1].revision else None
-        if plan.restore.snapshot.account and plan.restore.snapshot.is_salvaged:
-            yield from self._salvaged(json.loads(plan.restore.snapshot.account)["notes"], content, serving, now)
-            return
-        if plan.restore.snapshot.account:
-            account = json.loads(plan.restore.snapshot.account)
-            yield from self._recovered(account, content, serving, now)
-            if serving:
+        snapshot, copies = plan.restore.snapshot, newer_copies.of_plan(plan.restore)
+        seen = [(node, living(keys, more)) for node, (keys, *more) in heard(answers, plan.members)]
+        running = [(node, one) for node, one in seen if one and one.revision]
+        running.sort(key=lambda pair: pair[1].revision, reverse=True)
+        elsewhere = newer_copies.writes_in(copies)
+        if snapshot.account and snapshot.is_salvaged:
+            yield from self._salvaged(json.loads(snapshot.account)["notes"], content, next(iter(running), None), now)
+        elif snapshot.account:
+            account = json.loads(snapshot.account)
+            yield from self._recovered(account, content, running, now, elsewhere)
+            if running:
                 yield from self._united(plan, account["notes"])
-            return
-        at, how = taken(content)
-        source = _Source(f"the snapshot was taken {_ago(at, now, how)}", at, dated=at != content.renewed)
-        if serving:
-            yield from self._compared(*serving, content, source)
         elif seen:
-            why = next((one.why for _, one in lists), "no etcd answers")
-            do = "check whether you have a newer snapshot" if plan.restore.compared_with_disks else TRIAGE_FIRST
-            yield from self._uncounted(content, source, why, do)
+            silence = next((one.why for _, one in seen if one), "no etcd answers")
+            yield from self._of_file(plan, content, running, _taken(plan, content, now), silence, elsewhere)
+        if copies:
+            saw = f"the restored data lacks writes that are in {newer_copies.described(copies)}"
+            yield self.warns("", saw, "if you need them, restore that copy instead", {"newer_copies": copies})
+
+    def _of_file(
+        self, plan: Plan, content: Content, running: Running, source: _Source, silence: str, elsewhere: str
+    ) -> Iterator[Finding]:
+        """Count on the newest member of the snapshot's cluster. ``silence`` says why none is ``running``."""
+        foreign = {node.name: why for node, one in running if (why := running_keys.mismatch(one, content))}
+        source = replace(source, foreign=tuple(foreign))
+        if own := [(node, one) for node, one in running if node.name not in foreign]:
+            yield from self._compared(*own[0], content, source, _unseen(plan, own), elsewhere)
+            return
+        held = "; ".join(f"etcd on {name} holds {identity.described(why)}" for name, why in foreign.items())
+        do = "check whether you have a newer snapshot" if plan.restore.compared_with_disks else TRIAGE_FIRST
+        yield from self._uncounted(content, source, held or silence, do)
 
     def _salvaged(
         self, notes: Sequence[Mapping[str, Any]], content: Content, serving: tuple[Node, Living] | None, now: float
@@ -186,30 +162,30 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
             yield self.warns("", note["saw"], note["do"], {"note": note["id"], **note["data"]})
 
     def _recovered(
-        self, account: Mapping[str, Any], content: Content, serving: tuple[Node, Living] | None, now: float
+        self, account: Mapping[str, Any], content: Content, running: Running, now: float, elsewhere: str
     ) -> Iterator[Finding]:
         """Report what the log showed, or else a running member that has taken more writes since: never both."""
         notes = account["notes"]
         by_id = {note["id"]: note["data"] for note in notes}
         source = _moment(by_id, content, now)
-        apart = serving is not None and _is_apart(*serving, notes, content)
-        goes_on = serving and not apart and serving[1].revision > by_id.get("window", {}).get("last", content.revision)
+        apart = {node.name: one for node, one in running if _is_apart(node, one, notes, content)}
+        serving = next(((node, one) for node, one in running if node.name not in apart), None)
+        goes_on = serving and serving[1].revision > by_id.get("window", {}).get("last", content.revision)
         rivals = listed(name for name, standing in _standings(notes).items() if standing == Standing.OTHER)
-        elsewhere = f"writes that are only in the diverged data on {rivals}" if rivals else ""
+        diverged = _DIVERGED.format(rivals) if rivals else ""
         if serving and goes_on and serving[1].whole:
-            yield from self._compared(*serving, content, source, elsewhere)
+            yield from self._compared(*serving, content, source, diverged, elsewhere)
         else:
             why = "" if account["complete"] else "writes that are not in the log that was read"
             why = "the writes since the log was read" if goes_on else why
             summary = by_id.get("changes") or {**Changes().summary(), **account["lost"]}
-            yield from self._counted(source, summary, why, elsewhere)
+            yield from self._counted(source, summary, why, diverged, elsewhere)
             if why and not any(summary[verb] for verb in VERBS):
                 yield from self._unfinished(content)
-        if serving and apart:
-            node, there = serving
+        for name, there in apart.items():
             objects = f" with {plural(len(there.keys), 'object')}" if there.whole else ""
-            saw = f"{node.name} serves diverged data, now at revision {there.revision}{objects}; its writes are lost"
-            yield self.warns("", saw, "if clients wrote there what you need, save it first", {"beside": node.name})
+            saw = f"{name} serves diverged data, now at revision {there.revision}{objects}; its writes are lost"
+            yield self.warns("", saw, "if clients wrote there what you need, save it first", {"beside": name})
         for note in (note for note in notes if note["id"] not in ("changes", *VERBS)):
             data = {"note": note["id"], **note["data"]}
             data |= {"usable": _is_usable(data)} if note["id"] == "disk" else {}
@@ -229,7 +205,7 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
             yield self.warns("", saw, do, {"united": True})
 
     def _compared(
-        self, node: Node, now: Living, content: Content, source: _Source, elsewhere: str = ""
+        self, node: Node, now: Living, content: Content, source: _Source, *elsewhere: str
     ) -> Iterator[Finding]:
         gap = now.revision - content.revision
         if gap < 0:
@@ -257,9 +233,9 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
                 f"changes that etcd on {node.name} does not have: it was restored or started empty, or is another "
                 "cluster"
             )
-            source = replace(source, compared_with=node.name)
+        source = replace(source, compared_with=node.name)
         yield from self._counted(
-            source, changes.compare(restored, now.keys, unfinished.__contains__).summary(), why, elsewhere
+            source, changes.compare(restored, now.keys, unfinished.__contains__).summary(), why, *elsewhere
         )
 
     def _counted(self, source: _Source, summary: Mapping[str, Any], *uncounted: str) -> Iterator[Finding]:
@@ -299,12 +275,32 @@ def _stamps(content: Content) -> dict[bytes, Stamp]:
     return {key: Stamp(at) for key, at in inventory.unpack(content.inventory) if not key.startswith(RESTLESS)}
 
 
-def taken(content: Content) -> tuple[float, str]:
-    """Return when the snapshot was taken, in seconds since 1970, and the source of that time."""
-    written = content.touched[3] / 1e9
-    if 0 < content.renewed <= written:  # a node's clock may run ahead of the file's date
-        return content.renewed, "according to its newest Lease"
-    return written, "according to the file's date, which copying may have changed"
+def _unseen(plan: Plan, own: Running) -> str:
+    """Say what other members of the cluster may have beyond the first one; "" if nothing."""
+    (node, best), *others = own
+    lists = (pair for pair in others if pair[1].whole)
+    if rivals := listed(n.name for n, one in lists if not changes.continues(best.keys, one.keys, one.revision)):
+        return _DIVERGED.format(rivals)
+    if not best.has_leader and len(own) < len(plan.members):
+        return f"writes that have not reached {node.name}, which has no leader"
+    return ""
+
+
+def taken(content: Content, latest: float) -> tuple[float, bool]:
+    """Return when the snapshot was taken, in seconds since 1970, and whether that is only the file's date.
+
+    The newest Lease decides, unless it is after ``latest``: then a node's clock is ahead.
+    """
+    if 0 < content.renewed <= latest + AHEAD.total_seconds():
+        return min(content.renewed, latest), False
+    return content.touched[3] / 1e9, True
+
+
+def _taken(plan: Plan, content: Content, now: float) -> _Source:
+    """Only runbook's own snapshots have a date that can be trusted: a download gives them that of their sidecar."""
+    at, dated = taken(content, content.touched[3] / 1e9 if is_name(plan.restore.snapshot.name) else now)
+    how = "the file's date, which copying may have changed" if dated else "its newest Lease"
+    return _Source(f"the snapshot was taken {_ago(at, now, f'according to {how}')}", at, dated)
 
 
 def _moment(notes: Mapping[str, Mapping[str, Any]], content: Content, now: float) -> _Source:
@@ -328,6 +324,8 @@ def _is_usable(disk: Mapping[str, Any]) -> bool:
 def _is_apart(node: Node, now: Living, notes: Sequence[Mapping[str, Any]], content: Content) -> bool:
     """Return True if this running member is not of the history from which the snapshot was built."""
     if any(n["data"].get("name") == node.name and n["data"].get("standing") in ("empty", "other") for n in notes):
+        return True
+    if running_keys.mismatch(now, content):
         return True
     if now.revision >= content.revision:
         return not changes.continues(now.keys, _stamps(content), content.revision)

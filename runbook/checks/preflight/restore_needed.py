@@ -7,8 +7,9 @@ from collections.abc import Iterator, Sequence
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.data_loss import TRIAGE_FIRST
-from runbook.checks.preflight.members import QUICK, control_planes_listing, members_listing, own_status, statuses
-from runbook.cluster import below_prefix, clients, identity
+from runbook.checks.preflight.members import control_planes_listing, members_listing, own_status, statuses
+from runbook.checks.preflight.running_keys import which_cluster
+from runbook.cluster import below_prefix, identity
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import Identity, Profile
 from runbook.hosts.commands import is_api_host, is_member
@@ -47,11 +48,11 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
         if not is_member(n) or not statuses(results[0]):
             return ()
         api = config_of(n.plan, n.node, results[-1]).api
-        return _questions(n, api.etcd_prefix) if api else identity_questions(n)
+        return which_cluster(n, api.etcd_prefix) if api else identity_questions(n)
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """Only the API server's manifest has the prefix."""
-        return _questions(n, "$PREFIX") if is_member(n) else ()
+        return which_cluster(n, "$PREFIX") if is_member(n) else ()
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The snapshot's content, read once for all checks."""
@@ -114,12 +115,8 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
 
 def identity_questions(n: Target) -> list[Command]:
     """Return the questions for ``identity_keys.answered`` to a member whose prefix is unknown."""
-    namespace, config = _questions(n, ETCD_PREFIX)
+    namespace, config = which_cluster(n, ETCD_PREFIX)
     elsewhere = below_prefix.get(
         n, below_prefix.UNKNOWN, f"{identity.KUBE_SYSTEM} {identity.KUBEADM_CONFIG}", "-w json"
     )
     return [below_prefix.or_else(namespace, elsewhere), config]
-
-
-def _questions(n: Target, prefix: str) -> list[Command]:
-    return [clients.etcdctl(n, *words, timeout=QUICK, early=True) for words in identity_keys.questions(prefix)]

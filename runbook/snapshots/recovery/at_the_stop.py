@@ -11,6 +11,7 @@ from typing import IO, Any
 from runbook.base.errors import Refused
 from runbook.base.text import listed
 from runbook.cluster.host_config import ETCD_PREFIX
+from runbook.cluster.identity import is_kubeadm_config, is_workload
 from runbook.hosts.upload import SourceTrouble
 from runbook.snapshots import changes, scratch
 from runbook.snapshots.changes import Changes, Stamp
@@ -19,6 +20,7 @@ from runbook.snapshots.format.identity_keys import prefix_of
 from runbook.snapshots.format.object_names import RESTLESS
 from runbook.snapshots.format.protobuf import job_ended
 from runbook.snapshots.format.verification import verified_changes
+from runbook.snapshots.recovery import unstarted
 from runbook.snapshots.recovery.candidate import Candidate, started_empty
 from runbook.snapshots.recovery.disks import Disk, HostDisk, in_parallel
 from runbook.snapshots.recovery.election import Election, Standing, undisputed
@@ -28,17 +30,23 @@ from runbook.snapshots.recovery.rebuild import LogToApply, opened, readable, rep
 from runbook.snapshots.wal.records import MOST
 from runbook.snapshots.wal.remote_reader import Unreadable
 
+_UNDELETABLE = tuple(b"/registry/namespaces/" + name for name in (b"kube-system", b"kube-public", b"default"))
 IN_STEP = 5
 """Entries that the last member may apply after the first has stopped: elections, ends of leases."""
 
 
 @dataclass(frozen=True)
 class Beside:
-    """A cluster that started on empty disks: its hosts, the writes that it took, and its keys at the end."""
+    """A cluster that is not the snapshot's: its hosts, the writes that it took, and its keys at the end."""
 
     hosts: Sequence[str]
     writes: int
     keys: Sequence[bytes]
+
+    @property
+    def set_up(self) -> bool:
+        """False for one that has started on empty disks, and was never set up."""
+        return _is_set_up(self.keys)
 
 
 @dataclass
@@ -79,11 +87,23 @@ def count(
     """
     keys = functools.cache(lambda: stored_keys(snapshot()))
     loss, rest = Loss(), list(disks)
-    source = account["member"] if account and set_aside else ""
     for hosts in _empty_clusters(disks):
         if not _is_in_account(hosts[0], account) and (own := last_keys(hosts)) and not _continues(own[1], keys()):
             loss.beside.append(Beside([d.name for d in hosts], own[1].revision - 1, sorted(own[1].stamps)))
             rest = [disk for disk in rest if disk not in hosts]
+    source = account["member"] if account and set_aside else ""
+    return _counted(loss, disks, rest, keys, account, source)
+
+
+def _counted(
+    loss: Loss,
+    disks: Sequence[Disk],
+    rest: Sequence[Disk],
+    keys: Callable[[], Keys],
+    account: Mapping[str, Any] | None,
+    source: str,
+) -> Loss:
+    """Count on the best of the ``rest`` that is of the snapshot's cluster. ``source`` is as for :func:`_uncounted`."""
     chosen = _elected(disks, rest)
     history = [disk for disk in rest if chosen and chosen.standing[disk.name] is Standing.SAME]
     history.sort(key=lambda disk: disk.candidate().log_end, reverse=True)
@@ -95,6 +115,10 @@ def count(
         loss.changes, loss.member, loss.revision = Changes(), history[0].name, account["revision"]
     elif found := last_keys(history):
         disk, last = found
+        if _is_another_cluster(last, keys()):
+            hosts = [one for one in rest if chosen.standing[one.name] in (Standing.SAME, Standing.BEHIND)]
+            loss.beside.append(Beside([one.name for one in hosts], last.revision - 1, sorted(last.stamps)))
+            return _counted(loss, disks, [one for one in rest if one not in hosts], keys, account, source)
         behind = last.revision < keys().revision and changes.continues(keys().stamps, last.stamps, last.revision)
         loss.changes = (
             Changes() if behind else changes.compare(keys().stamps, last.stamps, keys().unfinished.__contains__)
@@ -105,10 +129,16 @@ def count(
         loss.why = f"the old data cannot be read: {'; '.join(f'{disk.name}: {disk.why}' for disk in history)}"
         return loss
     others = [name for name, standing in chosen.standing.items() if standing is Standing.OTHER]
-    if not chosen.complete or others or chosen.winner not in {disk.name for disk in history}:
-        missing = [d.name for d in disks if d not in history or not d.candidate().intact]
+    candidates = [disk.candidate() for disk in disks]
+    if (
+        not unstarted.has_every_write(chosen, candidates)
+        or others
+        or chosen.winner not in {disk.name for disk in history}
+    ):
+        ran = (d for d in disks if d.name not in unstarted.hosts(chosen, candidates))
+        missing = [d.name for d in ran if d not in history or not d.candidate().intact]
         loss.why = _uncounted(missing, source if account and not _is_cut(account) else "")
-        if account and account["member"] in others and not (set_aside or _is_cut(account)):
+        if account and account["member"] in others and not (source or _is_cut(account)):
             loss.why = _beside_a_rival([disk for disk in disks if disk.name in missing], account)
             if not (loss.why or chosen.complete):
                 loss.why = f"any writes of the other side that {loss.member} lacked"
@@ -212,6 +242,22 @@ def _is_unchanged(disk: Disk, account: Mapping[str, Any]) -> bool:
 def _is_cut(account: Mapping[str, Any]) -> bool:
     """Return True if the snapshot may end before its log does."""
     return any(note["id"] == "window" or note["data"].get("kept") is False for note in account["notes"])
+
+
+def _is_set_up(keys: Iterable[bytes]) -> bool:
+    return any(is_kubeadm_config(key) or is_workload(key) for key in keys)
+
+
+def _is_another_cluster(own: Keys, restored: Keys) -> bool:
+    """An outline has no UIDs. But in one cluster, these namespaces are created once, and a revision has one content."""
+    if _is_set_up(own.stamps) and not _is_set_up(restored.stamps):  # the snapshot is the empty one
+        return False
+    pairs = [
+        (own.stamps[key], restored.stamps[key]) for key in _UNDELETABLE if key in own.stamps and key in restored.stamps
+    ]
+    if any(now == then for now, then in pairs):
+        return False
+    return any(now.created != then.created or now.changed == then.changed for now, then in pairs)
 
 
 def _continues(own: Keys, restored: Keys) -> bool:

@@ -19,6 +19,7 @@ from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.candidate import Candidate, Relation, may_have_forced_out, membership, relation
 from runbook.snapshots.recovery.disks import Disk, in_parallel
 from runbook.snapshots.recovery.raft_order import Election, Standing, count, figures
+from runbook.snapshots.recovery.unstarted import has_every_write
 
 __all__ = ["APART", "NO_SNAPSHOT", "Election", "Standing", "choose", "elect", "field_of", "gather", "undisputed"]
 
@@ -96,8 +97,9 @@ def _ask(disk: Disk) -> None:
 def choose(disks: Sequence[Disk], member: str, account: RecoveryReport) -> Election:
     """Hold the election among disks that were read, and enter its result in the account. Raises Refused."""
     gather(disks)
-    chosen = undisputed([disk.candidate() for disk in disks], member)
-    account.member, account.complete = chosen.winner, chosen.complete
+    candidates = [disk.candidate() for disk in disks]
+    chosen = undisputed(candidates, member)
+    account.member, account.complete = chosen.winner, has_every_write(chosen, candidates)
     return chosen
 
 

@@ -60,7 +60,8 @@ def _note_log(chosen: Election, database: Choice, disks: Sequence[Disk], member:
     best = next(disk for disk in disks if disk.name == chosen.best)
     own, newest = winner.candidate(), best.candidate().log_end
     if account.complete:
-        saw += "; a majority of the logs is intact, so it has every write that a majority has acknowledged so far"
+        logs = "a majority of the logs" if chosen.complete else "the log of every member that has ever run"
+        saw += f"; {logs} is intact, so it has every write that a majority has acknowledged so far"
         account.note("majority", saw)
     elif own.log_end == newest:
         saw += "; no majority of the logs is intact, so writes that only the other members had are lost"

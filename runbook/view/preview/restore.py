@@ -18,7 +18,7 @@ from runbook.guidance import findings as finding_text
 from runbook.model.finding import NO_WAY_BACK, Finding
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
-from runbook.snapshots import changes
+from runbook.snapshots import changes, newer_copies
 from runbook.snapshots.changes import EFFECTS, VERBS
 from runbook.snapshots.foreign.choice import UNSEARCHED
 from runbook.view.preview.stakes import NONE_KNOWN, Row, Stakes, cluster, labelled, newer_data
@@ -67,7 +67,7 @@ def stakes(plan: Plan, bound: RunInputs, findings: Sequence[Finding], screen: Sc
     rest = [f for f in warnings if f not in newer]
     advice = figures.do if figures else ""
     unknown = "unknown: not all changes could be counted" if data.get("at_least") else NONE_KNOWN
-    beside = listed(f.data["beside"] for f in newer if "beside" in f.data)
+    beside = listed([*data.get("foreign", ()), *(f.data["beside"] for f in newer if "beside" in f.data)])
     objects = [
         *(_table(screen, data, kinds) if "kinds" in data else ()),
         *labelled(screen, _named(lost, counted="kinds" in data and not data.get("at_least")), LABEL),
@@ -92,6 +92,8 @@ def _newer(found: Finding) -> str:
     """Return where the newer data is that a warning is about; "" for any other warning."""
     if found.check == FollowedLogEnd.id():
         return "on the members' disks"
+    if "newer_copies" in found.data:
+        return f"in {newer_copies.places(found.data['newer_copies'])}"
     if "beside" in found.data:
         return f"in the running etcd on {found.data['beside']}"
     return NEWER.get(found.data.get("id") or found.data.get("note", ""), "")

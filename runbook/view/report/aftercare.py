@@ -32,6 +32,7 @@ from runbook.model.repairs import restart_clients
 from runbook.model.services import API_SERVER
 from runbook.model.step import Effect, RunInputs
 from runbook.runs.directory import Run
+from runbook.snapshots import newer_copies
 from runbook.snapshots.changes import some
 from runbook.snapshots.recovery.account import SALVAGED
 from runbook.view.preview.follow_up import Found, follow_up, sentence
@@ -217,7 +218,8 @@ def essentials(past: RunState, plan: Plan | None) -> list[str]:
     found = lost(past.lines, past)
     lines = _wrapped("You lost:", "; ".join(filter(None, (loss(found), _kept(past, plan)))))
     if found["list"] and not (past.back.number or found.get("salvaged")):
-        lines += Screen.current().commands([NextStep(f"cat {quote(found['list'])}", "names every object")])
+        note = "names the objects that are known" if found["why"] else "names every object"
+        lines += Screen.current().commands([NextStep(f"cat {quote(found['list'])}", note)])
     return lines
 
 
@@ -248,7 +250,14 @@ def headline(found: Mapping[str, Any]) -> str:
     if found["created"] is None:
         return f"All changes since {stamp(found['taken']) if found['taken'] else 'the snapshot'}"
     if objects := found["created"] + found["changed"]:
-        return f"{'At least ' * found['at_least']}{plural(objects, 'new or changed object')}"
+        counted = plural(objects, "new or changed object")
+        if found.get("estimate"):  # the final count may also be lower
+            return f"Estimate: {counted}"
+        return f"At least {counted}" if found["at_least"] else counted
+    if found.get("newer_copies"):
+        return "The writes that a newer copy has"
+    if any(one.get("set_up") for one in found["beside"]):
+        return "The data of another cluster"
     if writes := sum(one["writes"] for one in found["beside"]):
         return f"{plural(writes, 'write')} to an empty cluster"
     return "Unknown" if found["at_least"] else "Nothing"
@@ -266,27 +275,49 @@ def loss(found: Mapping[str, Any]) -> str:
         return "nothing: the old data is complete"
     if found["what"] == SINCE_RESTORE:
         return "all changes to the restored cluster"
+    copies = newer_copies.writes_in(found.get("newer_copies", ()))
     if found.get("salvaged"):
-        return f"only partly known: {SALVAGED}"
-    since = f"since {stamp(found['taken'])}, when the snapshot was taken" if found["taken"] else "since the snapshot"
-    if "revision" in found:
-        about = f" (about {stamp(found['taken'])})" if found["taken"] else ""
-        since = f"after revision {found['revision']}{about}"
-    beside = [
-        f"{plural(one['writes'], 'write')} to the empty cluster on {listed(one['hosts'])}"
-        for one in found.get("beside", ())
-    ]
-    why = found.get("why", "")
+        return "; ".join(filter(None, (f"only partly known: {SALVAGED}", copies)))
+    beside, why = list(map(_beside, found.get("beside", ()))), found.get("why", "")
     if found["created"] is None:
-        return "; ".join([*beside, f"all changes {since}, which runbook could not count{f': {why}' if why else ''}"])
-    counts = [(found[what], what) for what in ("created", "changed") if found[what]]
-    gone = " and ".join(f"{count if at else plural(count, 'object')} {what}" for at, (count, what) in enumerate(counts))
-    parts = [*([f"{'at least ' * found['at_least']}{gone} {since}"] if gone else []), *beside]
-    if not parts:
-        unchanged = f"no object was created or changed {since}"
-        parts = [
-            f"unknown: in the data that was compared, {unchanged}" if found["at_least"] else f"nothing: {unchanged}"
-        ]
+        everything = f"all changes {_since(found)}, which runbook could not count{f': {why}' if why else ''}"
+        return "; ".join(filter(None, (everything, copies and f"among them {copies}", *beside)))
+    parts = [*_gone(found), *beside] or [_unchanged(found)]
     if found["deleted"]:
         parts.append(f"{plural(found['deleted'], 'deleted object is', 'deleted objects are')} back")
-    return "; ".join([*parts, *([f"not counted: {why}"] if found["at_least"] and why else [])])
+    if found["at_least"] and why:
+        parts.append(f"not counted: {why}")
+    if found.get("estimate"):
+        parts.append("the final count follows after the outage")
+    return "; ".join(parts)
+
+
+def _since(found: Mapping[str, Any]) -> str:
+    if "revision" in found:
+        about = f" (about {stamp(found['taken'])})" if found["taken"] else ""
+        return f"after revision {found['revision']}{about}"
+    if not found["taken"]:
+        return "since the snapshot"
+    if found.get("dated"):
+        return f"since the snapshot, whose file is dated {stamp(found['taken'])}"
+    return f"since {stamp(found['taken'])}, when the snapshot was taken"
+
+
+def _gone(found: Mapping[str, Any]) -> list[str]:
+    counts = [(found[what], what) for what in ("created", "changed") if found[what]]
+    gone = " and ".join(f"{count if at else plural(count, 'object')} {what}" for at, (count, what) in enumerate(counts))
+    least = "at least " if found["at_least"] and not found.get("estimate") else ""
+    return [f"{least}{gone} {_since(found)}"] if gone else []
+
+
+def _unchanged(found: Mapping[str, Any]) -> str:
+    if found.get("newer_copies"):
+        return f"changes {_since(found)}, which only a newer copy has"
+    unchanged = f"no object was created or changed {_since(found)}"
+    return f"unknown: in the data that was compared, {unchanged}" if found["at_least"] else f"nothing: {unchanged}"
+
+
+def _beside(cluster: Mapping[str, Any]) -> str:
+    if cluster.get("set_up"):
+        return f"the other cluster on {listed(cluster['hosts'])}, with {plural(cluster['count'], 'object')}"
+    return f"{plural(cluster['writes'], 'write')} to the empty cluster on {listed(cluster['hosts'])}"

@@ -7,10 +7,12 @@ from typing import TYPE_CHECKING, Any
 
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.guidance.before_the_run import with_other_data
+from runbook.guidance.run_selection import ENDED
 from runbook.model.generation import OLD
 from runbook.model.states import FINISHED
 from runbook.model.step import Effect
 from runbook.runs.run_state import RECOVERED
+from runbook.snapshots import newer_copies
 from runbook.snapshots.changes import VERBS
 from runbook.view.report import newest_findings
 
@@ -28,12 +30,14 @@ def lost(lines: Sequence[Line], past: RunState) -> dict[str, Any]:
     """Return what was lost: as counted in the old data if that was done (``final``), else as the first checks saw it.
 
     ``created``, ``changed`` and ``deleted`` count objects since the snapshot, None if they were not counted. With
-    ``at_least``, ``why`` says what they lack. ``beside`` has the clusters that had started on empty disks, and
+    ``at_least``, ``why`` says what they lack. ``beside`` has the clusters that are not the snapshot's, and
     ``access`` the accounts, bindings and Secrets that are back. ``taken`` is the snapshot's time, ``at`` that of the
     count. ``from`` and ``to`` are the time in which the discarded changes were made. Times are RFC 3339, "" if unknown.
     ``saw`` has the details. ``revision`` is there only if the snapshot was built from a log. ``dropped`` is
     there only for a repair, and names the members whose own data its plan gives up; ``warned_of`` has those of them
     that may have had writes of their own, by the checks. ``salvaged`` is there only after a salvage.
+    These are there only if they apply: ``newer_copies``, as in the plan; ``dated``, if ``taken`` is only the file's
+    date; ``estimate``, while the final count is still to come.
     """
     seen = [line for line in newest_findings.newest(lines) if line.get("check") == WhatIsLost.id()]
     newest = [line for line in seen if line["epoch"] == seen[-1]["epoch"]]
@@ -49,8 +53,17 @@ def lost(lines: Sequence[Line], past: RunState) -> dict[str, Any]:
     counts = {name: count if isinstance(count := figures.get(name), int) else None for name in VERBS}
     named = _mapping(figures.get("named")) if final else {one.get("about"): one for one in data}
     why = _lacking(figures, past, counted=counts["created"] is not None, early=not final)
+    copies = [_copy(_mapping(copy)) for one in data for copy in _list(one.get("newer_copies"))]
+    if final and counts["created"] is not None:  # the checks have said it themselves
+        why = "; ".join(filter(None, (why, newer_copies.writes_in(copies))))
+    optional = {
+        "newer_copies": copies if what in (SINCE_SNAPSHOT, OPEN) else [],
+        "salvaged": bool(checked.get("salvaged")),
+        "dated": bool(checked.get("dated")),
+        "estimate": not (past.loss or past.state in ENDED) and bool(counts["created"] or counts["changed"]),
+    }
     start, end = _served(past) if what == SINCE_RESTORE else ("", "")
-    notes = [line for line, one in zip(newest, data, strict=True) if not final or "note" in one]
+    notes = [line for line, one in zip(newest, data, strict=True) if not final or {"note", "newer_copies"} & {*one}]
     dropped = list(dict.fromkeys(one.target for one in past.repairs if one.changes_members))
     return {
         "what": what,
@@ -65,7 +78,7 @@ def lost(lines: Sequence[Line], past: RunState) -> dict[str, Any]:
         "list": str(past.loss.get("list", "")),
         **({"revision": past.header[RECOVERED].get("revision")} if RECOVERED in past.header else {}),
         **({"dropped": dropped, "warned_of": sorted(with_other_data(past) & {*dropped})} if what == REPAIR else {}),
-        **({"salvaged": True} if checked.get("salvaged") else {}),
+        **{key: value for key, value in optional.items() if value},
         "from": start,
         "to": end,
         "saw": list(dict.fromkeys(map(str, [*_list(figures.get("details")), *(n.get("saw", "") for n in notes)]))),
@@ -101,7 +114,13 @@ def _merged(lists: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
 
 
 def _beside(one: Mapping[str, Any]) -> dict[str, Any]:
-    return {"hosts": list(map(str, _list(one.get("hosts")))), "writes": _number(one.get("writes")), **_merged([one])}
+    found = {"hosts": list(map(str, _list(one.get("hosts")))), "writes": _number(one.get("writes")), **_merged([one])}
+    return found | ({"set_up": True} if one.get("set_up") else {})
+
+
+def _copy(one: Mapping[str, Any]) -> dict[str, Any]:
+    texts = {key: str(one.get(key, "")) for key in ("source", "last_write")}
+    return {**texts, "revision": _number(one.get("revision"))}
 
 
 def _what(past: RunState) -> str:

@@ -248,9 +248,4 @@ def _lost(lost: Mapping[str, Any], past: RunState) -> tuple[str, str]:
     if not _counts(lost, past):
         return "Not decided", "The run is not over."
     said = aftercare.loss({**lost, "what": data_loss.SINCE_SNAPSHOT})
-    headline = aftercare.headline(lost)
-    if not (lost["final"] or past.state in ENDED) and (lost["created"] or lost["changed"]):
-        first = {**lost, "what": data_loss.SINCE_SNAPSHOT, "at_least": False}  # the final count may also be lower
-        headline = f"Estimate: {aftercare.headline(first)}"
-        said = f"{aftercare.loss(first)}; not counted: {lost['why']}; the final count follows after the outage"
-    return headline, f"if the restore completes: {said}" if lost["what"] == data_loss.OPEN else said
+    return aftercare.headline(lost), f"if the restore completes: {said}" if lost["what"] == data_loss.OPEN else said

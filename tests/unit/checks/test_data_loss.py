@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from runbook.checks.preflight import data_loss, rollback_requirements
+from runbook.checks.preflight import rollback_requirements, running_keys
 from runbook.checks.runner import run_here
 from runbook.cluster import key_listing
 from runbook.guidance.findings import well
@@ -109,7 +109,7 @@ def test_access_that_comes_back_also_if_it_was_revoked_by_creating_it_anew(plan:
 
 
 def test_keys_are_listed_as_etcdctl_quotes_them() -> None:
-    found = data_loss.living(Result(0, 'plain\nroles 2 3 a/b \\"c\\\\ é\\u00a0\\xff\npage 9 1 end'))
+    found = running_keys.living(Result(0, 'plain\nroles 2 3 a/b \\"c\\\\ é\\u00a0\\xff\npage 9 1 end'))
     assert found
     assert list(found.keys) == ['/registry/roles/a/b "c\\ é\u00a0'.encode() + b"\xff"]
 

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.preflight import data_loss, snapshot_content
+from runbook.checks.preflight import running_keys, snapshot_content
 from runbook.cluster.key_listing import LIST, RESTLESS
 from runbook.hosts.commands import script
 from runbook.model.finding import Finding, Severity
@@ -255,8 +255,11 @@ def test_a_dead_cluster_and_a_fresh_snapshot(tmp_path: Path) -> None:
 FAKE = r"""#!/bin/sh
 # an etcdctl whose etcd has the keys of $KEYS, in pages of two, whatever is asked for
 for word; do case $word in --rev=*) rev=${word#--rev=} ;; --endpoints=*) url=${word#--endpoints=} ;; esac; done
-case " $* " in *" endpoint status -w fields "*) echo '"DBSize" :' "$SIZE"; exit ;; esac
-case " $* " in *" endpoint status "*) [ "$url" = "$ALIVE" ]; exit ;; esac
+case $url in https://own) figures='7 90 uid' ;; "$ALIVE") figures=${THEIRS:-7 90 uid} ;; *) exit 1 ;; esac
+case " $* " in
+  *" endpoint status "*) printf '"DBSize" : %s\n"Leader" : %s\n"Revision" : %s\n' "$SIZE" ${figures% *}; exit ;;
+  *" --print-value-only "*) echo "${figures##* }"; exit ;;
+esac
 [ "$url" = https://own ] || exit 9
 echo "$*" >> "$LOG"
 while [ "$1" != get ]; do shift; done
@@ -297,7 +300,7 @@ KEYS = """/registry/a.io/things/n/x 3 9
 
 
 def test_keys_are_listed_in_pages_of_one_revision(tmp_path: Path) -> None:
-    found = data_loss.living(ran(tmp_path, KEYS, before="https://dead:2379"))
+    found = running_keys.living(ran(tmp_path, KEYS, before="https://dead:2379"))
     assert found is not None
     assert (found.revision, found.member, found.whole, found.why) == (91, "11", True, "")
     assert found.keys == {
@@ -329,8 +332,14 @@ def test_only_the_first_that_lives_lists(tmp_path: Path) -> None:
     assert (tmp_path / "log").read_text() == ""
 
 
+@pytest.mark.parametrize("theirs", ["7 89 uid", "0 90 uid", "7 500 other"], ids=["behind", "cut off", "started empty"])
+def test_a_member_lists_if_the_first_may_lack_its_writes(tmp_path: Path, monkeypatch, theirs: str) -> None:
+    monkeypatch.setenv("THEIRS", theirs)
+    assert running_keys.living(ran(tmp_path, KEYS, before="https://first:2379", alive="https://first:2379")).whole
+
+
 def test_a_list_that_takes_too_long_or_fails_is_not_whole(tmp_path: Path) -> None:
-    late = data_loss.living(ran(tmp_path, KEYS, seconds=0))
+    late = running_keys.living(ran(tmp_path, KEYS, seconds=0))
     assert late is not None
     assert not late.whole
     (tmp_path / "bin/etcdctl").unlink()
@@ -339,10 +348,10 @@ def test_a_list_that_takes_too_long_or_fails_is_not_whole(tmp_path: Path) -> Non
     assert gone.stdout.startswith("none ")
     failing = script(LIST, "u", "", "9", "0", "", "false").words()
     dead = subprocess.run(failing, capture_output=True, text=True, check=False)
-    silent = data_loss.living(Result(0, dead.stdout))
+    silent = running_keys.living(Result(0, dead.stdout))
     assert silent is not None
     assert (silent.whole, silent.revision) == (False, 0)
-    odd = data_loss.living(ran(tmp_path, "/registry/a/b 1 1\n/registry/a/c\\\\\\\\x 1 1\n/registry/b/d 1 1\n"))
+    odd = running_keys.living(ran(tmp_path, "/registry/a/b 1 1\n/registry/a/c\\\\\\\\x 1 1\n/registry/b/d 1 1\n"))
     assert odd is not None
     assert not odd.whole
     golden(late.why, odd.why)

@@ -19,7 +19,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from runbook.base.untrusted import ParseError, Untrusted, brief, from_json, from_yaml, load, number, shown, whole
-from runbook.checks.preflight import data_loss
+from runbook.checks.preflight import running_keys
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd, key_listing, kubernetes
 from runbook.discovery import questions
@@ -192,7 +192,7 @@ def test_numbers_of_hosts_are_read_without_a_traceback() -> None:
         assert questions.stats(("/x",), Result(0, f"{text} {text} 700 a b {text} dir")) == {}
         assert list(questions.backups(Result(0, f"{text} {text} /x"))) == []
         assert list(key_listing.objects([f"pods {text} {text} x"])) == []
-        assert data_loss.living(Result(0, f"plain\npage {text} {text} end\npods {text} {text} x")) is None
+        assert running_keys.living(Result(0, f"plain\npage {text} {text} end\npods {text} {text} x")) is None
         with raises_golden(OSError, mask=r"(?s)(?<=: ).*"):
             on_node._parsed(f"{text} {text} {text} {text} {text} {text} x\nabc")
 

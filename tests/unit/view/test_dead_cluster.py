@@ -13,8 +13,6 @@ from runbook.model.reason import NOT_DONE, Reason
 from runbook.model.states import Verdict, View
 from runbook.model.step import Result, RunInputs
 from runbook.procedures.replay import replay
-from runbook.restore.final_count import without_stopped_pods
-from runbook.snapshots.changes import Changes
 from runbook.view.report import document, html
 from runbook.view.status_page import content, page
 from tests.support import healthy_cluster
@@ -88,11 +86,6 @@ def test_many_dead_workers_share_a_warning(count, warnings):
     groups = findings.grouped(found)
     assert len(groups) == warnings
     assert {host for group in groups for host in group.hosts} == {*names, "odd"}
-
-
-def test_the_pods_that_the_run_has_stopped_are_not_back_again():
-    own, other = (b"/registry/pods/kube-system/kube-scheduler-" + end for end in (b"m2", b"extender"))
-    assert without_stopped_pods(Changes(deleted=[own, other]), healthy_cluster.PLAN).deleted == [other]
 
 
 def test_one_host_with_old_data_is_a_way_back():

@@ -207,3 +207,52 @@ def test_the_writes_of_the_chosen_history_are_not_called_lost() -> None:
         one.put("/registry/configmaps/m1/late")
         one.kill()
         assert count(members, built, account).why == "any writes that m1 took after the restored data was read"
+
+
+def test_another_cluster_is_not_compared_with_the_snapshot() -> None:
+    with cluster() as (member,):
+        member.put("/registry/namespaces/kube-system", "one UID")
+        fill(member)
+        snapshot = member.snapshot()
+        member.kill()
+        shutil.rmtree(member.data)
+        member.start([member])
+        member.wait()
+        member.put("/registry/namespaces/kube-system", "another UID")
+        fill(member)
+        go_on(member)
+        member.kill()
+        loss = count([member], snapshot)
+        assert (loss.changes, [(one.hosts, one.set_up) for one in loss.beside]) == (None, [(["m1"], True)])
+
+
+@pytest.mark.parametrize("second", ["ran", "voter", "learner"])
+def test_a_member_that_never_ran_had_no_writes(second: str) -> None:
+    with cluster(2) as members:
+        one, two = members
+        if second != "ran":
+            stop(members)
+            shutil.rmtree(one.data)
+            one.start([one])
+            one.wait()
+        fill(one)
+        one.snapshot()  # it commits
+        if second != "ran":
+            one.call("cluster/member/add", peerURLs=["http://127.0.0.1:9"], isLearner=second == "learner")
+        else:
+            two.kill()
+        one.kill()
+        shutil.rmtree(two.data)
+        account = recover(members)
+        loss = count(members, one.box.directory / "built.db", asdict(account))
+        assert (account.complete, not loss.why) == (second != "ran",) * 2
+
+
+def test_the_log_leaves_out_what_the_control_plane_keeps_itself() -> None:
+    with cluster() as members:
+        members[0].put("/registry/minions/m1")
+        revision = fill(members[0])
+        for name in ("pods/kube-system/etcd-m1", "pods/kube-system/etcd-backup", "endpointslices/default/kubernetes"):
+            members[0].put(f"/registry/{name}")
+        stop(members)
+        assert recover(members, revision).lost == {"created": 1, "changed": 0, "deleted": 0}

@@ -1,0 +1,89 @@
+"""The keys of the members that run, and which of these members have the cluster that is restored."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+
+from runbook.base.text import duration
+from runbook.base.untrusted import whole
+from runbook.checks.preflight.members import QUICK
+from runbook.cluster import clients, identity, key_listing
+from runbook.cluster.host_config import ETCD_PREFIX
+from runbook.cluster.identity import Identity, Profile
+from runbook.hosts.commands import script
+from runbook.model.step import Command, Result, Target
+from runbook.snapshots import changes
+from runbook.snapshots.changes import Changes, Stamp
+from runbook.snapshots.format import identity_keys
+from runbook.snapshots.format.content import Content
+from runbook.snapshots.format.object_names import kind_of
+
+SECONDS = 900
+"""Maximum seconds for a host to list its objects. A single page that hangs ends the listing much sooner."""
+
+
+@dataclass
+class Living:
+    """The keys of a running etcd. ``whole``: the list is complete; if not, ``why`` says why."""
+
+    revision: int = 0
+    member: str = ""
+    whole: bool = False
+    why: str = ""
+    keys: dict[bytes, Stamp] = field(default_factory=dict)
+    prefix: str = ETCD_PREFIX
+    has_leader: bool = True
+    identity: Identity | None = None
+
+
+def living(result: Result, identifying: Sequence[Result] = ()) -> Living | None:
+    """Parse the answers to :func:`listing` and :func:`which_cluster`; None if this host's etcd does not answer."""
+    rows, why = key_listing.lines(result)
+    if why:
+        return Living(why=why)
+    found = Living(keys={key: Stamp(mod, create) for key, create, mod in key_listing.keys(rows)})
+    found.prefix = key_listing.prefix(rows)
+    found.has_leader, found.identity = "leaderless" not in rows[:2], identity_keys.answered(identifying)
+    for line in (line for line in rows if line.startswith(("page ", "late", "failed"))):
+        match line.split():
+            case ["page", revision, member, more, *_] if whole(revision) is not None and whole(member, 20) is not None:
+                found.revision = found.revision or int(revision)
+                found.member = f"{int(member):x}"
+                found.whole = more == "end"
+            case ["late"]:
+                found.whole, found.why = False, f"too many objects to list within {duration(SECONDS)}"
+            case ["failed", *said]:
+                found.whole, found.why = False, " ".join(said)[:200] or "etcd does not answer"
+    return found if found.revision or found.why else None
+
+
+def listing(n: Target) -> Command:
+    """Return the command that lists a member's keys, unless an earlier member has them all. It needs no quorum."""
+    earlier = n.plan.members[: n.plan.members.index(n.node)]
+    before = " ".join(url for node in earlier for url in node.client_urls[:1])
+    words = ("".join(n.node.client_urls[:1]), before, str(SECONDS), "0", key_listing.RESTLESS)
+    ask = script(key_listing.LIST, *words, *clients.etcdctl_words(n, 6), timeout=SECONDS + 6 * len(n.plan.members) + 10)
+    return replace(ask, large=True, parallel=True)
+
+
+def which_cluster(n: Target, prefix: str) -> list[Command]:
+    """Return the questions for ``identity_keys.answered``."""
+    return [clients.etcdctl(n, *words, timeout=QUICK, early=True) for words in identity_keys.questions(prefix)]
+
+
+def mismatch(now: Living, content: Content) -> str:
+    """Return why this etcd is not of the snapshot's cluster, as ``identity.mismatch`` does; or ""."""
+    known = Profile(content.identity, content.kinds)
+    if not now.whole or now.prefix != content.prefix:
+        return identity.mismatch(Profile(now.identity), known)
+    own = now.identity or identity_keys.identity_of(dict.fromkeys(now.keys, b""))
+    return identity.mismatch(Profile(own, Counter(map(kind_of, now.keys))), known)
+
+
+def written(now: Living, since: int) -> Changes:
+    """Return the writes to the running cluster after a revision, without deletions."""
+    new = {key: stamp for key, stamp in now.keys.items() if stamp.changed > since and changes.counts(key, now.keys)}
+    created = [key for key, stamp in new.items() if stamp.created > since]
+    return Changes(created, [key for key, stamp in new.items() if stamp.created <= since])

@@ -1,0 +1,146 @@
+"""One loss, against the best copy known, in the prompt, the result, the page and the report."""
+
+import json
+import os
+import time
+from base64 import b64encode
+from dataclasses import replace
+from datetime import UTC, datetime
+
+import pytest
+
+from runbook.base.layout import Screen
+from runbook.checks.preflight.data_loss import WhatIsLost
+from runbook.checks.preflight.snapshot_content import look
+from runbook.model.plan import NewerCopy, Snapshot
+from runbook.model.step import Result
+from runbook.procedures.replay import replay
+from runbook.snapshots.changes import Changes, Stamp, compare
+from runbook.view.preview import consent
+from runbook.view.report import aftercare, document, html
+from runbook.view.status_page.content import content
+from tests.support.golden import golden
+from tests.support.healthy_cluster import BOUND, PLAN
+from tests.support.snapshot_file import keyspace, snapshot
+from tests.unit.guidance.test_next_steps import HEADER, line, step
+from tests.unit.view.test_dead_cluster import journalled
+
+TAKEN = datetime(2026, 4, 9, 14, tzinfo=UTC)
+NAMESPACE, CONFIG = b"/registry/namespaces/kube-system", b"/registry/configmaps/kube-system/kubeadm-config"
+EMPTY = ["namespaces 2 2 kube-system"]
+SET_UP = [*EMPTY, "configmaps 3 3 kube-system/kubeadm-config", "clusterroles 4 4 cluster-admin"]
+LATE = [*SET_UP, *(f"configmaps {at} {at} default/late-{at}" for at in range(10, 30))]
+CLOSED = (Result(0, "closed\n"),)
+UNCHANGED = {"created": 0, "changed": 0, "deleted": 0, "why": ""}
+
+
+def namespace(uid):
+    return json.dumps({"metadata": {"uid": uid, "creationTimestamp": "2026-01-01T00:00:00Z"}}).encode()
+
+
+def planned(directory, renewed=TAKEN, dated=None):
+    lease = json.dumps({"spec": {"renewTime": f"{renewed:%Y-%m-%dT%H:%M:%S}.000000Z"}}).encode()
+    history = [(2, NAMESPACE, namespace("ours")), (3, CONFIG, b"v"), (4, b"/registry/clusterroles/cluster-admin", b"v")]
+    (path := directory / "s.db").touch(0o600)
+    path.write_bytes(snapshot(keyspace([*history, (5, b"/registry/leases/kube-node-lease/m1", lease)])))
+    os.utime(path, (0, dated or time.time()))
+    return replace(PLAN, snapshot=Snapshot(str(path), path))
+
+
+@pytest.fixture(scope="module")
+def plan(tmp_path_factory):
+    return planned(tmp_path_factory.mktemp("snapshot"))
+
+
+def serving(rows, revision, uid="ours"):
+    """Without a ``uid``, etcd has not said which cluster it holds."""
+    values = {NAMESPACE: namespace(uid)} | ({} if rows is EMPTY else {CONFIG: b""})
+    pairs = [{"key": b64encode(key).decode(), "value": b64encode(value).decode()} for key, value in values.items()]
+    keys = Result(0, "\n".join(["plain", *rows, f"page {revision} 1 end 1 x"]))
+    return keys, Result(0, json.dumps({"header": {}, "kvs": pairs})) if uid else Result(1)
+
+
+def checked(plan, m1=CLOSED, m2=CLOSED):
+    return list(WhatIsLost().judge(plan, BOUND, {"": look(plan), "m1": m1, "m2": m2, "m3": CLOSED}))
+
+
+def run(found, final, state="complete"):
+    steps = [step(1, name, to) for name in ("SwapData", "StartApiServers") for to in ("ACTING", "DONE")]
+    end = [*([line("loss", 2, **final)] if final else []), line("state", 3, to=state, **{"from": "outage"})]
+    return replay([line("run", 0, **HEADER), *map(journalled, found), *steps, *end])
+
+
+def stated(past):
+    """Return the headline and the sentence, which must be the same on every screen."""
+    report, page = document.document(past.lines, past), content(past, None).parts
+    headline, sentence = aftercare.headline(report["lost"]), aftercare.loss(report["lost"])
+    assert (page["lost"], page["lost-since"]) == (headline, sentence)
+    assert f"<strong>{headline}</strong>" in html.page(report)
+    if past.state == "complete":
+        assert "".join(sentence.split()) in "".join("".join(aftercare.essentials(past, None)).split())
+    return f"{headline}\n{sentence}"
+
+
+@pytest.mark.parametrize(
+    "first",
+    [serving(["leaderless", *SET_UP], 9), serving(EMPTY, 900, "new"), serving(SET_UP, 900, "other")],
+    ids=["cut off", "empty", "foreign"],
+)
+def test_the_newest_member_of_the_real_cluster_counts(plan, first):
+    data = checked(plan, first, serving(LATE, 40))[0].data
+    assert (data["created"], data["deleted"], data["compared_with"], data["at_least"]) == (20, 0, "m2", False)
+
+
+def test_a_member_without_a_leader_gives_only_a_lower_bound(plan):
+    assert checked(plan, serving(["leaderless", *SET_UP], 9))[0].data["at_least"]
+
+
+@pytest.mark.parametrize(("rows", "uid"), [(EMPTY, "new"), (EMPTY, ""), (LATE, "other")])
+def test_nothing_is_counted_against_an_empty_or_foreign_cluster(plan, rows, uid):
+    (figures,) = checked(plan, serving(rows, 900, uid))
+    assert ("created" in figures.data, figures.data["foreign"]) == (False, ["m1"])
+    beside = {"hosts": ["m1"], "writes": 899, "count": len(rows), "set_up": rows is LATE}
+    past = run([figures], {"why": "no host had the old cluster's data any more", "beside": [beside]})
+    assert "cluster-admin" not in str(aftercare.to_do(past, None))
+    golden(stated(past))
+
+
+def test_the_content_dates_the_snapshot(tmp_path):
+    assert checked(planned(tmp_path, dated=TAKEN.timestamp() - 8 * 3600))[0].data["taken"] == TAKEN.isoformat()
+
+
+def test_a_lease_from_the_future_does_not(tmp_path):
+    found = checked(planned(tmp_path, TAKEN.replace(year=2099), TAKEN.timestamp()))
+    assert (found[0].data["taken"], found[0].data["dated"]) == (TAKEN.isoformat(), True)
+    golden(stated(run(found, None)))
+
+
+def test_the_first_count_is_an_estimate_everywhere(plan):
+    golden(stated(run(checked(plan, serving(LATE, 40)), None, "verifying")))
+
+
+def test_what_the_control_plane_keeps_itself_is_no_loss():
+    own = [b"services/endpoints/default/kubernetes", b"endpointslices/default/kubernetes", b"pods/kube-system/etcd-m1"]
+    users = [b"/registry/pods/kube-system/etcd-backup", b"/registry/services/endpoints/default/kubernetes-dashboard"]
+    keys, node = [*(b"/registry/" + key for key in own), *users], {b"/registry/minions/m1": Stamp(2)}
+    before, after = (node | dict.fromkeys(keys, Stamp(at)) for at in (3, 9))
+    assert compare(before, after, bool) == Changes(created=[], changed=users, deleted=[], jobs=[])
+    assert compare(before, node, bool).deleted == compare(node, after, bool).created == users
+
+
+@pytest.mark.parametrize("member", [CLOSED, serving(SET_UP, 9)], ids=["dead", "unchanged"])
+@pytest.mark.parametrize("final", [UNCHANGED, {"why": "no data"}], ids=["counted", "uncounted"])
+def test_a_newer_copy_is_named_on_every_screen(plan, member, final):
+    place = "host://m2/<b>$(id).db"
+    plan = replace(plan, newer_copies=(NewerCopy(place, 77, "2026-04-09T15:00:00Z"), NewerCopy(plan.snapshot.source)))
+    found = checked(plan, member)
+    assert place in "".join(consent.render(plan, BOUND, "", found, screen=Screen(80, 24)).splitlines()[-12:])
+    past = run(found, final)
+    report = document.document(past.lines, past)
+    assert [one["source"] for one in report["lost"]["newer_copies"]] == [place]
+    assert (place in stated(past), "nothing" in stated(past).lower(), place in html.page(report)) == (
+        True,
+        False,
+        False,
+    )
+    golden(stated(past))
