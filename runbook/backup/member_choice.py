@@ -30,7 +30,7 @@ from runbook.model.transport import LOCK, Hosts
 from runbook.survey.causes.certificates import EXPIRED, EXPIRES_SOON
 from runbook.survey.certificate_flaws import flaws
 from runbook.survey.collectors import certificates
-from runbook.survey.facts.certificates import CA, ETCD_CA, ETCD_CLIENT, FRONT_PROXY_CA, Credential, Kind
+from runbook.survey.facts.certificates import ETCD_CA, ETCD_CLIENT, Credential
 
 HEALTHY = 12.0
 """Seconds within which a usable member reports its status."""
@@ -149,10 +149,7 @@ def _questions(n: Target) -> Sequence[Command]:
 
 def _files(node: Node) -> list[Credential]:
     """Return the client certificate and its CA, and the CAs that distinguish one cluster from another."""
-    pki = kubeadm_certificates.pki(node)
-    cas = {ETCD_CA: node.paths.etcd_ca, CA: f"{pki}/ca.crt", FRONT_PROXY_CA: f"{pki}/front-proxy-ca.crt"}
-    own = Credential(role=ETCD_CLIENT, path=node.paths.etcd_cert)
-    return [*(Credential(role=role, path=path, kind=Kind.AUTHORITY) for role, path in cas.items()), own]
+    return [*certificates.authorities(node), Credential(role=ETCD_CLIENT, path=node.paths.etcd_cert)]
 
 
 def _free(backup: Backup, target: Target, result: Result) -> None:
@@ -229,8 +226,7 @@ def _certificates(found: _Heard, result: Result) -> tuple[str, str]:
     for file in seen.files:
         if file.role == ETCD_CLIENT and not file.for_clients:
             found.unfit = client_access.SERVER_ONLY
-        if file.kind is Kind.AUTHORITY and file.fingerprint:
-            found.fingerprints[file.path.removeprefix(f"{kubeadm_certificates.pki(node)}/")] = file.fingerprint
+    found.fingerprints = certificates.fingerprints(node, seen)
     for flaw in (one for one in flaws(seen) if one.file.role in (ETCD_CA, ETCD_CLIENT)):
         if flaw.cause is EXPIRED:
             return str(flaw), _renewal(found.target, flaw.path)

@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from runbook.cluster import identity
 from runbook.cluster.identity import Profile, Stage
 from runbook.snapshots import catalogue
+from runbook.snapshots.cluster_names import becomes
 from runbook.snapshots.sidecar import Sidecar
 from runbook.snapshots.stores.base import Store
 from runbook.snapshots.upload import Facts
@@ -32,7 +33,9 @@ class Baseline:
         own = [i.sidecar for i in listed.items if i.sidecar and (i.good or i.ahead) and not i.sidecar.suspect]
         own.sort(key=lambda one: (one.taken, one.revision, one.name), reverse=True)
         unreadable = bool(listed.unreadable(cluster) or listed.unread(cluster))
-        return Baseline(tuple(one for one in own if one.cluster == cluster), unreadable)
+        # A new name must not make the first snapshot of a wiped cluster a good one.
+        named = [one for one in own if one.cluster == cluster] or [one for one in own if becomes(one, cluster)]
+        return Baseline(tuple(named), unreadable)
 
     @property
     def reference(self) -> Sidecar | None:

@@ -11,7 +11,7 @@ import click
 import yaml
 
 from runbook.base import invocation
-from runbook.base.errors import NextStep, UsageError, closing
+from runbook.base.errors import NextStep, UsageError, closing, command
 from runbook.base.text import as_json, plural, visible
 from runbook.cli.log_options import logged
 from runbook.cli.login_options import names_hosts, no_hosts
@@ -21,6 +21,7 @@ from runbook.discovery.output_file import Again, may_write, write
 from runbook.drill import plan as drill_plan
 from runbook.model.login_options import LoginOptions
 from runbook.model.plan import StoreLocation
+from runbook.planfile.formats import plan_name
 
 
 @click.command(epilog="Example: runbook init --host root@10.0.1.10 --snapshot etcd.db -o plan.yaml")
@@ -31,6 +32,9 @@ from runbook.model.plan import StoreLocation
     default="restore",
     show_default=True,
     help="Kind of plan: to restore a snapshot, to take snapshots, or to test them.",
+)
+@click.option(
+    "--name", metavar="NAME", help="The plan's name. Default: the cluster's; for backups, with an ending of its own."
 )
 @click.option(
     "--snapshot", metavar="FILE|URL", help="The snapshot: a file, a directory, host://NODE/PATH, or a store's URL."
@@ -74,6 +78,7 @@ from runbook.model.plan import StoreLocation
 def init(
     hosts: tuple[str, ...],
     kind: str,
+    name: str | None,
     snapshot: str | None,
     fresh_hosts: bool,
     start_kubelet: bool,
@@ -93,6 +98,8 @@ def init(
 
     Hosts that are down are filled in from the others. Nothing is changed on any host.
     """
+    if name is not None and (fault := plan_name(name)):
+        raise click.UsageError(f"--name {name!r} {fault}; use at most 40 of a-z, 0-9 and -, as in prod-eu1")
     if fresh_hosts and kind != "restore":
         raise click.UsageError(f"--fresh-hosts is for restore plans only, not for --kind {kind}")
     if start_kubelet and (fresh_hosts or kind != "restore"):
@@ -102,12 +109,13 @@ def init(
     if not store and (endpoint or region or key or recipients or metrics):
         raise click.UsageError("--endpoint, --region, --key, --recipient and --metrics need --kind backup and --store")
     if kind == "drill":
-        _drill(snapshot, tools, out, force, output)
+        _drill(snapshot, name or "", tools, out, force, output)
         return
     if not hosts:
         raise no_hosts()
     ssh, upload = login(login_options), tools_in(tools)
     asked = Request(hosts, ssh, snapshot or "", out, upload, kind, fresh_hosts=fresh_hosts, start_kubelet=start_kubelet)
+    asked = replace(asked, name=name or "")
     if store:
         place, beside = StoreLocation(store, endpoint, region), out.parent if out else Path()
         asked = replace(asked, protection=protection.of(place, key, recipients, metrics, beside))
@@ -145,14 +153,16 @@ def _show(made: Made, out: Path | None, output: str) -> None:
     click.echo(visible(summary), err=not out)
 
 
-def _drill(snapshot: str | None, tools: Path | None, out: Path | None, force: bool, output: str) -> None:
+def _drill(snapshot: str | None, name: str, tools: Path | None, out: Path | None, force: bool, output: str) -> None:
     """Write a drill plan. It names a store and no host."""
     if not snapshot:
         raise click.UsageError("a drill plan needs --snapshot, with a store or a snapshot")
-    text = drill_plan.written(snapshot, out, tools and tools.absolute())
+    text = drill_plan.written(snapshot, out, tools and tools.absolute(), name)
 
     def again(file: Path) -> str:
-        return shlex.join(["runbook", "init", "--kind", "drill", "--snapshot", snapshot, "-o", str(file)])
+        return command(
+            ["runbook", "init", "--kind", "drill"], {"--name": name, "--snapshot": snapshot, "-o": str(file)}
+        )
 
     if out:
         may_write(out, force, again)

@@ -47,7 +47,7 @@ class Backup:
     """Why the Nodes could not be read."""
 
 
-def read(url: str, again: str) -> Backup:
+def read(url: str, again: str, cluster: str = "") -> Backup:
     """Download the snapshot and its bundle. ``again`` is the command to type again. Raises UsageError and Refused."""
     source = snapshot_of({"from": url}, Path.cwd()) if url else None
     source = source.base if source and source.recovery else source
@@ -60,7 +60,7 @@ def read(url: str, again: str) -> Backup:
             next=("runbook init --help",),
         )
     try:
-        store, found = located(source.source)
+        store, found = located(source.source, cluster)
         download = Download(age_keys.of_environment())
         with open_snapshot(backup_of(store, found), Use.READ, download=download) as copy, copy.path.open("rb") as file:
             bundle = for_new_machines(store, found, file, copy.unpacked.files, _keys_for)

@@ -20,7 +20,7 @@ from runbook import __version__
 from runbook.base.errors import NextStep, Refused, RunbookError, UsageError, command
 from runbook.base.text import visible
 from runbook.cluster.tools import in_directory
-from runbook.discovery import backup_writer, fresh_hosts, worker_logins
+from runbook.discovery import backup_writer, fresh_hosts, plan_names, worker_logins
 from runbook.discovery.draft import StoredNodes, preview_command, run_command
 from runbook.discovery.duplicate_hosts import refuse_twins, twice
 from runbook.discovery.host_problems import with_problems
@@ -157,12 +157,14 @@ class Request:
     """Set by triage: the hosts that the plan moves to their new addresses."""
     fresh_hosts: bool = False
     protection: Protection | None = None
+    name: str = ""
     node_reader: NodeReader = field(default_factory=NodeReader, compare=False)
 
     def typed(self) -> str:
         """Return the same command, to be typed again; it overwrites the output file."""
         options = {
             "--kind": self.kind if self.kind != "restore" else "",
+            "--name": self.name,
             **as_options(LoginOptions.of(self.ssh).in_plan()),
             "--snapshot": self.snapshot,
             "--tools": self.tools,
@@ -192,10 +194,11 @@ def _for_fresh_hosts(asked: Request) -> Made:
         file = Path(wanted.path).resolve()
         url = url_of(file.parent.as_uri(), file.name)
         asked = replace(asked, snapshot=url)
-    backup = fresh_hosts.read(url, asked.typed())
+    backup = fresh_hosts.read(url, asked.typed(), asked.name)
     seen, found = ask_hosts(asked)
     draft = fresh_hosts.draft(backup, seen, found, asked.typed())
     draft.workers, draft.upload = worker_logins.configured(draft.workers, seen, asked.hosts), asked.tools
+    draft.name = asked.name or draft.name
     return _read_back(draft, seen, asked)
 
 
@@ -265,9 +268,12 @@ def plan_from(asked: Request, seen: Sequence[HostSurvey], found: Source) -> Made
     if asked.after_a_restore:
         draft.note("bump", f"{draft.bump} is doubled, so that this plan also works after another restore")
         draft.bump *= 2
-    if asked.kind == "restore":
-        _mind_snapshot(draft, found, seen)
-    return (_read_back if asked.kind == "restore" else _backup)(draft, seen, asked)
+    if asked.kind != "restore":
+        plan_names.of_backup(draft, asked.name, seen, asked.out)
+        return _backup(draft, seen, asked)
+    plan_names.of_restore(draft, asked.name)
+    _mind_snapshot(draft, found, seen)
+    return _read_back(draft, seen, asked)
 
 
 def _mind_snapshot(draft: Draft, found: Source, seen: Sequence[HostSurvey]) -> None:

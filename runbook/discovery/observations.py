@@ -6,6 +6,8 @@ to an etcd or API server that did not answer the second.
 
 from __future__ import annotations
 
+import contextlib
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from urllib.parse import urlsplit
@@ -33,6 +35,7 @@ from runbook.model.transport import Hosts
 from runbook.model.trouble import Cause, Trouble
 from runbook.snapshots.format import file_kind
 from runbook.survey.cause import Problem
+from runbook.survey.collectors import certificates
 
 CERTIFICATES = {"etcd_ca": "trusted-ca-file", "etcd_cert": "cert-file", "etcd_key": "key-file"}
 """etcd's flag for each field of :class:`Paths`."""
@@ -98,6 +101,8 @@ class HostSurvey:
     """The answers about the programs that a restore needs; see ``etcd_tools.lacks``."""
     trouble: Trouble | None = None
     """Why it is ``silent``, as data."""
+    fingerprints: Mapping[str, str] = field(default_factory=dict)
+    """Those of its CAs, as in a sidecar; etcd's comes first."""
 
     @property
     def word(self) -> str:
@@ -259,6 +264,13 @@ def host_of(url: str) -> str:
         return ""
 
 
+def fingerprints_of(seen: Iterable[HostSurvey]) -> dict[str, str]:
+    """Return the fingerprints of the CAs that most hosts have."""
+    counted = Counter(tuple(s.fingerprints.items()) for s in seen if s.fingerprints)
+    ordered = sorted(counted, key=lambda one: (counted[one], len(one), one))
+    return dict(ordered[-1]) if ordered else {}
+
+
 def survey(hosts: Hosts, places: Sequence[Node], snapshot: tuple[str, str] = ("", "")) -> tuple[HostSurvey, ...]:
     """Ask all hosts, in three rounds. ``snapshot``: the name of a host and the path of the snapshot on its disk."""
     got = asks.ask_first(hosts.ask, {p.name: asks.first() for p in places})
@@ -387,6 +399,8 @@ def round_three(
             if "secrets" not in once:
                 once.add("secrets")
                 mine["secrets"] = asks.secrets(n, s.prefix)
+        if s.member:
+            mine["authorities"] = certificates.question(certificates.authorities(n.node))
         db = f"{s.paths.data_dir}/member/snap/db"
         if s.disk.get(db) and not any(e.leader for e in s.statuses):
             mine["written"] = script(member_database.NAMED, db, timeout=asks.QUICK)
@@ -417,6 +431,11 @@ def third(seen: HostSurvey, answers: Mapping[str, Result], snapshot: str = "") -
         except ParseError as error:
             members, said = None, printable(error)
         seen = replace(seen, members=members, members_said=said, everyone=statuses(answers["everyone"]))
+    if authorities := answers.get("authorities"):
+        node = replace(seen.place, paths=seen.paths)
+        with contextlib.suppress(ParseError):
+            read = certificates.read(certificates.authorities(node), authorities)
+            seen = replace(seen, fingerprints=certificates.fingerprints(node, read))
     if secrets := answers.get("secrets"):
         seen = replace(seen, secrets=asks.secret_names(secrets, seen.prefix))
     if leases := answers.get("api addresses"):

@@ -153,6 +153,8 @@ class Named:
 
 def settled(found: Source, seen: Sequence[HostSurvey], *, for_triage: bool) -> Source:
     """Read another tool's backup. Triage copies none before it needs one. Raises Refused."""
+    if found.shared:  # the store was asked before the hosts had answered
+        found = stored_snapshot.looked_up(found.url, seen)
     if for_triage and found.absent:
         return Source(damage=found.damage, store=found.store)
     is_local = found.url.startswith("file://")

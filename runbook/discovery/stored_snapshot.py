@@ -10,11 +10,11 @@ from datetime import UTC, datetime
 from runbook.base.errors import Refused
 from runbook.cluster.identity import EMPTY, NOT_KUBERNETES
 from runbook.cluster.member_database import Written
-from runbook.discovery.observations import HostSurvey
+from runbook.discovery.observations import HostSurvey, fingerprints_of
 from runbook.model.plan import Plan, StoreLocation
 from runbook.model.recovery_url import parse_recovery, snapshot_part
 from runbook.model.snapshot_url import Reference, is_reference, parse_reference
-from runbook.snapshots import catalogue
+from runbook.snapshots import catalogue, cluster_names
 from runbook.snapshots.foreign import choice, names
 from runbook.snapshots.foreign.choice import Choice, Intact
 from runbook.snapshots.format.reader import beside
@@ -51,13 +51,16 @@ def reference_of(url: str) -> Reference:
 def looked_up(url: str, seen: Sequence[HostSurvey] = ()) -> Source:
     """Read the store's list and sidecars, but no snapshot."""
     how = parse_recovery(url)
-    if how and (how.until or not how.from_store):
+    if how and not how.from_store:
         return Source(url)
+    if how and how.until:  # only the name matters: the run finds the base
+        latest = looked_up(f"{url.partition('?')[0]}?latest", seen)
+        return Source(url, cluster=latest.cluster, shared=latest.shared)
     reference = parse_reference(snapshot_part(url))
 
     def look() -> Source:
         with store_at(reference.place_url, seen) as store:
-            return _of_file(url, store, reference) if reference.name else _of_store(url, store, reference)
+            return _of_file(url, store, reference) if reference.name else _of_hosts(url, store, reference, seen)
 
     try:
         return beside(look).result(STORE_TIMEOUT)
@@ -68,8 +71,19 @@ def looked_up(url: str, seen: Sequence[HostSurvey] = ()) -> Source:
         return Source(url, damage=f"{url} was not checked: {why}", store=state, absent=is_gone)
 
 
-def _of_store(url: str, store: Store, reference: Reference) -> Source:
+def _of_hosts(url: str, store: Store, reference: Reference, seen: Sequence[HostSurvey]) -> Source:
+    """In a store that clusters share, look only at the snapshots with the hosts' CAs."""
     listed = catalogue.read(store, datetime.now(UTC))
+    name = cluster_names.of_hosts(listed.items, fingerprints_of(seen))
+    own = cluster_names.of_cluster(listed.items, name)
+    if own is not None:
+        return replace(_of_store(url, store, reference, replace(listed, items=tuple(own))), cluster=name)
+    found = _of_store(url, store, reference, listed)
+    unclear = f"{store.url} has {cluster_names.several(listed.items)}; {cluster_names.CHOOSE}"
+    return replace(found, shared=True, damage=found.damage or unclear)
+
+
+def _of_store(url: str, store: Store, reference: Reference, listed: catalogue.Catalogue) -> Source:
     if backups := choice.listed(store, listed):
         newest = max((names.taken(one.entry) for one in backups if one.entry.size), default=None)
         failed = "" if backups[0].entry.size else f"{backups[0].entry.name} (the file is empty)"

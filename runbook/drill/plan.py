@@ -18,6 +18,7 @@ from runbook.planfile.locations import store_url
 from runbook.planfile.schema import DRILL, path_of
 from runbook.planfile.sources import through_store
 from runbook.planfile.writer import scalar
+from runbook.snapshots import catalogue, cluster_names
 from runbook.snapshots.sidecar import cluster_of
 from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.bucket import as_configured
@@ -72,13 +73,16 @@ def _invalid(word: str, fault: str) -> UsageError:
 def _cluster_in(url: str) -> str:
     """Return the only cluster with snapshots in this store; "" if that is unclear."""
     try:
-        names = {cluster_of(entry.name) for entry in open_store(StoreLocation(url), None).entries()} - {""}
+        store = open_store(StoreLocation(url), None)
+        names = {cluster_of(entry.name) for entry in store.entries()} - {""}
+        if len(names) > 1 and (own := cluster_names.of_cluster(catalogue.read(store, datetime.now(UTC)).items, "")):
+            return cluster_of(own[0].name)
     except StoreTrouble:
         return ""
     return names.pop() if len(names) == 1 else ""
 
 
-def written(source: str, out: Path | None, etcd: Path | None) -> str:
+def written(source: str, out: Path | None, etcd: Path | None, name: str = "") -> str:
     """Return the text of a plan for a store, or for the store of a snapshot. Raises UsageError."""
     url = store_of(source.partition("?")[0])
     parent, _, last = url.rpartition("/")
@@ -89,7 +93,7 @@ def written(source: str, out: Path | None, etcd: Path | None) -> str:
         "region": place.region or None,
         "schema": path_of(DRILL).as_uri(),
         "file": out or "drill.yaml",
-        "name": (cluster_of(last) if one else _cluster_in(url)) or "my-cluster",
+        "name": name or (cluster_of(last) if one else _cluster_in(url)) or "my-cluster",
         "store": parent if one else url,
         "snapshot": last if one and not cluster_of(last) else None,
         "choose": None if one and not cluster_of(last) else "latest-verified",

@@ -19,7 +19,7 @@ from runbook.drill.record import Record
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import Recovery
 from runbook.model.snapshot_url import Reference
-from runbook.snapshots import catalogue, scratch
+from runbook.snapshots import catalogue, cluster_names, scratch
 from runbook.snapshots.download import backup_of
 from runbook.snapshots.followed import restoring
 from runbook.snapshots.foreign import choice, names
@@ -192,7 +192,7 @@ def _accepted(drill: Drill, store: Store, name: str, record: Record) -> Found:
             "kubernetes": sidecar.kubernetes,
             "stored_sha256": sidecar.stored.sha256,
         }
-        if sidecar.cluster != record.cluster:
+        if not _is_of(record.cluster, sidecar, store, record):
             raise Refused(
                 f"{found.name} is a snapshot of {sidecar.cluster}, not of {drill.name}", reference="snapshot-foreign"
             )
@@ -207,6 +207,12 @@ def _accepted(drill: Drill, store: Store, name: str, record: Record) -> Found:
     return found
 
 
+def _is_of(cluster: str, sidecar: Sidecar, store: Store, record: Record) -> bool:
+    if sidecar.cluster == cluster:
+        return True
+    return sidecar.cluster in cluster_names.names_of(catalogue.read(store, record.began).items, cluster)
+
+
 def _recent(drill: Drill, store: Store, record: Record) -> list[Sidecar]:
     """Return the cluster's completed backups, the newest first; none if the cluster is unclear.
 
@@ -214,12 +220,13 @@ def _recent(drill: Drill, store: Store, record: Record) -> list[Sidecar]:
     """
     listed = catalogue.read(store, record.began)
     every = [*(item.sidecar for item in listed.items if item.sidecar), *listed.orphans]
-    own = [
-        one for one in every if (one.verified or one.damaged) and not one.suspect and drill.name in ("", one.cluster)
-    ]
-    if len({one.cluster for one in own}) != 1:
-        return []
+    own = [one for one in every if (one.verified or one.damaged) and not one.suspect]
     own.sort(key=lambda one: (one.taken, one.name), reverse=True)
+    names = cluster_names.names_of(listed.items, drill.name or (own[0].cluster if own else ""))
+    if drill.name:  # a plan's key may not open the snapshots of the cluster's other name
+        own = [one for one in own if one.cluster == drill.name] or [one for one in own if one.cluster in names]
+    if not own or any(one.cluster not in names for one in own):
+        return []
     refuse_gap(store, listed, own[0], None)
     newer = [item for item in listed.items if cluster_of(item.name) == own[0].cluster and item.name > own[0].name]
     if newer:

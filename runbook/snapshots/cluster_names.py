@@ -8,6 +8,7 @@ so a store may have one cluster under two names. Only readers join them: a plan 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 from runbook.cluster.identity import is_same
 from runbook.snapshots.catalogue import Item
@@ -15,7 +16,7 @@ from runbook.snapshots.sidecar import Sidecar, cluster_of
 
 STOCK = ("kubernetes", "cluster-local")
 """The names that kubeadm and Kubespray give to every cluster."""
-CHOOSE = "choose a snapshot by name, or the cluster: with --plan, or with metadata.name in a restore plan"
+CHOOSE = "choose a snapshot by name, or the cluster: with --plan, `init --name`, or metadata.name in a restore plan"
 _DIGITS = 6
 _LONGEST = 40
 
@@ -33,16 +34,14 @@ def becomes(sidecar: Sidecar, name: str) -> bool:
 def names_of(items: Sequence[Item], name: str) -> set[str]:
     """Return all names of the cluster that has this one."""
     series = _series(items)
-    own = series.get(name, ())
-    return (
-        {name}
-        | {
-            other
-            for other, theirs in series.items()
-            if becomes(theirs[0], name) or (own and (_is_renamed(own, theirs) or _is_renamed(theirs, own)))
-        }
-        | {other for other in map(_owner, items) if own and becomes(own[0], other)}
-    )
+    if own := series.get(name):
+        others = {other for other, theirs in series.items() if _is_renamed(own, theirs) or _is_renamed(theirs, own)}
+        unread = {other for other in {*map(_owner, items)} - series.keys() if becomes(own[0], other)}
+        return {name, *others, *unread}
+    bare = {other for other, theirs in series.items() if becomes(theirs[0], name)}
+    longer = {other for other, theirs in series.items() if becomes(replace(theirs[0], cluster=name), other)}
+    # Any cluster may have the bare name, so it stands for a distinct one only if the store has no other.
+    return {name, *bare, *(longer if len({*map(_owner, items)} - {""}) == 1 else ())}
 
 
 def of_cluster(items: Sequence[Item], name: str) -> list[Item] | None:
@@ -98,8 +97,9 @@ def _is_renamed(old: Sequence[Sidecar], new: Sequence[Sidecar]) -> bool:
     A cluster that was built from another's snapshot has its UID, but not its etcd, and is saved during the same time.
     """
     last = old[0]
-    bare = last.cluster.rpartition("-")[0]
-    is_default = last.cluster in STOCK or any(distinct(bare, one) == last.cluster for one in last.fingerprints.values())
+    if becomes(last, new[0].cluster):  # but two clusters may have one CA
+        return len({one.identity.uid for one in (last, new[0]) if one.identity and one.identity.uid}) < 2
+    is_default = last.cluster in STOCK or becomes(replace(last, cluster=last.cluster.rpartition("-")[0]), last.cluster)
     if not is_default or not is_same(last.identity, new[0].identity):
         return False
     if _share_an_etcd(old, new):

@@ -92,7 +92,7 @@ FORMS: Forms = {
     services.Logged: Form("service line goes_on"),
     snapshot.Source: Form(
         "url sha256 revision raw members damage hints marked_empty unread absent searched store size recipients",
-        when_set="newer_copies cluster",
+        when_set="newer_copies cluster shared",
     ),
     plan.NewerCopy: Form("source revision last_write"),
     snapshot.StoreState: Form("url newest trouble failed listed"),

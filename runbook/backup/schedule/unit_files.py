@@ -19,6 +19,7 @@ from runbook.model.backup_plan import Backup
 from runbook.model.cron import parse_cron
 from runbook.model.durations import format_duration
 from runbook.planfile.writer import Noted, document
+from runbook.view import installed_units
 from runbook.view.templating import fill
 from runbook.view.units import calendar, quote
 
@@ -28,8 +29,15 @@ _CREDENTIALS = {"s3": "AWS_", "gs": "GOOGLE_", "az": "AZURE_"}
 """How the variables of each store begin."""
 
 
+def refuse_others(backup: Backup, directory: Path | None = None, *, with_drill: bool = True) -> None:
+    """Raise Refused if another plan has units of this plan's name, installed or in ``directory``."""
+    kinds = ["runbook-snapshot", "runbook-follow", *(["etcd-drill"] if backup.drill and with_drill else [])]
+    installed_units.refuse_others(backup.file, [f"{kind}-{backup.name}.service" for kind in kinds], directory)
+
+
 def write(backup: Backup, program: Path, directory: Path) -> list[Path]:
-    """Write the units, and the drill's plan. Return their paths. Raises UsageError."""
+    """Write the units, and the drill's plan. Return their paths. Raises UsageError and Refused."""
+    refuse_others(backup, directory)
     texts = _texts(facts(backup), program, directory.absolute())
     try:
         directory.mkdir(parents=True, exist_ok=True)
@@ -42,19 +50,20 @@ def write(backup: Backup, program: Path, directory: Path) -> list[Path]:
 
 
 def steps(backup: Backup, files: Sequence[Path], env: Mapping[str, str]) -> Iterator[NextStep]:
-    """Yield the commands that install and start the units."""
+    """Yield the commands that install and start the units. Another plan may be installed before they are typed."""
+    check = shlex.join(["runbook", "snapshot", "schedule", str(backup.file.absolute()), "--check"])
     sudo = "" if os.geteuid() == 0 and "SUDO_USER" not in env else "sudo "
     prefix = _CREDENTIALS.get(backup.store.url.partition("://")[0])
     if prefix and any(name.startswith(prefix) for name in env):
         keep = f"printenv | grep ^{prefix} | {sudo}install -D -m 600 /dev/stdin /etc/runbook/{backup.name}.env"
-        yield NextStep(keep, "gives the services this shell's credentials; they must not be temporary ones")
+        yield NextStep(
+            f"{check} && {keep}", "gives the services this shell's credentials; they must not be temporary ones"
+        )
     units = [file.absolute() for file in files if file.suffix in (".service", ".timer")]
     timed = {file.with_suffix(".service") for file in units if file.suffix == ".timer"}
     folder, names = shlex.quote(str(units[0].parent)), " ".join(file.name for file in units if file not in timed)
-    install = (
-        f"{sudo}install -m 644 {folder}/*-{backup.name}.service {folder}/*-{backup.name}.timer /etc/systemd/system"
-    )
-    yield NextStep(f"{install} && {sudo}systemctl daemon-reload", "installs the units")
+    install = f"(cd {folder} && {sudo}install -m 644 {' '.join(file.name for file in units)} {installed_units.SYSTEM})"
+    yield NextStep(f"{check} && {install} && {sudo}systemctl daemon-reload", "installs the units")
     yield NextStep(f"{sudo}systemctl enable --now {names}", "starts them")
     for service in (file.name for file in units if file in timed):
         yield NextStep(f"{sudo}systemctl start {service}", "tries it once")

@@ -46,9 +46,18 @@ SHARED = (
     metavar="DIR",
     help="Write all of systemd's unit files into this directory, and print how to enable them.",
 )
+@click.option("--check", is_flag=True, help="Only check that no other plan has installed units of this name.")
 @OUTPUT
-def schedule(plan: str, systemd: bool, only: str | None, etcd_image: str, out: Path | None, output: str) -> None:
+def schedule(
+    plan: str, systemd: bool, only: str | None, etcd_image: str, out: Path | None, check: bool, output: str
+) -> None:
     """Print a CronJob with alerts for a backup plan, or a systemd timer. Connects to nothing."""
+    if check:
+        if out or only:
+            raise click.UsageError("--check writes and prints nothing, so it takes neither -o nor --only")
+        unit_files.refuse_others(backup_of(Path(plan), tell))
+        show({"kind": "systemd"}, "no other plan has units of this name", output)
+        return
     systemd = systemd or out is not None
     if systemd and only:
         raise UsageError(
@@ -64,6 +73,8 @@ def schedule(plan: str, systemd: bool, only: str | None, etcd_image: str, out: P
     if out:
         _write_units(backup, program, out, output)
         return
+    if systemd:
+        unit_files.refuse_others(backup, with_drill=False)
     text = render(backup, kind, etcd_image, program)
     if backup.bundle and kind in ("cronjob", "kubernetes"):
         tell(NO_BUNDLE.format(f"runbook snapshot save {shlex.quote(plan)}"))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
 from typing import IO, Any
@@ -16,6 +16,7 @@ from runbook.model.plan import ChoiceWarning, Recovery
 from runbook.model.recovery_url import BEFORE_DELETE
 from runbook.model.times import parse_time
 from runbook.snapshots import catalogue
+from runbook.snapshots.cluster_names import names_of
 from runbook.snapshots.followed import segment
 from runbook.snapshots.foreign.choice import missing_disks
 from runbook.snapshots.foreign.names import taken
@@ -87,13 +88,12 @@ def bases(store: Store, cluster: str, until: str, name: str = "", *, followed: b
     now = datetime.now(UTC)
     listed = catalogue.read(store, now)
     good = usable(store, listed, None, now, cluster)
-    every = [Base(store, one, listed.segments(one.name), listed.unread(one.cluster, one.taken)) for one in good]
-    latest = _time(until)
-    disks = missing_disks(store)
-    every = [
-        replace(base, faulty=listed.faulty(base.sidecar.cluster, base.sidecar.taken, latest), warnings=disks)
-        for base in every
-    ]
+    names, latest, disks = sorted(names_of(listed.items, good[0].cluster)), _time(until), missing_disks(store)
+    every = []
+    for one in good:
+        unread = [item for own in names for item in listed.unread(own, one.taken)]
+        faulty = [item for own in names for item in listed.faulty(own, one.taken, latest)]
+        every.append(Base(store, one, listed.segments(one.name), unread, faulty, disks))
     if followed and not (every := [base for base in every if base.segments]):
         raise Refused(f"no snapshot in {store.url} has a shipped log", reference="followed-log-missing")
     early = [base for base in every if (base.sidecar.name == name if name else _is_before(base.sidecar, until))]
@@ -153,12 +153,19 @@ def _is_before(sidecar: Sidecar, until: str) -> bool:
 
 
 def _not_covered(newest_first: Sequence[Base]) -> Iterator[Base]:
-    """A scheduled `snapshot save` must not hide the log of an older base that goes further."""
+    """A newer snapshot must not hide the log of an older base that goes further. Each name has a log of its own."""
     for number, base in enumerate(newest_first):
-        followed = next((older for older in newest_first[number:] if older.segments), base)
+        followed = {one.sidecar.cluster: one for one in reversed(newest_first[number:]) if one.segments}
         with contextlib.suppress(segment.LaterSegment):  # that log may go further: the restore from it names the format
-            if followed is base or not followed.end_after(base.sidecar):
+            if not any(_goes_further(older, base) for older in followed.values() if older is not base):
                 yield base
+
+
+def _goes_further(older: Base, base: Base) -> bool:
+    if not (end := older.end_after(base.sidecar)):
+        return False
+    own = segment.newest_header(base.store, base.segments) if base.segments else None
+    return own is None or own.revision < end.revision
 
 
 def not_read(unread: Sequence[catalogue.Item]) -> str:

@@ -10,9 +10,10 @@ from dataclasses import replace
 
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError
-from runbook.cluster import certificates, repair_files
+from runbook.cluster import certificates, kubeadm_certificates, repair_files
 from runbook.cluster.certificate_files import READ, HostCertificates, decoded, seen
 from runbook.hosts.commands import ASK, is_api_host, is_node, script
+from runbook.model.plan import Node
 from runbook.model.step import Command, Result
 from runbook.survey import credentials
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
@@ -21,6 +22,23 @@ from runbook.survey.facts.certificates import ADMIN, KUBELET_CLIENT, KUBELET_CON
 
 KUBECTL = 5.0
 """Seconds in which an overloaded host starts kubectl to read one kubeconfig."""
+
+
+def authorities(node: Node) -> list[Credential]:
+    """Return the CAs that distinguish one cluster from another."""
+    pki = kubeadm_certificates.pki(node)
+    cas = {
+        roles.ETCD_CA: node.paths.etcd_ca,
+        roles.CA: f"{pki}/ca.crt",
+        roles.FRONT_PROXY_CA: f"{pki}/front-proxy-ca.crt",
+    }
+    return [Credential(role=role, path=path, kind=Kind.AUTHORITY) for role, path in cas.items()]
+
+
+def fingerprints(node: Node, found: Certificates) -> dict[str, str]:
+    """Return the fingerprints of the readable CAs, by file below the PKI directory."""
+    cas = (file for file in found.files if file.kind is Kind.AUTHORITY and file.fingerprint)
+    return {file.path.removeprefix(f"{kubeadm_certificates.pki(node)}/"): file.fingerprint for file in cas}
 
 
 def question(files: Sequence[Credential]) -> Command:

@@ -54,3 +54,5 @@ class Source:
     """The copies that have writes which it lacks, the best first."""
     cluster: str = ""
     """The hosts' name in a store that several clusters share. A plan must have that name to find the snapshot."""
+    shared: bool = False
+    """Whether several clusters share its store, and nothing has shown yet which of them is meant."""

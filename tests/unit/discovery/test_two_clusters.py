@@ -1,0 +1,92 @@
+"""Two clusters that are both called kubernetes: their plans' names, their units, and a store that they share."""
+
+import re
+import shlex
+from pathlib import Path
+
+import pytest
+import yaml
+from click.testing import CliRunner
+
+from runbook.cli.main import cli
+from runbook.cluster import certificates
+from runbook.snapshots.cluster_names import distinct
+from runbook.view import installed_units
+from tests.support.healthy_cluster import certificate
+from tests.support.objects import answer
+from tests.support.store import Shelf
+from tests.unit.discovery.test_init import ALL, Desk
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def desk(tmp_path, monkeypatch):
+    monkeypatch.setattr("runbook.discovery.protection._COLLECTORS", ())
+    monkeypatch.setattr(installed_units, "SYSTEM", tmp_path / "system")
+    installed_units.SYSTEM.mkdir()
+    return Desk(tmp_path, monkeypatch)
+
+
+def with_ca(desk, name):
+    pem = certificate(by=name)
+    for machine in desk.machines:
+        machine.pki = {"etcd/ca.crt": pem}
+    return certificates.certificate(pem).fingerprint
+
+
+def name(desk, *words):
+    return yaml.safe_load(desk.init(*words, "--output=json").stdout)["plan"]["metadata"]["name"]
+
+
+def code(*words):
+    return CliRunner().invoke(cli, words).exit_code
+
+
+def test_a_backup_plans_name_is_distinct_and_stable(desk):
+    with_ca(desk, "one")
+    first = name(desk, *ALL, "--kind=backup")
+    assert name(desk, *ALL[2:4], "--kind=backup") == first
+    with_ca(desk, "two")
+    assert name(desk, *ALL, "--kind=backup") != first
+    assert re.fullmatch(name(desk, *ALL) + "-[0-9a-f]{6}", first)
+
+
+def test_a_plan_that_is_written_again_keeps_its_name(desk):
+    words = (*ALL, "--kind=backup", "--store=store", "-o", "b.yaml", "--force")
+    assert name(desk, *words, "--name=kubernetes") == name(desk, *words) == "kubernetes"
+
+
+@pytest.mark.parametrize("kind", ["--kind=restore", "--kind=backup", "--kind=drill --snapshot=etcd.db"])
+def test_every_kind_takes_a_name(desk, kind):
+    assert name(desk, *ALL, *kind.split(), "--name=123") == "123"
+    for bad in ("", "Prod", "a" * 41, "$(id)"):
+        assert "--name" in desk.init(*ALL, *kind.split(), "--name", bad, code=2).stderr
+
+
+@pytest.mark.parametrize("query", ["", "?latest", "?latest=verified", "?until=60"])
+def test_the_hosts_cas_find_the_cluster_in_a_shared_store(desk, query):
+    shelf, ours = Shelf(desk.home / "store"), with_ca(desk, "ours")
+    shelf.put(cluster=distinct("kubernetes", ours), hours=5, fingerprints={"etcd/ca.crt": ours})
+    shelf.put(cluster="kubernetes", fingerprints={"etcd/ca.crt": "0" * 64})
+    for machine in desk.machines:
+        machine.etcd = machine.api = machine.db = False
+    assert name(desk, *ALL, "--snapshot", shelf.url + query) == distinct("kubernetes", ours)
+
+
+@pytest.mark.parametrize("first", ["a.yaml", 'a 100% "$x".yaml'])
+def test_another_plans_units_are_refused(desk, first):
+    for file in (first, "b.yaml"):
+        desk.init(*ALL, "--kind=backup", "--store=store", "--name=prod", "-o", file)
+    answer("schedule", first, "-o", "a")
+    assert code("snapshot", "schedule", "b.yaml", "-o", "a") == 3
+    (install,) = (one for one in answer("schedule", "b.yaml", "-o", "b")["next"] if "daemon-reload" in one)
+    guard = shlex.split(install.partition(" && ")[0])[1:]
+    assert code(*guard) == 0
+    for unit in Path("a").glob("*.service"):
+        (installed_units.SYSTEM / unit.name).write_text(unit.read_text())
+    assert code(*guard) == 3
+    Path("link.yaml").symlink_to(first)
+    for options in (["--systemd"], ["-o", "new"]):
+        assert [code("snapshot", "schedule", file, *options) for file in ("b.yaml", first, "link.yaml")] == [3, 0, 0]
+    assert [code("drill", "schedule", f"{one}/etcd-drill-prod.yaml", "--systemd") for one in "ab"] == [0, 3]
