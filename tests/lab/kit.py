@@ -163,7 +163,8 @@ class Desk:
             return bool(found)
 
         with self.gated(*command) as (process, gate):
-            _watch(process, gate, line_is_there, 0.005)
+            # Each look costs CPU, and there is no hurry if the program waits before each command.
+            _watch(process, gate, line_is_there, 0.03 if self.stops_between_commands else 0.005)
         out, err = process.communicate(timeout=30)
         assert found, f"{command} ended with {process.returncode} before the line came\n{out}\n{err}"
         return found[0]

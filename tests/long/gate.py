@@ -27,8 +27,6 @@ def run_part(name: str, cases: Sequence[Case], sitting: Sitting) -> list[str]:
     if name in parts.TARGETS:
         return [] if _make([parts.TARGETS[name]]) else [f"make {parts.TARGETS[name]}"]
     sitting.run(by_file(cases))
-    if sitting.interrupted:
-        raise KeyboardInterrupt
     return [str(case) for case in cases if case not in sitting.passed]
 
 
@@ -56,7 +54,7 @@ def summary(results: Path, commit: str) -> list[str]:
         if row := last.get(name):
             line = f"{name:8} {row['result']} in {row['seconds'] / 60:.1f} minutes"
             if row.get("only"):
-                line += f", only the {len(row['only'])} that had failed"
+                line += f", only the {len(row['only'])} that had not passed"
             if row["failed"]:
                 line += f"; after a fix: make release-gate PARTS={name} SEED={row['seed']}"
         lines.append(line)
@@ -71,7 +69,7 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=int(commit[:4], 16), help="default: from the commit")
     parser.add_argument("--results", type=Path, default=ROOT / ".cache/release-gate.jsonl")
     parser.add_argument("--list", action="store_true", help="only print the tests of each part")
-    parser.add_argument("--failed", action="store_true", help="only the tests that last failed with this seed")
+    parser.add_argument("--failed", action="store_true", help="only what the last run with this seed has not passed")
     asked = parser.parse_args()
     if unknown := [name for name in asked.parts if name not in parts.NAMES]:
         parser.error(f"there is no part {', '.join(unknown)}; the parts are {', '.join(parts.NAMES)}")
@@ -93,13 +91,17 @@ def main() -> int:
     code = 0
     for name, tests in chosen.items():
         print(f"release-gate: {name} on {commit} with seed {asked.seed}", flush=True)
-        began = time.monotonic()
-        failed = run_part(name, tests, Sitting(ROOT, asked.results.with_suffix(".logs"), asked.seed))
+        began, sitting = time.monotonic(), Sitting(ROOT, asked.results.with_suffix(".logs"), asked.seed)
+        failed = run_part(name, tests, sitting)
         row = {"part": name, "commit": commit, "seed": asked.seed, "result": "failed" if failed else "passed"}
+        if failed and sitting.interrupted:
+            row["result"] = "interrupted"
         if asked.failed:
             row["only"] = [str(case) for case in tests]
         with asked.results.open("a") as file:
             print(json.dumps({**row, "seconds": round(time.monotonic() - began), "failed": failed}), file=file)
+        if sitting.interrupted:
+            return 130
         if failed:
             code = 1
     print(f"release-gate: {commit}, from {asked.results}", *summary(asked.results, commit), sep="\n  ")
