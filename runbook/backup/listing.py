@@ -13,7 +13,7 @@ from runbook.base.text import columns, duration, size, stamp, utc
 from runbook.model.cron import longest_gap
 from runbook.snapshots import catalogue
 from runbook.snapshots.choice_warnings import passed_over
-from runbook.snapshots.foreign import choice
+from runbook.snapshots.copies.in_store import Shelf
 from runbook.snapshots.selection import aged
 
 
@@ -21,7 +21,7 @@ def listed(at: Where, now: datetime) -> tuple[dict[str, Any], str, list[str]]:
     """List the store: a JSON document, a table, and warnings."""
     with translate_errors([NextStep(at.typed("list"), "once the problem is fixed")]):
         found = catalogue.read(at.store, now)
-        others = other_backups.readings(choice.listed(at.store, found))
+        others = other_backups.readings(Shelf.of(at.store).backups)
         disks = at.store.missing_disks()
     document = {
         "store": at.store.url,
@@ -31,10 +31,12 @@ def listed(at: Where, now: datetime) -> tuple[dict[str, Any], str, list[str]]:
         "foreign": list(found.foreign),
         "backups": [other_backups.document(backup, reading, now) for backup, reading in others.items()],
     }
+    tables, warnings = [], disks
+    if found.items or found.orphans or not others:
+        tables, warnings = [_table(found, at, now)], [*disks, *_warnings(found, at, now)]
     if others:
-        verify = at.store.typed("verify", "NAME", at.word if at.backup else "")
-        return document, other_backups.table(others, now, verify), disks
-    return document, _table(found, at, now), [*disks, *_warnings(found, at, now)]
+        tables.append(other_backups.table(others, now, at.store.typed("verify", "NAME", at.word if at.backup else "")))
+    return document, "\n\n".join(tables), warnings
 
 
 def _document(item: catalogue.Item, now: datetime) -> dict[str, Any]:
@@ -51,7 +53,7 @@ def _document(item: catalogue.Item, now: datetime) -> dict[str, Any]:
 
 def _table(found: catalogue.Catalogue, at: Where, now: datetime) -> str:
     if not found.items:
-        return f"{at.store.url} has no snapshot. Check the prefix: of the folders below it, only dated ones count."
+        return f"{at.store.url} has no snapshot. Check the prefix: snapshots of runbook in its folders do not count."
     rows = [("", "AGE", "REVISION", "SIZE", "STORED", "VERIFIED", "ENCRYPTED", "NAME")]
     for item in found.items:
         side = item.sidecar

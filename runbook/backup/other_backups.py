@@ -20,8 +20,10 @@ from runbook.base.errors import RunbookError
 from runbook.base.state_directory import state_path
 from runbook.base.text import columns, printable, size
 from runbook.runs.directory import state_dir
-from runbook.snapshots.foreign import choice, names
-from runbook.snapshots.foreign.choice import Skipped
+from runbook.snapshots.copies.copy import Evidence, of_content
+from runbook.snapshots.copies.ranking import EMPTY
+from runbook.snapshots.copies.reading import Lead, Read, read
+from runbook.snapshots.foreign import names
 from runbook.snapshots.format.content import Content
 from runbook.snapshots.opening import flaws, held_copy
 from runbook.snapshots.opening.stored import Backup
@@ -46,8 +48,16 @@ class Reading:
     def of(content: Content) -> Reading:
         """Describe an intact snapshot."""
         members = printable(",".join(member.name for member in content.members[:7]))
-        why = choice.EMPTY if flaws.is_empty(content) and not choice.may_be_young(content) else ""
+        why = EMPTY if of_content("", content).evidence is Evidence.NONE else ""
         return Reading(content.revision, printable(content.identity.uid), members, why)
+
+    @staticmethod
+    def of_file(found: Read) -> Reading:
+        """Describe a file by itself, whatever has spoken against it in one choice."""
+        if not found.opened:
+            return Reading(why=found.copy.unusable)
+        flaw = found.opened.obstacle(flaws.Use.TRUST)
+        return Reading(why=flaw.found) if flaw else Reading.of(found.opened.content)
 
 
 def remember(backup: Backup, reading: Reading) -> None:
@@ -66,11 +76,11 @@ def readings(backups: Sequence[Backup]) -> dict[Backup, Reading | None]:
         if reading is None and backup.store.url.startswith("file://") and backup.entry.size <= budget:
             budget -= backup.entry.size
             with contextlib.suppress(OSError, StoreTrouble):  # the row then says that it was not read
-                one = choice.read(backup)
+                one = read(Lead(backup))
                 held_copy.release(backup.place)
-                if isinstance(one, Skipped) and one.unrelated:
+                if one.unrelated:
                     continue
-                reading = Reading(why=one.why) if isinstance(one, Skipped) else Reading.of(one.content)
+                reading = Reading.of_file(one)
         found[backup] = reading
     return found
 

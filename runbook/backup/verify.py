@@ -26,8 +26,9 @@ from runbook.model.snapshot_url import SEALED, Reference, about, parse_reference
 from runbook.planfile.locations import store_url
 from runbook.planfile.sources import through_store
 from runbook.snapshots import choice_warnings, selection, server_token, upload
+from runbook.snapshots.copies import copy
+from runbook.snapshots.copies.in_store import Shelf
 from runbook.snapshots.download import backup_of
-from runbook.snapshots.foreign import choice
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.content import Content
 from runbook.snapshots.format.integrity import SnapshotFacts
@@ -209,11 +210,12 @@ def select(store: Store, reference: Reference, cluster: str, tell: Tell) -> sele
     found = selection.find(store, reference, datetime.now(UTC), cluster)
     for warning in choice_warnings.about(store, reference, found):
         tell(f"warning: {warning}")
-    if found.chosen and (intact := found.chosen.chosen):
-        other_backups.remember(intact.backup, Reading.of(intact.content))
-        for one in found.chosen.skipped:
-            if not reference.at:
-                other_backups.remember(one.backup, Reading(why=one.why))
+    if found.chosen:
+        if found.chosen.effort:
+            tell(f"chose {found.name}: {found.chosen.effort}")
+        for one in found.chosen.reading.read:
+            if not (one.unrelated or one.copy.state is copy.State.UNREAD):
+                other_backups.remember(one.backup, Reading.of_file(one))
     return found
 
 
@@ -264,7 +266,7 @@ def reference_of(source: Source) -> Reference:
     url = url if "://" in url else f"file://{quote(str(Path(word).absolute()))}"
     if url.endswith("?latest") and not store_url(store := url.removesuffix("?latest")):
         with naming(word, source.listing()):
-            if choice.listed(source.store(store)):  # no log follows these, so both words choose the same file
+            if Shelf.of(source.store(store)).is_another_tools:  # without a log, both words choose the same file
                 url += "=verified"
     try:
         reference = parse_reference(url)

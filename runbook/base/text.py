@@ -100,3 +100,9 @@ def so_far(came: int, whole: int) -> str:
     unit, octets = ("MiB", 2**20) if whole >= 2**20 else ("KiB", 2**10) if whole >= 2**10 else ("B", 1)
     end = f"{whole / octets:.0f} {unit}"
     return f"all {end}" if came >= whole else f"{came / octets:.0f} of {end}"
+
+
+def some(words: Sequence[str], most: int = 5) -> str:
+    """Name the first few, and count the rest."""
+    more = f", and {len(words) - most} more" if len(words) > most else ""
+    return ", ".join(words[:most]) + more

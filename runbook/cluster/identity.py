@@ -43,6 +43,8 @@ IN_USE = tuple(f"/{kind}/" for kind in (*_INSTALLED, "namespaces"))
 """Parts of the keys which show that somebody uses a cluster, unless a key :func:`is_automatic`."""
 _IN_USE = re.compile("|".join(IN_USE).encode())
 _SHORT_LIVED = (*RESTLESS, "other")
+HASHED = "encrypted-"
+"""The beginning of a hash that stands for a UID."""
 _SKEW = 60
 """Seconds by which an API server's clock may be ahead of the clock that dates a snapshot."""
 
@@ -109,6 +111,11 @@ class Marks:
     set_up: bool = False
     workloads: bool = False
     revision: int = 0
+
+    @property
+    def readable_uid(self) -> str:
+        """The UID, unless a hash stands for it. Only that can be compared with an :class:`Identity`."""
+        return "" if self.uid.startswith(HASHED) else self.uid
 
     @property
     def real_uid(self) -> str:

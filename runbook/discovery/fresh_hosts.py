@@ -60,7 +60,7 @@ def read(url: str, again: str, cluster: str = "") -> Backup:
             next=("runbook init --help",),
         )
     try:
-        store, found = located(source.source, cluster)
+        store, found = located(source.source, cluster, needs_bundle=True)
         download = Download(age_keys.of_environment())
         with open_snapshot(backup_of(store, found), Use.READ, download=download) as copy, copy.path.open("rb") as file:
             bundle = for_new_machines(store, found, file, copy.unpacked.files, _keys_for)

@@ -24,8 +24,7 @@ from runbook.discovery import backup_writer, fresh_hosts, plan_names, worker_log
 from runbook.discovery.draft import StoredNodes, preview_command, run_command
 from runbook.discovery.duplicate_hosts import refuse_twins, twice
 from runbook.discovery.host_problems import with_problems
-from runbook.discovery.missed_backups import missed_backups
-from runbook.discovery.observations import survey
+from runbook.discovery.observations import missed_backups, survey
 from runbook.discovery.output_file import NO_PLAN, NOTHING
 from runbook.discovery.plan_writer import render
 from runbook.discovery.protection import Protection
@@ -281,7 +280,7 @@ def _mind_snapshot(draft: Draft, found: Source, seen: Sequence[HostSurvey]) -> N
     if found.damage:
         draft.warn("snapshot", found.damage)
     elif not found.url:
-        lying = ((b.at, f"host://{s.name}{b.path}") for s in seen if s.name for b in s.backups[:1])
+        lying = ((b.at, f"host://{s.name}{b.path}") for s in seen if s.name for b in s.files.backups()[:1])
         newest = max(lying, default=(0, ""))[1]
         perhaps = f"; the newest file found on the hosts is {newest}" if newest else ""
         todo = "no --snapshot was given: replace the placeholder in spec.snapshot.from"

@@ -16,14 +16,13 @@ from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, Untrusted, from_json, from_yaml
 from runbook.checks.preflight import etcd_tools
 from runbook.checks.preflight.members import statuses
-from runbook.cluster import api_leases, etcd, kubernetes, member_database, mounts, node_listing
+from runbook.cluster import api_leases, etcd, kubernetes, member_database, node_listing
 from runbook.cluster.host_config import ETCD_PREFIX, ApiServerConfig, MemberConfig
 from runbook.cluster.member_database import Written
-from runbook.cluster.mounts import Mount
 from runbook.discovery import client_certificate
 from runbook.discovery import questions as asks
 from runbook.discovery.client_certificate import Choice
-from runbook.discovery.questions import Backup, HostFiles, Stat
+from runbook.discovery.questions import HostFiles, Stat
 from runbook.hosts.commands import script
 from runbook.model import host_lock
 from runbook.model.network_address import host_key
@@ -33,6 +32,7 @@ from runbook.model.services import COMPONENTS, ETCD, STATIC_POD, SYSTEMD
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.model.trouble import Cause, Trouble
+from runbook.snapshots.copies import search
 from runbook.snapshots.format import file_kind
 from runbook.survey.cause import Problem
 from runbook.survey.collectors import certificates
@@ -83,15 +83,8 @@ class HostSurvey:
     """The kind of the file that was named as the snapshot, if it is not one."""
     secrets: Mapping[str, int] = field(default_factory=dict)
     kubeadm: Mapping[str, str] = field(default_factory=dict)
-    backups: tuple[Backup, ...] = ()
-    exposed_backups: tuple[Backup, ...] = ()
-    """Those that an unprivileged account could have written. They are named, but never chosen or suggested."""
-    broken_links: tuple[str, ...] = ()
-    """Those in the usual directories for backups."""
-    backup_disks: tuple[Mount, ...] = ()
-    """Those that are not mounted at, above or in these directories."""
-    backups_unlisted: bool = False
-    """The search for backups did not finish."""
+    files: search.Listing = field(default_factory=search.Listing)
+    """What the usual places for backups have."""
     client: Choice = field(default_factory=Choice)
     api_addresses: tuple[str, ...] = ()
     """The API servers that its member's data names. Only an external etcd is asked."""
@@ -190,6 +183,11 @@ class HostSurvey:
     def name(self) -> str:
         """The member's name, "" if there is no member."""
         return self.member.name if self.member else ""
+
+    @property
+    def label(self) -> str:
+        """What stands for this host after ``host://``, also if it has no member."""
+        return self.name or self.place.host
 
     @property
     def etcd_user(self) -> int:
@@ -414,11 +412,7 @@ def round_three(
             mine["kind"] = script(asks.KIND, snapshot[1], timeout=asks.QUICK)
             mine["snapshot"] = asks.snapshot_status(n, snapshot[1], 30)
         # Last, also among the parallel questions: a dead mount may hang.
-        mine["backups"] = replace(
-            script(asks.BACKUPS, s.paths.data_dir, str(s.etcd_user), *asks.DIRECTORIES, timeout=asks.QUICK),
-            parallel=True,
-            large=True,
-        )
+        mine["backups"] = replace(search.question("backups", s.paths, s.etcd_user), parallel=True)
     return found
 
 
@@ -457,15 +451,7 @@ def third(seen: HostSurvey, answers: Mapping[str, Result], snapshot: str = "") -
     if config := answers.get("kubeadm"):
         seen = replace(seen, kubeadm=_kubeadm(config))
     if lying := answers.get("backups"):
-        files = asks.backups(lying)
-        seen = replace(
-            seen,
-            backups=tuple(one for one in files if not one.exposed),
-            exposed_backups=tuple(one for one in files if one.exposed),
-            broken_links=tuple(asks.broken_links(lying)),
-            backup_disks=mounts.unmounted(lying),
-            backups_unlisted=not lying.ok,
-        )
+        seen = replace(seen, files=search.Listing.of(lying))
     return seen
 
 
@@ -477,3 +463,8 @@ def _kubeadm(result: Result) -> dict[str, str]:
     except ParseError:
         return {}
     return {str(k): v for k, v in value.items() if isinstance(v, str)} if isinstance(value, dict) else {}
+
+
+def missed_backups(seen: Iterable[HostSurvey]) -> list[str]:
+    """Return a warning for each reason why the members' hosts may have more backups than are suggested."""
+    return [text for s in seen if s.name for text in (*s.files.strangers(s.name), *s.files.gaps(s.name))]

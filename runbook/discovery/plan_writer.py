@@ -195,7 +195,7 @@ def _snapshot(
             *(
                 f"seen: host://{s.name}{b.path}, {size(b.size)}, {datetime.fromtimestamp(b.at, UTC):%Y-%m-%d %H:%M} UTC"
                 for s in seen
-                for b in s.backups[:3]
+                for b in s.files.backups()[:3]
                 if s.name
             ),
         ]

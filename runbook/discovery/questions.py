@@ -6,14 +6,11 @@ No answer is trusted: invalid values are left out and never raise an error.
 from __future__ import annotations
 
 import base64
-import posixpath
-import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from datetime import UTC, datetime
 from functools import cached_property
 
-from runbook.base.shell import Script, load
+from runbook.base.shell import load
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, Untrusted, from_yaml, whole
 from runbook.checks.preflight import host_locks
@@ -23,10 +20,8 @@ from runbook.cluster import (
     etcd,
     k3s_server,
     kubelet_settings,
-    mounts,
     node_listing,
     tools,
-    writers,
 )
 from runbook.cluster.host_config import HostConfig
 from runbook.discovery import units
@@ -35,9 +30,7 @@ from runbook.model.plan import Paths
 from runbook.model.sequels import Ask, ask_whole
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import LOCK
-from runbook.snapshots.foreign import names as backup_names
 from runbook.snapshots.format import file_kind
-from runbook.snapshots.stores.base import NUMBERED, Entry
 from runbook.supervisors.mixed import in_turn, of_pods
 from runbook.supervisors.static_pods import host_config, host_paths, manifest_files, pod_manifest
 from runbook.supervisors.systemd.unit import Unit
@@ -51,17 +44,6 @@ MOST_LOOKS = 10
 """How often a host gets the first question at most: once more for each stray manifest."""
 LIMIT = 100
 """Maximum number of Secrets to look at."""
-DIRECTORIES = (
-    "/opt/backup",
-    "/opt/backups",
-    "/var/backups",
-    "/var/lib/etcd-backup",
-    "/backup",
-    "/srv/backup",
-    *("/backups", "/srv/backups", "/var/backup", "/var/lib/etcd-backups", "/opt/etcd-backup", "/opt/etcd-backups"),
-    *("/data/backup", "/mnt/backup", "/root/backup", "/home/core/assets/backup", "/etc/kubernetes/cluster-backup"),
-)
-"""The usual directories for snapshots on a host."""
 
 LOOK = k3s_server.before(kubelet_settings.before(load(__file__, "questions", "questions.LOOK")))
 MANIFESTS = "== manifests\n"
@@ -76,8 +58,6 @@ KIND = f"""
 f=$1
 {file_kind.LOOK}"""
 """Argument: path of the snapshot. Prints the kind of file."""
-
-BACKUPS = Script("questions.BACKUPS", mounts.FUNCTIONS + writers.FUNCTIONS + load(__file__, "newest_snapshots"))
 
 
 def first() -> list[Command]:
@@ -224,49 +204,6 @@ def stats(paths: tuple[str, ...], result: Result) -> dict[str, Stat | None]:
             if uid is not None and gid is not None and octets is not None:
                 found[path] = Stat(uid, gid, words[2], words[3], words[4], octets, words[6])
     return found
-
-
-@dataclass(frozen=True)
-class Backup:
-    """A file on a host that may be a snapshot; ``at`` in seconds since the epoch."""
-
-    path: str
-    size: int
-    at: int
-    exposed: str = ""
-    """Why an unprivileged account could have written it."""
-
-    @property
-    def entry(self) -> Entry:
-        """The file as a store lists it."""
-        return Entry(self.path, self.size, datetime.fromtimestamp(self.at, UTC))
-
-
-def backups(result: Result) -> list[Backup]:
-    """Return the files in the output of :data:`BACKUPS` whose names suggest a backup of etcd, newest first."""
-    likely = [one for one in _files(result) if backup_names.suggests_cluster(one.path)]
-    order = backup_names.order_among(one.entry for one in likely)
-    return sorted(likely, key=lambda one: order(one.entry), reverse=True)
-
-
-def broken_links(result: Result) -> list[str]:
-    """Return the links in the output of :data:`BACKUPS` that may lead to backups, on a disk that is not mounted."""
-
-    def may_be_searched_folder(path: str) -> bool:
-        parent, name = posixpath.split(path)
-        return "." not in name and (path in DIRECTORIES or parent in DIRECTORIES or bool(NUMBERED.search(name)))
-
-    links = filter(backup_names.may_be_backup, re.findall(r"(?:^|\t)broken (/.*)", result.out, re.MULTILINE))
-    return sorted({path for path in links if backup_names.suggests_cluster(path) or may_be_searched_folder(path)})
-
-
-def _files(result: Result) -> Iterator[Backup]:
-    for line in writers.lines(result.out):
-        first, _, rest = line.text.partition(" ")
-        second, _, path = rest.partition(" ")
-        at, size = whole(first, 11), whole(second)  # eleven digits of seconds are some three thousand years
-        if at is not None and size is not None and path.startswith("/"):
-            yield Backup(path, size, at, line.exposed)
 
 
 def etcdctl(n: Target, *words: str, timeout: float = QUICK, form: str = "json") -> Command:

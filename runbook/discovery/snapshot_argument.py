@@ -6,7 +6,7 @@ import os
 import re
 import shlex
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from itertools import islice
 from pathlib import Path
@@ -16,8 +16,7 @@ from runbook.base.errors import NextStep, Refused, RunbookError, UsageError
 from runbook.base.packing import READABLE
 from runbook.cluster.member_database import Written, written
 from runbook.discovery import stored_snapshot
-from runbook.discovery.missed_backups import missed_backups
-from runbook.discovery.observations import HostSurvey
+from runbook.discovery.observations import HostSurvey, missed_backups
 from runbook.discovery.questions import Stat
 from runbook.hosts.commands import ssh_command
 from runbook.model.recovery_url import with_fixed_times
@@ -53,6 +52,8 @@ class Named:
     path: str = ""
     node: str = ""
     url: str = ""
+    is_bare: bool = field(default=False, compare=False)
+    """Whether it was typed without an option. A store then means all of its data, with the shipped log."""
 
     def on_its_node(self, found: Source, seen: Sequence[HostSurvey], again: Callable[[str], str]) -> Source:
         """Resolve a snapshot on a host's disk by member name. Raises UsageError if the node or its file does not exist.
@@ -87,7 +88,7 @@ class Named:
             )
         name = there.name or self.node
         if url := self._through_store(there, f"host://{name}{rest}"):
-            return stored_snapshot.looked_up(url, seen)
+            return stored_snapshot.looked_up(url, seen, with_log=self.is_bare)
         self._lies_there(there, name, seen, again)
         self._is_one(there, name, again)
         # `etcdutl snapshot status` does not compare the checksum, and hashing a large file would take too long here
@@ -112,7 +113,7 @@ class Named:
         stat = there.disk.get(self.path)
         if self.path not in there.disk or (stat and stat.kind == "regular file"):
             return
-        others = [f"host://{s.name}{b.path}" for s in seen if s.name for b in s.backups][:3]
+        others = [f"host://{s.name}{b.path}" for s in seen if s.name for b in s.files.backups()][:3]
         candidates = (
             f"possible snapshots on the hosts: {', '.join(others)}"
             if others
@@ -154,7 +155,9 @@ class Named:
 def settled(found: Source, seen: Sequence[HostSurvey], *, for_triage: bool) -> Source:
     """Read another tool's backup. Triage copies none before it needs one. Raises Refused."""
     if found.shared:  # the store was asked before the hosts had answered
-        found = stored_snapshot.looked_up(found.url, seen)
+        found = stored_snapshot.looked_up(
+            found.url, seen, with_log=bool(found.store and found.store.option == "latest")
+        )
     if for_triage and found.absent:
         return Source(damage=found.damage, store=found.store)
     is_local = found.url.startswith("file://")
@@ -189,8 +192,10 @@ def named(word: str, again: Callable[[str], str], *, for_triage: bool = False) -
 
     ``again`` returns the same command with another snapshot.
     """
-    if not word:
-        return Named()
+    return replace(_parsed(word, again, for_triage), is_bare="?" not in word) if word else Named()
+
+
+def _parsed(word: str, again: Callable[[str], str], for_triage: bool) -> Named:
     other = NextStep(again("FILE"), "replace FILE with the right path or URL")
     if for_triage and (word.startswith("member://") or "until=" in word.partition("?")[2]):
         raise _usage(word, "has member:// or until=, which triage chooses itself", "name only a snapshot", other)
@@ -256,7 +261,7 @@ def source(wanted: Named) -> Source:
     For a snapshot in a store, read only the sidecar, if the store answers.
     """
     if wanted.url:
-        return Source(wanted.url) if wanted.node else stored_snapshot.looked_up(wanted.url)
+        return Source(wanted.url) if wanted.node else stored_snapshot.looked_up(wanted.url, with_log=wanted.is_bare)
     if wanted.node or not wanted.path:
         return Source()
     path = Path(wanted.path)

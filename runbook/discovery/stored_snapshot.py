@@ -15,14 +15,16 @@ from runbook.model.plan import Plan, StoreLocation
 from runbook.model.recovery_url import parse_recovery, snapshot_part
 from runbook.model.snapshot_url import Reference, is_reference, parse_reference
 from runbook.snapshots import catalogue, cluster_names
-from runbook.snapshots.foreign import choice, names
-from runbook.snapshots.foreign.choice import Choice, Intact
+from runbook.snapshots.copies import in_store
+from runbook.snapshots.copies.in_store import Shelf
+from runbook.snapshots.foreign import names
 from runbook.snapshots.format.reader import beside
 from runbook.snapshots.opening import held_copy
 from runbook.snapshots.opening.flaws import Use
-from runbook.snapshots.opening.opener import Download, open_snapshot
+from runbook.snapshots.opening.opener import Download, Opened, open_snapshot
 from runbook.snapshots.opening.stored import Backup
-from runbook.snapshots.selection import NoneFits, find
+from runbook.snapshots.selection import NoneFits, find, only_others_count
+from runbook.snapshots.sidecar import Sidecar
 from runbook.snapshots.stores.base import NO_DIRECTORY, Store, StoreTrouble
 from runbook.snapshots.stores.host import HostFiles
 from runbook.snapshots.stores.registry import open_store
@@ -35,7 +37,7 @@ STORE_TIMEOUT = 20.0
 @contextlib.contextmanager
 def store_at(url: str, seen: Sequence[HostSurvey]) -> Iterator[Store]:
     """Yield a store, with this machine's credentials or the login of a member's host. Raises StoreTrouble."""
-    nodes = tuple(replace(s.place, name=s.name, paths=s.paths) for s in seen if s.name)
+    nodes = tuple(replace(s.place, name=s.label, paths=s.paths) for s in seen if not s.silent)
     store = open_store(StoreLocation(url), Plan("init", nodes) if nodes else None)
     store.plan = ""
     with contextlib.closing(store) if isinstance(store, HostFiles) else contextlib.nullcontext():
@@ -48,8 +50,14 @@ def reference_of(url: str) -> Reference:
     return parse_reference(url) if is_reference(url) else Reference(place, name)
 
 
-def looked_up(url: str, seen: Sequence[HostSurvey] = ()) -> Source:
-    """Read the store's list and sidecars, but no snapshot."""
+def looked_up(url: str, seen: Sequence[HostSurvey] = (), *, with_log: bool = False) -> Source:
+    """Read the store's list and sidecars, but no snapshot. ``with_log``: a store's URL includes any shipped log."""
+    found = _looked_up(url, seen, with_log)
+    option = "latest" if with_log else url.partition("?")[2]
+    return replace(found, store=found.store and replace(found.store, option=option))
+
+
+def _looked_up(url: str, seen: Sequence[HostSurvey], with_log: bool) -> Source:
     how = parse_recovery(url)
     if how and not how.from_store:
         return Source(url)
@@ -60,7 +68,9 @@ def looked_up(url: str, seen: Sequence[HostSurvey] = ()) -> Source:
 
     def look() -> Source:
         with store_at(reference.place_url, seen) as store:
-            return _of_file(url, store, reference) if reference.name else _of_hosts(url, store, reference, seen)
+            return (
+                _of_file(url, store, reference) if reference.name else _of_hosts(url, store, reference, seen, with_log)
+            )
 
     try:
         return beside(look).result(STORE_TIMEOUT)
@@ -71,20 +81,22 @@ def looked_up(url: str, seen: Sequence[HostSurvey] = ()) -> Source:
         return Source(url, damage=f"{url} was not checked: {why}", store=state, absent=is_gone)
 
 
-def _of_hosts(url: str, store: Store, reference: Reference, seen: Sequence[HostSurvey]) -> Source:
+def _of_hosts(url: str, store: Store, reference: Reference, seen: Sequence[HostSurvey], with_log: bool) -> Source:
     """In a store that clusters share, look only at the snapshots with the hosts' CAs."""
     listed = catalogue.read(store, datetime.now(UTC))
     name = cluster_names.of_hosts(listed.items, fingerprints_of(seen))
     own = cluster_names.of_cluster(listed.items, name)
     if own is not None:
-        return replace(_of_store(url, store, reference, replace(listed, items=tuple(own))), cluster=name)
-    found = _of_store(url, store, reference, listed)
+        return replace(_of_store(url, store, reference, replace(listed, items=tuple(own)), with_log), cluster=name)
+    found = _of_store(url, store, reference, listed, with_log)
     unclear = f"{store.url} has {cluster_names.several(listed.items)}; {cluster_names.CHOOSE}"
     return replace(found, shared=True, damage=found.damage or unclear)
 
 
-def _of_store(url: str, store: Store, reference: Reference, listed: catalogue.Catalogue) -> Source:
-    if backups := choice.listed(store, listed):
+def _of_store(url: str, store: Store, reference: Reference, listed: catalogue.Catalogue, with_log: bool) -> Source:
+    shelf = Shelf.of(store)
+    if only_others_count(shelf, listed):
+        backups = shelf.at_home or shelf.backups
         newest = max((names.taken(one.entry) for one in backups if one.entry.size), default=None)
         failed = "" if backups[0].entry.size else f"{backups[0].entry.name} (the file is empty)"
         unread = Source(snapshot_part(url), unread=True, store=StoreState(store.url, newest, failed=failed))
@@ -92,12 +104,14 @@ def _of_store(url: str, store: Store, reference: Reference, listed: catalogue.Ca
     good = [item.sidecar for item in listed.items if item.good and item.sidecar]
     times = [*(one.taken for one in good), *(entry.at for one in good for entry in listed.logs.get(one.name, ())[-1:])]
     state = StoreState(store.url, max(times, default=None), failed=_failed(listed))
+    if with_log and any(one.name in listed.logs for one in good):
+        url = f"{reference.place_url}?latest"
     try:
         if good and parse_recovery(url):
             last = max(good, key=lambda one: one.taken)
             found = Source(url, damage=_strange_owner(store, last.name), recipients=last.stored.recipients)
         else:
-            found = _of_file(url, store, reference, listed)
+            found = replace(_of_file(url, store, reference, listed), unread=bool(shelf.backups and reference.latest))
     except StoreTrouble as error:
         found = Source(url, damage=f"{url} was not checked: {error}", absent=not good)
     return replace(_with_missing_disks(found, store) if good else found, store=state)
@@ -108,7 +122,7 @@ def _with_missing_disks(source: Source, store: Store) -> Source:
 
 
 def _strange_owner(store: Store, name: str) -> str:
-    return "; ".join(one.saw for one in choice.strange_owner(store, name))
+    return "; ".join(one.saw for one in in_store.strange_owner(store, name))
 
 
 def _failed(listed: catalogue.Catalogue) -> str:
@@ -120,24 +134,26 @@ def _failed(listed: catalogue.Catalogue) -> str:
 
 
 def _of_file(url: str, store: Store, reference: Reference, listed: catalogue.Catalogue | None = None) -> Source:
-    found = find(store, reference, datetime.now(UTC), listed=listed)
+    found = find(store, reference, datetime.now(UTC), own_only=bool(listed and listed.items), listed=listed)
     if found.sidecar is None:
         unknown = f"{url} has no metadata file (.json), so its revision is unknown until it is downloaded"
         return Source(url, damage=unknown, unread=True)
-    hints = [] if reference.name else [f"currently this is {found.name}, of the cluster {found.sidecar.cluster}"]
-    if keys := found.sidecar.stored.recipients:
+    source = of_sidecar(url, found.sidecar, is_latest=not reference.name)
+    return source if reference.name else replace(source, damage=_strange_owner(store, found.name))
+
+
+def of_sidecar(url: str, sidecar: Sidecar, *, is_latest: bool = False) -> Source:
+    """Describe a snapshot of runbook. The latest snapshot changes, so a plan must not pin it."""
+    hints = [f"currently this is {sidecar.name}, of the cluster {sidecar.cluster}"] if is_latest else []
+    if keys := sidecar.stored.recipients:
         hints.append(f"encrypted for {', '.join(keys)}: to decrypt it, set identityFile or RUNBOOK_AGE_IDENTITY")
-    sha256 = found.sha256 if reference.name else ""  # the latest snapshot changes, so the plan must not pin it
-    empty = found.sidecar.suspect in (EMPTY, NOT_KUBERNETES)
-    doubt = "" if reference.name else _strange_owner(store, found.name)
     return Source(
         url,
-        sha256,
-        found.sidecar.revision,
-        damage=doubt,
+        "" if is_latest else sidecar.sha256,
+        sidecar.revision,
         hints=tuple(hints),
-        marked_empty=empty,
-        size=found.plain_size,
+        marked_empty=sidecar.suspect in (EMPTY, NOT_KUBERNETES),
+        size=sidecar.size,
         recipients=keys,
     )
 
@@ -147,33 +163,36 @@ def read(source: Source, seen: Sequence[HostSurvey]) -> Source:
     reference = reference_of(source.url)
     try:
         with store_at(reference.place_url, seen) as store:
-            found = find(store, reference, datetime.now(UTC))
+            found = find(store, reference, datetime.now(UTC), source.cluster)
             if not found.entry:
                 return source
             backup = Backup(store, found.entry)
-            intact = Intact(backup, open_snapshot(backup, Use.READ, download=Download(may_be_anything=True)))
+            opened = open_snapshot(backup, Use.READ, download=Download(may_be_anything=True))
     except NoneFits as error:
         raise Refused(str(error), reference="snapshot-invalid") from error
     except (StoreTrouble, OSError) as error:
         return replace(source, damage=f"{source.url} was not checked: {error}")
     held_copy.also_known_as(backup.place, source.url)
-    made = replace(source_of(intact, found.chosen or Choice(intact)), url=source.url, store=source.store)
+    doubts = [one.saw for one in found.chosen.warnings()] if found.chosen else []
+    made = replace(source_of(opened, doubts), url=source.url, store=source.store, cluster=source.cluster)
     if reference.name:
         return made
-    skipped = (one for one in (found.chosen.skipped if found.chosen else ()) if not one.unrelated)
-    failed = next((f"{one.backup.entry.name} ({one.why})" for one in skipped), "")
-    state = StoreState(store.url, found.taken, failed=failed) if reference.latest else source.store
+    skipped = found.chosen.reading.skipped(found.chosen.ranking) if found.chosen else ()
+    failed = next((f"{one.backup.entry.name} ({one.copy.unusable})" for one in skipped if not one.unrelated), "")
+    state = (
+        replace(source.store, newest=found.taken, failed=failed) if source.store and reference.latest else source.store
+    )
     return replace(made, sha256="", hints=(f"currently this is {found.name}",), store=state, unread=True)
 
 
-def source_of(intact: Intact, chosen: Choice) -> Source:
+def source_of(opened: Opened, doubts: Sequence[str] = ()) -> Source:
     """Return the source that names exactly this backup."""
-    facts = intact.opened.facts
-    warnings = [*(one.saw for one in chosen.warnings()), *intact.opened.warnings()]
-    members = tuple(Written(m.name, m.peer_urls, ()) for m in intact.content.members)
-    hints = ("sha256 is that of the unpacked snapshot",) if intact.opened.unpacked.packing else ()
+    facts = opened.facts
+    warnings = [*doubts, *opened.warnings()]
+    members = tuple(Written(m.name, m.peer_urls, ()) for m in opened.content.members)
+    hints = ("sha256 is that of the unpacked snapshot",) if opened.unpacked.packing else ()
     return Source(
-        intact.opened.url,
+        opened.url,
         facts.sha256,
         facts.revision,
         not facts.has_trailer,

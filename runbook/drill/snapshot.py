@@ -20,9 +20,10 @@ from runbook.model.drill_plan import Drill
 from runbook.model.plan import Recovery
 from runbook.model.snapshot_url import Reference
 from runbook.snapshots import catalogue, cluster_names, scratch
+from runbook.snapshots.copies.in_store import Shelf
 from runbook.snapshots.download import backup_of
 from runbook.snapshots.followed import restoring
-from runbook.snapshots.foreign import choice, names
+from runbook.snapshots.foreign import names
 from runbook.snapshots.opening import flaws
 from runbook.snapshots.opening.flaws import Flawed, Use
 from runbook.snapshots.opening.held_copy import HeldCopy
@@ -67,7 +68,7 @@ def _by_kind() -> Iterator[None]:
 @_by_kind()
 def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record: Record) -> Opened:
     """Put the plain snapshot into ``directory``. Raises Refused for a bad backup, StoreTrouble, and OSError."""
-    if drill.follow and (drill.until or not choice.listed(store)):
+    if drill.follow and (drill.until or not Shelf.of(store).is_another_tools):
         return _followed(drill, store, keys, directory, record)
     with record.phase("select"):
         found, newest = _chosen(drill, store, record)
@@ -159,7 +160,7 @@ def _chosen(drill: Drill, store: Store, record: Record) -> tuple[Found, datetime
     if drill.random_within and not drill.snapshot:
         young = [one.name for one in recent if (record.began - one.taken).total_seconds() <= drill.random_within]
         if found.chosen:
-            ages = {one.entry.name: record.began - names.taken(one.entry) for one in choice.listed(store)}
+            ages = {one.entry.name: record.began - names.taken(one.entry) for one in Shelf.of(store).near(found.name)}
             young = [name for name, age in ages.items() if age.total_seconds() <= drill.random_within]
             young = [name for name in young if name == found.name or names.promises_snapshot(name)]
         if not young:
@@ -183,7 +184,7 @@ def _accepted(drill: Drill, store: Store, name: str, record: Record) -> Found:
     if drill.signed_by and not is_signed(found.sidecar, drill.signed_by):
         raise Refused(f"{found.name} is not signed by a key in signedBy", reference="snapshot-not-signed")
     for warning in found.chosen.warnings() if found.chosen else ():
-        only_warns = drill.at or warning.id in (choice.UNSEARCHED, choice.STRANGE_OWNER)
+        only_warns = drill.at or warning.id != "newer-faulty"
         record.note("newer", "warned" if only_warns else "failed", warning.saw)
     if sidecar := found.sidecar:
         record.cluster = drill.name or sidecar.cluster

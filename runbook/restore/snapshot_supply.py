@@ -40,10 +40,10 @@ from runbook.planfile.sources import packed_on_its_node
 from runbook.restore import kept_moment, recovered_snapshot
 from runbook.runs.run_state import FOUND, RECOVERED
 from runbook.snapshots import bundles, catalogue, choice_warnings
+from runbook.snapshots.copies import in_store
 from runbook.snapshots.copying import shared_copy
 from runbook.snapshots.download import backup_of
 from runbook.snapshots.followed import restoring
-from runbook.snapshots.foreign import choice
 from runbook.snapshots.format import file_kind
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.opening import flaws
@@ -116,7 +116,8 @@ def _described(found: Found) -> str:
         written = "taken" if sidecar else "written"
         words.insert(0, f"{written} {utc(found.taken)} ({aged(found.taken, datetime.now(UTC))})")
     if found.chosen and found.chosen.chosen:
-        return ", ".join([*words, f"not made by runbook, intact, revision {found.chosen.chosen.opened.facts.revision}"])
+        words += [f"not made by runbook, intact, revision {found.chosen.chosen.copy.revision}", found.chosen.effort]
+        return ", ".join(filter(None, words))
     if sidecar is None:
         return ", ".join([*words, "not made by runbook, not checked yet"])
     verified = f"verified {utc(datetime.fromisoformat(sidecar.verified))}" if sidecar.verified else "never verified"
@@ -295,8 +296,8 @@ def _from_store(
     """Build on the newest base that has the moment: with its followed log, or else with the hosts' log."""
     with _building():
         store = _open(replace(plan, snapshot=source))
-        if not source.signed_by and (backups := choice.listed(store)):
-            bases = restoring.among_backups(store, backups, how.until, source.name)
+        if not source.signed_by:
+            bases = restoring.of_any_tool(store, plan.name, how.until, source.name, needs_bundle=bool(plan.fresh_hosts))
         else:
             bases = iter(restoring.bases(store, plan.name, how.until, source.name))
         first = next(bases)
@@ -310,7 +311,7 @@ def _from_store(
             chosen = replace(plan.snapshot, base=replace(source, name=name))
             built = _built(replace(plan, snapshot=chosen), how, held, stream, log)
             with _building():
-                warnings = tuple(dict.fromkeys((*base.warnings, *choice.strange_owner(store, name))))
+                warnings = tuple(dict.fromkeys((*base.warnings, *in_store.strange_owner(store, name))))
             return replace(built, snapshot=replace(built.snapshot, base=source, warnings=warnings))
         except SnapshotUnavailable as error:
             failures.append(error)
@@ -403,7 +404,14 @@ def _found(store: Store, plan: RestorePlan) -> Found:
     if source.name:
         reference = Reference(reference.place_url, source.name)
     with _translate_errors(_place(source)):
-        found = find(store, reference, datetime.now(UTC), plan.name, own_only=bool(source.signed_by))
+        found = find(
+            store,
+            reference,
+            datetime.now(UTC),
+            plan.name,
+            own_only=bool(source.signed_by),
+            needs_bundle=bool(plan.fresh_hosts),
+        )
         if source.signed_by and not is_signed(found.sidecar, source.signed_by):
             saw = f"{store.url}/{found.name} is not signed by a key in spec.snapshot.signedBy"
             raise NoneFits(saw, f"it may be forged; {_signed_instead(store, source.signed_by)}")

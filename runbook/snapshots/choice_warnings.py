@@ -11,9 +11,9 @@ from runbook.cluster.identity import described
 from runbook.model.plan import ChoiceWarning
 from runbook.model.snapshot_url import Reference
 from runbook.snapshots.catalogue import Catalogue
+from runbook.snapshots.copies.in_store import missing_disks, strange_owner
 from runbook.snapshots.followed import segment
 from runbook.snapshots.followed.restoring import LATER, Base, not_good, not_read
-from runbook.snapshots.foreign.choice import missing_disks, strange_owner
 from runbook.snapshots.recovery.moment import rfc3339
 from runbook.snapshots.selection import Found
 from runbook.snapshots.sidecar import Sidecar
@@ -32,6 +32,7 @@ def about(store: Store, reference: Reference, found: Found) -> Iterator[ChoiceWa
         yield from found.chosen.warnings()
     if not chosen or not listed:
         return
+    yield from found.beside
     yield from missing_disks(store)
     yield from strange_owner(store, chosen.name)
     moment = reference.moment

@@ -2,23 +2,27 @@
 
 The sidecar is written last, so a snapshot without a readable sidecar is never selected as the newest. The same applies
 to a snapshot that is suspect, that was never verified, or that was taken in the future because a clock was wrong.
-In a store without any snapshot of runbook, other tools' backups are read to choose one (``foreign.choice``).
+Other tools' backups in the store are read, and ranked with it (``copies``).
 """
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 
 from runbook.base import formats
-from runbook.base.text import duration, utc
+from runbook.base.text import duration, some, utc
+from runbook.model.plan import ChoiceWarning
 from runbook.model.snapshot_url import PACKED, SEALED, Reference
 from runbook.snapshots import catalogue, cluster_names
-from runbook.snapshots.foreign import choice, names
-from runbook.snapshots.foreign.choice import Choice, Intact
+from runbook.snapshots.copies import in_store, lineage
+from runbook.snapshots.copies.copy import Copy, of_sidecar
+from runbook.snapshots.copies.in_store import Choice, Shelf
+from runbook.snapshots.copies.reading import Read, Reading
+from runbook.snapshots.foreign import names
 from runbook.snapshots.format.content import Content
-from runbook.snapshots.opening.stored import Backup
 from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar, is_name
 from runbook.snapshots.stores.base import Entry, NotThere, Store, StoreTrouble
 
@@ -48,6 +52,8 @@ class Found:
     """Another tool's file as the store lists it."""
     chosen: Choice | None = field(default=None, compare=False, repr=False)
     """How another tool's file was chosen, if it was not requested by name."""
+    beside: tuple[ChoiceWarning, ...] = field(default=(), compare=False, repr=False)
+    """What the comparison with the store's other copies has shown, if a snapshot of runbook was chosen."""
 
     @property
     def sha256(self) -> str:
@@ -84,12 +90,14 @@ def find(
     cluster: str = "",
     *,
     own_only: bool = False,
+    needs_bundle: bool = False,
     listed: catalogue.Catalogue | None = None,
 ) -> Found:
     """Return the requested snapshot, as of ``now``. Of runbook's snapshots, only the sidecars are read.
 
     If several clusters share the store, only the snapshots of ``cluster`` count. With ``own_only``, no other tool's
-    backup is chosen. ``listed`` is the store's content, if the caller has read it.
+    backup is read. With ``needs_bundle``, none is chosen over a snapshot of runbook.
+    ``listed`` is the store's content, if the caller has read it.
 
     Raises:
         NoneFits: no snapshot fits, or the cluster is unclear; the message lists what exists.
@@ -98,56 +106,116 @@ def find(
     if reference.name:
         return _named(store, reference.name)
     listed = listed or catalogue.read(store, now)
-    if not own_only and (backups := choice.listed(store, listed)):
-        intact, chosen = newest_good(store, backups, reference.moment)
-        return _of_another_tool(intact.backup.entry, chosen)
-    if not own_only and not (listed.items or listed.orphans):
-        _refuse_unsearched(store)
-    newest = usable(store, listed, reference.moment, now, cluster)[0]
+    shelf = None if own_only else Shelf.of(store)
+    if shelf and only_others_count(shelf, listed):
+        best, chosen = newest_good(shelf, reference.moment, listed=listed)
+        return _of_another_tool(best.backup.entry, chosen)
+    if shelf and not (listed.items or listed.orphans):
+        _refuse_unsearched(shelf)
+    good = usable(store, listed, reference.moment, now, cluster)
+    newest = good[0]
     refuse_gap(store, listed, newest, reference.moment)
-    return Found(newest.name, newest, newest.stored.size, newest.taken, listed)
+    found = Found(newest.name, newest, newest.stored.size, newest.taken, listed)
+    if not shelf or reference.at:
+        return found
+    chosen = beside_own(shelf, good, needs_bundle=needs_bundle)
+    if chosen.chosen:
+        return _of_another_tool(chosen.chosen.backup.entry, chosen)
+    return replace(found, beside=chosen.warnings())
 
 
-def _refuse_unsearched(store: Store) -> None:
+def only_others_count(shelf: Shelf, listed: catalogue.Catalogue) -> bool:
+    """Return True if a store has other tools' backups, and no snapshot of runbook that is or may be good."""
+    return bool(shelf.backups) and not any(one.good or one.trouble or one.later or one.ahead for one in listed.items)
+
+
+def ends(good: Sequence[Sidecar]) -> list[Sidecar]:
+    """Return the newest of a cluster's snapshots, and each one that the next does not continue."""
+    copies = [of_sidecar(one.name, one) for one in good]
+    found = {good[0].name}
+    for later, earlier in itertools.pairwise(copies):
+        if lineage.are_of_one_cluster(earlier, copies[0]) and not lineage.continues(later, earlier):
+            found.add(earlier.source)
+    return [one for one in good if one.name in found]
+
+
+def beside_own(shelf: Shelf, good: Sequence[Sidecar], log: Copy | None = None, *, needs_bundle: bool = False) -> Choice:
+    """Rank a store's other copies with runbook's newest snapshot, or with the end of its ``log``."""
+    newest, *older = (of_sidecar(f"{shelf.store.url}/{one.name}", one) for one in ends(good))
+    newest = log or newest
+    why = "it has a higher revision, but was taken earlier: before a restore, or from a member that was further"
+    known = [newest, *(replace(one, withheld=why) for one in older if one.revision > newest.revision)]
+
+    def of_another_cluster(content: Content) -> str:
+        is_other = newest.uid and content.identity.uid != newest.uid
+        return f"it is of another cluster than {good[0].name}" if is_other else ""
+
+    withheld = "" if newest.uid else f"nothing shows that it is of the same cluster as {good[0].name}"
+    reading = Reading(of_another_cluster)
+    shelf.read(reading, known, "it has no bundle for new machines" if needs_bundle else withheld)
+    found = Choice(reading, reading.ranked(known))
+    if found.chosen:
+        return replace(found, of_the_place=_about_the_place(shelf, found.chosen))
+    return replace(found, of_the_place=tuple(in_store.about_unsearched(_unsearched(shelf))))
+
+
+def _unsearched(shelf: Shelf) -> list[str]:
+    """A folder with snapshots of runbook is a store of its own."""
+    return [*shelf.unsearched(), *(f"{folder}/" for folder in shelf.own if folder)]
+
+
+def _about_the_place(shelf: Shelf, chosen: Read) -> tuple[ChoiceWarning, ...]:
+    store, unsearched = shelf.store, in_store.about_unsearched(_unsearched(shelf))
+    return (*unsearched, *in_store.missing_disks(store), *in_store.strange_owner(store, chosen.backup.entry.name))
+
+
+def _refuse_unsearched(shelf: Shelf) -> None:
     """Raise NoneFits if a store that looks empty may have backups that were not seen."""
+    store = shelf.store
     if disks := store.missing_disks():
         raise NoneFits(f"{store.url} has no snapshot; {'; '.join(disks)}", _MOUNT)
-    if places := choice.unsearched(store, ()):
-        what = f"{store.url} has no snapshot, but these folders or links were not searched: {_listed(places)}"
-        raise NoneFits(what, choice.NAME_ONE)
+    if places := _unsearched(shelf):
+        what = f"{store.url} has no snapshot, but these folders or links were not searched: {some(places, _TOLD)}"
+        raise NoneFits(what, in_store.NAME_ONE)
+
+
+def _too_new(until: datetime | None, revision: int | None, content: Content) -> str:
+    """Return why a backup is after this time or revision, or "". A name may have only the day, or local time."""
+    if until and content.renewed > until.timestamp():
+        return f"it has writes after {utc(until)}"
+    return f"it has writes after revision {revision}" if revision and content.revision > revision else ""
 
 
 def newest_good(
-    store: Store,
-    backups: Sequence[Backup],
+    shelf: Shelf,
     until: datetime | None,
     revision: int | None = None,
+    listed: catalogue.Catalogue | None = None,
     objection: Callable[[Content], str] = lambda _: "",
-) -> tuple[Intact, Choice]:
-    """Read other tools' backups until a good one is not after that time or revision. Raises StoreTrouble."""
-
-    def too_new(content: Content) -> str:
-        if until and content.renewed > until.timestamp():  # a name may have only the day, or local time
-            return f"it has writes after {utc(until)}"
-        return (
-            f"it has writes after revision {revision}"
-            if revision and content.revision > revision
-            else objection(content)
-        )
-
+) -> tuple[Read, Choice]:
+    """Return the best of other tools' backups that is not after that time or revision. Raises StoreTrouble."""
+    store, reading = shelf.store, Reading(lambda content: _too_new(until, revision, content) or objection(content))
     try:
-        found = choice.choose((one for one in backups if not until or names.taken(one.entry) <= until), too_new)
+        shelf.up_to(until).read(reading)
     except OSError as error:
         raise StoreTrouble(f"cannot read the backups in {store.url}: {error}", "no partial copy was kept") from error
-    disks = choice.missing_disks(store)
-    if not found.chosen:
+    found = Choice(reading, reading.ranked())
+    faulty = some([f"{one.name} ({one.why or 'not verified'})" for one in listed.items]) if listed else ""
+    if not (best := found.chosen):
         what = f"{store.url} has no usable backup{f' taken up to {utc(until)}' if until else ''}"
-        what = f"{what}: {found.passed_over()}" if found.skipped else what
-        raise NoneFits("; ".join((what, *(one.saw for one in disks))), "look for backups in another place")
-    owner = choice.strange_owner(store, found.chosen.backup.entry.name)
-    return found.chosen, replace(
-        found, strange_owner=owner, unsearched=choice.unsearched(store, backups), missing_disks=disks
-    )
+        saw = in_store.faults(reading.skipped(found.ranking) or reading.read)
+        hidden = (one.saw for one in in_store.about_unsearched(_unsearched(shelf)))
+        said = (f"{what}: {saw}" if saw else what, faulty, *hidden, *store.missing_disks())
+        raise NoneFits("; ".join(filter(None, said)), "look for backups in another place")
+    rivals = [one.source for one in found.ranking.newer if not lineage.are_of_one_cluster(one, best.copy)]
+    if rivals and best.backup not in shelf.at_home:
+        what = f"the folders of {store.url} have backups of several clusters: {some([best.copy.source, *rivals])}"
+        raise NoneFits(what, "name this cluster's folder")
+    warnings = _about_the_place(shelf, best)
+    if faulty:
+        do = f"look at `{store.typed('list')}`: newer data may still be usable"
+        warnings += (ChoiceWarning("newer-faulty", f"passing over the snapshots of runbook: {faulty}", do),)
+    return best, replace(found, of_the_place=warnings)
 
 
 def _of_another_tool(entry: Entry, chosen: Choice | None = None) -> Found:
@@ -205,7 +273,7 @@ def _named(store: Store, name: str) -> Found:
         entries = {entry.name: entry for entry in store.tree()}
     if name not in entries:
         near = [n for n in entries if n.endswith((".db", ".age", *PACKED))] or [n for n in entries if "." not in n]
-        there = f"there are {_listed(sorted(near, reverse=True))}" if near else "it has no snapshot at all"
+        there = f"there are {some(sorted(near, reverse=True), _TOLD)}" if near else "it has no snapshot at all"
         do = f"list its snapshots: {store.typed('list')}"
         if "." not in name:
             do += f"; or, if {name} is a folder of snapshots, use its newest one: {store.url}/{name}?latest=verified"
@@ -222,12 +290,7 @@ def _there(seen: Sequence[catalogue.Item], now: datetime) -> str:
     """List the existing snapshots, for the message that none fits."""
     if not seen:
         return "it has no snapshot made by runbook, so check its prefix"
-    return f"there are {_listed([f'{s.name} ({described(s, now)})' for s in seen])}"
-
-
-def _listed(texts: Sequence[str]) -> str:
-    more = [f"and {len(texts) - _TOLD} more"] if len(texts) > _TOLD else []
-    return ", ".join([*texts[:_TOLD], *more])
+    return f"there are {some([f'{s.name} ({described(s, now)})' for s in seen], _TOLD)}"
 
 
 def described(seen: catalogue.Item, now: datetime) -> str:

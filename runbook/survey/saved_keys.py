@@ -14,6 +14,7 @@ from runbook.survey.facts import (
     HostFacts,
     certificates,
     client,
+    copies,
     etcd,
     gaps,
     kubelet,
@@ -41,11 +42,13 @@ FORMS: Forms = {
     client.Route: Form("role path server error service resolves_to proxy proxy_from"),
     client.Requests: Form("attempts fail_closed unavailable kubelet_error"),
     client.Webhook: Form("name configuration service lacks_pods"),
+    copies.FoundCopy: Form("source kind state reason revision last_write chosen count lacks snapshot unplanned_host"),
+    copies.Searched: Form("place saw limit"),
     etcd.Cluster: Form(
         "members voters snapshot survivor complete alarms compacted logged deletions found roster unconfigured "
         "began_empty log_lacks_writes setup dispute histories rivals compared set_aside kept other_source replay "
         "voters_at_start unnamed empty_snapshot saved_since stacked clients silent_hosts not_checked no_plan notes "
-        "passed_over failed_logins"
+        "passed_over failed_logins copies searched"
     ),
     etcd.Member: Form(
         "node data why id revision has_database has_workloads answers serves bare refusal own_writes blamed "
@@ -95,7 +98,7 @@ FORMS: Forms = {
         when_set="newer_copies cluster shared",
     ),
     plan.NewerCopy: Form("source revision last_write"),
-    snapshot.StoreState: Form("url newest trouble failed listed"),
+    snapshot.StoreState: Form("url newest trouble failed listed option"),
     EndpointStatus: Form(
         "endpoint cluster_id member_id revision raft_term raft_index version db_size is_learner leader errors"
     ),

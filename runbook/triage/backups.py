@@ -1,119 +1,200 @@
-"""Read other tools' backups once the decision needs one: those that were given, or those in the usual directories.
+"""The backups that compete for a restore: those in the store that was named, and those that the hosts have.
 
-The plan names the chosen file and its checksum, so a backup that cron writes in the meantime cannot take its place.
+A plan names another tool's file and its checksum, so a backup that cron writes in the meantime cannot take its place.
 """
 
 from __future__ import annotations
 
-import contextlib
 import posixpath
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import replace
-from functools import partial
+from dataclasses import dataclass, field, replace
 
-from runbook.base.errors import Refused
-from runbook.checks.preflight.backups_cluster import ca_question
-from runbook.cluster.identity import BY_KUBEADM
+from runbook.base.text import plural, some
+from runbook.cluster import writers
 from runbook.discovery import stored_snapshot
-from runbook.discovery.missed_backups import missed_backups
-from runbook.discovery.observations import HostSurvey
-from runbook.model.step import Target
-from runbook.model.transport import Hosts
-from runbook.snapshots.foreign import belonging, choice, names
-from runbook.snapshots.foreign.choice import Choice, Intact
+from runbook.model.snapshot_url import parse_reference
+from runbook.planfile.locations import store_url
+from runbook.snapshots.copies import in_store
+from runbook.snapshots.copies.copy import Copy, State
+from runbook.snapshots.copies.in_store import Shelf
+from runbook.snapshots.copies.reading import Lead, Reading
+from runbook.snapshots.copies.search import Hit, Listing
+from runbook.snapshots.foreign import names
+from runbook.snapshots.foreign.belonging import UNPROVEN, Wanted
 from runbook.snapshots.format.content import Content
 from runbook.snapshots.opening.stored import Backup
-from runbook.snapshots.recovery.disks import Disk
 from runbook.snapshots.selection import newest_good
-from runbook.snapshots.stores.base import NUMBERED, Store, StoreTrouble
-from runbook.survey.facts.etcd import Cluster
+from runbook.snapshots.sidecar import is_name
+from runbook.snapshots.stores.base import Store, StoreTrouble
+from runbook.survey.facts.copies import Searched
 from runbook.survey.facts.snapshot import Source
+from runbook.triage.offer import UNPLANNED, Offer
+from runbook.triage.own_snapshots import OwnStore
 
-_Described = Callable[[Intact, Choice], Source]
-
-
-def are_needed(c: Cluster) -> bool:
-    """Return True if the members' own data may not be enough. A cluster that serves its data costs no copy."""
-    if c.snapshot.url:
-        return c.snapshot.unread and bool(c.deletions or c.unconfigured or not (c.quorum and c.viable))
-    return not (c.dispute or c.snapshot.searched) and (c.began_empty or not (c.survivor or (c.quorum and c.viable)))
+NAMED = "you have named another snapshot"
 
 
-def chosen(
-    c: Cluster, seen: Sequence[HostSurvey], hosts: Hosts, nodes: Sequence[Target], disks: Sequence[Disk]
-) -> Source:
-    """Return the newest good backup. Its ``damage`` names the skipped files."""
-    source = c.snapshot
-    if not (source.unread or any(s.backups for s in seen) or any(missed_backups(seen))):
-        return source
-    cas = [answer.out for (answer,) in hosts.ask({n.name: [ca_question(n)] for n in nodes}).values()]
-    # Only kubeadm's ConfigMap proves that a disk does not hold an empty cluster, which has a UID of its own.
-    uids = {disk.marks.uid for disk in disks if disk.marks and disk.marks.set_up and c.setup == BY_KUBEADM} - {""}
-    objection = partial(belonging.objection, members=[m.node for m in c.members], cas=cas, uids=uids)
-    described = partial(_described, cas=cas, uids=uids)
-    if source.unread:
-        source = _given(source, seen, objection, described)
-    if not source.url and are_needed(replace(c, snapshot=source)):
-        bare = {m.name for m in c.members if m.bare}  # no plan has such a host
-        searched = [s for s in seen if s.name and s.name not in bare]
-        found = _found(searched, objection, described)
-        doubts = (source.damage, found.damage, *missed_backups(searched))
-        source = replace(found, damage="; ".join(filter(None, doubts)), searched=True)
-    return replace(source, store=c.snapshot.store)
+@dataclass(frozen=True)
+class Host:
+    """What the search has found on one host. ``unplanned``: its address, if no plan can have it."""
+
+    name: str
+    files: Listing
+    data: Listing = field(default_factory=Listing)
+    unplanned: str = ""
+
+    def withheld(self, hit: Hit) -> str:
+        """Return why only a person may choose this copy; "" if triage may."""
+        if hit.exposed:
+            return f"{writers.NOT_CHOSEN} ({hit.exposed})"
+        return UNPLANNED if self.unplanned else ""
+
+    def searched(self) -> Iterator[Searched]:
+        """Yield the places with what they have, and the limits."""
+        hits = [*self.files.hits, *self.data.hits]
+        for place in sorted({one.path for one in hits if one.what == "place"}):
+            own = [one for one in hits if f"{one.path}/".startswith(f"{place}/")]
+            files = [one for one in own if one.what in ("file", "kept")]
+            likely = sum(1 for one in files if names.is_likely(one.entry))
+            counts = {"possible backup": likely, "other file": len(files) - likely}
+            saw = [plural(count, noun) for noun, count in counts.items() if count]
+            saw += [f"etcd's data in {one.path}" for one in own if one.what == "data"]
+            yield Searched(f"host://{self.name}{place}", ", ".join(saw))
+        for limit in dict.fromkeys((*self.files.gaps(self.name), *self.data.gaps(self.name))):
+            yield Searched(f"host://{self.name}", limit=limit)
 
 
-def _described(intact: Intact, found: Choice, cas: Sequence[str], uids: set[str]) -> Source:
-    source = stored_snapshot.source_of(intact, found)
-    if belonging.is_certain(intact.content, cas, uids):
-        return source
-    doubt = f"nothing proves that {intact.opened.url} is of this cluster: {belonging.UNPROVEN}"
-    return replace(source, damage="; ".join(filter(None, (source.damage, doubt))))
+class Backups:
+    """Reads each backup at most once in a triage. ``given`` is the ``--snapshot``, and ``store_at`` opens a URL."""
 
+    def __init__(self, given: Source, hosts: Sequence[Host], store_at: Callable[[str], Store], wanted: Wanted) -> None:
+        self.given, self.hosts, self.wanted, self._store_at = given, hosts, wanted, store_at
+        self.reading = Reading(wanted.objection, wanted.by_kubeadm, goes_on=True)
+        self.searched: list[Searched] = []
+        self._own: dict[str, list[Offer]] = {}
+        self._hosts: dict[Backup, Host] = {}
+        self._kept: set[Backup] = set()
+        self._named: Store | None = None
+        self._has_read_hosts = False
 
-def _given(
-    source: Source, seen: Sequence[HostSurvey], objection: Callable[[Content], str], described: _Described
-) -> Source:
-    reference = stored_snapshot.reference_of(source.url)
-    try:
-        if reference.name:
-            return replace(stored_snapshot.read(source, seen), unread=False)
-        with stored_snapshot.store_at(reference.place_url, seen) as store:
-            good = newest_good(store, choice.listed(store), reference.moment, objection=objection)
-            return described(*good)
-    except Refused as error:
-        return Source(damage=f"--snapshot is not used: {error.message}")
-    except StoreTrouble as error:
-        return Source(damage=f"--snapshot is not used: {error}")
+    @property
+    def is_named(self) -> bool:
+        """Whether the user has chosen the snapshot, by its name or its time."""
+        store = self.given.store
+        return store.option.startswith("at=") if store else bool(self.given.url)
 
+    def read_store(self, known: Sequence[Copy] = ()) -> None:
+        """Read the store that was named, if there is one. ``known`` are the copies on disks."""
+        state = self.given.store
+        if not state or state.trouble or self._named:
+            return
+        try:
+            self._named = store = self._store_at(state.url)
+            shelf = Shelf.of(store)
+            if self.is_named:
+                self._read_at_its_time(shelf, state.option)
+                return
+            for folder in shelf.own:
+                own = OwnStore(self._store_at(f"{state.url}/{folder}") if folder else store, self.wanted)
+                own = replace(own, given=None if folder else self.given, with_log=state.option == "latest")
+                self._read_own(own, known)
+            shelf.read(self.reading, self._with_own(known))
+            saw = [plural(len(shelf.backups), "file of another tool", "files of other tools")]
+            saw += [f"snapshots of runbook in {folder or '.'}/" for folder in shelf.own]
+            limits = (*in_store.about_unsearched(shelf.unsearched()), *in_store.missing_disks(store))
+            self.searched += [Searched(state.url, ", ".join(saw)), *(Searched(state.url, limit=w.saw) for w in limits)]
+        except StoreTrouble as error:
+            self.searched.append(Searched(state.url, limit=f"--snapshot is not used: {error}"))
+            self.given = Source(store=state)
 
-def _found(seen: Sequence[HostSurvey], objection: Callable[[Content], str], described: _Described) -> Source:
-    try:
-        with contextlib.ExitStack() as held:
-            backups = list(_lying(seen, held))
-            order = names.order_among(one.entry for one in backups)
-            backups.sort(key=lambda one: order(one.entry), reverse=True)
-            found = choice.choose(backups, objection)
-    except (StoreTrouble, OSError) as error:
-        return Source(damage=f"the backups on the hosts could not be read: {error}")
-    if found.chosen:
-        return described(found.chosen, found)
-    return Source(damage=f"no backup on the hosts can be used: {found.passed_over()}" if found.skipped else "")
+    def _read_at_its_time(self, shelf: Shelf, option: str) -> None:
+        if self.given.unread:
+            moment = parse_reference(f"{shelf.store.url}?{option}").moment
+            best, choice = newest_good(shelf, moment, objection=self.wanted.objection)
+            found = stored_snapshot.source_of(best.intact, [one.saw for one in choice.warnings()])
+            self.given = replace(found, store=self.given.store)
 
+    def read_hosts(self, known: Sequence[Copy] = ()) -> None:
+        """Read what the hosts have outside the store that was named."""
+        if self._has_read_hosts:
+            return
+        self._has_read_hosts, leads, kept = True, [], set()
+        inside = f"{self._named.url}/" if self._named and not self.is_named else None
+        for host in sorted(self.hosts, key=lambda host: bool(host.unplanned)):
+            self.searched += host.searched()
+            urls = {one: f"host://{host.name}{one.path}" for one in host.files.every("file")}
+            files = [one for one, url in urls.items() if not (inside and url.startswith(inside))]
+            self._read_own_on(host, files, known)
+            others = (one for one in files if names.may_be_backup(one.path) and not _is_own(one))
+            leads += [self._lead(host, one) for one in others if urls[one] != self.given.url]
+            # A restore has staged the same file on every host.
+            leads += [self._lead(host, one) for one in host.data.every("kept") if (one.path, one.size) not in kept]
+            kept |= {(one.path, one.size) for one in host.data.every("kept") if not one.exposed}
+        self.reading.add(list({lead.backup: lead for lead in leads}.values()), self._with_own(known))
 
-def _lying(seen: Sequence[HostSurvey], held: contextlib.ExitStack) -> Iterator[Backup]:
-    for s in seen:
-        stores: dict[str, Store] = {}
-        for one in s.backups:
-            directory = store_directory(one.path)
-            if directory not in stores:
-                stores[directory] = held.enter_context(stored_snapshot.store_at(f"host://{s.name}{directory}", seen))
-            yield Backup(stores[directory], replace(one.entry, name=posixpath.relpath(one.path, directory)))
-
-
-def store_directory(path: str) -> str:
-    """Return the directory that lists this file as a store: that sees only into three levels of numbered folders."""
-    directory = posixpath.dirname(path)
-    for _ in range(3):
-        if NUMBERED.search(posixpath.basename(directory)):
+    def _lead(self, host: Host, hit: Hit) -> Lead:
+        directory = posixpath.dirname(hit.path)
+        while store_url(f"host://{host.name}{directory}") and directory.count("/") > 1:
             directory = posixpath.dirname(directory)
-    return directory
+        entry = replace(hit.entry, name=posixpath.relpath(hit.path, directory))
+        backup = Backup(self._store_at(f"host://{host.name}{directory}"), entry)
+        self._hosts[backup] = host
+        if hit.what == "kept":
+            self._kept.add(backup)
+        withheld = NAMED if self.is_named and hit.what != "kept" else ""
+        return Lead(backup, host.withheld(hit) or withheld, names.is_likely(hit.entry) and not hit.exposed)
+
+    def _read_own_on(self, host: Host, files: Sequence[Hit], known: Sequence[Copy]) -> None:
+        for folder in sorted({posixpath.dirname(one.path) for one in files if _is_own(one)}):
+            reasons = [host.withheld(one) for one in files if one.path.startswith(f"{folder}/")]
+            withheld = max(reasons) or (NAMED if self.is_named else "")
+            store = self._store_at(f"host://{host.name}{folder}")
+            self._read_own(OwnStore(store, self.wanted, withheld=withheld), known, host.unplanned)
+
+    def _read_own(self, own: OwnStore, known: Sequence[Copy], unplanned: str = "") -> None:
+        try:
+            self._own[own.store.url] = [replace(one, unplanned_host=unplanned) for one in own.offers(known)]
+        except StoreTrouble as error:
+            self.searched.append(Searched(own.store.url, limit=f"{own.store.url} is not used: {error}"))
+
+    def _with_own(self, known: Sequence[Copy]) -> list[Copy]:
+        return [*known, *(one.copy for offers in self._own.values() for one in offers)]
+
+    def offers(self) -> Iterator[Offer]:
+        """Yield what was read, and then one entry for the unread files of each series."""
+        yield from (one for offers in self._own.values() for one in offers)
+        shown = self.reading.copies
+        for found in (one for one in self.reading.read if one.copy in shown):
+            host, source = self._hosts.get(found.backup), None
+            is_kept = found.backup in self._kept
+            if found.opened:
+                doubts = () if is_kept else self._doubts(found.copy.source, found.opened.content)
+                source = replace(stored_snapshot.source_of(found.opened, doubts), searched=bool(host) and not is_kept)
+            yield Offer(found.copy, source, unplanned_host=host.unplanned if host else "", is_kept=is_kept)
+        yield from map(Offer, self.reading.unread())
+
+    def _doubts(self, url: str, content: Content) -> list[str]:
+        return [] if self.wanted.is_certain(content) else [f"nothing proves that {url} is of this cluster: {UNPROVEN}"]
+
+    def passed_over(self, named: Sequence[Copy]) -> Iterator[str]:
+        """Yield the warnings about files that are passed over, unless the verdict has ``named`` them as newer."""
+        read = {one.backup.place for one in self.reading.read if one.copy in named}
+        for host in self.hosts if self._has_read_hosts else ():
+            yield from (*host.files.strangers(host.name, read), *host.data.strangers(host.name, read))
+        for offers in self._own.values():
+            if damaged := [one.copy for one in offers if one.copy.state is State.DAMAGED]:
+                yield f"skipped {some([f'{one.source} ({one.unusable})' for one in damaged], 2)}"
+
+    def strange_owner(self, copy: Copy) -> list[str]:
+        """Return a warning if a stranger has put this file into the store that was named."""
+        found = self.reading.of(copy)
+        if not found or found.backup in self._hosts:
+            return []
+        try:
+            return [one.saw for one in in_store.strange_owner(found.backup.store, found.backup.entry.name)]
+        except StoreTrouble as error:
+            return [error.what]
+
+
+def _is_own(hit: Hit) -> bool:
+    return is_name(posixpath.basename(hit.path))

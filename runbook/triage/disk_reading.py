@@ -18,23 +18,25 @@ from runbook.model.transport import Hosts
 from runbook.snapshots.recovery import kept_history
 from runbook.snapshots.recovery.disks import Disk, HostDisk, host_disks, in_parallel
 from runbook.survey import members as own_views
+from runbook.survey.cause import Cure
 from runbook.survey.collecting import Answers
 from runbook.survey.etcd_process import process_of
 from runbook.survey.facts import Facts
 from runbook.survey.facts.etcd import Advice, Cluster, Data, History, Listed
 from runbook.triage import (
-    backups,
+    best_copy,
     depth,
     etcd_hashes,
     given_snapshot,
     history_contents,
     member_data,
     membership,
-    other_data,
     unexamined,
     unnamed_hosts,
 )
 from runbook.triage.choices import taken_as_right
+from runbook.triage.decision import decide
+from runbook.triage.search import Search
 from runbook.triage.situation import Situation
 
 _APART = (Data.EMPTY, Data.FOREIGN, Data.REMOVED)
@@ -55,6 +57,7 @@ class Visit:
     since: float
     tell: Callable[[str], object]
     facts: Facts
+    search: Search
     deep: bool = False
     monitor: bool = False
 
@@ -114,14 +117,14 @@ def _judged(unjudged: Cluster, visit: Visit, disks: Sequence[HostDisk]) -> Clust
     """Add what the disks and the member list show. The logs were read."""
 
     def judged(c: Cluster) -> Cluster:
-        return member_data.judge(c, disks, visit.configured, visit.since, other_data.marks_of_snapshot(c, disks))
+        return member_data.judge(c, disks, visit.configured, visit.since, given_snapshot.marks_of_snapshot(c, disks))
 
     # This makes a disk copy its file: a member that runs without quorum would never send a snapshot.
     waiting = {m.name for m in unjudged.members if not m.serves and not process_of(visit.facts, m.name).is_stopped}
     in_parallel([disk for disk in disks if disk.name in waiting and not disk.skimmed], lambda disk: disk.has_quorum())
     c = judged(unjudged)
-    if c.began_empty and backups.are_needed(c):  # a backup can show whether the cluster is empty
-        c = judged(replace(unjudged, snapshot=backups.chosen(c, visit.seen, visit.hosts, visit.nodes, disks)))
+    if c.began_empty:  # a backup can show whether the cluster is empty
+        c = judged(replace(unjudged, snapshot=visit.search.best_backup(c, disks, on_hosts=True)))
     if c.dispute and not any(disk.skimmed for disk in disks):
         visit.tell("the objects on each side of the split brain")
         rivals = history_contents.compared(c, disks, visit.prefix)
@@ -150,15 +153,15 @@ def _with_hashes(c: Cluster, visit: Visit) -> Cluster:
 def _with_other_data(c: Cluster, visit: Visit, disks: Sequence[HostDisk]) -> Cluster:
     """Add the snapshot, the data that was set aside, and the members elsewhere."""
     hosts, nodes = visit.hosts, visit.nodes
-    visit.tell("the snapshot")
-    if backups.are_needed(c):
-        c = replace(c, snapshot=backups.chosen(c, visit.seen, hosts, nodes, disks))
-    content = given_snapshot.content(c, disks)
-    c = given_snapshot.judged(c, content)
-    visit.tell("data that was set aside")
     if any(deletion.revision <= c.compacted for deletion in c.deletions):
         c = replace(c, saved_since=kept_history.first_revision(nodes, disks, c.logged))
-    c = other_data.search(c, nodes, disks, {name: a["set aside"] for name, a in visit.answers.items()}, visit.since)
+    visit.tell("backups, and data that was set aside")
+    if best_copy.is_in_question(c) or decide(Situation.of(replace(visit.facts, etcd=c)))[0].id is Cure.SURVIVOR:
+        c = visit.search.with_copies(c, disks, visit.prefix, visit.since)
+    elif c.snapshot.unread and (c.deletions or not c.serves_its_data):
+        c = replace(c, snapshot=visit.search.best_backup(c, disks, on_hosts=False))
+    content = given_snapshot.content(c, disks)
+    c = given_snapshot.judged(c, content)
     visit.tell("members on other hosts")
     c = unnamed_hosts.added(c, unnamed_hosts.find(c, hosts, nodes, visit.hosts_of, content), visit.seen)
     return unexamined.marked(_with_newer_data(c, hosts, nodes, disks, visit.prefix), visit.places, visit.facts)

@@ -49,6 +49,17 @@ def set_aside(c: Cluster) -> list[str]:
     return merged(said)
 
 
+def copies(c: Cluster, screen: Screen) -> Iterator[str]:
+    """Yield the ranking, and the places of the search."""
+    if c.copies:
+        yield from ("", "Copies, the best first:")
+    for one in c.copies:
+        more = f", and {one.count - 1} more" if one.count > 1 else ""
+        yield from screen.wrapped(printable(f"{one}{more}: {one.state}; {one.reason}"), "  ", "    ")
+    if places := [f"{one.place} ({one.saw})" if one.saw else one.place for one in c.searched if not one.limit]:
+        yield from screen.wrapped(printable(f"Searched: {listed(places)}"), "", "  ")
+
+
 def commands(steps: Iterable[NextStep], screen: Screen, indent: str) -> list[str]:
     """Format steps, and mark those without a command."""
     marked = (NextStep(step.command, ("" if step.command else "BY HAND: ") + printable(step.note)) for step in steps)

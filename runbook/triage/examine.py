@@ -31,8 +31,9 @@ from runbook.survey.facts import Facts, NotChecked
 from runbook.survey.facts.etcd import Advice, Cluster, Member
 from runbook.survey.members import cluster_of
 from runbook.survey.subjects import analyzers, collectors
-from runbook.triage import depth, membership, other_data
+from runbook.triage import depth, membership
 from runbook.triage.disk_reading import Visit, with_disks
+from runbook.triage.search import Search
 
 Tell = Callable[[str], object]
 """Is called with what triage waits for."""
@@ -72,12 +73,15 @@ def examine(plan: Plan, draft: Draft, seen: Sequence[HostSurvey], options: Optio
     visits = _visits(plan, heard | apart, seen)
     nodes = [visit.target for visit in visits if visit.target.place in heard]
     prefix = next((s.prefix for s in seen if s.api), ETCD_PREFIX)
-    with contextlib.closing(connect([visit.target for visit in visits], Claim(0))) as hosts:
+    with (
+        contextlib.closing(connect([visit.target for visit in visits], Claim(0))) as hosts,
+        contextlib.ExitStack() as held,
+    ):
         facts = collecting.collect(hosts, visits, collectors(), tell)
         configured = next((s.kubeadm.get("kubernetesVersion", "") for s in seen if s.kubeadm), "")
         facts = replace(facts, kubeadm_version=printable(configured).removeprefix("v"))
         cluster = cluster_of(facts, analyze(facts, analyzers()).problems)
-        lying = ((b.at, f"host://{s.name}{b.path}") for s in seen if s.member for b in s.backups)
+        lying = ((b.at, f"host://{s.name}{b.path}") for s in seen if s.member for b in s.files.backups())
         cluster = replace(
             cluster,
             members=tuple(replace(m, has_database=_has_database(hosts_of[m.name], m.node)) for m in cluster.members),
@@ -92,9 +96,10 @@ def examine(plan: Plan, draft: Draft, seen: Sequence[HostSurvey], options: Optio
         tell("etcd's member list")
         answers = _ask(
             hosts,
-            {n.name: _of_member(n, m, prefix, hosts_of[m.name]) for n, m in zip(nodes, cluster.members, strict=True)},
+            {n.name: _of_member(n, m, prefix) for n, m in zip(nodes, cluster.members, strict=True)},
         )
-        visit = Visit(plan, draft, seen, hosts, nodes, hosts_of, answers, prefix, options.since, tell, facts)
+        search = Search(draft.source, seen, hosts, [one.target for one in visits], held)
+        visit = Visit(plan, draft, seen, hosts, nodes, hosts_of, answers, prefix, options.since, tell, facts, search)
         visit = replace(visit, deep=options.deep, monitor=options.monitor)
         try:
             cluster = with_disks(replace(cluster, voters=0), visit)
@@ -166,9 +171,9 @@ def _ask(hosts: Hosts, asked: Mapping[str, Mapping[str, Command]]) -> dict[str, 
     return {name: dict(zip(asked[name], results, strict=True)) for name, results in got.items()}
 
 
-def _of_member(n: Target, m: Member, prefix: str, seen: HostSurvey) -> dict[str, Command]:
+def _of_member(n: Target, m: Member, prefix: str) -> dict[str, Command]:
     patient = questions.QUICK * SECOND_CHANCE
-    asked = {"set aside": other_data.question(n, seen.etcd_user), "location": data_location.question(n.node)}
+    asked = {"location": data_location.question(n.node)}
     if m.answers:
         asked["config"] = questions.etcdctl(n, *setup_of(n.plan).question(prefix), timeout=patient, form="simple")
     if m.serves and not m.learner:

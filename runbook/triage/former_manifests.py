@@ -41,8 +41,8 @@ from runbook.supervisors.kubeadm.reverting.search import Search, config_after
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.manifests import Former, FormerManifest
 from runbook.survey.manifest_faults import blames_manifest
+from runbook.triage.disk_copies import workspaces
 from runbook.triage.examine import Tell
-from runbook.triage.kept_snapshots import workspaces
 from runbook.triage.repair_plans import Writer, own_directory, reason
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way, by_hand
@@ -115,7 +115,7 @@ class FormerManifests:
             with stored_snapshot.store_at(reference.place_url, self._seen) as store:
                 listed = catalogue.read(store, now)
                 sidecars = [item.sidecar for item in listed.items if item.good and item.sidecar and item.sidecar.bundle]
-                if not (sidecars and (named := find(store, reference, now, listed=listed).sidecar)):
+                if not (sidecars and (named := find(store, reference, now, own_only=True, listed=listed).sidecar)):
                     return found
                 ours = [one for one in sidecars if one.cluster == named.cluster and one.taken <= named.taken]
                 for sidecar in sorted(ours, key=lambda one: now - one.taken)[:_BUNDLES]:

@@ -3,27 +3,41 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from pathlib import Path
+from typing import IO
+from urllib.parse import unquote, urlsplit
 
-from runbook.cluster.identity import BY_WORKLOADS, Profile, Stage
+from runbook.base.errors import Refused
+from runbook.cluster.identity import BY_WORKLOADS, Marks, Profile, Stage
 from runbook.hosts.upload import SourceTrouble
-from runbook.snapshots.foreign.choice import may_be_young
+from runbook.model.snapshot_url import is_reference
+from runbook.snapshots import scratch
+from runbook.snapshots.copies import copy as copies
+from runbook.snapshots.copies.copy import Copy, Evidence, of_content
+from runbook.snapshots.copies.ranking import EMPTY
+from runbook.snapshots.download import UNAVAILABLE, downloaded
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.content import Changed, Content, read_open
-from runbook.snapshots.recovery.disks import HostDisk
+from runbook.snapshots.opening import held_copy
+from runbook.snapshots.recovery.candidate import started_empty
+from runbook.snapshots.recovery.disks import Disk, HostDisk
+from runbook.snapshots.recovery.keyspace import Keyspace
+from runbook.snapshots.recovery.rebuild import opened, readable
 from runbook.survey.facts.etcd import Cluster
 from runbook.survey.facts.snapshot import Source
-from runbook.triage.other_data import open_snapshot
+from runbook.triage.backups import Backups
+from runbook.triage.offer import Offer
 
 
-def content(c: Cluster, disks: Sequence[HostDisk]) -> Content | None:
+def content(c: Cluster, disks: Sequence[Disk]) -> Content | None:
     """Return None if it cannot be read, or would have to be downloaded although no restore is due. Raises OSError."""
     is_needless = c.serves_its_data or any(m.unread for m in c.members)
     if not c.snapshot.url or (is_needless and not c.snapshot.members):
         return None
     with contextlib.suppress(NotBolt, Changed, SourceTrouble), contextlib.ExitStack() as held:
-        if file := open_snapshot(c.snapshot, disks, held):
+        if file := plain_file(c.snapshot, disks, held):
             return read_open(file.fileno())
     return None
 
@@ -31,6 +45,55 @@ def content(c: Cluster, disks: Sequence[HostDisk]) -> Content | None:
 def judged(c: Cluster, found: Content | None) -> Cluster:
     """Return the facts without the snapshot if it is of an empty cluster, so that no way can choose it."""
     empty = Profile(found.identity, found.kinds).stage is not Stage.SET_UP if found else c.snapshot.marked_empty
-    if found and c.setup == BY_WORKLOADS and may_be_young(found):
+    if found and c.setup == BY_WORKLOADS and of_content("", found).evidence is Evidence.NAMESPACES:
         return c
     return replace(c, snapshot=Source(store=c.snapshot.store), empty_snapshot=c.snapshot.url) if empty else c
+
+
+def offers(backups: Backups, c: Cluster, disks: Sequence[Disk]) -> Iterator[Offer]:
+    """Yield the snapshot that the user has chosen, if there is one. Raises OSError."""
+    given = backups.given
+    if not (backups.is_named and given.url):
+        return
+    c = replace(c, snapshot=given)
+    copy = Copy(given.url, state=copies.State.UNREAD, revision=given.revision or 0, evidence=Evidence.WORKLOADS)
+    if found := content(c, disks):
+        copy = replace(of_content(given.url, found), unusable=backups.wanted.other_uid(found.identity.uid))
+    elif backups.wanted.by_kubeadm:
+        copy = replace(copy, evidence=Evidence.KUBEADM)
+    yield Offer(replace(copy, unusable=EMPTY) if judged(c, found).empty_snapshot else copy, given)
+
+
+def marks_of_snapshot(cluster: Cluster, disks: Sequence[Disk]) -> Marks | None:
+    """Read which cluster the snapshot holds, if that can decide whether a member's data is empty. Raises OSError."""
+    taken = cluster.snapshot.revision or 0
+    suspects = (one for one in map(Disk.candidate, disks) if started_empty(one))
+    if not any(one.marks and (one.marks.workloads or one.reach >= taken) for one in suspects):
+        return None
+    with contextlib.suppress(Refused, SourceTrouble), contextlib.ExitStack() as held, readable():
+        if file := plain_file(cluster.snapshot, disks, held):
+            marks = Keyspace(opened(file), held.enter_context(scratch.room(0))).marks(cluster.setup)
+            is_named = not (cluster.snapshot.searched or cluster.snapshot.store)
+            return marks if marks.set_up or is_named else Marks()  # cron also saves a cluster that started empty
+    return None
+
+
+def plain_file(snapshot: Source, disks: Sequence[Disk], held: contextlib.ExitStack) -> IO[bytes] | None:
+    """Open the snapshot; None if it cannot be read yet, for example because only the plan will name its key."""
+    if copy := held_copy.reopened(snapshot.url):
+        return held.enter_context(copy)
+    parts = urlsplit(snapshot.url)
+    if is_reference(snapshot.url):
+        with contextlib.suppress(*UNAVAILABLE):  # a known revision shows that the store answers
+            return held.enter_context(downloaded(snapshot.url)) if snapshot.revision else None
+        return None
+    if parts.query or parts.path.endswith("/"):
+        return None
+    if parts.scheme == "file":
+        return held.enter_context(Path(unquote(parts.path)).open("rb"))
+    disk = next((disk for disk in disks if disk.name == parts.netloc), None)
+    if parts.scheme == "host" and isinstance(disk, HostDisk):
+        copy = held.enter_context(scratch.room(0))
+        disk.download(parts.path, copy)
+        return copy
+    return None

@@ -10,10 +10,12 @@ from runbook.base.layout import UNLIMITED, Screen
 from runbook.base.redaction import redact
 from runbook.base.text import visible
 from runbook.model.services import ETCD
+from runbook.snapshots.recovery.moment import rfc3339
 from runbook.survey.analyzing import Analysis
 from runbook.survey.cause import Cure, Problem
 from runbook.survey.causes.services import NO_CONTAINER
 from runbook.survey.facts import HostFacts
+from runbook.survey.facts.copies import FoundCopy
 from runbook.survey.facts.etcd import Cluster, History, Member
 from runbook.survey.facts.services import Services
 from runbook.survey.service_settings import lost_addresses
@@ -21,6 +23,7 @@ from runbook.survey.service_view import ServiceView
 from runbook.triage import history_text
 from runbook.triage.choices import Choice
 from runbook.triage.decision import restore_is_no_cure
+from runbook.triage.newer_copies import Newer, way_of
 from runbook.triage.situation import Situation
 from runbook.triage.unnamed_hosts import to_name
 from runbook.triage.verdict import Answer
@@ -42,6 +45,7 @@ class Report:
     warnings: tuple[tuple[str, str], ...]
     histories: tuple[Choice, ...] = ()
     facts_file: str = ""
+    newer: tuple[Newer, ...] = ()
 
     @property
     def monitoring_code(self) -> int:
@@ -53,6 +57,7 @@ class Report:
     def document(self, exit_code: int = 0) -> dict[str, Any]:
         """Return the report for programs; see ``schemas/triage.schema.json``."""
         s, c = self.situation, self.situation.cluster
+        warnings = (*self.warnings, *(one.warning for one in self.newer), *of_problems(s))
         return {
             "recommended": self.ways[0].id,
             "do_not_restore": restore_is_no_cure(s),
@@ -65,17 +70,31 @@ class Report:
             "unnamed_hosts": to_name(c),
             "compared_revision": c.compared,
             "set_aside": [asdict(data) | {"url": data.url} for data in c.set_aside],
+            "copies": [self._copy_document(one) for one in c.copies],
+            "searched": [asdict(one) for one in c.searched],
             "histories": [_history_document(c, one.history) | _way_document(one.way) for one in self.histories],
             "deletions": [asdict(deletion) for deletion in c.deletions],
             "ways": [_way_document(way) for way in self.ways],
-            "warnings": [{"id": id_, "text": text} for id_, text in (*self.warnings, *of_problems(s))],
+            "warnings": [{"id": id_, "text": text} for id_, text in warnings],
             "facts": self.facts_file,
             "exit_code": exit_code,
         }
 
+    def _copy_document(self, copy: FoundCopy) -> dict[str, Any]:
+        newer = {one.copy: one.way for one in self.newer}
+        way = newer.get(copy) or way_of(self.situation.cluster, copy, (*self.ways, *(h.way for h in self.histories)))
+        document = {key: getattr(copy, key) for key in ("source", "kind", "state", "chosen", "reason", "count")}
+        document |= {"revision": copy.revision or None, "last_write": rfc3339(copy.last_write) or None}
+        document["newer"] = copy in newer
+        if way and way.plan:
+            document["plan"] = way.plan
+        if way and copy in newer:
+            document["steps"] = _way_document(way)["steps"]
+        return document
+
     def text(self, screen: Screen = UNLIMITED, *, explain: bool = False) -> str:
         """Return the report for people: one screen, or with ``explain`` everything."""
-        answer = Answer(self.situation, self.ways, self.histories, self.warnings, screen)
+        answer = Answer(self.situation, self.ways, self.histories, self.warnings, screen, newer=self.newer)
         return visible("\n".join(answer.explained(self.facts_file) if explain else answer.fitted()))
 
 

@@ -8,10 +8,11 @@ import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
+from urllib.parse import unquote
 
 from runbook.base import age_keys, invocation
 from runbook.base.errors import NextStep, RunbookError
-from runbook.base.text import listed
+from runbook.base.text import listed, some
 from runbook.checks import old_etcd
 from runbook.cluster.etcd_versions import too_old
 from runbook.cluster.repair_files import RESET
@@ -20,12 +21,16 @@ from runbook.discovery.draft import preview_command, run_command
 from runbook.discovery.init import Request, plan_from
 from runbook.discovery.observations import HostSurvey
 from runbook.discovery.output_file import free_name, write
+from runbook.hosts.commands import ssh_command
 from runbook.model.plan import BY_TRIAGE
+from runbook.snapshots.copies import search
 from runbook.snapshots.recovery import early_copy
+from runbook.snapshots.sidecar import is_name
 from runbook.survey.cause import Cure
-from runbook.survey.facts.etcd import Data, names
+from runbook.survey.facts.etcd import Cluster, Data, names
 from runbook.survey.facts.snapshot import Source
 from runbook.triage.deletions import to_undo
+from runbook.triage.newer_copies import Newer
 from runbook.triage.repair_plans import Writer, own_directory
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way, Work, by_hand
@@ -40,13 +45,15 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
     """
     cluster = writer.situation.cluster
     if not way.source:
-        found = f"; files on the hosts: {listed(cluster.found)}" if cluster.found else ""
+        found = _searched(cluster)
         unusable = (f"{data.directory} on {data.member} ({data.why})" for data in cluster.set_aside if data.why)
         found += f"; data that was set aside, but is not usable: {said}" if (said := listed(unusable)) else ""
         find = by_hand(f"fetch the newest backup from before the incident, and run triage with --snapshot FILE{found}")
         others = by_hand("if the cluster has other control planes, first name them with --host: they may have the data")
         return replace(way, steps=(find,) if cluster.roster or cluster.members[1:] else (others, find))
-    if key := _key_to_fetch(cluster.snapshot, way):  # without it, the other members may be unknown too
+    if key := _key_to_fetch(restoring.source_of(cluster, way), way) or _key_to_fetch(
+        cluster.snapshot, way
+    ):  # without it, the other members may be unknown too
         return replace(way, steps=(key,))
     if upgrade := list(_upgrade(seen)):
         return replace(way, steps=(*dict.fromkeys(upgrade), by_hand("run triage again: it then writes the plan")))
@@ -54,6 +61,36 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
         return _planned(way, writer, asked, seen, stem)
     except RunbookError as error:  # the findings are worth showing without a plan
         return replace(way, steps=(by_hand(f"no plan could be written: {error.message}"),))
+
+
+def _searched(cluster: Cluster) -> str:
+    """Say where the search has been, and what it saw."""
+    if not cluster.searched:
+        return f"; files on the hosts: {listed(cluster.found)}" if cluster.found else ""
+    saw = some([f"{one.place} ({one.saw})" for one in cluster.searched if one.saw], 3)
+    said = f" or --snapshot host://{cluster.members[0].name}/PATH; it has searched {search.WHERE}"
+    return f"{said}, and saw {f'only {saw}' if saw else 'nothing'}"
+
+
+def for_newer(one: Newer, writer: Writer, asked: Request, seen: Sequence[HostSurvey], stem: str) -> Newer:
+    """Add the plan for a copy that no other way restores. From a host that no plan can have, a person fetches it."""
+    if not one.way or one.way.steps:
+        return one
+    host = next((s for s in seen if s.place.host == one.copy.unplanned_host), None)
+    if not host:
+        return replace(one, way=with_plan(one.way, writer, asked, seen, stem))
+    path = unquote(one.copy.source.removeprefix(f"host://{host.label}").replace("?name=", "/"))
+    if not one.copy.snapshot or not path.startswith("/") or "?" in path or is_name(Path(path).name):
+        move = by_hand("copy its directory to the same place on a member's host, and run triage again")
+        return replace(one, way=replace(one.way, steps=(move,)))
+    file = (writer.out or Path()).absolute() / f"{stem}-{one.copy.snapshot.sha256[:8]}.db"
+    typed = f"(umask 077; {ssh_command(host.place, 'cat', path)} > {shlex.quote(str(file))})"
+    fetch = NextStep(typed, "fetches it; the file has every Secret, so delete it afterwards")
+    here = replace(one.copy, source=file.as_uri(), snapshot=replace(one.copy.snapshot, url=file.as_uri()))
+    s = writer.situation
+    writer = replace(writer, situation=replace(s, cluster=replace(s.cluster, copies=(here, *s.cluster.copies))))
+    way = with_plan(replace(one.way, source=here.source), writer, asked, seen, stem)
+    return replace(one, way=replace(way, steps=(fetch, *way.steps)))
 
 
 def _planned(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurvey], stem: str) -> Way:

@@ -24,6 +24,7 @@ from runbook.triage.choices import Choice, choices
 from runbook.triage.decision import RESTORES, WAYS, decide, with_fence_first
 from runbook.triage.examine import Options, Tell, examine, examine_without_plan, refuse_locked
 from runbook.triage.former_manifests import FormerManifests
+from runbook.triage.newer_copies import newer
 from runbook.triage.other_hosts import Finder
 from runbook.triage.repair_plans import Digest, Writer, reason
 from runbook.triage.report import Report
@@ -79,6 +80,8 @@ def run(
     if prepares_first or not any(step.verb == "run" for step in ways[0].steps):
         ways = with_fence_first(ways)
     histories = tuple(replace(one, way=planned(one)) for one in choices(s))
+    lacked = enumerate(newer(s.cluster, ways), 1)
+    others = tuple(restores.for_newer(one, writer, asked, seen, f"newer-{number}") for number, one in lacked)
     notes, file = [*warnings(s), *finder.notes()], ""
     can_undelete = any(way.id is Cure.UNDELETE and way.plan for way in ways)
     for way in (way for way in ways if way.extract and not can_undelete):
@@ -88,7 +91,7 @@ def run(
         file = str(writer.save_facts(keeps_older=bool(out) and not options.monitor))
     except (OSError, RunbookError) as error:
         notes.append(("facts-not-saved", f"the facts could not be saved: {reason(error)}"))
-    return Report(s, tuple(ways), tuple(notes), histories, file)
+    return Report(s, tuple(ways), tuple(notes), histories, file, others)
 
 
 def replay(facts: Facts, file: Path) -> Report:
@@ -104,7 +107,8 @@ def replay(facts: Facts, file: Path) -> Report:
         return replace(way, steps=(*map(by_hand, WAYS[way.id].work(s).by_hand), live))
 
     histories = tuple(replace(one, way=replace(one.way, steps=(live,))) if one.way.open else one for one in choices(s))
-    return Report(s, tuple(map(with_steps, decide(s))), tuple(warnings(s)), histories, str(file))
+    ways = tuple(map(with_steps, decide(s)))
+    return Report(s, ways, tuple(warnings(s)), histories, str(file), tuple(newer(s.cluster, ways)))
 
 
 def survey(asked: Request, options: Options, tell: Tell) -> tuple[Facts, Draft, Sequence[HostSurvey]]:

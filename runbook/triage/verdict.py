@@ -10,8 +10,9 @@ from itertools import takewhile
 
 from runbook.base.errors import Again, NextStep
 from runbook.base.layout import Screen
-from runbook.base.text import listed, printable
+from runbook.base.text import listed, plural, printable
 from runbook.model.services import COMPONENTS
+from runbook.snapshots.copies.copy import Kind, State
 from runbook.survey.analyzers.api import REFUSED_WRITE
 from runbook.survey.cause import Cure, Layer, Look, Problem
 from runbook.survey.facts.etcd import NOT_NAMED, Cluster, Data
@@ -21,6 +22,7 @@ from runbook.triage.decision import WAYS, restore_is_no_cure
 from runbook.triage.deletions import described, to_undo
 from runbook.triage.evidence import LABEL, commands
 from runbook.triage.grouping import Finding, evidence_of, findings, grouped, merged
+from runbook.triage.newer_copies import Newer
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way
 from runbook.triage.ways.salvage import is_all_that_is_left
@@ -78,6 +80,7 @@ class Answer:
     warnings: Sequence[tuple[str, str]]
     screen: Screen
     saving: Saving = Saving.NOTHING
+    newer: Sequence[Newer] = ()
 
     def fitted(self) -> list[str]:
         """Return the fullest form that fits, or else one whose verdict does. A pipe gets a narrow terminal's form."""
@@ -100,7 +103,7 @@ class Answer:
         """Return all evidence and all options, and then the whole verdict."""
         above = evidence.explanation(self.s, self.ways[1:], self.histories, facts_file, self.screen)
         notes = list(self._asides((*_NOTES, _IN_THE_TABLE)))
-        return [*above, "", *notes, *self.verdict(options_above=True)]
+        return [*above, *evidence.copies(self.s.cluster, self.screen), "", *notes, *self.verdict(options_above=True)]
 
     def verdict(self, *, options_above: bool = False) -> Iterator[str]:
         """Yield the part that begins with ``Verdict:``."""
@@ -120,6 +123,7 @@ class Answer:
             yield from self._said("Lost:", way.loses)
         if not options_above:
             yield from self._options()
+        yield from self._newer()
         yield from self._deletion()
         yield from self._said("Warning:", *(text for id_, text in self.warnings if id_ not in (*_NOTES, _IN_THE_TABLE)))
 
@@ -152,6 +156,10 @@ class Answer:
     def _gaps(self) -> Iterator[str]:
         gaps = [gap for gap in self.s.analysis.not_checked if gap.id != REFUSED_WRITE]
         parts = merged((gap.host, gap.why) for gap in gaps if gap.id not in _USUAL_GAPS)
+        if unread := sum(
+            one.count for one in self.s.cluster.copies if one.kind is Kind.BACKUP and one.state is State.UNREAD
+        ):
+            parts.append(f"{plural(unread, 'unread file')} among the backups")
         if usual := listed(name for id_, name in _USUAL_GAPS.items() if any(gap.id == id_ for gap in gaps)):
             parts.append(usual)
         others = [way for way in self.ways[1:] if way.open and way.id is not Cure.INVESTIGATE]
@@ -230,6 +238,19 @@ class Answer:
             yield from self._option(label, f"keep the data of {history_text.summary(one.history)}", one.way)
         for way in _offered(self.s, self.ways):
             yield from self._option("Or:", f"{WAYS[way.id].title} ({way.why_not})", way)
+
+    def _newer(self) -> Iterator[str]:
+        """Yield the copies with writes that the recommendation gives up. Only the best one has its steps."""
+        if not self.newer:
+            return
+        best, *others = self.newer
+        plan = f". Its plan is {best.way.plan}" if best.way and best.way.plan else ""
+        yield from self._said("Newer:", f"{best.copy}: {best.copy.reason}{plan}")
+        if best.way:
+            steps = _before_the_plan(best.way) if plan else best.way.steps
+            yield from self._commands(step for step in steps if step not in self.ways[0].steps)
+        plans = {one.copy.source: one.way.plan if one.way else "" for one in others}
+        yield from self._said("Newer:", listed(f"{url} (plan {file})" if file else url for url, file in plans.items()))
 
     def _option(self, label: str, what: str, way: Way) -> Iterator[str]:
         if not way.open:

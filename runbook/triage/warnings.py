@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from runbook.base.text import listed
 from runbook.cluster.identity import BY_KUBEADM
-from runbook.survey.facts.etcd import Data, names
+from runbook.survey.facts.etcd import Cluster, Data, names
 from runbook.triage.deletions import keeper, to_undo, window_closes
 from runbook.triage.situation import Situation
 from runbook.triage.ways.fence import FenceEmpty
@@ -55,17 +55,23 @@ def warnings(s: Situation) -> Iterator[tuple[str, str]]:
     if c.viable and c.passed_over.names:
         said = f"the data of {listed(c.passed_over.names)} may have writes of its own, as after --force-new-cluster"
         yield "passed-over", f"{said}: copy that data directory before the member is replaced"
-    if c.survivor and not c.quorum and (c.snapshot.revision or 0) > max((m.revision for m in c.members), default=0):
-        yield "snapshot-newer", "the snapshot has a higher revision than every database: preview both plans"
-    newest = max((m.revision for m in c.members if m.data is not Data.EMPTY), default=0)
     if c.kept:
         said = f"a run has kept a snapshot of revision {c.kept.revision}, {c.kept.url}"
         yield "run-kept-snapshot", f"{said}; do not `finish` that run yet, and give any newer backup with --snapshot"
+    if not c.copies:
+        yield from _by_revisions(c)
+    yield from _of_deletions(s)
+
+
+def _by_revisions(c: Cluster) -> Iterator[tuple[str, str]]:
+    """No copies are ranked before a restart, or in the saved facts of an older release."""
+    if c.survivor and not c.quorum and (c.snapshot.revision or 0) > max((m.revision for m in c.members), default=0):
+        yield "snapshot-newer", "the snapshot has a higher revision than every database: preview both plans"
+    newest = max((m.revision for m in c.members if m.data is not Data.EMPTY), default=0)
     for data in c.set_aside:
         if not c.other_source and data.revision > newest:
             said = f"{data.directory} on {data.member} has a higher revision than the members' data, {data.revision}"
             yield "set-aside-newer", f"{said}; to use it instead, restore {data.url}"
-    yield from _of_deletions(s)
 
 
 def _of_deletions(s: Situation) -> Iterator[tuple[str, str]]:

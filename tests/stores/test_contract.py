@@ -119,7 +119,10 @@ def test_the_newest_good_backup_of_another_tool(site: Site) -> None:
     store = site.open()
     found = find(store, Reference(store.url, latest="verified"), datetime.now(UTC))
     held_copy.release_all()
-    assert (found.name, len(found.chosen.skipped)) == ("etcd-2026-04-09_02:00:01/snapshot.db", 1)
+    assert (found.name, len(found.chosen.reading.skipped(found.chosen.ranking))) == (
+        "etcd-2026-04-09_02:00:01/snapshot.db",
+        1,
+    )
 
 
 @pytest.mark.parametrize(

@@ -18,6 +18,7 @@ from runbook.discovery.validation import judge
 from runbook.model.plan import Node, Plan, Ssh
 from runbook.model.step import Command, Result, Target
 from runbook.planfile import load as planfile
+from runbook.snapshots.copies.search import SEARCH
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey.facts.snapshot import Source
 from tests.support.healthy_cluster import (
@@ -163,7 +164,7 @@ class Machine:
             return Result(0, self.written)
         if text == below_prefix.GET:
             return Result(0)
-        assert text == asks.BACKUPS
+        assert text == SEARCH
         return Result(0, self.backups)
 
     def _handshakes(self, tried: Sequence[str]) -> str:

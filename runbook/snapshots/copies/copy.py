@@ -5,8 +5,10 @@ from __future__ import annotations
 import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from enum import IntEnum, StrEnum, auto
 
+from runbook.base.text import utc
 from runbook.cluster.identity import SYSTEM_NAMESPACES, Identity, Profile, Stage
 from runbook.snapshots.format.content import Content
 from runbook.snapshots.sidecar import Sidecar
@@ -104,9 +106,17 @@ def of_sidecar(source: str, sidecar: Sidecar) -> Copy:
     )
 
 
+def described(source: str, revision: int, last_write: int) -> str:
+    """Name a copy with what is known of its age."""
+    known = [f"revision {revision}"] if revision else []
+    if last_write:
+        known.append(f"last write {utc(datetime.fromtimestamp(last_write, UTC))}")
+    return f"{source} ({', '.join(known)})" if known else source
+
+
 def believed(seconds: float) -> int:
     """Return 0 for a time in the future. It shows a wrong clock, and not the age of the data."""
-    return int(seconds) if seconds <= time.time() + CLOCKS_DIFFER else 0
+    return int(seconds) if 0 < seconds <= time.time() + CLOCKS_DIFFER else 0
 
 
 def _evidence(identity: Identity, kinds: Mapping[str, int]) -> Evidence:

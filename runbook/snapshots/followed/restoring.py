@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
 from typing import IO, Any
@@ -17,18 +17,18 @@ from runbook.model.recovery_url import BEFORE_DELETE
 from runbook.model.times import parse_time
 from runbook.snapshots import catalogue
 from runbook.snapshots.cluster_names import names_of
+from runbook.snapshots.copies.copy import Copy, of_sidecar
+from runbook.snapshots.copies.in_store import Choice, Shelf, missing_disks
+from runbook.snapshots.copies.reading import Read
 from runbook.snapshots.followed import segment
-from runbook.snapshots.foreign.choice import missing_disks
-from runbook.snapshots.foreign.names import taken
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.reader import beside
-from runbook.snapshots.opening.stored import Backup
 from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.moment import rfc3339
 from runbook.snapshots.recovery.rebuild import LogToApply, opened, rebuild
 from runbook.snapshots.sealing import Unsealable
-from runbook.snapshots.selection import newest_good, refuse_gap, usable
-from runbook.snapshots.sidecar import Sidecar, Stored, named_time, segment_name
+from runbook.snapshots.selection import beside_own, newest_good, only_others_count, refuse_gap, usable
+from runbook.snapshots.sidecar import Sidecar, Stored, is_name, named_time, segment_name
 from runbook.snapshots.stores.base import Store, StoreTrouble
 from runbook.snapshots.wal import records
 from runbook.snapshots.wal.entries import Entries
@@ -59,6 +59,23 @@ class Base:
     warnings: tuple[ChoiceWarning, ...] = ()
     """About newer backups that were skipped, or that may not have been seen."""
 
+    def read_segments(self) -> Iterator[segment.Segment]:
+        """Read by number, not by the store's list, so that a gap shows. Raises StoreTrouble and Unsealable."""
+        names = [segment_name(self.sidecar.name, number) for number in range(len(self.segments))]
+        previous = self.sidecar.sha256
+        for start in range(0, len(names), AT_ONCE):
+            reads = [beside(partial(segment.read, self.store, name)) for name in names[start : start + AT_ONCE]]
+            for found in (read.result() for read in reads):
+                if found.header.previous != previous:
+                    raise Unsealable("does not continue the log")
+                previous = found.header.sha256
+                yield found
+
+    def copy_at(self, end: segment.Header) -> Copy:
+        """Describe the snapshot with its log, up to this segment."""
+        own = of_sidecar(f"{self.store.url}?latest", self.sidecar)
+        return replace(own, revision=max(own.revision, end.revision), last_write=max(own.last_write, end.at))
+
     def end_after(self, later: Sidecar) -> segment.Header | None:
         """Return the end of the log if it reaches a later snapshot, and no restore is between.
 
@@ -78,7 +95,15 @@ class Base:
         return end if reaches else None
 
 
-def bases(store: Store, cluster: str, until: str, name: str = "", *, followed: bool = False) -> list[Base]:
+def bases(
+    store: Store,
+    cluster: str,
+    until: str,
+    name: str = "",
+    *,
+    followed: bool = False,
+    listed: catalogue.Catalogue | None = None,
+) -> list[Base]:
     """Return the bases to try for a moment, newest first; only the one with that ``name``, if given.
 
     A deletion may be in any log. A base is dated before its copy begins, and by another clock than its Leases, so a
@@ -86,7 +111,7 @@ def bases(store: Store, cluster: str, until: str, name: str = "", *, followed: b
     Raises StoreTrouble, and Refused if no snapshot is old enough.
     """
     now = datetime.now(UTC)
-    listed = catalogue.read(store, now)
+    listed = listed or catalogue.read(store, now)
     good = usable(store, listed, None, now, cluster)
     names, latest, disks = sorted(names_of(listed.items, good[0].cluster)), _time(until), missing_disks(store)
     every = []
@@ -115,24 +140,49 @@ def bases(store: Store, cluster: str, until: str, name: str = "", *, followed: b
     return tries
 
 
-def among_backups(store: Store, backups: Sequence[Backup], until: str, name: str = "") -> Iterator[Base]:
-    """Like :func:`bases`, for other tools' backups. Each is read only when its turn comes.
+def of_any_tool(
+    store: Store, cluster: str, until: str, name: str = "", *, needs_bundle: bool = False
+) -> Iterator[Base]:
+    """Like :func:`bases`, with other tools' backups. Beside runbook's own, one is taken only if it is the latest."""
+    now, shelf = datetime.now(UTC), Shelf.of(store)
+    listed = catalogue.read(store, now)
+    if not is_name(name) and (name or only_others_count(shelf, listed)):
+        named = tuple(one for one in shelf.backups if name in ("", one.entry.name))
+        return _among_backups(replace(shelf, backups=named), until, listed)
+    own = bases(store, cluster, until, name, listed=listed)
+    if until or name:
+        return iter(own)
+    (base,) = own
+    try:
+        end = segment.newest_header(store, base.segments)
+    except segment.LaterSegment:  # the restore from that log names the format
+        return iter(own)
+    good = usable(store, listed, None, now, cluster)
+    found = beside_own(shelf, good, base.copy_at(end) if end else None, needs_bundle=needs_bundle)
+    if found.chosen:
+        return iter([_of_another_tool(found.chosen, found)])
+    return iter([replace(base, warnings=(*base.warnings, *found.warnings()))])
 
-    Only the first one raises StoreTrouble: after it, the caller has a better reason to give.
-    """
-    rest = [one for one in backups if name in ("", one.entry.name)]
+
+def _among_backups(shelf: Shelf, until: str, listed: catalogue.Catalogue) -> Iterator[Base]:
+    """Each is read only when its turn comes. Only the first raises StoreTrouble: later, the caller knows better."""
+    revision = int(until) if until.isdecimal() else None
     for number in range(_BACKUPS):
         try:
-            intact, chosen = newest_good(store, rest, _time(until), int(until) if until.isdecimal() else None)
+            best, chosen = newest_good(shelf, _time(until), revision, listed)
         except StoreTrouble:
             if number:
                 return
             raise
-        entry, facts = intact.backup.entry, intact.opened.facts
-        at = rfc3339(int(intact.content.renewed or taken(entry).timestamp()))
-        described = Sidecar(entry.name, "", at, facts.sha256, facts.size, Stored(entry.size, ""), facts.revision)
-        yield Base(store, described, (), warnings=chosen.warnings())
-        rest = rest[rest.index(intact.backup) + 1 :]
+        yield _of_another_tool(best, chosen)
+        shelf = replace(shelf, backups=tuple(one for one in shelf.backups if one != best.backup))
+
+
+def _of_another_tool(best: Read, chosen: Choice) -> Base:
+    entry, facts = best.backup.entry, best.intact.facts
+    at = rfc3339(best.copy.last_write or int(best.backup.taken.timestamp()))
+    described = Sidecar(entry.name, "", at, facts.sha256, facts.size, Stored(entry.size, ""), facts.revision)
+    return Base(best.backup.store, described, (), warnings=chosen.warnings())
 
 
 def _latest_base(until: str, too_new: Sequence[Base]) -> datetime | None:
@@ -222,29 +272,21 @@ class StoredLog:
     def _load(self, index: int, entries: Entries) -> str:
         """Add the entries after ``index``. Return what is wrong with the first bad segment, or ""."""
         sidecar, keys = self.base.sidecar, sshsig.public_keys(self.signed_by)
-        previous, self.end, good = sidecar.sha256, int(sidecar.taken.timestamp()), 0
+        self.end, good = int(sidecar.taken.timestamp()), 0
         try:
-            for found in self._segments():
+            for found in self.base.read_segments():
                 if self.signed_by and not found.is_signed(keys):
                     raise Unsealable("is not signed by a key in signedBy")
                 data = list(found.entries(self.identities))
-                if (found.header.previous, found.header.last) != (previous, index + len(data)):
+                if found.header.last != index + len(data):
                     raise Unsealable("does not continue the log")
                 for number, one in enumerate(data, index + 1):
                     entries.add(records.Entry(number, 0, records.NORMAL, one))
-                previous, index, self.end, good = found.header.sha256, found.header.last, found.header.at, good + 1
+                index, self.end, good = found.header.last, found.header.at, good + 1
         except Unsealable as error:
             self.later = isinstance(error, segment.LaterSegment)
             return f"{self.base.store.url}/{segment_name(sidecar.name, good)} {error}"
         return ""
-
-    def _segments(self) -> Iterator[segment.Segment]:
-        """Read by number, not by the store's list, so that a gap shows."""
-        store = self.base.store
-        names = [segment_name(self.base.sidecar.name, number) for number in range(len(self.base.segments))]
-        for start in range(0, len(names), AT_ONCE):
-            reads = [beside(partial(segment.read, store, name)) for name in names[start : start + AT_ONCE]]
-            yield from (read.result() for read in reads)
 
     def _note(self, account: RecoveryReport, fault: str, until: str) -> None:
         name, end = self.base.sidecar.name, rfc3339(self.end)

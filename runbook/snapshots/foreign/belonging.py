@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 
 from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
@@ -13,7 +14,36 @@ from runbook.base.text import listed, printable
 from runbook.model.plan import Node
 from runbook.snapshots.format.content import Content
 
+_OTHER_UID = "its namespace kube-system has another UID"
 UNPROVEN = "neither a UID nor a CA could be compared, and other clusters may have members of the same names"
+
+
+@dataclass(frozen=True)
+class Wanted:
+    """What the hosts show of their cluster; see :func:`objection`. ``by_kubeadm``: it has had kubeadm's ConfigMap."""
+
+    members: Sequence[Node] = ()
+    cas: Sequence[str] = ()
+    uids: Collection[str] = ()
+    by_kubeadm: bool = False
+    fingerprints: Mapping[str, str] = field(default_factory=dict)
+    """Of the CAs, as a sidecar names them."""
+
+    def objection(self, content: Content) -> str:
+        """Return why a snapshot is of another cluster, or ""."""
+        return objection(content, self.members, self.cas, self.uids)
+
+    def is_certain(self, content: Content) -> bool:
+        """Return True if that rests on more than the members' names."""
+        return is_certain(content, self.cas, self.uids)
+
+    def other_uid(self, uid: str) -> str:
+        """Like :meth:`objection`, for data of which only the UID is known."""
+        return f"it is of another cluster: {_OTHER_UID}" if uid and self.uids and uid not in self.uids else ""
+
+    def has_other_ca(self, fingerprints: Mapping[str, str]) -> bool:
+        """Return True if a sidecar names another certificate, which may also be a renewed one."""
+        return any(fingerprints.get(file, own) != own for file, own in self.fingerprints.items())
 
 
 def is_certain(content: Content, cas: Iterable[str], uids: Collection[str]) -> bool:
@@ -27,7 +57,7 @@ def objection(content: Content, members: Iterable[Node], cas: Iterable[str], uid
     ``cas`` are the hosts' ca.crt in PEM. ``uids`` are those of kube-system in the hosts' data, unless that is empty.
     """
     if content.identity.uid and uids:
-        is_same, differs = content.identity.uid in uids, "its namespace kube-system has another UID"
+        is_same, differs = content.identity.uid in uids, _OTHER_UID
     elif (ours := _keys(cas)) and (theirs := _keys(content.authorities)):
         is_same, differs = bool(ours & theirs), "it does not know the hosts' CA"
     else:

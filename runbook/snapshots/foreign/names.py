@@ -10,6 +10,7 @@ from datetime import UTC, datetime
 
 from runbook.snapshots.stores.base import Entry
 
+_PAGE, _CHECKSUM = 4096, 32
 _DATE = re.compile(
     r"(?<!\d)(20\d\d)(?=([-_.]?)\d\d\2\d|/|[-_.]?\d\d/)[-_./]?(\d\d)[-_./]?(\d\d)"
     r"(?:[-_.Tt /]{0,2}(\d\d)(?:[-_.:h]?(\d\d)(?:[-_.:m]?(\d\d)(?:\d{3})*)?)?)?(?!\d)"
@@ -27,6 +28,10 @@ _IN_WORDS = (
     rf"(?<!\d)(?P<year>20\d\d){_MONTH}(?P<day>\d\d?)(?!\d)",
     rf"(?<!\d)(?P<day>\d\d?){_MONTH}(?P<year>20\d\d)(?!\d)",
     rf"{_MONTH}(?P<day>\d\d?)[-_. ]?(?P<year>20\d\d)(?!\d)",
+)
+_VARYING = re.compile(
+    rf"(?<![a-z\d])[a-f\d]{{4,}}(?![a-z\d])|\d+|(?<![a-z])({'|'.join(_MONTHS)}|mon|tue|wed|thu|fri|sat|sun|[ap]m)(?![a-z])",
+    re.IGNORECASE,
 )
 _SECONDS = re.compile(r"(?<![0-9a-f])(1[5-9]\d{8}|2[01]\d{8})(?:\d{3})?(?![0-9a-f])")
 _OTHER = re.compile(
@@ -53,6 +58,12 @@ def promises_snapshot(name: str) -> bool:
 def suggests_cluster(path: str) -> bool:
     """Return True if a file that nobody has pointed to is worth reading."""
     return may_be_backup(path) and bool(_OF_A_CLUSTER.search(path))
+
+
+def is_likely(entry: Entry) -> bool:
+    """Return True if a file's path suggests a backup of etcd, or if it has a snapshot's size: pages and a checksum."""
+    has_the_size = entry.size > 4 * _PAGE and entry.size % _PAGE == _CHECKSUM
+    return suggests_cluster(f"/{entry.name}") or (has_the_size and may_be_backup(entry.name))
 
 
 def date_in(name: str, day_first: bool | None = None) -> tuple[datetime, bool] | None:
@@ -91,13 +102,14 @@ def _year_first(date: re.Match[str], day_first: bool | None) -> str:
     return date.expand(r" \g<year>-\g<second>-\g<first>" if day_first else r" \g<year>-\g<first>-\g<second>")
 
 
-def _shape(name: str) -> str:
-    return re.sub(r"\d+", "0", name)
+def shape(name: str) -> str:
+    """Return what the names from one script have in common: all but their dates, numbers and random parts."""
+    return _VARYING.sub("0", name)
 
 
 def are_alike(name: str, other: str) -> bool:
-    """Return True if two names differ only in their numbers, as those from one script do."""
-    return _shape(name) == _shape(other)
+    """Return True if two names may be from one script."""
+    return shape(name) == shape(other)
 
 
 def has_date(name: str) -> bool:
@@ -118,6 +130,6 @@ def order_among(entries: Iterable[Entry]) -> Callable[[Entry], tuple[datetime, d
     """Return the key that sorts older backups first. 25-04-2026 tells how to read 03-04-2026 in a name like it."""
     seen: dict[str, set[bool | None]] = {}
     for entry in entries:
-        seen.setdefault(_shape(entry.name), set()).update(map(_is_day_first, _YEAR_LAST.finditer(entry.name)))
-    day_first = {shape: True in ways for shape, ways in seen.items() if len(ways - {None}) == 1}
-    return lambda one: (taken(one, day_first.get(_shape(one.name))), one.at, one.name)
+        seen.setdefault(shape(entry.name), set()).update(map(_is_day_first, _YEAR_LAST.finditer(entry.name)))
+    day_first = {form: True in ways for form, ways in seen.items() if len(ways - {None}) == 1}
+    return lambda one: (taken(one, day_first.get(shape(one.name))), one.at, one.name)

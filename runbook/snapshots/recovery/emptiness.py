@@ -55,8 +55,9 @@ def is_proven(one: Candidate, candidates: Sequence[Candidate], snapshot: Marks) 
     uids, reach = {marks.uid for marks in own if marks.uid}, max(peer.reach for peer in peers)
     others = [c for c in candidates if c not in peers and not (c.marks and c.marks.uid in uids)]
     behind_snapshot = snapshot.uid not in uids and snapshot.revision > reach
+    is_another = behind_snapshot or bool(one.setup is BY_KUBEADM and uids and snapshot.uid and snapshot.uid not in uids)
     if in_use:  # only data that has the setup shows that this cluster should have it too
-        return any(other.is_set_up for other in others) or (behind_snapshot and snapshot.set_up)
+        return any(other.is_set_up for other in others) or (is_another and snapshot.set_up)
     return behind_snapshot or any(other.database.revision > reach for other in others)
 
 

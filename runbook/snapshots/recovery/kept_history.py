@@ -13,13 +13,12 @@ from dataclasses import dataclass
 from typing import IO
 
 from runbook.base.errors import Refused
-from runbook.base.shell import load
-from runbook.cluster.commands import script
 from runbook.model.object_name import ObjectName
 from runbook.model.plan import Recovery
 from runbook.model.recovery_url import deleted_object
 from runbook.model.step import Target
 from runbook.snapshots import scratch
+from runbook.snapshots.copies import search
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.object_names import matches
 from runbook.snapshots.format.position import position_of
@@ -33,7 +32,6 @@ from runbook.snapshots.wal.entries import Entries
 from runbook.snapshots.wal.remote_database import remote_database
 from runbook.snapshots.wal.remote_reader import Unreadable
 
-FIND = load(__file__, "kept_history", "recovery.KEPT_HISTORY")
 _FORGOTTEN = (*COMPACTED, "wal-of-other-cluster", "wal-gap")
 Build = Callable[[Sequence[HostDisk]], RecoveryReport]
 """Writes the snapshot from these disks. Raises Refused."""
@@ -97,7 +95,7 @@ def _from_kept(
     if (account := _from_database(databases, disks, how, out)) or _shows(disks, name):
         return account
     for directory in dict.fromkeys(posixpath.basename(one.path) for one in kept if not one.is_database):
-        with _old_disks(nodes, directory) as old:
+        with _old_disks(nodes, directory, kept) as old:
             try:
                 account = build(old)
             except Refused:
@@ -143,22 +141,20 @@ def _find(nodes: Sequence[Target], disks: Sequence[HostDisk]) -> list[_Kept]:
     """Return what the hosts have, the newest first."""
     found = []
     for n, disk in zip(nodes, disks, strict=True):
-        paths = n.node.paths
-        asked = script(FIND, paths.workspace, paths.data_dir, timeout=n.plan.timeouts.command, changes=False)
-        for line in () if disk.silent else disk.ask(asked).out.splitlines():
-            time, _, path = line.partition(" ")
-            if time.isdecimal() and path.startswith("/") and path.isprintable():
-                found.append(_Kept(disk, path, int(time)))
+        if not disk.silent:
+            hits = search.Listing.of(disk.ask(search.question("of_runs", n.node.paths))).hits
+            found += [_Kept(disk, one.path, one.at) for one in hits if not one.path.endswith("/snapshot.db")]
     return sorted(found, key=lambda kept: -kept.time)
 
 
 @contextlib.contextmanager
-def _old_disks(nodes: Sequence[Target], directory: str) -> Iterator[list[HostDisk]]:
+def _old_disks(nodes: Sequence[Target], directory: str, kept: Sequence[_Kept]) -> Iterator[list[HostDisk]]:
     with contextlib.ExitStack() as held:
-        disks = []
+        disks, paths = [], {one.disk.name: one.path for one in kept if posixpath.basename(one.path) == directory}
         for n in nodes:
             data, wal = n.node.paths.data_dir, n.node.paths.wal_dir
-            disk = HostDisk(n, member_dir=f"{data}/{directory}/member", wal_dir=f"{wal}/{directory}" if wal else "")
+            old = paths.get(n.name, f"{data}/{directory}")
+            disk = HostDisk(n, member_dir=f"{old}/member", wal_dir=f"{wal}/{directory}" if wal else "")
             disks.append(held.enter_context(contextlib.closing(disk)))
         in_parallel(disks, Disk.read_position)
         yield disks

@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterator
 from typing import IO, NamedTuple
 
 from runbook.base.errors import Refused
-from runbook.cluster.identity import KUBE_SYSTEM, Marks, Setup, is_workload
+from runbook.cluster.identity import HASHED, KUBE_SYSTEM, Marks, Setup, is_workload
 from runbook.snapshots.format.bolt import Database
 from runbook.snapshots.format.identity_keys import identity_of
 from runbook.snapshots.format.protobuf import varint
@@ -182,7 +182,7 @@ class Keyspace:
         namespace = self._get(key)
         uid = identity_of({key: namespace.value}).uid
         if namespace.value.startswith(ENCRYPTED) and namespace.version == 1:
-            uid = f"encrypted-{hashlib.sha256(namespace.value).hexdigest()[:16]}"
+            uid = f"{HASHED}{hashlib.sha256(namespace.value).hexdigest()[:16]}"
         set_up, workloads = any(map(setup.is_shown_by, self._live)), any(map(is_workload, self._live))
         return Marks(uid, set_up, workloads, self.revision)
 

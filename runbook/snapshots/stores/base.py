@@ -19,6 +19,10 @@ from runbook.model.snapshot_url import about
 
 NO_DIRECTORY = "no-directory"
 """The reason of a StoreTrouble if the store's directory does not exist."""
+DEPTH = 8
+"""How many folders deep a search goes."""
+MOST_LISTED = 100_000
+"""After so many files, a search enters no further folder."""
 NUMBERED = re.compile(r"\d\d")
 """In the name of a folder that may be a date, or a part of one."""
 
@@ -78,6 +82,8 @@ class Store(ABC):
     """Used together with the URL to reach an object store."""
     machine = ""
     """Where the store's directory is, as a message names it; "" for an object store."""
+    unlisted: tuple[str, ...] = ()
+    """The folders that the last :meth:`tree` has left out: too deep, too many, or not readable."""
     at_once: ClassVar[int] = 1
     """How many small files may be read in parallel."""
 
@@ -93,7 +99,7 @@ class Store(ABC):
         """Return all files, including those of other tools."""
 
     def tree(self) -> list[Entry]:
-        """Like :meth:`entries`, with the files in folders that may be dated. :meth:`read` takes their paths."""
+        """Like :meth:`entries`, with the files in its folders. :meth:`read` takes their paths."""
         return self.entries()
 
     def folders(self) -> list[str]:

@@ -21,6 +21,8 @@ from urllib.parse import quote
 from runbook.cluster import mounts
 from runbook.model.plan import Paths
 from runbook.snapshots.stores.base import (
+    DEPTH,
+    MOST_LISTED,
     NO_DIRECTORY,
     NUMBERED,
     AlreadyThere,
@@ -74,16 +76,18 @@ class Files(Store):
         return sorted(found, key=lambda e: e.name)
 
     def tree(self) -> list[Entry]:
-        """See :class:`Store`. A folder that cannot be listed is an error, because it may have the newest backup."""
-        return [replace(one, name=f"{prefix}{one.name}") for prefix, folder in self._walk() for one in folder.entries()]
+        """See :class:`Store`. A dated folder that cannot be listed is an error: it may have the newest backup."""
+        return [replace(one, name=f"{prefix}{one.name}") for prefix, files in self._walk().items() for one in files]
 
     def unfollowed_links(self) -> list[str]:
         """See :class:`Store`. No link is followed, but one to a file or folder that is searched hides nothing."""
-        folders, root = dict(self._walk()), Path(os.path.realpath(self.path))
-        searched = {root / name for name in (*folders, *(entry.name for entry in self.tree()))}
+        folders, root = self._walk(), Path(os.path.realpath(self.path))
+        searched = {
+            root / name for name in (*folders, *(prefix + one.name for prefix in folders for one in folders[prefix]))
+        }
         found = []
-        for prefix, folder in folders.items():
-            with folder._translated("list"), os.scandir(folder.path) as every:
+        for prefix in folders:
+            with self._translated("list"), os.scandir(self.path / prefix) as every:
                 links = [one for one in every if one.is_symlink()]
             found += [f"{prefix}{one.name}" for one in links if Path(os.path.realpath(one)) not in searched]
         return found
@@ -96,12 +100,25 @@ class Files(Store):
             usual.add(Path(Paths().data_dir).stat().st_uid)
         return "" if owner in usual or str(owner) == os.environ.get("SUDO_UID") else str(owner)
 
-    def _walk(self, prefix: str = "", depth: int = 3) -> Iterator[tuple[str, Files]]:
-        """Yield this directory and the folders below it that may be dated, each after the prefix of its files."""
-        yield prefix, self
-        for name in self.folders() if depth else ():
-            if NUMBERED.search(name):
-                yield from Files(self.path / name)._walk(f"{prefix}{name}/", depth - 1)
+    def _walk(self) -> dict[str, list[Entry]]:
+        """Return the files of this directory and of its folders, each after their prefix."""
+        found, unlisted, count = {}, [], 0
+        waiting = [""]
+        for prefix in waiting:
+            folder = Files(self.path / prefix) if prefix else self
+            if prefix.count("/") >= DEPTH or count > MOST_LISTED:
+                unlisted.append(prefix)
+                continue
+            try:
+                found[prefix] = folder.entries()
+                waiting += [f"{prefix}{name}/" for name in sorted(folder.folders()) if not name.startswith(".")]
+            except StoreTrouble:
+                if all(map(NUMBERED.search, prefix.split("/")[:-1])):
+                    raise
+                unlisted.append(prefix)
+            count += 1 + len(found.get(prefix, ()))
+        self.unlisted = tuple(prefix.removesuffix("/") for prefix in unlisted)
+        return found
 
     def folders(self) -> list[str]:
         """See :class:`Store`."""

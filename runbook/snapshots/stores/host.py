@@ -29,7 +29,7 @@ from runbook.model.plan import Plan
 from runbook.model.step import Command, Result
 from runbook.snapshots import scripts
 from runbook.snapshots.copying import host_files
-from runbook.snapshots.stores.base import NO_DIRECTORY, AlreadyThere, Entry, NotThere, Store, StoreTrouble, below
+from runbook.snapshots.stores.base import DEPTH, NO_DIRECTORY, AlreadyThere, Entry, NotThere, Store, StoreTrouble, below
 
 SECONDS = 60.0
 """Timeout for a command, including the one that gives a file its name."""
@@ -80,7 +80,10 @@ class HostFiles(Store):
 
     def tree(self) -> list[Entry]:
         """See :class:`Store`. Links are followed."""
-        return self._listed(TREE)
+        found = self._listed(TREE, str(DEPTH))
+        folders = [one.name for one in found if one.name.endswith("/")]
+        self.unlisted = tuple(name.removesuffix("/") for name in folders if name.count("/") >= DEPTH)
+        return [one for one in found if not one.name.endswith("/")]
 
     def folders(self) -> list[str]:
         """See :class:`Store`. A link to a folder elsewhere counts as one."""
@@ -88,7 +91,7 @@ class HostFiles(Store):
 
     def unfollowed_links(self) -> list[str]:
         """See :class:`Store`. These are the broken ones, such as those to a disk that is not mounted."""
-        return self._ask("list", BROKEN_LINKS).out.splitlines()
+        return self._ask("list", BROKEN_LINKS, str(DEPTH)).out.splitlines()
 
     def strange_owner(self, name: str) -> str:
         """See :class:`Store`."""
@@ -109,8 +112,8 @@ class HostFiles(Store):
     def _named_disks(self, script: str) -> tuple[mounts.Mount, ...]:
         return mounts.unmounted(self._one(script, seconds=mounts.SECONDS))
 
-    def _listed(self, script: str) -> list[Entry]:
-        result = self._ask("list", script)
+    def _listed(self, script: str, *words: str) -> list[Entry]:
+        result = self._ask("list", script, *words)
         found = []
         for line in result.out.splitlines():
             size, at, name = [*line.split(" ", 2), "", ""][:3]

@@ -7,6 +7,7 @@ unfinished upload is aborted and never visible. Measurements are in docs/dev/fig
 from __future__ import annotations
 
 import contextlib
+import itertools
 import time
 from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, TypeVar
@@ -19,7 +20,7 @@ from obstore.store import ObjectStore
 from runbook.base.background import Beside, Feed, ahead
 from runbook.base.waits import WAITS
 from runbook.model.backup_plan import StoreLocation
-from runbook.snapshots.stores.base import NUMBERED, AlreadyThere, Entry, NotThere, Store, StoreTrouble, below
+from runbook.snapshots.stores.base import MOST_LISTED, AlreadyThere, Entry, NotThere, Store, StoreTrouble, below
 from runbook.snapshots.stores.bucket import Bucket
 from runbook.snapshots.stores.bucket_errors import is_missing, is_taken, trouble
 from runbook.snapshots.stores.stall_warning import Silence, Tell, nobody
@@ -109,11 +110,15 @@ class Objects(Store):
     def tree(self) -> list[Entry]:
         """See :class:`Store`. One listing of everything is quicker than one for each folder."""
         top = self._call("list", "", self._quick, obstore.list_with_delimiter)
-        found = top["objects"]
-        if any(NUMBERED.search(folder) for folder in top["common_prefixes"]):
-            found = self._call("list", "", self._store, lambda store: obstore.list(store).collect())
+        found, self.unlisted = list(top["objects"]), ()
+        if top["common_prefixes"]:
+            deeper = self._call("list", "", self._store, _in_folders)
+            if len(deeper) == MOST_LISTED:  # a store lists in the order of the names
+                last = deeper[-1]["path"].partition("/")[0]
+                self.unlisted = tuple(folder for folder in top["common_prefixes"] if f"{folder}/" >= f"{last}/")
+            found += deeper
         folders = {o["path"].rpartition("/")[0] for o in found} | {"", *top["common_prefixes"]}
-        own = (o for o in found if o["path"] not in folders and all(map(NUMBERED.search, o["path"].split("/")[:-1])))
+        own = (o for o in found if o["path"] not in folders)
         return [Entry(o["path"], o["size"], o["last_modified"]) for o in own]
 
     def folders(self) -> list[str]:
@@ -368,3 +373,8 @@ def _bare(tag: str) -> str:
 def _checked(name: str) -> None:
     if "/" in name or name in ("", ".", ".."):
         raise ValueError(f"{name!r} is not a valid file name in a store")
+
+
+def _in_folders(store: ObjectStore) -> list[obstore.ObjectMeta]:
+    every = itertools.chain.from_iterable(obstore.list(store, chunk_size=1000))
+    return list(itertools.islice((one for one in every if "/" in one["path"]), MOST_LISTED))

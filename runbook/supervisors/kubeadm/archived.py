@@ -22,7 +22,8 @@ from runbook.model.plan import Paths
 from runbook.model.services import API_SERVER, ETCD
 from runbook.planfile.locations import host_path
 from runbook.snapshots.bundles import NoBundle
-from runbook.snapshots.foreign import choice, names
+from runbook.snapshots.copies.in_store import Shelf
+from runbook.snapshots.foreign import names
 from runbook.snapshots.foreign.unpacking import small_files
 from runbook.snapshots.objects import encryption
 from runbook.snapshots.objects.index import Index, Wanted
@@ -65,7 +66,7 @@ def _archives(
     store: Store, found: Found, own: Sequence[File], faults: list[str]
 ) -> Iterator[tuple[str, Sequence[File]]]:
     yield found.name, own
-    others = [entry for entry in choice.in_reach(store) if entry.name != found.name and names.may_be_backup(entry.name)]
+    others = [one.entry for one in Shelf.of(store).near(found.name) if one.entry.name != found.name]
     others.sort(key=lambda one: (names.promises_snapshot(one.name), abs(names.taken(one) - (found.taken or one.at))))
     for entry in others[:_ARCHIVES]:
         try:

@@ -11,6 +11,7 @@ from runbook.cluster.identity import BY_KUBEADM, Setup
 from runbook.cluster.member_database import Written
 from runbook.model.plan import Node
 from runbook.snapshots.recovery.account import PassedOver
+from runbook.survey.facts.copies import FoundCopy, Searched
 from runbook.survey.facts.gaps import NotChecked
 from runbook.survey.facts.snapshot import Source
 
@@ -313,6 +314,25 @@ class Cluster:
     """What a restore of the ``survivor`` may leave behind on other disks."""
     failed_logins: tuple[tuple[str, Advice], ...] = ()
     """Those of the ``silent_hosts`` that did not let triage in, each with the reason."""
+    copies: tuple[FoundCopy, ...] = ()
+    """All copies of the data, the best first, if a restore is in question."""
+    searched: tuple[Searched, ...] = ()
+
+    def copy_of(self, source: str) -> FoundCopy | None:
+        """Return the copy that a plan with this source restores."""
+        return next(
+            (
+                one
+                for one in self.copies
+                if source in (one.source, f"{one.source}?force=true", f"{one.source}&force=true")
+            ),
+            None,
+        )
+
+    def newer_than(self, source: str) -> list[FoundCopy]:
+        """Return the usable copies with writes that this source may lack."""
+        own = self.copy_of(source)
+        return [one for one in self.copies if own and one.source in own.lacks]
 
     def failed_login(self, m: Member) -> Advice | None:
         """Return why the login to a member's host has failed; None if it has not, or if the host is down."""

@@ -20,6 +20,8 @@ class StoreState:
     failed: str = ""
     """Its last backup and the fault of it, if that is known to be unusable."""
     listed: datetime = field(default_factory=lambda: datetime.now(UTC), compare=False)
+    option: str = field(default="latest", compare=False)
+    """What the user wants of it, as after the question mark of its URL."""
 
 
 @dataclass(frozen=True)

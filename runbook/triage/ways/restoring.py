@@ -7,10 +7,12 @@ from abc import abstractmethod
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from runbook.base.text import listed, size
+from runbook.base.text import listed, size, some
 from runbook.guidance import measured_outage
+from runbook.model.plan import NewerCopy
 from runbook.model.repairs import PrepareRestore
 from runbook.snapshots.copying import progress
+from runbook.snapshots.recovery.moment import rfc3339
 from runbook.supervisors.systemd.unit import hold_of
 from runbook.survey.cause import TO_GET_NEW_DATA, TO_RUN_API, Cure, Problem
 from runbook.survey.facts.etcd import Cluster, Data, Member, names
@@ -58,6 +60,8 @@ class Restore(WayOut):
         others = (c.other_source or c).passed_over
         if others.names and self.id in (Cure.SURVIVOR, Cure.POINT):  # the others lose all writes after their source
             loses, losses = f"{loses}; {others.loses}", (*losses, Loss("passed-over", others.names))
+        if newer := c.newer_than(source):
+            loses += f"; also the newer writes in {some([one.source for one in newer], 2)}"
         if apart := [m for m in c.members if m.has_own_cluster]:
             loses += f"; what was written to the separate cluster on {names(apart)} is lost"
         way = self.opened(rank, why, outage=RESTORE_OUTAGE, loses=loses, why_not=why_not)
@@ -102,7 +106,11 @@ def with_option(url: str, option: str) -> str:
 
 def source_of(c: Cluster, way: Way) -> Source:
     """Return what is known of a way's source."""
-    return next((one for one in (c.snapshot, c.kept) if one and one.url == way.source), Source(way.source))
+    copy = c.copy_of(way.source)
+    known = (c.snapshot, c.kept, copy.snapshot if copy else None)
+    found = next((one for one in known if one and one.url == way.source), Source(way.source))
+    newer = (NewerCopy(one.source, one.revision, rfc3339(one.last_write)) for one in c.newer_than(way.source))
+    return replace(found, newer_copies=tuple(newer))
 
 
 def hosts_of(s: Situation) -> list[Member]:

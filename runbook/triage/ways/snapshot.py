@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from runbook.snapshots.recovery.moment import rfc3339
 from runbook.survey.cause import Cure
-from runbook.survey.facts.etcd import Data, names
+from runbook.survey.facts.etcd import Cluster, Data, names
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way
 from runbook.triage.ways.restoring import Restore, after
@@ -34,9 +35,11 @@ class FromSnapshot(Restore):
         later = "it is the last resort"
         if unread := [m for m in c.members if m.data is Data.UNKNOWN]:
             later = f"the data of {names(unread)} was not verified, and may be newer than any snapshot"
-        is_newer = c.other_source and c.other_source.revision < (c.replay.revision if c.replay else taken)
+        is_newer = _is_newer_than_the_disks(c)
+        if is_newer:
+            remarks.append("it has later writes than any usable disk")
         rank = Rank.BEST_RESTORE if is_newer else Rank.RESTORE
-        if c.viable or unread:
+        if c.viable or (unread and not (is_newer and c.survivor)):
             rank = Rank.BEST_OFFER if is_newer else Rank.OFFER
         elif is_all_that_is_left(s):
             rank, later = Rank.OFFER, "no snapshot is known"
@@ -44,9 +47,19 @@ class FromSnapshot(Restore):
             way = self.restoring(c, rank, f"{why}; {c.replay.what}", c.replay.url, c.replay.loses, (), later)
             return replace(way, remark="; ".join((*remarks, c.replay.what)))
         loses = "every change since the snapshot"
+        if (copy := c.copy_of(c.snapshot.url)) and copy.last_write:
+            loses += f", whose last write was at {rfc3339(copy.last_write)}"
         newest = max((m.revision for m in c.members if m.data is Data.INTACT), default=0)
         newest = max(newest, c.other_source.revision if c.other_source else 0)
-        if newest >= taken > 0:
+        if newest >= taken > 0 and not c.copies:
             loses += f": it has revision {taken}, and the members have {newest}"
         way = self.restoring(c, rank, why, c.snapshot.url, loses, after(taken), later)
         return replace(way, remark="; ".join(remarks))
+
+
+def _is_newer_than_the_disks(c: Cluster) -> bool:
+    """The saved facts of an older release have no ranking, but only revisions."""
+    own = c.replay or c.snapshot
+    if copy := c.copy_of(own.url):
+        return copy.chosen and bool(c.survivor or c.other_source)
+    return bool(c.other_source and c.other_source.revision < (own.revision or 0))

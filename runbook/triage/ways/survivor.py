@@ -66,6 +66,8 @@ def with_last_writes(way: Way, sources: Sequence[Member]) -> Way:
 
 
 def _loss(c: Cluster) -> tuple[str, tuple[Loss, ...]]:
+    if c.newer_than(c.survivor):
+        return "writes that the members' disks lack", ()
     ran = [m for m in c.voting if m.started]
     if c.complete and c.passed_over.names:
         return "no write that a majority has acknowledged", ()

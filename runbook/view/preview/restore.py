@@ -20,7 +20,7 @@ from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
 from runbook.snapshots import changes, newer_copies
 from runbook.snapshots.changes import EFFECTS, VERBS
-from runbook.snapshots.foreign.choice import UNSEARCHED
+from runbook.snapshots.copies.in_store import UNSEARCHED
 from runbook.view.preview.stakes import NONE_KNOWN, Row, Stakes, cluster, labelled, newer_data
 
 LABEL = 17

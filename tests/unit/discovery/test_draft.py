@@ -529,7 +529,7 @@ def test_a_name_that_no_run_can_have() -> None:
 
 
 def test_snapshots_on_hosts_are_named_where_none_was_given() -> None:
-    machines = cluster(m2={"backups": "1775743200 12582912 /opt/backup/etcd 1.db\nrubbish\n"})
+    machines = cluster(m2={"backups": "file 1775743200 12582912 /opt/backup/etcd 1.db\nrubbish\n"})
     assert "# seen: host://m2/opt/backup/etcd 1.db, 12 MiB, 2026-04-09 14:00 UTC" in written(machines)[0]
     assert "seen: host" not in written(machines, SNAPSHOT)[0]
 

@@ -269,7 +269,7 @@ def test_a_dead_host_may_be_left_out(desk: Desk) -> None:
 
 
 def test_without_a_snapshot_the_placeholder_is_valid_and_told(desk: Desk) -> None:
-    desk.machines[1].backups = "1775743200 12582912 /opt/backup/etcd.db\n"
+    desk.machines[1].backups = "file 1775743200 12582912 /opt/backup/etcd.db\n"
     done = desk.init(*ALL, "-o", "plan.yaml")
     assert "host://m2/opt/backup/etcd.db" in done.stderr
     assert CliRunner().invoke(cli, ["validate", "plan.yaml"]).exit_code == 0
@@ -303,7 +303,7 @@ def test_a_snapshot_on_a_host_by_its_member_or_its_address(desk: Desk, node: str
 def test_a_snapshot_that_is_not_on_that_host(desk: Desk, stat: str, folder: str) -> None:
     """No plan is written for it: the restore would only say the same, later."""
     desk.machines[0].lies = {"/nosuch/x.db": stat}
-    desk.machines[1].backups = "1775743200 12582912 /opt/backup/etcd.db\n"
+    desk.machines[1].backups = "file 1775743200 12582912 /opt/backup/etcd.db\n"
     done = desk.init(*ALL, "--snapshot", "host://m1/nosuch/x.db", "-o", "plan.yaml", code=2)
     assert "--snapshot host://m1/nosuch/x.db: " in done.stderr
     golden(done.stderr)

@@ -12,12 +12,14 @@ import pytest
 
 from runbook.cluster import distributions, member_database, mounts, tools
 from runbook.discovery import questions
-from runbook.discovery.questions import Backup, HostFiles, Stat
+from runbook.discovery.questions import HostFiles, Stat
 from runbook.hosts.commands import script
 from runbook.model.step import Result
+from runbook.snapshots.copies.search import SEARCH, Hit, Listing
 from runbook.supervisors.static_pods import manifest_files
 from tests.support.golden import golden
 from tests.support.healthy_cluster import DB, NODES, four
+from tests.support.local_copies import arguments
 
 ETCD = four(NODES[0])["etcd.yaml"] or ""
 
@@ -189,10 +191,8 @@ def test_the_newest_snapshots(tmp_path: Path) -> None:
         subprocess.run(["touch", "-d", f"@{1000 + number}", file], check=True)
     for name in ("dpkg.status.1.gz", "etcd 4.db.sha256", "backup.log"):
         (tmp_path / name).touch()
-    found = list(
-        questions.backups(sh(tmp_path, questions.BACKUPS, "/no/data", "0", f"{tmp_path}", "/no/such/directory"))
-    )
-    assert found == [Backup(f"{tmp_path}/etcd {n}.db", 20_000, 1000 + n) for n in (4, 3, 2, 1, 0)]
+    found = Listing.of(sh(tmp_path, SEARCH, *arguments("backups", places=[tmp_path, "/no/such/directory"]))).backups()
+    assert found == [Hit(f"{tmp_path}/etcd {n}.db", 20_000, 1000 + n) for n in (4, 3, 2, 1, 0)]
 
 
 def test_the_search_for_snapshots_names_links_that_lead_to_nothing(tmp_path: Path) -> None:
@@ -204,12 +204,12 @@ def test_the_search_for_snapshots_names_links_that_lead_to_nothing(tmp_path: Pat
     (tmp_path / "mount point").mkdir()
     (tmp_path / "backup/weekly").symlink_to(tmp_path / "mount point")
     (tmp_path / "backup/latest").symlink_to("2026-04-09")
-    for number in range(2001):
+    for number in range(50):
         (tmp_path / f"backup/etcd-{number}.db").touch()
-    found = sh(tmp_path, questions.BACKUPS, "/no/data", "0", f"{tmp_path}/backup", f"{tmp_path}/backups")
+    found = sh(tmp_path, SEARCH, *arguments("backups", places=[f"{tmp_path}/backup*"], most=40))
     found = Result(found.code, found.out.replace(f"{tmp_path}/", "/"))
-    assert questions.broken_links(found) == sorted(f"/{name}" for name in (*hiding, "backup/weekly"))
-    assert len(questions.backups(found)) == 2000
+    assert Listing.of(found).broken_links == sorted(f"/{name}" for name in (*hiding, "backup/weekly"))
+    assert [one.path for one in Listing.of(found).every("more")] == ["/backup"]
 
 
 @pytest.mark.parametrize(
@@ -240,7 +240,7 @@ def missing_disks(host: Path, fstab: str, mounted: str, directory: str) -> list[
     (host / "proc/self").mkdir(exist_ok=True)
     (host / "proc/self/mountinfo").write_text(f"1 1 8:1 / {mounted} source rw\n")
     (host / "etc/fstab").write_text(fstab)
-    found = sh(host, questions.BACKUPS.replace("root=''", f"root='{host}'"), "/no/data", "0", directory)
+    found = sh(host, SEARCH.replace("root=''", f"root='{host}'"), *arguments("backups", places=[directory]))
     assert found.ok
     return [mount.point for mount in mounts.unmounted(found)]
 
@@ -261,7 +261,7 @@ def test_a_mounted_disk_of_the_same_name_is_not_touched(host: Path) -> None:
 def test_the_search_for_snapshots_fails_without_awk(host: Path) -> None:
     (host / "sbin/awk").write_text("#!/bin/sh\nexit 127\n")
     (host / "sbin/awk").chmod(0o755)
-    assert not sh(host, questions.BACKUPS, "/no/data", "0", f"{host}/backup").ok
+    assert not sh(host, SEARCH, *arguments("backups", places=[f"{host}/backup"])).ok
 
 
 def test_a_database_names_its_members(tmp_path: Path) -> None:

@@ -6,22 +6,18 @@ import subprocess
 
 import pytest
 
-from runbook.cluster import writers
-from runbook.discovery import questions
-from runbook.discovery.missed_backups import missed_backups
-from runbook.discovery.observations import HostSurvey, third
+from runbook.discovery.observations import HostSurvey, missed_backups, third
 from runbook.hosts.remote_script import CLEAN
-from runbook.model.step import Result, RunInputs, Target
-from runbook.snapshots.foreign import choice
+from runbook.model.step import Result
+from runbook.snapshots.copies.in_store import Shelf
+from runbook.snapshots.copies.search import SEARCH, Listing
 from runbook.snapshots.opening import held_copy
 from runbook.snapshots.selection import newest_good
 from runbook.snapshots.stores.files import Files
 from runbook.snapshots.stores.host import STRANGE_OWNER
-from runbook.survey.facts.snapshot import Source
-from runbook.triage import other_data
 from tests.fake.sessions import plan
+from tests.support.local_copies import arguments
 from tests.unit.snapshots.test_foreign import GOOD
-from tests.unit.triage.sketches import cluster
 
 LOGIN, ETCD, CONFIGURED, OTHER = range(54321, 54325)
 FILE = "backup/app/etcd.db"
@@ -43,7 +39,7 @@ def ask(script, *words):
 
 
 def search(root):
-    return ask(questions.BACKUPS, root / "etcd", str(CONFIGURED), root / "backup")
+    return ask(SEARCH, *arguments("backups", root / "etcd", [root / "backup"], user=CONFIGURED, most=1000))
 
 
 @pytest.mark.parametrize(
@@ -72,16 +68,16 @@ def test_the_file_its_folders_and_its_links_count(tmp_path, monkeypatch, change,
     prepare(tmp_path, change)
     monkeypatch.setattr(HostSurvey, "name", "m1")
     seen = third(HostSurvey(plan().nodes[0]), {"backups": search(tmp_path)})
-    assert [one.path for one in seen.backups] == ([] if blamed else [f"{tmp_path}/{FILE}"])
+    assert [one.path for one in seen.files.backups()] == ([] if blamed else [f"{tmp_path}/{FILE}"])
     if blamed:
-        assert f"{blamed} " in seen.exposed_backups[0].exposed
-        assert f"host://m1{tmp_path}/{FILE}" in next(missed_backups([seen]))
+        assert f"{blamed} " in seen.files.backups(exposed=True)[0].exposed
+        assert f"host://m1{tmp_path}/{FILE}" in missed_backups([seen])[0]
 
 
 @pytest.mark.slow
 def test_many_newer_files_of_others_hide_no_backup(tmp_path):
     prepare(tmp_path, f"touch -d @1 {FILE}; mkdir -m 777 backup/open; cd backup/open; seq 2001 | xargs touch")
-    assert [one.path for one in questions.backups(search(tmp_path)) if not one.exposed] == [f"{tmp_path}/{FILE}"]
+    assert [one.path for one in Listing.of(search(tmp_path)).backups()] == [f"{tmp_path}/{FILE}"]
 
 
 def test_an_acl_counts(tmp_path):
@@ -92,7 +88,7 @@ def test_an_acl_counts(tmp_path):
         os.setxattr(tmp_path / FILE, "system.posix_acl_access", acl)
     except OSError:
         pytest.skip("this file system has no ACLs")
-    assert questions.backups(search(tmp_path))[0].exposed
+    assert Listing.of(search(tmp_path)).every("file")[0].exposed
 
 
 @pytest.mark.parametrize("separator", ["\n", "\r", "\t", "\u2028"])
@@ -100,20 +96,17 @@ def test_a_name_is_not_taken_for_two_lines(tmp_path, separator):
     prepare(tmp_path, "chmod o+w backup")
     (folder := tmp_path / f"backup/a{separator}1 1 ").mkdir()
     (folder / "etcd.db").touch()
-    assert [one.path for one in questions.backups(search(tmp_path))] == [f"{tmp_path}/{FILE}"]
+    assert [one.path for one in Listing.of(search(tmp_path)).every("file")] == [f"{tmp_path}/{FILE}"]
 
 
 @pytest.mark.parametrize("part", ["", "snap/db", "wal", "wal/0.wal"])
 def test_copied_directories_and_kept_snapshots_too(tmp_path, part):
     prepare(tmp_path, "mkdir -m 777 runs; touch runs/snapshot.db")
     prepare(tmp_path, f"mkdir etcd/old; cd etcd/old; mkdir snap wal; touch snap/db wal/0.wal; chmod o+w ./{part}")
-    said = ask(other_data.FIND.replace(" /root /tmp /var/tmp /home/*", ""), tmp_path / "etcd", "0", tmp_path / "runs")
-    own = Result(0, "\n".join(line for line in said.out.splitlines() if str(tmp_path) in line))
-    assert [bool(line.exposed) for line in writers.lines(own.out)] == [True, True]
-    nodes = [Target(plan(), RunInputs(), plan().nodes[0])]
-    found = other_data.search(cluster("wiped", survivor="", snapshot=Source()), nodes, [], {"m1": own}, 0)
-    assert ([one.directory for one in found.set_aside], found.other_source) == ([f"{tmp_path}/etcd/old"], None)
-    assert f"{tmp_path}/runs/snapshot.db" in found.snapshot.damage
+    found = Listing.of(ask(SEARCH, *arguments("set_aside", tmp_path / "etcd", workspace=tmp_path / "runs")))
+    exposed = [one.path for one in found.every("data", "kept") if one.exposed]
+    assert exposed == [f"{tmp_path}/etcd/old", f"{tmp_path}/runs/snapshot.db"]
+    assert f"{tmp_path}/runs/snapshot.db" in next(found.strangers("m1"))
 
 
 @pytest.mark.parametrize(
@@ -130,7 +123,7 @@ def test_in_a_named_place_only_a_strange_owner_warns(tmp_path, monkeypatch, chan
     (tmp_path / FILE).write_bytes(GOOD)
     monkeypatch.setenv("SUDO_UID", str(LOGIN))
     store = Files(tmp_path / "backup/app")
-    _, chosen = newest_good(store, choice.listed(store), None)
+    _, chosen = newest_good(Shelf.of(store), None)
     held_copy.release_all()
     assert [one.id for one in chosen.warnings()] == (["strange-owner"] if warns else [])
     assert ask(STRANGE_OWNER, store.path, "etcd.db", tmp_path / "etcd").out == (f"{OTHER}\n" if warns else "")

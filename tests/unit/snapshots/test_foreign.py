@@ -54,7 +54,7 @@ def cron(home):
         "etcd-2026-04-08.db": at_revision(900),
         "pki-2026-04-12.tar": tar({"ca.crt": b"x"}),
         "backup.log": b"done",
-        "staging/etcd-2026-04-13.db": at_revision(5000),
+        "staging/etcd-2026-04-13.db": at_revision(5000, cluster_data.real(cluster_data.OTHER_UID)),
     }
     return write(home / "cron", files)
 
@@ -108,8 +108,8 @@ def test_the_newest_good_backup_is_chosen_and_travels_once(form, cron, monkeypat
     monkeypatch.setattr(Files, "read", lambda store, name: asked.append(name) or read(store, name))
     snapshot, revision = supplied(form.format(url=cron.as_uri()))
     assert (revision, snapshot.by_date) == (1000, f"{cron.as_uri()}/etcd-2026-04-09.db.gz")
-    warning, folders = snapshot.warnings
-    assert "staging/" in folders.saw
+    (warning,) = snapshot.warnings
+    assert "staging/" in warning.saw
     assert [name in warning.saw for name in ("04-11.db.gz", "04-10.db.gz", "pki")] == [True, True, False]
     assert asked.count("etcd-2026-04-09.db.gz") == 1
 
@@ -130,9 +130,9 @@ def test_a_time_chooses_an_older_one(cron):
     assert supplied(f"{cron.as_uri()}?at=2026-04-08T23:00:00Z")[1] == 900
 
 
-def test_without_dates_the_time_of_the_file_decides(home):
+def test_the_time_of_a_file_does_not_decide(home):
     write(home / "b", {"monday.db": GOOD, "sunday.db": at_revision(900)})
-    os.utime(home / "b/sunday.db", (1e9, 1e9))
+    os.utime(home / "b/monday.db", (1e9, 1e9))
     assert supplied("b")[1] == 1000
 
 
@@ -143,10 +143,11 @@ def test_a_plan_that_requires_a_signature_takes_none(ending, cron):
     assert caught.value.reference == "snapshot-unavailable"
 
 
-def test_beside_a_sidecar_they_are_not_chosen(cron, home):
+def test_a_snapshot_of_runbook_does_not_hide_them(cron, home):
     write(home, {"old.tgz": PACKERS["tgz"](at_revision(800))})
     assert answer("push", "old.tgz", cron, "--name", "prod")["revision"] == 800
-    assert (supplied("cron")[1], answer("list", cron)["backups"]) == (800, [])
+    assert supplied("cron")[1] == supplied("cron?latest")[1] == 1000
+    assert 1000 in [one["revision"] for one in answer("list", cron)["backups"]]
 
 
 @pytest.mark.parametrize("source", ["ks", "ks/etcd-2026-04-09_02:00:01", "{url}/ks/etcd-2026-04-09_02:00:01/", "os"])
@@ -173,7 +174,7 @@ def test_the_list_shows_revision_and_cluster_once_a_file_was_read(cron, monkeypa
             (one["name"], one["revision"], one["cluster"]) for one in answer("list", cron)["backups"] if one["good"]
         ]
 
-    assert [revision for _, revision, _ in listed()] == [1000, 900]
+    assert [revision for _, revision, _ in listed()] == [5000, 1000, 900]
     monkeypatch.setattr("runbook.backup.other_backups.AT_ONCE", 0)
     assert listed() == []
     typed("verify", "cron/etcd-2026-04-09.db.gz")
@@ -442,11 +443,13 @@ def test_the_limit_covers_what_compressed_entries_unpack_to(start, monkeypatch):
     assert caught.value.reference == "archive-too-large"
 
 
-def test_folders_that_are_not_searched_are_named(home):
-    others = ("daily/etcd.db", "node01/etcd.db", "lost+found/1", ".git/x", "2025/04/01/etcd.db", "2025-04-02/etcd.db")
-    write(home / "b", dict.fromkeys(("etcd-2026-04-08.db", *others), GOOD))
-    (warning,) = supplied("b")[0].warnings
-    assert warning.saw.endswith(": daily/, node01/")
+def test_folders_are_searched_or_named(home):
+    others = ("etcd-2026-04-08.db", "lost+found/1", ".git/x", "2025/04/01/etcd.db", "a/b/c/d/e/f/g/h/etcd.db")
+    write(home / "b", {"daily/etcd.db": GOOD} | dict.fromkeys(others, at_revision(900)))
+    (home / "b/nfs").mkdir()
+    snapshot, revision = supplied("b")
+    (warning,) = snapshot.warnings
+    assert (revision, warning.saw.endswith("a/b/c/d/e/f/g/h/, nfs/")) == (1000, True)
 
 
 @pytest.mark.parametrize(
@@ -472,9 +475,11 @@ def test_a_link_that_may_lead_to_a_newer_backup_is_named(link, target, home):
         assert supplied(f"b/{link}")[1] == 1000
 
 
-def test_a_directory_with_only_undated_folders_names_them(home):
-    write(home / "b", {"cp1/snapshot.db": GOOD, "cp2/snapshot.db": GOOD})
-    assert "cp1/, cp2/" in answer("verify", "b", code=3)["message"]
+def test_among_folders_only_one_clusters_backups_are_ranked(home):
+    write(home / "b", {"cp1/snapshot.db": GOOD, "cp2/snapshot.db": at_revision(900)})
+    assert supplied("b")[1] == 1000
+    write(home / "b", {"cp2/snapshot.db": at_revision(2000, cluster_data.real(cluster_data.OTHER_UID))})
+    assert "several clusters" in answer("verify", "b", code=3)["message"]
     assert supplied("b/cp1")[1] == 1000
 
 

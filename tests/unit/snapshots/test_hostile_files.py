@@ -30,6 +30,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.states import Verdict, judge
 from runbook.model.step import Command, Question, Result, RunInputs, Target
 from runbook.planfile import load as planfile
+from runbook.snapshots.copies.search import Listing
 from runbook.snapshots.opening import on_node
 from runbook.snapshots.sidecar import NoSidecar, Sidecar
 from runbook.supervisors import log_lines
@@ -190,7 +191,7 @@ def test_an_exit_code_that_is_none_is_unknown() -> None:
 def test_numbers_of_hosts_are_read_without_a_traceback() -> None:
     for text in (NINES, "²", "٣", "-", "", "1" * 25):
         assert questions.stats(("/x",), Result(0, f"{text} {text} 700 a b {text} dir")) == {}
-        assert list(questions.backups(Result(0, f"{text} {text} /x"))) == []
+        assert Listing.of(Result(0, f"file {text} {text} /x")).every("file") == []
         assert list(key_listing.objects([f"pods {text} {text} x"])) == []
         assert running_keys.living(Result(0, f"plain\npage {text} {text} end\npods {text} {text} x")) is None
         with raises_golden(OSError, mask=r"(?s)(?<=: ).*"):

@@ -14,14 +14,16 @@ from runbook.base.errors import Refused
 from runbook.cli.snapshot.push import push
 from runbook.cluster.identity import BY_KUBEADM, BY_WORKLOADS, Setup
 from runbook.restore.rollback_source import KeptData
+from runbook.snapshots.copies.copy import Copy
 from runbook.snapshots.wal import records
 from runbook.supervisors.static_pods.observer import exit_of
 from runbook.survey.cause import Cure
 from runbook.survey.exits import cause_of
 from runbook.survey.facts.etcd import COPIED, EMPTIED, Cluster, Data
 from runbook.survey.facts.snapshot import Source
+from runbook.triage import log_replay
 from runbook.triage.member_data import judge
-from runbook.triage.other_data import _replay
+from runbook.triage.offer import Offer
 from runbook.triage.report import Report
 from runbook.triage.ways.replace_member import to_replace
 from tests.lab.conftest import eventually
@@ -256,7 +258,8 @@ def test_a_snapshot_is_continued_to_the_end_of_the_newest_log(place: str, tmp_pa
         with real.disks_of(members) as disks:
             for disk in disks:
                 disk.read_log()
-            assert _replay(cluster("wiped wiped wiped", snapshot=source), disks).revision == last
+            (found,) = log_replay.offers(cluster("wiped wiped wiped"), Offer(Copy(source.url), source), disks)
+            assert found.copy.revision == last
 
 
 @pytest.mark.parametrize("setup", [BY_KUBEADM, BY_WORKLOADS], ids=["kubeadm", "workloads"])

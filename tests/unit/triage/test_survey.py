@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import subprocess
 from array import array
 from dataclasses import replace
 from pathlib import Path
@@ -20,8 +19,9 @@ from runbook.model.step import Result
 from runbook.snapshots.recovery.fingerprint import Fingerprint
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import Data, Listed
-from runbook.triage import hashes, membership, other_data
+from runbook.triage import hashes, membership
 from runbook.triage.disk_reading import _with_etcds_view
+from tests.support.local_copies import listing
 from tests.unit.triage.sketches import cluster, decide, facts_of
 
 NODE = cluster("up").members[0].node
@@ -29,12 +29,12 @@ NODE = cluster("up").members[0].node
 
 def test_renamed_and_copied_directories_are_found(tmp_path: Path) -> None:
     wanted = ["etcd/member.bak", "etcd/old/member", "etcd.orig/member", "old-etcd/member", "etcd/.run.old/member"]
+    wanted.append(".moved.old/member")
     for place in (*wanted, "etcd/member", "etcd/.run.restored/member"):
-        (tmp_path / place / "snap").mkdir(parents=True)
-        (tmp_path / place / "snap/db").touch()
-    own_places = other_data.FIND.replace(" /root /tmp /var/tmp /home/*", "")
-    found = subprocess.check_output(["sh", "-c", own_places, "x", tmp_path / "etcd", "0"], text=True).splitlines()
-    assert {path for path in found if path.startswith(str(tmp_path))} == {str(tmp_path / place) for place in wanted}
+        (tmp_path / "var/lib" / place / "snap").mkdir(parents=True)
+        (tmp_path / "var/lib" / place / "snap/db").touch()
+    assert {one.path for one in listing("set_aside", tmp_path).every("data")} == {f"/var/lib/{one}" for one in wanted}
+    assert [one.path for one in listing("of_runs", tmp_path).hits] == ["/var/lib/etcd/.run.old", "/var/lib/.moved.old"]
 
 
 def completed(states: str, *names: str, live: bool = False):

@@ -1,0 +1,244 @@
+"""Decide which of other tools' backups to read. Names and file times say what comes first, and when to stop.
+
+The files of one script are a series. A few small files are all read. In a long or large series, a file stays unread if
+its dates are before the last write of the best copy, or if the files before it have confirmed the order.
+"""
+
+from __future__ import annotations
+
+import bisect
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import Any
+
+from runbook.base.text import plural
+from runbook.snapshots.copies import lineage
+from runbook.snapshots.copies.copy import CLOCKS_DIFFER, Copy, Evidence, State, of_content
+from runbook.snapshots.copies.ranking import Ranking, rank
+from runbook.snapshots.foreign import names
+from runbook.snapshots.format.content import Content
+from runbook.snapshots.opening import held_copy
+from runbook.snapshots.opening.flaws import NO_SNAPSHOT, NO_TRAILER, Flaw, Use
+from runbook.snapshots.opening.opener import Opened, open_candidate
+from runbook.snapshots.opening.stored import Backup
+from runbook.snapshots.stores.base import StoreTrouble
+
+FEW = 8
+"""The most files of a series that is read whatever its dates say."""
+SPARE_BYTES, SPARE_FILES = 128 << 20, 40
+"""What is read in all without a reason."""
+MOST = 50
+"""The most files of one series that are read after a usable copy is known."""
+_AT_ONCE = 600
+"""Seconds. More than a few files of a series within this time were copied, so their times show no order."""
+
+
+@dataclass(frozen=True)
+class Lead:
+    """A file that may hold a copy. One that is not ``likely`` is read only if that is cheap."""
+
+    backup: Backup
+    withheld: str = ""
+    likely: bool = True
+
+
+@dataclass(frozen=True)
+class Read:
+    """A file that was read. ``unrelated``: it holds something else, and its name promised no snapshot."""
+
+    backup: Backup
+    copy: Copy
+    opened: Opened | None = None
+    unrelated: bool = False
+
+    @property
+    def intact(self) -> Opened:
+        """The snapshot of a file that is known to be usable."""
+        if not self.opened:
+            raise AssertionError(f"{self.backup.place} was not opened")
+        return self.opened
+
+
+def read(lead: Lead, identities: Sequence[Any] = ()) -> Read:
+    """Open a file, and keep its plain copy. Raises Locked, StoreTrouble and OSError, which say nothing against it."""
+    backup = lead.backup
+    opened = open_candidate(backup, identities)
+    if isinstance(opened, Flaw):
+        is_promised = lead.likely and (not backup.entry.size or names.promises_snapshot(backup.entry.name))
+        damaged = Copy(backup.place, state=State.DAMAGED, unusable=opened.found)
+        return Read(backup, damaged, unrelated=not is_promised and (opened.id == NO_SNAPSHOT or not lead.likely))
+    copy = replace(of_content(opened.url, opened.content), withheld=lead.withheld)
+    flaws = [flaw for flaw in opened.flaws if flaw.rules_out(Use.TRUST)]
+    if damage := next((flaw for flaw in flaws if flaw.id != NO_TRAILER), None):
+        copy = replace(copy, state=State.DAMAGED, unusable=damage.found)
+    elif flaws:
+        copy = replace(copy, withheld="it has no checksum at its end, so it is used only if you name it")
+    return Read(backup, copy, opened)
+
+
+@dataclass
+class _Series:
+    """``claims`` has the date that each file's name or time suggests, in seconds since 1970."""
+
+    claims: dict[Lead, float] = field(default_factory=dict)
+    read: dict[Lead, Read] = field(default_factory=dict)
+    is_cut: bool = False
+
+    @cached_property
+    def _written(self) -> list[float]:
+        return sorted(map(_written, self.claims))
+
+    def may_have_better(self, lead: Lead, best: Copy) -> bool:
+        """Return True unless the dates, or the files that were read, show that this file is older."""
+        own = {one: found.copy for one, found in self.read.items() if found.opened and not found.copy.unusable}
+        dates = self.claims[lead], _written(lead)
+        dates_lie = any(copy.last_write > _written(one) + CLOCKS_DIFFER for one, copy in own.items())
+        if best.last_write and not dates_lie:
+            if max(dates) < best.last_write:
+                return False
+            if min(dates) > best.last_write + CLOCKS_DIFFER or not names.has_date(lead.backup.entry.name):
+                return True
+        copies = list(own.values())
+        if len(copies) < 2 or not lineage.continues(copies[-2], copies[-1]):
+            return True
+        return _written(lead) > _written(next(iter(own))) and not self._was_copied(lead)
+
+    def _was_copied(self, lead: Lead) -> bool:
+        first, last = (bisect.bisect(self._written, _written(lead) + seconds) for seconds in (-_AT_ONCE, _AT_ONCE))
+        return last - first > FEW
+
+
+def _written(lead: Lead) -> float:
+    return lead.backup.entry.at.timestamp()
+
+
+@dataclass
+class Reading:
+    """The files that were looked at for one choice. Only the best of them keeps its plain copy.
+
+    ``objection`` says why intact data does not fit. ``by_kubeadm``: the cluster is known to have kubeadm's ConfigMap.
+    With ``goes_on``, a file that its store does not deliver stays unread, and is no error.
+    """
+
+    objection: Callable[[Content], str] = lambda _: ""
+    by_kubeadm: bool = False
+    goes_on: bool = False
+    read: list[Read] = field(default_factory=list)
+    _series: dict[tuple[str, str], _Series] = field(default_factory=dict)
+    _spent: list[int] = field(default_factory=list)
+
+    def add(
+        self,
+        leads: Sequence[Lead],
+        known: Sequence[Copy] = (),
+        judged: Callable[[Copy, Content], Copy] = lambda copy, _: copy,
+        *,
+        on_their_own: bool = False,
+    ) -> None:
+        """Read those that may be the best: beside the ``known`` copies and the earlier files, or ``on_their_own``.
+
+        Raises StoreTrouble and OSError if the first usable file may be one that cannot be fetched.
+        """
+        order = names.order_among(lead.backup.entry for lead in leads)
+        dates = {lead: order(lead.backup.entry) for lead in leads}
+        leads = sorted(dates, key=lambda lead: (lead.likely, dates[lead]), reverse=True)
+        for lead in leads:
+            self._series_of(lead).claims[lead] = dates[lead][0].timestamp()
+        best = None if on_their_own else self.ranked(known).chosen
+        for lead in leads:
+            series = self._series_of(lead)
+            if lead in series.read or not self._is_worth_it(lead, series, best):
+                continue
+            try:
+                found = read(lead)
+            except (StoreTrouble, OSError) as error:
+                if lead.likely and not (best or self.goes_on):
+                    raise
+                why = error.what if isinstance(error, StoreTrouble) else str(error)
+                found = Read(lead.backup, Copy(lead.backup.place, state=State.UNREAD, unusable=why))
+            if found.opened and not found.copy.unusable:
+                content = found.opened.content
+                found = replace(found, copy=judged(replace(found.copy, unusable=self.objection(content)), content))
+            series.read[lead] = found
+            self.read.append(found)
+            best = rank([best, found.copy] if best else [found.copy]).chosen
+            self._release_all_but_the_best()
+
+    def ranked(self, known: Sequence[Copy] = ()) -> Ranking:
+        """Rank the files that were read together with other copies, which come first among equals."""
+        return rank([*known, *self.copies])
+
+    @property
+    def copies(self) -> list[Copy]:
+        """What was read. An unrelated file that is called like a good backup is a backup that has failed."""
+        good = {names.shape(one.backup.entry.name) for one in self.read if one.opened}
+        return [one.copy for one in self.read if not one.unrelated or names.shape(one.backup.entry.name) in good]
+
+    def of(self, copy: Copy | None) -> Read | None:
+        """Return the file behind a copy; None for a copy of another origin."""
+        return next((one for one in self.read if copy and one.copy.source == copy.source), None)
+
+    def skipped(self, ranking: Ranking) -> list[Read]:
+        """Return the unusable files that are dated after the chosen copy. If none was chosen, return all files."""
+        since = float(ranking.chosen.last_write) if ranking.chosen else 0.0
+        if own := self.of(ranking.chosen):
+            claimed = own.backup.taken.timestamp()
+            since = min(since or claimed, claimed)
+        judged = {one.source: one for one in ranking.copies if one.unusable or not ranking.chosen}
+        later = (one for one in self.read if one.copy.source in judged and one.backup.taken.timestamp() >= since)
+        return [replace(one, copy=judged[one.copy.source]) for one in later]
+
+    def unread(self) -> Iterator[Copy]:
+        """Yield one entry for the unread files of each series."""
+        for series in self._series.values():
+            if left := [lead for lead in series.claims if lead not in series.read]:
+                why = "it is older by its name or time, and no content contradicts that"
+                if series.is_cut:
+                    why = f"at most {MOST} files of one series are read"
+                elif not left[0].likely:
+                    why = left[0].withheld or "neither its name nor its size suggests a snapshot"
+                yield Copy(left[0].backup.place, state=State.UNREAD, unusable=why, count=len(left))
+
+    def limits(self) -> Iterator[str]:
+        """Yield a warning for each series whose unread files may be newer."""
+        for series in (one for one in self._series.values() if one.is_cut):
+            left = [lead.backup.place for lead in series.claims if lead not in series.read]
+            yield f"{plural(len(left), 'file')} like {left[0]} stay unread, and may be newer: their dates show no order"
+
+    def _series_of(self, lead: Lead) -> _Series:
+        scheme, _, rest = lead.backup.place.partition("://")
+        host, _, path = rest.partition("/")
+        key = f"{scheme}://{host}/{names.shape(path)}", "withheld" if lead.withheld else ""
+        return self._series.setdefault(key, _Series())
+
+    def _is_worth_it(self, lead: Lead, series: _Series, best: Copy | None) -> bool:
+        if lead.likely and not best:
+            return True
+        if lead.likely and best and (self._may_be_empty(best, lead, series) or series.may_have_better(lead, best)):
+            series.is_cut = len(series.read) >= MOST
+            return not series.is_cut
+        size = lead.backup.entry.size
+        is_sample = not lead.likely and len(series.read) < 2
+        is_cheap = len(self._spent) < SPARE_FILES and sum(self._spent) + size <= SPARE_BYTES
+        if is_cheap and (is_sample or len(series.claims) <= FEW):
+            self._spent.append(size)
+            return True
+        return False
+
+    def _may_be_empty(self, best: Copy, lead: Lead, series: _Series) -> bool:
+        """A cluster without kubeadm's ConfigMap may have replaced the real one. A file from before it shows that."""
+        if best.evidence is Evidence.KUBEADM:
+            return False
+        found = self.of(best)
+        if not (born := found.opened.content.identity.created if found and found.opened else 0):
+            return self.by_kubeadm or best.evidence < Evidence.WORKLOADS
+        earlier = [one for one, file in series.read.items() if series.claims[one] < born and file.opened]
+        return series.claims[lead] < born and (self.by_kubeadm or len(earlier) < 2)
+
+    def _release_all_but_the_best(self) -> None:
+        held = [one for one in self.read if held_copy.named(one.backup.place)]
+        best = rank([one.copy for one in held]).chosen
+        for one in held:
+            if one.copy != best:
+                held_copy.release(one.backup.place)

@@ -1,0 +1,121 @@
+# Lists the copies of etcd's data on this host. Read-only. Arguments: the function to call, etcd's data directory and
+# user ID, the workspaces of runs, the patterns of the places for backups and of the places where people work (each list
+# with one in a line), how deep to search, and how many files to list. Each line that it prints ends with a path:
+#   file|kept|history|old SECONDS BYTES PATH   a file; a run's snapshot; a repair's database; what a restore replaced
+#   data PATH                                  a directory with snap/db, other than etcd's own
+#   place|slow|deep|broken PATH                searched; not to its end; below the depth; a link that leads nowhere
+#   more COUNT PATH                            a folder with so many further files
+# Lines of copies may have the mark of writers.sh. mounts.sh adds the disks that are not mounted.
+
+export LC_ALL=C
+data=${2%/} etcd_user=$3 workspaces=$4 for_backups=$5 for_work=$6 depth=$7 most=$8 unprintable='*[[:cntrl:]]*'
+line_feed='
+'
+
+# Argument: patterns. Prints the directories and links that they match.
+matching() (
+  IFS=$line_feed
+  for place in $1; do
+    case $place in *[[:cntrl:]]*) continue ;; esac
+    if [ -d "$place" ] || [ -L "$place" ]; then printf '%s\n' "$place"; fi
+  done
+)
+
+# Arguments: a place, and those of find. find ends with 1 for a loop of links, or for a file that has just gone.
+search() {
+  searched=$1
+  shift
+  timeout 5 find "$@" 2> /dev/null
+  if [ $? -gt 1 ]; then printf '\nslow %s\n' "$searched"; else printf 'place %s\n' "$searched"; fi
+}
+
+files() {
+  too_deep='' level=0
+  while [ $((level += 1)) -le "$depth" ]; do too_deep="$too_deep/*"; done
+  { [ ! -d "$data" ] || printf '%s\n' "$data"; matching "$for_backups"; } | awk '!seen[$0]++' | while IFS= read -r top; do
+    if printf '%s\n' "$workspaces" | grep -q -x -F -e "$top"; then continue; fi
+    for link in "$top" "$top"/*; do
+      case $link in *[[:cntrl:]]*) continue ;; esac
+      if [ -L "$link" ] && [ -d "$link" ] && [ -z "$(ls -A "$link/" 2> /dev/null)" ]; then printf 'broken %s\n' "$link"; fi
+    done
+    search "$top" -L "$top" -maxdepth "$depth" \
+      \( -name member -o -name '.?*' -o -path "$unprintable" -o -path '*/snap/db' -o -name '*.snap.db' \) -prune \
+      -o -type l -printf 'broken %p\n' -o -type d -path "$top$too_deep" -printf 'deep %p\n' \
+      -o -type f ! -name '*.log' ! -name '*.json' ! -name '*.wal' ! -name '0000*.snap' -printf 'file %T@ %s %p\n'
+  done
+  matching "$for_work" | while IFS= read -r top; do
+    search "$top" -H "$top" -maxdepth 1 -type f ! -path "$unprintable" \
+      \( -iname '*etcd*' -o -iname '*snap*' -o -iname '*backup*' \) -printf 'file %T@ %s %p\n'
+  done
+}
+
+# The jobs take turns, each with its newest file first, so that no job's files can push another's out.
+fairly_limited() {
+  sort -k 2,2rn | awk '
+    !/\// || seen[$0]++ { next }
+    {
+      job = ending = substr($0, index($0, "/"))
+      sub(/[^\/]*$/, "", job)
+      gsub(/[0-9]+/, "", job)
+      if (!sub(/.*\./, "", ending) || ending !~ /^[a-z]+$/) ending = ""
+      print ($1 == "place" || $1 == "slow" ? 0 : ++turn[$1, job, ending]), $0
+    }' | sort -n | awk -v most="$most" '
+    { sub(/^[0-9]+ /, "") }
+    NR <= most + 0 { print; next }
+    { sub(/^[^\/]*/, ""); sub(/\/[^\/]*$/, ""); more[$0]++ }
+    END { for (folder in more) if (named++ < 100) print "more", more[folder], folder }'
+}
+
+backups() {
+  found=$(files | fairly_limited) && printf '%s\n' "$found" | mark_exposed "$data" "$etcd_user" || return
+  set --
+  while IFS= read -r place; do
+    case $place in '' | *\**) ;; *) set -- "$@" "$place" ;; esac
+  done << PLACES
+$for_backups
+$(matching "$for_backups")
+PLACES
+  unmounted_around "$@"
+}
+
+# With the strategy new-directory, a run keeps its directories beside the data directory. What a repair has set aside
+# has its entry's number in the name, and is the data of a failed member.
+of_runs() {
+  printf '%s\n' "$workspaces" | while IFS= read -r workspace; do
+    [ ! -d "$workspace" ] || find "$workspace/" -maxdepth 3 -type f -uid "$(id -u)" ! -path "$unprintable" \
+      \( \( -name before-repair.db -o -name snapshot.db \) -printf 'kept %T@ %s %p\n' \
+      -o -name history.db -printf 'history %T@ %s %p\n' \)
+  done
+  for path in "$data"/.*.old "${data%/*}"/.*.old; do
+    case $path in *.[0-9].old | *.[0-9][0-9].old | *[[:cntrl:]]*) continue ;; esac
+    if [ -d "$path/member" ]; then stat -c 'old %Y 0 %n' -- "$path"; fi
+  done
+}
+
+# A directory has the mark of writers.sh if its database or a file of its log does.
+set_aside() {
+  {
+    for parent in "$data" "${data%/*}"; do printf '%s\n' "$parent"/.*.old/member "$parent"/.*.discarded/member; done
+    printf '%s\n' "$data"* "${data%/*}"/*etcd*
+    matching "$for_backups$line_feed$for_work"
+  } | awk '!seen[$0]++' | while IFS= read -r top; do
+    [ ! -d "$top" ] || search "$top" "$top/" -xdev -maxdepth "$depth" \( -name '.?*' -o -path "$unprintable" \) -prune \
+      -o -path '*/snap/db' -type f -print
+  done | while IFS= read -r line; do
+    case $line in
+      "$data/member/snap/db") ;;
+      /*/snap/db)
+        for file in "${line%/snap/db}"/snap/*db "${line%/snap/db}"/wal/*.wal; do
+          case $file in *[[:cntrl:]]*) ;; *) [ ! -e "$file" ] || printf 'data %s\n' "$file" ;; esac
+        done ;;
+      *) printf '%s\n' "$line" ;;
+    esac
+  done | mark_exposed "$data" "$etcd_user" | awk -F '\t' '
+    $NF !~ /^data / { print; next }
+    { sub(/\/[^\/]*\/[^\/]*$/, ""); if (!seen[$NF]++) order[++count] = $NF }
+    NF > 1 { marked[$NF] = $0 }
+    END { for (at = 1; at <= count; at++) print ((order[at] in marked) ? marked[order[at]] : order[at]) }' &&
+    of_runs | mark_exposed "$data" "$etcd_user"
+}
+
+"$1"

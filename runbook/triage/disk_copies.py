@@ -1,0 +1,168 @@
+"""The disks that compete for a restore: the members' own, and the directories that people or runs have set aside."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from urllib.parse import quote
+
+from runbook.base.errors import Refused, RunbookError
+from runbook.base.state_directory import state_path
+from runbook.model.plan import Node
+from runbook.model.recovery_url import FRESHEST
+from runbook.planfile import load as planfile
+from runbook.snapshots.copies.copy import Copy, Kind, State
+from runbook.snapshots.foreign.belonging import Wanted
+from runbook.snapshots.recovery import as_copy
+from runbook.snapshots.recovery import disks as verdicts
+from runbook.snapshots.recovery.candidate import Relation, relation, started_empty
+from runbook.snapshots.recovery.disks import Disk, in_parallel
+from runbook.snapshots.recovery.election import Standing, undisputed
+from runbook.survey.facts.etcd import Cluster, Data, Member, OtherSource, SetAside
+from runbook.triage.member_data import NO_LOG_LOSES, members_in
+from runbook.triage.offer import Offer
+
+VERIFIED = 9
+"""The most directories that are copied and verified, those with the highest revisions."""
+TOO_MANY = f"only the {VERIFIED} directories with the highest revisions are verified"
+DISPUTED = "histories compete, so a person must choose"
+_ON_PURPOSE = "somebody has restored the members' data on purpose"
+_RUNS = 10
+"""How many of this machine's newest runs are asked for their workspace."""
+
+
+@dataclass(frozen=True)
+class Aside:
+    """A directory that the search has found. ``withheld`` says why only a person may choose it."""
+
+    disk: Disk
+    directory: str
+    withheld: str = ""
+    unplanned_host: str = ""
+
+    @property
+    def url(self) -> str:
+        """The source of a restore from it."""
+        return SetAside(self.disk.name, self.directory).url
+
+
+def workspaces(node: Node) -> list[str]:
+    """Return the usual workspace, and those that this machine's runs have used on that host."""
+    found = [node.paths.workspace]
+    with contextlib.suppress(OSError, RunbookError):
+        for file in sorted(state_path().glob("runs/*/plan.yaml"), key=lambda file: file.stat().st_mtime)[-_RUNS:]:
+            with contextlib.suppress(OSError, RunbookError):
+                if b"workspace" in (text := file.read_bytes()):
+                    found += [n.paths.workspace for n in planfile.read(text, file)[0].nodes if n.name == node.name]
+    return list(dict.fromkeys(found))
+
+
+def of_members(c: Cluster, disks: Sequence[Disk], prefix: str | None = None) -> Iterator[Offer]:
+    """Yield the data that the election has chosen, and each other member's. With a ``prefix``, read the objects."""
+
+    def described(url: str, disk: Disk, log: Disk) -> Copy:
+        copy = as_copy.at_a_glance(url, Kind.MEMBER, disk, log)
+        return copy if prefix is None else as_copy.with_writes(copy, disk, log, prefix)
+
+    own = {m: disk for m in c.members for disk in disks if disk.name == m.name}
+    elected = c.survivor or (c.other_source.url if c.other_source else "")
+    ours = {m: disk for m, disk in own.items() if elected == f"member://{m.name}"}
+    ours = ours or {m: disk for m, disk in own.items() if not m.has_own_cluster}
+    if elected and (sound := [disk for m, disk in ours.items() if m.fault != "database-damaged"]):
+        disk = max(sound, key=lambda one: one.applied)
+        log = max(ours.values(), key=lambda one: one.candidate().log_end) if c.survivor else disk
+        copy = replace(described(elected, disk, log), obeyed=_ON_PURPOSE if as_copy.is_just_restored(log) else "")
+        yield Offer(copy, other=c.other_source, disk=log)
+    for m, disk in own.items():
+        url = f"member://{m.name}"
+        if url == elected or m.data is Data.MISSING:
+            continue
+        if any(one.read_from == m.name for one in c.rivals):
+            yield Offer(replace(described(url, disk, disk), withheld=DISPUTED))
+        elif m.data is Data.INTACT and not (elected or c.dispute):  # the freshest log does not reach back to it
+            copy, what = described(url, disk, disk), f"the data of {m.name}, which had fallen behind,"
+            yield Offer(copy, other=OtherSource(url, copy.revision, what, f"every change since {m.name} fell behind"))
+        else:
+            why = f"it is a part of {elected or 'a competing history'}"
+            why = why if m.data is Data.INTACT else m.why or f"its data is {m.data}"
+            yield Offer(replace(as_copy.at_a_glance(url, Kind.MEMBER, disk), state=_state(m), unusable=why))
+
+
+def _state(m: Member) -> State:
+    if m.data in (Data.DAMAGED, Data.CORRUPT):
+        return State.DAMAGED
+    return State.UNREAD if m.data is Data.UNKNOWN else State.VERIFIED
+
+
+def of_set_aside(found: Sequence[Aside], wanted: Wanted, survivor: Disk | None, prefix: str) -> dict[Aside, Offer]:
+    """Verify the directories. Raises OSError for this machine's disk."""
+    in_parallel([one.disk for one in found], Disk.read_position)
+    offers = {}
+    for number, one in enumerate(sorted(found, key=lambda one: (bool(one.withheld), -one.disk.revision))):
+        state, why = _verdict(one.disk, wanted) if number < VERIFIED else (State.UNREAD, TOO_MANY)
+        copy = replace(as_copy.at_a_glance(one.url, Kind.SET_ASIDE, one.disk), state=state, unusable=why)
+        if not why:
+            copy = replace(as_copy.with_writes(copy, one.disk, one.disk, prefix), withheld=_withheld(one, survivor))
+        offers[one] = Offer(copy, other=_other_source(one, copy), disk=one.disk, unplanned_host=one.unplanned_host)
+    for directory in {one.directory for one in offers}:
+        offers |= _elected({one: offer for one, offer in offers.items() if one.directory == directory}, directory)
+    return offers
+
+
+def _verdict(disk: Disk, wanted: Wanted) -> tuple[State, str]:
+    """Return its state, and why it cannot restore this cluster; "" if it can."""
+    if not disk.applied:
+        return State.DAMAGED, disk.why or "it is not a member's database"
+    peers = disk.position.members.values()
+    if not any(peer.name == n.name or peer.peer_urls & set(n.peer_urls) for peer in peers for n in wanted.members):
+        return State.UNREAD, "it is of another cluster"
+    disk.read_log()
+    if started_empty(disk.candidate()) and not (disk.marks and disk.marks.workloads):
+        return State.VERIFIED, "it is of a cluster that started empty"
+    verdict = disk.verify()
+    if verdict.state is verdicts.State.UNKNOWN:
+        return State.UNREAD, verdict.why
+    if verdict.fault == "database-damaged":
+        return State.DAMAGED, verdict.why
+    if not disk.log and disk.marks and disk.marks.uid and not disk.marks.real_uid:
+        return State.VERIFIED, "it is of a cluster that started empty"
+    return State.VERIFIED, wanted.other_uid(disk.marks.readable_uid if disk.marks else "")
+
+
+def _withheld(one: Aside, survivor: Disk | None) -> str:
+    """A restore by hand leaves the unwanted data in member.bak, and a repair sets aside what has diverged."""
+    if one.directory.endswith(".discarded/member"):
+        return "a rollback has discarded it"
+    if one.withheld or not (survivor and survivor.log):
+        return one.withheld
+    related = relation(one.disk.candidate(), survivor.candidate())
+    if survivor.log.restored and related is not Relation.SAME:
+        return _ON_PURPOSE
+    return "its log is of another history than the members'" if related is Relation.DIFFERENT else ""
+
+
+def _other_source(one: Aside, copy: Copy) -> OtherSource:
+    what = f"the data in {one.directory} on {one.disk.name} (revision {copy.revision})"
+    if one.directory.endswith(".old/member") and "/." in one.directory:
+        what += ", which an earlier run has replaced,"
+    loses = "every change since that data was set aside" if one.disk.log else NO_LOG_LOSES.format(copy.revision)
+    return OtherSource(copy.source, copy.revision, what, loses, bool(one.disk.log), members_in(one.disk.position))
+
+
+def _elected(alike: dict[Aside, Offer], directory: str) -> dict[Aside, Offer]:
+    """Join the hosts' directories of one name, if they have one history. Only the election knows what was committed."""
+    if len(alike) < 2 or any(one.copy.unusable or one.copy.withheld for one in alike.values()):
+        return {}
+    try:
+        chosen = undisputed([one.disk.candidate() for one in alike])
+    except Refused:
+        return {}
+    url, joined = f"member://{FRESHEST}?dir={quote(directory)}", {}
+    for one, offer in alike.items():
+        if one.disk.name == chosen.winner:
+            copy = replace(offer.copy, source=url)
+            joined[one] = replace(offer, copy=copy, other=_other_source(one, copy))
+        elif chosen.standing[one.disk.name] is Standing.SAME:
+            joined[one] = replace(offer, copy=replace(offer.copy, withheld=f"it is a part of {url}"))
+    return joined

@@ -1,0 +1,58 @@
+"""The copies with writes that the recommendation would give up. Each is named, and the best ones get a plan. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from runbook.snapshots.copies.copy import Kind
+from runbook.survey.cause import Cure
+from runbook.survey.facts.copies import FoundCopy
+from runbook.survey.facts.etcd import Cluster
+from runbook.triage.way import Rank, Way
+from runbook.triage.ways.restoring import after, ruled_out
+from runbook.triage.ways.snapshot import FromSnapshot
+from runbook.triage.ways.survivor import Survivor
+
+PLANS = 5
+"""How many of them get a plan."""
+
+
+@dataclass(frozen=True)
+class Newer:
+    """Such a copy, and the way that restores it, if there is one."""
+
+    copy: FoundCopy
+    way: Way | None = None
+
+    @property
+    def warning(self) -> tuple[str, str]:
+        """ID and text for programs."""
+        id_ = "set-aside-newer" if self.copy.kind is Kind.SET_ASIDE else "snapshot-newer"
+        return id_, f"newer writes are in {self.copy}: {self.copy.reason}"
+
+
+def newer(c: Cluster, ways: Sequence[Way]) -> Iterator[Newer]:
+    """Yield them, the best first. ``ways`` begins with the recommended one."""
+    for number, copy in enumerate(_lacked(c, next(way for way in ways if way.id is not Cure.FENCE))):
+        way = way_of(c, copy, ways)
+        if not way and number < PLANS and not ruled_out(c):
+            rule = FromSnapshot() if copy.kind is Kind.BACKUP else Survivor()
+            loses = "every change since that copy"
+            way = rule.restoring(c, Rank.OFFER, "it has newer writes", copy.source, loses, after(copy.revision))
+            way = replace(way, why_not=copy.reason)
+        yield Newer(copy, way)
+
+
+def way_of(c: Cluster, copy: FoundCopy, ways: Sequence[Way]) -> Way | None:
+    """Return the way that restores all of a copy."""
+    restores = (way for way in ways if way.open and way.id in (Cure.SURVIVOR, Cure.SNAPSHOT))
+    return next((way for way in restores if c.copy_of(way.source) == copy), None)
+
+
+def _lacked(c: Cluster, first: Way) -> list[FoundCopy]:
+    if c.copy_of(first.source) or c.copy_of(c.survivor):
+        return c.newer_than(first.source if c.copy_of(first.source) else c.survivor)
+    rivals = [one for one in c.copies if one.snapshot and (one.kind is Kind.MEMBER or one.chosen)]
+    others = (one for one in c.copies if one.snapshot and one not in rivals)
+    return [one for one in others if all(one.source in rival.lacks for rival in rivals)]

@@ -1,0 +1,126 @@
+"""What a store with snapshots of runbook has for a restore: the last snapshot of each history, and the shipped log."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+
+from runbook.base import age_keys
+from runbook.discovery import stored_snapshot
+from runbook.model.snapshot_url import LATEST
+from runbook.snapshots import catalogue, cluster_names, selection
+from runbook.snapshots.copies import in_store, lineage
+from runbook.snapshots.copies.copy import Copy, State, of_sidecar
+from runbook.snapshots.copies.reading import Lead, read
+from runbook.snapshots.followed import restoring, segment
+from runbook.snapshots.foreign.belonging import Wanted
+from runbook.snapshots.foreign.unpacking import Unpacked
+from runbook.snapshots.opening import held_copy
+from runbook.snapshots.opening.stored import Backup
+from runbook.snapshots.recovery.moment import rfc3339
+from runbook.snapshots.sealing import Locked, Unsealable
+from runbook.snapshots.sidecar import Sidecar
+from runbook.snapshots.stores.base import Entry, Store, StoreTrouble
+from runbook.survey.facts.etcd import OtherSource
+from runbook.survey.facts.snapshot import Source
+from runbook.triage.offer import Offer
+
+
+@dataclass(frozen=True)
+class OwnStore:
+    """``given`` is the ``--snapshot``, if that names this very store."""
+
+    store: Store
+    wanted: Wanted
+    given: Source | None = None
+    with_log: bool = True
+    withheld: str = ""
+
+    def offers(self, known: Sequence[Copy]) -> Iterator[Offer]:
+        """Yield its copies. One that a ``known`` copy continues is not downloaded. Raises StoreTrouble."""
+        now = datetime.now(UTC)
+        listed = catalogue.read(self.store, now)
+        name = (self.given and self.given.cluster) or cluster_names.of_hosts(listed.items, self.wanted.fingerprints)
+        good = selection.usable(self.store, listed, None, now, name)
+        newest, judged = good[0], dict[str, Offer]()
+        selection.refuse_gap(self.store, listed, newest, None)
+        while good and (todo := [one for one in selection.ends(good) if one.name not in judged]):
+            judged |= {one.name: self._snapshot(one, name, known) for one in todo}
+            good = [one for one in good if one.name not in judged or judged[one.name].copy.state is not State.DAMAGED]
+        first = judged[newest.name]
+        if self.given and first.snapshot and not listed.foreign:
+            judged[newest.name] = self._as_given(first.copy, first.snapshot, newest)
+        yield from judged.values()
+        (base,) = restoring.bases(self.store, name, "", listed=listed)
+        if base.segments and not first.copy.unusable:
+            yield from self._log(base, judged[newest.name], known)
+        for item in (one for one in listed.items if not one.good):
+            state = State.VERIFIED if item.suspect else State.DAMAGED if item.sidecar and item.why else State.UNREAD
+            yield Offer(Copy(f"{self.store.url}/{item.name}", state=state, unusable=item.why or "it is not verified"))
+        if older := [one for one in good if one.name not in judged]:
+            why = "a later snapshot in its store continues it"
+            yield Offer(replace(of_sidecar(self._url(older[0]), older[0]), unusable=why, count=len(older)))
+
+    def _backup(self, sidecar: Sidecar) -> Backup:
+        return Backup(self.store, Entry(sidecar.name, sidecar.stored.size, sidecar.taken), sidecar)
+
+    def _url(self, sidecar: Sidecar) -> str:
+        return self._backup(sidecar).url(Unpacked())
+
+    def _snapshot(self, sidecar: Sidecar, cluster: str, known: Sequence[Copy]) -> Offer:
+        """Judge a snapshot by its content if this machine can decrypt it, and else by its metadata file."""
+        url = self._url(sidecar)
+        copy, source = of_sidecar(url, sidecar), stored_snapshot.of_sidecar(url, sidecar)
+        objection, is_certain = self.wanted.other_uid(copy.uid), bool(copy.uid and self.wanted.uids)
+        if not (objection or _is_overtaken(copy, known)):
+            with contextlib.suppress(Locked, age_keys.NoKey, StoreTrouble, OSError):
+                keys = age_keys.of_environment() if sidecar.stored.recipients else ()
+                found = read(Lead(self._backup(sidecar)), keys)
+                copy = replace(found.copy, last_write=found.copy.last_write or copy.last_write)
+                if found.opened:
+                    source = replace(source, members=stored_snapshot.source_of(found.opened).members)
+                    is_certain = self.wanted.is_certain(found.opened.content)
+                    objection = "" if self.given else self.wanted.objection(found.opened.content)
+        withheld = self.withheld
+        if not (self.given or is_certain) and self.wanted.has_other_ca(sidecar.fingerprints):
+            withheld = "its metadata file names another CA than the hosts have"
+        copy = replace(copy, unusable=copy.unusable or objection, withheld=withheld)
+        owner = in_store.strange_owner(self.store, sidecar.name) if self.given else ()
+        source = replace(source, cluster=cluster, damage="; ".join(one.saw for one in owner))
+        return Offer(copy, None if copy.unusable else source)
+
+    def _as_given(self, copy: Copy, source: Source, newest: Sidecar) -> Offer:
+        """Let the plan name the store, as the user has: a snapshot that is saved meanwhile is better, or suspect."""
+        url = f"{self.store.url}?{LATEST}"
+        held_copy.also_known_as(source.url, url)
+        hints = stored_snapshot.of_sidecar(url, newest, is_latest=True).hints
+        return Offer(replace(copy, source=url), replace(source, url=url, sha256="", hints=hints))
+
+    def _log(self, base: restoring.Base, newest: Offer, known: Sequence[Copy]) -> Iterator[Offer]:
+        """Yield the part of the log that is intact, if it goes beyond the newest snapshot."""
+        end, fault = None, ""
+        try:
+            last = segment.newest_header(self.store, base.segments)
+            if last and _is_overtaken(base.copy_at(last), known):
+                end = last
+            else:
+                for found in base.read_segments():
+                    end = found.header
+        except (Unsealable, StoreTrouble) as error:
+            fault = f"a segment of the shipped log {error}" if isinstance(error, Unsealable) else error.what
+            yield Offer(Copy(f"{self.store.url}?latest", state=State.DAMAGED, unusable=fault))
+        if not end or end.revision <= newest.copy.revision:
+            return
+        withheld = newest.copy.withheld or ("" if self.with_log else f"?{LATEST} leaves the shipped log out")
+        copy = replace(base.copy_at(end), evidence=newest.copy.evidence, withheld=withheld)
+        loses = f"every change since {rfc3339(end.at)}, where the shipped log ends"
+        if fault:
+            copy, loses = replace(copy, source=f"{copy.source}&until={end.revision}"), f"{loses}, because {fault}"
+        what = f"the shipped log continues the snapshot up to revision {end.revision}"
+        yield Offer(copy, newest.snapshot, OtherSource(copy.source, end.revision, what, loses))
+
+
+def _is_overtaken(copy: Copy, known: Sequence[Copy]) -> bool:
+    return any(lineage.continues(one, copy) for one in known if not (one.unusable or one.withheld))

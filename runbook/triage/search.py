@@ -1,0 +1,100 @@
+"""Connect the choice of a copy to the hosts. Nothing is asked or read until the decision needs it."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from runbook.base.errors import Refused
+from runbook.checks.preflight.backups_cluster import ca_question
+from runbook.cluster.identity import BY_KUBEADM
+from runbook.discovery import stored_snapshot
+from runbook.discovery.observations import HostSurvey, fingerprints_of, target
+from runbook.discovery.snapshot_argument import unusable
+from runbook.model.plan import Node
+from runbook.model.step import Target
+from runbook.model.transport import Hosts
+from runbook.snapshots.copies import search
+from runbook.snapshots.foreign.belonging import Wanted
+from runbook.snapshots.recovery.disks import Disk, HostDisk
+from runbook.snapshots.stores.base import Store
+from runbook.survey.facts.etcd import Cluster
+from runbook.survey.facts.snapshot import Source
+from runbook.triage import best_copy, disk_copies
+from runbook.triage.backups import Backups, Host
+from runbook.triage.disk_copies import Aside
+
+
+@dataclass
+class Search:
+    """``visited`` are all hosts that ``hosts`` can ask, and ``held`` closes further connections."""
+
+    given: Source
+    seen: Sequence[HostSurvey]
+    hosts: Hosts
+    visited: Sequence[Target]
+    held: contextlib.ExitStack
+    _backups: Backups | None = None
+
+    def best_backup(self, c: Cluster, disks: Sequence[Disk], *, on_hosts: bool) -> Source:
+        """Return the best backup in the store that was named, and ``on_hosts``."""
+        backups = self._opened(c, disks)
+        backups.read_store()
+        if on_hosts and not backups.is_named:
+            backups.read_hosts()
+        return best_copy.best_backup(backups)
+
+    def with_copies(self, c: Cluster, disks: Sequence[Disk], prefix: str, since: float) -> Cluster:
+        """Return the facts with all copies. Raises OSError for this machine's disk."""
+        backups, aside = self._opened(c, disks), []
+        with contextlib.ExitStack() as held:
+            for host, (n, s) in zip(backups.hosts, self._answering(), strict=True):
+                own = target(s, len(self.seen)) if host.unplanned else n
+                own = replace(own, place=replace(own.node, name=host.name))
+                for hit in host.data.every("data"):
+                    disk = held.enter_context(contextlib.closing(HostDisk(own, member_dir=hit.path)))
+                    aside.append(Aside(disk, hit.path, host.withheld(hit), host.unplanned))
+            return best_copy.chosen(c, best_copy.Found(disks, aside, backups, prefix, since))
+
+    def _answering(self) -> list[tuple[Target, HostSurvey]]:
+        seen = {(s.place.host, s.place.ssh.port): s for s in self.seen if not s.silent}
+        return [(n, s) for n in self.visited if (s := seen.get((n.place.host, n.place.ssh.port)))]
+
+    def _opened(self, c: Cluster, disks: Sequence[Disk]) -> Backups:
+        # Only kubeadm's ConfigMap proves that a disk does not hold an empty cluster, which has a UID of its own.
+        by_kubeadm = c.setup == BY_KUBEADM
+        uids = {disk.marks.readable_uid for disk in disks if disk.marks and disk.marks.set_up and by_kubeadm} - {""}
+        if not self._backups or self._backups.wanted.uids != uids:
+            hosts, cas = self._ask({m.name for m in c.members if m.bare})
+            wanted = Wanted([m.node for m in c.members], cas, uids, by_kubeadm, fingerprints_of(self.seen))
+            self._backups = Backups(self._named_file(), hosts, functools.cache(self._store_at), wanted)
+        return self._backups
+
+    def _ask(self, bare: set[str]) -> tuple[list[Host], list[str]]:
+        """Return what each host has, and the CAs of the members' hosts."""
+        asked = {}
+        for n, s in self._answering():
+            workspaces = disk_copies.workspaces(replace(s.place, name=n.name))
+            asked[n.name] = [search.question("set_aside", s.paths, s.etcd_user, workspaces)]
+            if s.member and isinstance(n.place, Node):
+                asked[n.name].append(ca_question(n))
+        answers, hosts, cas = self.hosts.ask(asked), [], list[str]()
+        for n, s in self._answering():
+            data, *ca = answers[n.name]
+            unplanned = "" if ca and s.name not in bare else s.place.host
+            hosts.append(Host(s.label, s.files, search.Listing.of(data), unplanned))
+            cas += [one.out for one in ca]
+        return hosts, cas
+
+    def _store_at(self, url: str) -> Store:
+        return self.held.enter_context(stored_snapshot.store_at(url, self.seen))
+
+    def _named_file(self) -> Source:
+        if self.given.store or not self.given.unread:
+            return self.given
+        try:
+            return replace(stored_snapshot.read(self.given, self.seen), unread=False)
+        except Refused as error:
+            return unusable(error)

@@ -1,0 +1,168 @@
+"""Backups with misleading names, dates and places, from the search to the verdict."""
+
+import gzip
+import json
+import os
+import time
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+
+from runbook.snapshots.stores.files import Files
+from runbook.survey import saved
+from runbook.triage.restores import _searched
+from runbook.triage.run import replay
+from runbook.triage.ways.restoring import source_of
+from tests.support import cluster_data
+from tests.support.cron_backups import write
+from tests.support.local_copies import host, listing, with_copies
+from tests.support.objects import answer
+from tests.support.snapshot_file import keyspace, revision, snapshot
+from tests.unit.triage.sketches import cluster, facts_of
+
+pytestmark = pytest.mark.slow
+NOW, HOUR = int(time.time()) - 60, 3600
+USUAL = "var/backups/etcd"
+
+
+def stamp(hours, form="%Y-%m-%d_%H%M%S"):
+    return datetime.fromtimestamp(NOW - hours * HOUR, UTC).strftime(form)
+
+
+def taken(hours, keys=None):
+    """A snapshot from so many hours ago. The cluster changes one object in each hour."""
+    lease = json.dumps({"spec": {"renewTime": stamp(hours, "%Y-%m-%dT%H:%M:%S.000000Z")}}, separators=(",", ":"))
+    rows = [(2 + number, *pair) for number, pair in enumerate((keys or cluster_data.real()).items())]
+    last = 9000 - 2 * hours
+    rows += [(last - 1, b"/registry/configmaps/a/hour", b"{}"), (last, b"/registry/leases/a/b", lease.encode())]
+    return snapshot(
+        keyspace(rows, meta=dict.fromkeys((b"scheduledCompactRev", b"finishedCompactRev"), revision(last - 1)))
+    )
+
+
+def nightly(directory, count, content=taken):
+    for hours in range(count):
+        file = write(directory, {f"etcd-{stamp(hours)}.db": content(hours)}) / f"etcd-{stamp(hours)}.db"
+        os.utime(file, (NOW - hours * HOUR + 5,) * 2)
+
+
+@pytest.fixture(autouse=True)
+def private(tmp_path, monkeypatch):
+    monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path / "state"))
+    before = os.umask(0o077)
+    yield
+    os.umask(before)
+
+
+@pytest.fixture
+def downloads(monkeypatch):
+    read, asked = Files.read, []
+    monkeypatch.setattr(Files, "read", lambda store, name: asked.append(name) or read(store, name))
+    return asked
+
+
+def triage(home, *hosts, **more):
+    c = with_copies(cluster("wiped", survivor=""), home, hosts or [host(home / "m1")], **more)
+    return replay(facts_of(c), Path("facts.json"))
+
+
+def verdict(report):
+    return report.text().partition("Verdict:")[2]
+
+
+@pytest.mark.parametrize("count", [2, 30])
+@pytest.mark.parametrize("decoy", ["etcd-before-upgrade.db", "etcd-2099-01-01_020000.db", "etcd-2012261400.db"])
+def test_an_old_file_with_a_late_date_does_not_win(tmp_path, decoy, count):
+    nightly(tmp_path / "m1" / USUAL, count)
+    write(tmp_path / "m1" / USUAL, {decoy: taken(500)})
+    assert triage(tmp_path).ways[0].source == f"host://m1/{USUAL}/etcd-{stamp(0)}.db"
+
+
+@pytest.mark.parametrize("count", [3, 14])
+def test_rotated_files_that_were_copied(tmp_path, count):
+    write(tmp_path / "b", {f"etcd.db.{number}.gz": gzip.compress(taken(number)) for number in range(1, count)})
+    assert answer("verify", tmp_path / "b")["revision"] == 8998
+
+
+@pytest.mark.parametrize("was_copied", [False, True])
+def test_of_2000_backups_in_order_at_most_two_travel(tmp_path, downloads, was_copied):
+    nightly(tmp_path / "b", 2000, lambda hours: taken(hours) if hours < 5 else b"never read")
+    for file in (tmp_path / "b").iterdir() if was_copied else ():
+        file.touch()
+    copies = triage(tmp_path, snapshot=tmp_path / "b").document()["copies"]
+    assert (copies[0]["revision"], copies[0]["chosen"], len(downloads)) == (9000, True, 2 if was_copied else 1)
+    assert (copies[-1]["state"], copies[-1]["count"]) == ("unread", 2000 - len(downloads))
+
+
+@pytest.mark.parametrize("hours", [1, 70])
+def test_backups_of_the_empty_cluster_hide_nothing(tmp_path, hours):
+    empty = cluster_data.empty(created=NOW - hours * HOUR + 60) | cluster_data.objects("deployments", 1)
+    nightly(tmp_path / "m1" / USUAL, hours + 3, lambda age: taken(age, empty if age < hours else None))
+    assert triage(tmp_path).ways[0].source.endswith(f"{stamp(hours)}.db")
+    assert answer("verify", tmp_path / "m1" / USUAL)["revision"] == 9000 - 2 * hours
+
+
+@pytest.mark.parametrize(
+    "path",
+    [
+        *(f"{place}/a.db" for place in ("etcd_backup", "home/etcd-backup", "root/etcd-backup/backup")),
+        *("var/lib/etcd/backup/a.db", "root/etcd-snapshot.db", "var/backups/a/b/c/d/e/nightly", "tmp/snapshot.db"),
+        "var/lib/etcd-runbook/repair/before-repair.db",
+    ],
+)
+def test_where_people_and_runs_put_them(tmp_path, path):
+    write(tmp_path / "m1", {path: taken(1), f"{USUAL}/etcd.db": taken(2)})
+    assert triage(tmp_path).ways[0].source == f"host://m1/{path}"
+
+
+def test_a_runs_snapshot_counts_unless_it_is_empty_damaged_or_older(tmp_path):
+    kept = "m1/var/lib/etcd-runbook/repair/before-repair.db"
+
+    def source(content):
+        write(tmp_path, {kept: content, "given.db": taken(2)})
+        return triage(tmp_path, snapshot=tmp_path / "given.db").ways[0].source
+
+    assert source(taken(1)) == f"host://{kept}"
+    for worse in (taken(2), taken(1, cluster_data.empty()), taken(1)[:-32] + bytes(32)):
+        assert source(worse) == f"file://{tmp_path}/given.db"
+
+
+def test_no_limit_of_the_search_is_silent(tmp_path):
+    write(tmp_path, {f"{USUAL}/etcd.db": b"", "var/backups/1/2/3/4/5/6/7/8/etcd.db": b""})
+    write(tmp_path, {f"var/backups/app/part-{number}.sql": b"" for number in range(60)})
+    found = listing("backups", tmp_path, most=30)
+    deep, crowded = found.gaps("m1")
+    assert [one.path for one in found.backups()] == [f"/{USUAL}/etcd.db"]
+    assert ("/7/8" in deep, "/var/backups/app" in crowded) == (True, True)
+
+
+def test_a_search_without_a_result_says_what_it_saw(tmp_path):
+    write(tmp_path / "m1", {"var/backups/app.sql": b"select"})
+    assert "host://m1/var/backups (1 other file)" in _searched(triage(tmp_path).situation.cluster)
+
+
+@pytest.mark.parametrize("why", ["named", "exposed", "reset", "raw"])
+def test_newer_data_that_only_a_person_may_choose_is_named_everywhere(tmp_path, why):
+    old, new = f"m1/{USUAL}/old.db", f"m2/{USUAL}/new.db"
+    write(tmp_path, {old: taken(5), new: taken(1)[:-32] if why == "raw" else taken(1)})
+    (tmp_path / new).chmod(0o666 if why == "exposed" else 0o600)
+    hosts = host(tmp_path / "m1"), host(tmp_path / "m2", "cp2" if why == "reset" else "")
+    report = triage(tmp_path, *hosts, snapshot=tmp_path / old if why == "named" else "")
+    way, facts = report.ways[0], report.situation.facts
+    assert (way.source.endswith(old), new in way.loses) == (True, True)
+    assert new in verdict(report).partition("Newer:")[2]
+    assert [one.source for one in source_of(facts.etcd, way).newer_copies] == [f"host://{new}"]
+    (tmp_path / "facts.json").write_text(saved.text_of(facts))
+    assert verdict(replay(saved.read(tmp_path / "facts.json"), Path())) == verdict(report)
+
+
+@pytest.mark.parametrize(("own", "cron"), [(1, 2), (2, 1)])
+@pytest.mark.parametrize("named", ["", USUAL, "var/backups"])
+def test_a_snapshot_of_runbook_competes_with_the_files_beside_it(tmp_path, own, cron, named):
+    store = write(tmp_path / "m1" / USUAL, {"etcd.db": taken(cron)})
+    answer("push", write(tmp_path, {"own.db": taken(own)}) / "own.db", store, "--name", "prod")
+    hosts = [host(tmp_path / "none")] if named else []
+    report = triage(tmp_path, *hosts, snapshot=named and tmp_path / "m1" / named)
+    assert report.situation.cluster.copy_of(report.ways[0].source).revision == 8998
+    assert answer("verify", store)["revision"] == 8998
