@@ -14,6 +14,7 @@ from runbook.model.cron import longest_gap
 from runbook.snapshots import catalogue
 from runbook.snapshots.choice_warnings import passed_over
 from runbook.snapshots.copies.in_store import Shelf
+from runbook.snapshots.foreign import names
 from runbook.snapshots.selection import aged
 
 
@@ -21,7 +22,9 @@ def listed(at: Where, now: datetime) -> tuple[dict[str, Any], str, list[str]]:
     """List the store: a JSON document, a table, and warnings."""
     with translate_errors([NextStep(at.typed("list"), "once the problem is fixed")]):
         found = catalogue.read(at.store, now)
-        others = other_backups.readings(Shelf.of(at.store).backups)
+        shelf = Shelf.of(at.store)
+        shown = {*shelf.at_home, *(one for one in shelf.backups if names.is_likely(one.entry))}
+        others = other_backups.readings([one for one in shelf.backups if one in shown])
         disks = at.store.missing_disks()
     document = {
         "store": at.store.url,

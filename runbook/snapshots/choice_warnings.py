@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from datetime import UTC, datetime
 
 from runbook.base import formats
@@ -11,6 +12,7 @@ from runbook.cluster.identity import described
 from runbook.model.plan import ChoiceWarning
 from runbook.model.snapshot_url import Reference
 from runbook.snapshots.catalogue import Catalogue
+from runbook.snapshots.cluster_names import names_of
 from runbook.snapshots.copies.in_store import missing_disks, strange_owner
 from runbook.snapshots.followed import segment
 from runbook.snapshots.followed.restoring import LATER, Base, not_good, not_read
@@ -30,12 +32,19 @@ def about(store: Store, reference: Reference, found: Found) -> Iterator[ChoiceWa
         yield ChoiceWarning("suspect", saw, f"the newest good snapshot is {store.url}?latest=verified")
     if found.chosen:
         yield from found.chosen.warnings()
+    if found.overtaken and listed and found.chosen and (best := found.chosen.ranking.chosen):
+        at = rfc3339(best.last_write) or found.overtaken.at
+        yield from _about_log(store, listed, replace(found.overtaken, at=at, revision=best.revision))
     if not chosen or not listed:
         return
     yield from found.beside
     yield from missing_disks(store)
     yield from strange_owner(store, chosen.name)
-    moment = reference.moment
+    for name in sorted(names_of(listed.items, chosen.cluster)):
+        yield from _about_later(store, listed, replace(chosen, cluster=name), reference.moment)
+
+
+def _about_later(store: Store, listed: Catalogue, chosen: Sidecar, moment: datetime | None) -> Iterator[ChoiceWarning]:
     if later := [one for one in listed.suspects(chosen.cluster, chosen.taken) if not moment or one.taken <= moment]:
         yield passed_over(later)
     if unread := listed.unread(chosen.cluster, chosen.taken, moment):

@@ -10,7 +10,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
-from datetime import datetime
+from datetime import UTC, datetime
 
 from runbook.base import formats
 from runbook.base.text import duration, some, utc
@@ -39,7 +39,7 @@ class NoneFits(StoreTrouble):
 class Found:
     """A snapshot in a store: ``size`` in bytes as stored. ``sidecar`` is None for another tool's file.
 
-    ``taken`` is when the snapshot was taken; for another tool's file, the date in its name, or else its own.
+    ``taken`` is when the snapshot was taken; for another tool's file, its last write, or else its date.
     """
 
     name: str
@@ -54,6 +54,8 @@ class Found:
     """How another tool's file was chosen, if it was not requested by name."""
     beside: tuple[ChoiceWarning, ...] = field(default=(), compare=False, repr=False)
     """What the comparison with the store's other copies has shown, if a snapshot of runbook was chosen."""
+    overtaken: Sidecar | None = field(default=None, compare=False, repr=False)
+    """The newest snapshot of runbook, if another tool's file is later."""
 
     @property
     def sha256(self) -> str:
@@ -120,7 +122,7 @@ def find(
         return found
     chosen = beside_own(shelf, good, needs_bundle=needs_bundle)
     if chosen.chosen:
-        return _of_another_tool(chosen.chosen.backup.entry, chosen)
+        return replace(_of_another_tool(chosen.chosen.backup.entry, chosen), among=listed, overtaken=newest)
     return replace(found, beside=chosen.warnings())
 
 
@@ -219,7 +221,9 @@ def newest_good(
 
 
 def _of_another_tool(entry: Entry, chosen: Choice | None = None) -> Found:
-    return Found(entry.name, None, entry.size, names.taken(entry), entry=entry, chosen=chosen)
+    written = chosen.chosen.copy.last_write if chosen and chosen.chosen else 0
+    taken = datetime.fromtimestamp(written, UTC) if written else names.taken(entry)
+    return Found(entry.name, None, entry.size, taken, entry=entry, chosen=chosen)
 
 
 def usable(
@@ -252,7 +256,8 @@ def usable(
 
 def refuse_gap(store: Store, listed: catalogue.Catalogue, chosen: Sidecar, until: datetime | None) -> None:
     """Raise StoreTrouble if a snapshot with an unreadable sidecar may fit better than the chosen one."""
-    if hidden := listed.unreadable(chosen.cluster, chosen.taken, until):
+    own = sorted(cluster_names.names_of(listed.items, chosen.cluster))
+    if hidden := [item for name in own for item in listed.unreadable(name, chosen.taken, until)]:
         raise _unreadable(hidden[0], f"; or name the older snapshot from {chosen.at}: {store.url}/{chosen.name}")
 
 

@@ -35,7 +35,7 @@ MOST = 4000
 """Files that one host lists."""
 SEARCH = Script("copies.SEARCH", mounts.FUNCTIONS + writers.FUNCTIONS + load(__file__, "search"))
 _LINE = re.compile(r"(?P<what>[a-z]+) (?:(?P<at>\d{1,10})(?:\.\d+)? )?(?:(?P<size>\d{1,18}) )?(?P<path>/.*)", re.ASCII)
-_SECONDS = 30.0
+_SECONDS = 20.0
 
 
 def question(

@@ -98,7 +98,7 @@ def test_the_cronjob_gets_no_key_and_says_how_to_store_a_bundle(desk):
 
 
 def test_a_restore_plan_records_the_endpoint_too(desk, monkeypatch):
-    monkeypatch.setattr("runbook.discovery.stored_snapshot.looked_up", Source)
+    monkeypatch.setattr("runbook.discovery.stored_snapshot.looked_up", lambda url, **_: Source(url))
     text = desk.init(*ALL, "--snapshot", "s3://backups/prod?latest=verified").stdout
     assert planfile.read(text.encode(), Path("p"))[0].snapshot.store == StoreLocation(
         "s3://backups/prod", ENDPOINT, "eu"

@@ -33,7 +33,7 @@ IN_USE = Marks("a", workloads=True)
         (IN_USE, replace(IN_USE, revision=9), "real"),
         (IN_USE, replace(IN_USE, revision=9000), "real"),
         (IN_USE, Marks("b", workloads=True, revision=9000), "suspected"),
-        (IN_USE, Marks("b", set_up=True, revision=9), "suspected"),
+        (IN_USE, Marks("b", set_up=True, revision=9), "empty"),
         (IN_USE, Marks("b", set_up=True, revision=9000), "empty"),
     ],
 )
