@@ -123,7 +123,7 @@ def _of_hosts(asked: Request, finder: Finder, options: Options, out: Path | None
             waiting.notices(sys.stderr, lambda: f"waiting for {stages[-1]}, {time.monotonic() - began:.0f} s"),
         ):
             report = run(asked, options, out, _digest, stages.append, finder)
-            if not any(way.reads_hosts for way in (*report.ways, *(one.way for one in report.histories))):
+            if not any(way.downloads for way in (*report.ways, *(one.way for one in report.histories))):
                 copies.discard()
     except Refused as error:
         if not error.true:

@@ -49,6 +49,7 @@ from runbook.planfile.characters import LOGIN
 from runbook.planfile.locations import host, host_key
 from runbook.planfile.locations import jump as jump_fault
 from runbook.planfile.sources import url_of
+from runbook.snapshots.copying import shared_copy
 from runbook.snapshots.stores import bucket
 from runbook.survey.moved_hosts import MovedHost
 
@@ -239,6 +240,8 @@ def ask_hosts(asked: Request) -> tuple[tuple[HostSurvey, ...], Source]:
     finally:
         hosts.close()
     refuse_twins(seen, {place.name: word for word, place in typed.items()}, asked.to)
+    answering = (replace(s.place, name=s.name or s.place.name, paths=s.paths) for s in seen if not s.silent)
+    shared_copy.take_keys_from(Plan("init", tuple(answering)))
     try:
         return seen, refused or settled(wanted.on_its_node(local.result(), seen, again), seen, for_triage=for_triage)
     except (Refused, UsageError) as error:

@@ -107,7 +107,7 @@ class Sources:
         def copied(file: IO[bytes]) -> bool:
             enter_lab(self.plan)
             with host_disks([member]) as (disk,):
-                return early_copy.take(disk, file)
+                return early_copy.take(disk, file, len(self.plan.members))
 
         # The search on all members reports these errors. Only the thread enters a lab, which reaches no store.
         with contextlib.suppress(NotBolt, OSError), waiting.busy(self.stream, f"reading the data of {member.name}"):

@@ -34,7 +34,7 @@ def keep(plan: RestorePlan, stream: TextIO) -> None:
     about = {"built": utc(datetime.now(UTC)), "source": plan.snapshot.source, "account": plan.snapshot.account}
     if shared_copy.keep_whole(cluster, _revision(plan), json.dumps(about).encode(), plan.snapshot.path):
         said = f"In case etcd compacts, revision {_revision(plan)} is kept encrypted in {shared_copy.place()} for a day"
-        waiting.say(stream, f"{said}. `runbook finish` of any run destroys it, and so does a reboot of this machine.")
+        waiting.say(stream, f"{said}. `runbook finish` of any run destroys it.")
     else:
         said = f"warning: this moment cannot be kept in {shared_copy.place()}"
         waiting.say(stream, f"{said}; if this command ends before a host has it, a compaction destroys it")
@@ -56,6 +56,8 @@ def settle(past: RunState) -> None:
 def offers(plan: RestorePlan) -> Iterator[str]:
     """Yield how to ask for each snapshot that is kept of this cluster."""
     for revision in shared_copy.whole_files(cluster) if (cluster := _cluster(plan)) else ():
+        if hosts := " or ".join(shared_copy.awaited_hosts(cluster, revision)):
+            yield f"this machine has kept revision {revision}, but needs its key from {hosts}, and has not got it"
         with contextlib.suppress(SourceTrouble):
             about = json.loads(next(shared_copy.whole(cluster, revision)))
             kept = f"this machine has kept what {about['source']} gave at {about['built']}"

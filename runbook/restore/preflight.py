@@ -161,7 +161,7 @@ def checked(plan: Plan, bound: RunInputs, *, measure: bool = False) -> Verdict:
         say = partial(waiting.say, sys.stderr)
         from_a_node = isinstance(plan, RestorePlan) and plan.snapshot.node
         compares_a_disk = any(entry.joins for entry in plan.repair)
-        keeping = shared_copy.keeping(say) if from_a_node or compares_a_disk else contextlib.nullcontext()
+        keeping = shared_copy.keeping(say, plan) if from_a_node or compares_a_disk else contextlib.nullcontext()
         stages = ["checking the hosts"]
         with keeping, waiting.busy(sys.stderr, lambda: stages[-1]):
             found = inspect(for_plan(plan).first_checks, plan, bound, hosts, there, RealClock(), tell=stages.append)

@@ -1,6 +1,6 @@
 """Download a plan's snapshot from a store, decrypt it and verify it before a host needs it.
 
-No file is left here: the plain copy has no name and ends with this process (``snapshots.scratch``). The journal records
+No plain file is left here: the copy has no name and ends with this process (``snapshots.scratch``). The journal records
 the chosen snapshot at the start of a run, so that a later engine, on this machine or another, uses the same one. Keys
 and credentials come from this machine's files and environment, and are never written anywhere.
 """
@@ -87,7 +87,7 @@ def located(plan: Plan, again: str, stream: TextIO) -> Plan:
     source = plan.snapshot
     with _refusing(again):
         store = _open(plan)
-        with waiting.busy(stream, f"choosing a snapshot in {store.url}"):
+        with _keeping(plan, stream), waiting.busy(stream, f"choosing a snapshot in {store.url}"):
             found = _found(store, plan)
         warnings = _warnings(store, source, found)
     with contextlib.suppress(OSError):
@@ -132,7 +132,7 @@ def local_snapshot(plan: Plan, again: str, stream: TextIO | None) -> Iterator[Pl
     if the snapshot is unavailable, damaged, or not the one that the plan means.
     """
     with contextlib.ExitStack() as held:
-        with _refusing(again), _keeping(stream):
+        with _refusing(again), _keeping(plan, stream):
             plan = plan if missing_files(plan) or plan.repair else _secured(plan.restore, held, stream)
         yield plan
 
@@ -142,7 +142,7 @@ def for_checks(plan: Plan, stream: TextIO) -> Iterator[Plan]:
     """Like :func:`local_snapshot`, but record a failure in the plan, for the checks to report with their findings."""
     with contextlib.ExitStack() as held:
         try:
-            with _keeping(stream):
+            with _keeping(plan, stream):
                 plan = plan if missing_files(plan) or plan.repair else _secured(plan.restore, held, stream)
         except SnapshotUnavailable as error:
             plan = replace(
@@ -172,15 +172,17 @@ def _kept_instead(plan: RestorePlan, held: contextlib.ExitStack, error: Snapshot
         return kept_moment.reopened(plan, held) if error.reference in _GONE else None
 
 
-def _keeping(stream: TextIO | None) -> contextlib.AbstractContextManager[object]:
-    """Keep what comes from the hosts for the next command, if there is a screen on which to say so."""
-    return shared_copy.keeping(partial(waiting.say, stream)) if stream else contextlib.nullcontext()
+def _keeping(plan: Plan, stream: TextIO | None) -> contextlib.AbstractContextManager[object]:
+    """Keep what comes from hosts and stores for the next command, if there is a screen on which to say so."""
+    if not stream or missing_files(plan):
+        return contextlib.nullcontext()
+    return shared_copy.keeping(partial(waiting.say, stream), plan)
 
 
 def recovered(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO) -> Snapshot:
     """Build the plan's snapshot for a command that starts no run; it lasts while ``held`` is open. Raises Refused."""
     try:
-        with shared_copy.meanwhile():
+        with shared_copy.meanwhile(plan):
             return _fetched(plan, held, stream).snapshot
     except SnapshotUnavailable as error:
         with contextlib.suppress(SnapshotUnavailable):
@@ -248,10 +250,11 @@ class Supply:
         store = f"{source.store.url}/" if source.store else ""
         name = name.removeprefix(store) if store and name.startswith(store) else name.rpartition("/")[2]
         try:
-            if source.recovery:
-                return self._again(plan, stream)
-            named = replace(plan, snapshot=replace(source, name=name))
-            return _fetched(named, self._held, stream, self.sha256)
+            with shared_copy.meanwhile(plan):
+                if source.recovery:
+                    return self._again(plan, stream)
+                named = replace(plan, snapshot=replace(source, name=name))
+                return _fetched(named, self._held, stream, self.sha256)
         except SnapshotUnavailable as error:
             after = next_steps.remembered(self.past, self.past.run)
             after["next"] = (*error.next, NextStep(self.again, "after fixing the problem"), *after["next"][1:])

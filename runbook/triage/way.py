@@ -71,9 +71,9 @@ class Way:
     """The part of ``why`` that neither the problems nor the source say. The verdict shows only this part."""
 
     @property
-    def reads_hosts(self) -> bool:
-        """Whether its source needs a database, a log or a snapshot from a host."""
-        return self.source.startswith(("member://", "host://")) or "until=" in self.source
+    def downloads(self) -> bool:
+        """Whether its source needs a database, a log or a snapshot from a host or a store."""
+        return ("://" in self.source and not self.source.startswith("file://")) or "until=" in self.source
 
 
 @dataclass

@@ -1,4 +1,7 @@
-"""A key that later commands of this user can read, and that a reboot destroys. It is in POSIX shared memory."""
+"""A key that later commands of this user can read. It is in POSIX shared memory.
+
+A reboot destroys it, and so does systemd at an ordinary user's last logout (``RemoveIPC=`` in logind.conf(5)).
+"""
 
 from __future__ import annotations
 
@@ -20,9 +23,9 @@ def _shared_memory() -> Any:
         raise OSError(errno.ENOSYS, "this Python has no shared memory") from error
 
 
-def create(name: str) -> bytes:
-    """Return a new key. The name has at most 20 characters. Raises OSError."""
-    key = os.urandom(LENGTH)
+def create(name: str, key: bytes = b"") -> bytes:
+    """Store and return that key, or a new one. The name has at most 20 characters. Raises OSError."""
+    key = key or os.urandom(LENGTH)
     fd = _shared_memory().shm_open(f"/runbook-{name}", os.O_RDWR | os.O_CREAT | os.O_EXCL, mode=0o600)
     try:
         # With a full /dev/shm, only an allocation gives an error instead of SIGBUS. A Mac has neither.

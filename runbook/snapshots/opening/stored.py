@@ -8,6 +8,7 @@ import time
 from collections.abc import Generator, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
+from functools import partial
 from typing import IO, Any
 
 from runbook.base.packing import HEAD, packing
@@ -15,6 +16,7 @@ from runbook.base.text import duration, size, so_far
 from runbook.base.waits import WAITS
 from runbook.planfile.sources import url_of
 from runbook.snapshots import scratch, sealing
+from runbook.snapshots.copying import shared_copy
 from runbook.snapshots.foreign import names
 from runbook.snapshots.foreign.unpacking import Unpacked, unpack
 from runbook.snapshots.sealing import PIECE, Unsealable
@@ -50,10 +52,15 @@ class Backup:
         is_sealed = self.sidecar and (self.sidecar.stored.compressed or self.sidecar.stored.recipients)
         return url_of(self.store.url, self.entry.name, plain=not (unpacked.packing or is_sealed))
 
+    def stored(self) -> Generator[bytes, None, None]:
+        """Yield the file as the store has it, perhaps from an earlier command's download."""
+        version, read = partial(self.store.version, self.entry.name), partial(self.store.read, self.entry.name)
+        return shared_copy.downloaded_once(self.place, self.entry.size, version, read)
+
     def pieces(self) -> Generator[bytes, None, None]:
         """Yield the file. Raises Unsealable if its size is not the listed one, so that no store can fill the disk."""
         came, size = 0, self.entry.size
-        for piece in self.store.read(self.entry.name):
+        for piece in self.stored():
             came += len(piece)
             if came > size:
                 raise Unsealable(f"the store sent more than the {size} bytes that it lists")
@@ -93,7 +100,7 @@ def bring(
     """
     name = backup.entry.name
     if backup.sidecar:
-        stored = _watched(backup.store.read(name), coming)
+        stored = _watched(backup.stored(), coming)
         with contextlib.closing(sealing.Opened(stored, backup.sidecar, identities)) as plain:
             scratch.write(plain, into, where)
         return Unpacked()

@@ -23,7 +23,7 @@ def from_members(disks: Sequence[Disk], how: Recovery, out: IO[bytes]) -> Recove
     """Write the snapshot to ``out``. The disks' positions were read. Raises Refused and OSError."""
     first = max(disks, key=lambda disk: (disk.name == how.member, disk.is_at_hand(), disk.applied))
     with scratch.room(0) as early:
-        is_secured = how.until and early_copy.take(first, early)
+        is_secured = how.until and early_copy.take(first, early, len(disks))
         return _from_members(disks, how, out, {first.name: early} if is_secured else {})
 
 

@@ -141,6 +141,10 @@ class Store(ABC):
     def remove(self, name: str) -> None:
         """Remove a file; do nothing if it does not exist. The reason is ``locked`` if retention forbids it."""
 
+    def version(self, name: str) -> str:
+        """Return a text that changes with a file's content. With "", no download of it is kept as a whole."""
+        return ""
+
     def copy_compressed(self, name: str, into: IO[bytes]) -> bool:
         """Copy a whole file, if this store can compress it on the way. Return False if it cannot."""
         return False

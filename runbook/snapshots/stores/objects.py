@@ -125,6 +125,14 @@ class Objects(Store):
         """See :class:`Store`."""
         return list(self._call("list", "", self._quick, obstore.list_with_delimiter)["common_prefixes"])
 
+    def version(self, name: str) -> str:
+        """See :class:`Store`. Trouble is left for the download to report."""
+        try:
+            seen = self._call(_READ, name, self._quick, lambda store: obstore.head(store, below(name)))
+        except StoreTrouble:
+            return ""
+        return f"{seen['e_tag']} {seen['size']} {seen['last_modified']}" if seen["e_tag"] else ""
+
     def read(self, name: str) -> Iterator[bytes]:
         """Read from beginning to end. Resume after a lost connection, as long as each attempt returns data."""
         got = self._get(self._quick, below(name))

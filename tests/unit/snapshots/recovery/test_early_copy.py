@@ -26,13 +26,13 @@ def test_it_gives_the_moment_only_if_the_log_agrees(monkeypatch):
         member.snapshot()  # etcd commits for it
         member.kill()
 
-        monkeypatch.setattr(early_copy, "take", lambda _, out: out.write(first))
+        monkeypatch.setattr(early_copy, "take", lambda _, out, _members: out.write(first))
         assert "early-copy" in noted(recover([member], wanted))
         with member.restored() as new:
             assert new.state() == state
 
         for damaged in (first.replace(b"the wanted one", b"the wanted 0ne"), first[:9000], bytes(len(first))):
-            monkeypatch.setattr(early_copy, "take", lambda _, out, data=damaged: out.write(data))
+            monkeypatch.setattr(early_copy, "take", lambda _, out, _members, data=damaged: out.write(data))
             with pytest.raises(Refused):
                 recover([member], wanted)
 
@@ -44,3 +44,14 @@ def test_the_responder_is_warned_if_it_has_no_room():
         assert not early_copy.take(disk, io.BytesIO())
     assert all(word in screen.getvalue() for word in ("warning", "compacts", "TMPDIR", scratch.place()))
     disk.copy_database.assert_not_called()
+
+
+@pytest.mark.parametrize(
+    ("log", "members", "is_taken"), [([5], 1, False), ([5], 3, True), ([64, 64, 1], 1, True), ([1], 5, False)]
+)
+def test_the_logs_of_all_members_count(log, members, is_taken):
+    megabytes = {"db": 20} | {f"{number}.wal": used for number, used in enumerate(log)}
+    disk = Mock(HostDisk, applied=1, files=Mock(), database_path="db")
+    disk.log_paths.return_value = list(megabytes)[1:]
+    disk.files.measure = lambda paths: [Mock(used=megabytes[path] * 10**6) for path in paths]
+    assert early_copy.take(disk, io.BytesIO(), members) == is_taken == disk.copy_database.called

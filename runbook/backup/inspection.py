@@ -1,0 +1,59 @@
+"""Look for flaws in a snapshot on its way from a member to a store. The copy for that has no name, and ends at once."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable, Iterator
+
+from runbook.snapshots import scratch
+from runbook.snapshots.opening.flaws import Flaw, Flawed, Use
+from runbook.snapshots.opening.opener import open_snapshot
+
+
+class Inspection:
+    """Pass on the pieces of a snapshot. At their end, its ``flaws`` are known, or ``unchecked`` says why they are not.
+
+    No trouble with this machine's disk stops the backup.
+    """
+
+    def __init__(self, pieces: Iterable[bytes], size: int) -> None:
+        self._pieces, self._size = iter(pieces), size
+        self.flaws: tuple[Flaw, ...] = ()
+        self.unchecked = ""
+
+    def __iter__(self) -> Iterator[bytes]:
+        try:
+            copy = scratch.room(2 * self._size)  # etcd may need this disk too
+        except OSError as error:
+            self._give_up(error)
+            yield from self._pieces
+            return
+        try:
+            for piece in self._pieces:
+                with self._judging():
+                    if not self.unchecked:
+                        scratch.write([piece], copy, scratch.place())
+                yield piece
+            with self._judging():
+                if not self.unchecked:
+                    self.flaws = open_snapshot(copy, Use.READ, name="the snapshot").flaws
+        finally:
+            with contextlib.suppress(OSError):
+                copy.close()
+
+    @property
+    def damage(self) -> str:
+        """Why the snapshot is no good backup; "" if nothing shows that."""
+        return next((flaw.found for flaw in self.flaws if flaw.rules_out(Use.TRUST)), "")
+
+    @contextlib.contextmanager
+    def _judging(self) -> Iterator[None]:
+        try:
+            yield
+        except Flawed as error:
+            self.flaws = (error.flaw,)
+        except OSError as error:
+            self._give_up(error)
+
+    def _give_up(self, error: OSError) -> None:
+        self.unchecked = f"only the snapshot's checksum was verified, and not its content: {error}"
