@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Iterable, Iterator
 
 from runbook.snapshots import scratch
-from runbook.snapshots.opening.flaws import Flaw, Flawed, Use
+from runbook.snapshots.opening.flaws import EMPTY_CLUSTER, NO_OBJECTS, Flaw, Flawed, Use
 from runbook.snapshots.opening.opener import open_snapshot
 
 
@@ -45,6 +45,11 @@ class Inspection:
     def damage(self) -> str:
         """Why the snapshot is no good backup; "" if nothing shows that."""
         return next((flaw.found for flaw in self.flaws if flaw.rules_out(Use.TRUST)), "")
+
+    def warnings(self, name: str) -> list[str]:
+        """Return what to say of the stored snapshot. An empty cluster is left to ``suspicion``."""
+        own = (flaw for flaw in self.flaws if flaw.id not in (EMPTY_CLUSTER, NO_OBJECTS))
+        return [self.unchecked] if self.unchecked else [flaw.text(name) for flaw in own]
 
     @contextlib.contextmanager
     def _judging(self) -> Iterator[None]:

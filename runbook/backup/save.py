@@ -11,6 +11,7 @@ from datetime import UTC, datetime
 from runbook.backup import bundling, metrics, pruning
 from runbook.backup.capture import Order, Taking
 from runbook.backup.etcd_tools import Tool, brought
+from runbook.backup.inspection import Inspection
 from runbook.backup.member_choice import Chosen, choose, targets
 from runbook.backup.suspicion import Baseline
 from runbook.base import untrusted
@@ -144,21 +145,34 @@ def _taken(
             fingerprints=dict(chosen.fingerprints),
         )
 
+        inspection = Inspection(taking.pieces(), taking.size)
+
         def completed() -> upload.Facts:
             identity, kinds, uncounted = reading.result()
-            return baseline.judged(replace(facts, kinds=kinds, identity=identity), counted=not uncounted)
+            return baseline.judged(
+                replace(facts, kinds=kinds, identity=identity, damaged=inspection.damage), counted=not uncounted
+            )
 
         sidecar = upload.ship(
-            *(store, taking.pieces(), facts, backup.recipients),
+            *(store, inspection, facts, backup.recipients),
             compress=backup.compress,
             late=completed,
             sign=key,
             bundle=files.bundle,
             refused=unbundled.append,
         )
+    if sidecar.damaged:
+        raise Refused(
+            f"the snapshot from {chosen.target.name} is damaged: {sidecar.damaged}",
+            reference="snapshot-invalid",
+            true=f"it was stored as {sidecar.name} and marked as damaged; no snapshot was removed",
+            means="?latest still selects the previous snapshot, and this member may need to be replaced",
+            next=(NextStep("runbook triage --help", "with --deep, triage reads each member's disk"),),
+        )
     identity, _, uncounted = reading.result()
     unknown = f"etcd on {chosen.target.name} did not say which Kubernetes cluster it holds"
-    return sidecar, [text for text in (uncounted, "" if identity else unknown, *files.warnings) if text], unbundled[-1]
+    warnings = (uncounted, "" if identity else unknown, *files.warnings, *inspection.warnings(sidecar.name))
+    return sidecar, [text for text in warnings if text], unbundled[-1]
 
 
 def _ask(n: Target, commands: Sequence[Command]) -> Sequence[Result]:

@@ -31,7 +31,7 @@ from runbook.snapshots.copies.in_store import Shelf
 from runbook.snapshots.download import backup_of
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.content import Content
-from runbook.snapshots.format.integrity import SnapshotFacts
+from runbook.snapshots.format.file_facts import SnapshotFacts
 from runbook.snapshots.format.trailer import NotASnapshot
 from runbook.snapshots.opening.flaws import Flawed, Use
 from runbook.snapshots.opening.opener import Download, Opened, open_snapshot

@@ -49,7 +49,7 @@ def prove(box: Sandbox, tls: ssl.SSLContext, program: Path, snapshot: Opened, re
 
 
 def _unblock(box: Sandbox, etcdctl: Path, url: str, snapshot: Opened, record: Record) -> None:
-    """Do in the copy what a responder must do by hand in a real restore, and warn about it."""
+    """Do in the copy what a responder must do by hand in a real restore."""
     access = [f"--endpoints={url}", "--cacert=ca.crt", "--cert=tls.crt", "--key=tls.key"]
     content = snapshot.content
     for needed, words in ((content.asks_for_a_login, ("auth", "disable")), (content.has_alarms, ("alarm", "disarm"))):
@@ -58,8 +58,6 @@ def _unblock(box: Sandbox, etcdctl: Path, url: str, snapshot: Opened, record: Re
         box.run("etcdctl", [etcdctl, *access, *words], REQUEST)
         if b"alarm:CORRUPT" in box.log("etcdctl").read_bytes():
             record.note("alarm", "failed", "the cluster had a CORRUPT alarm: its members had different data")
-        else:
-            record.note(words[0], "warned", f"a real restore halts until you type `etcdctl {' '.join(words)}`")
 
 
 def _compare(etcd: Etcd, snapshot: Opened, record: Record) -> None:

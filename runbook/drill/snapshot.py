@@ -249,5 +249,5 @@ def _verified(opened: Opened, record: Record) -> Opened:
     objects = plural(opened.content.objects, "object")
     record.note("intact", "passed", f"{opened.name} is intact: {size(opened.facts.size)}, {objects}")
     for flaw in opened.flaws:
-        record.note(flaw.id, "warned", f"{opened.name}: {flaw.found}")
+        record.note(flaw.id, "warned", flaw.text(opened.name))
     return opened

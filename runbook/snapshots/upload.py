@@ -34,6 +34,7 @@ class Facts:
     fingerprints: dict[str, str] = field(default_factory=dict)
     identity: Identity | None = None
     suspect: str = ""
+    damaged: str = ""
 
 
 def rfc3339(at: datetime) -> str:
@@ -77,7 +78,7 @@ def ship(
             sha256=proven.sha256,
             size=proven.size,
             stored=Stored(sealed.stored.size, sealed.stored.sha256, "zstd" if compress else "", tuple(recipients)),
-            verified=rfc3339(datetime.now(UTC)),
+            verified="" if facts.damaged else rfc3339(datetime.now(UTC)),
             runbook=__version__,
             bundle=_with_bundle(store, name, bundle, recipients, refused) if bundle else None,
             **{key: value for key, value in vars(facts).items() if key != "at"},

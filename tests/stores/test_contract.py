@@ -112,6 +112,15 @@ def test_others_files_are_listed_and_what_lies_deeper_is_not(site: Site) -> None
         list(store.read("../deeper.db"))
 
 
+def test_a_version_changes_with_the_content(site: Site) -> None:
+    store = site.open()
+    store.write(NAME, [b"one"])
+    first = store.version(NAME)
+    assert (bool(first), store.version(NAME), store.version("missing.db")) == (bool(site.server), first, "")
+    store.write(NAME, [b"two"], over=True)
+    assert not first or store.version(NAME) != first
+
+
 def test_the_newest_good_backup_of_another_tool(site: Site) -> None:
     site.foreign("etcd-2026-04-10.db.gz", gzip.compress(at_revision(2000))[:-50])
     site.foreign("etcd-2026-04-09_02:00:01/snapshot.db", at_revision(1000))

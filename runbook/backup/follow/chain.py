@@ -17,11 +17,13 @@ from runbook.runs import directory as runs
 from runbook.snapshots import catalogue, scratch, upload
 from runbook.snapshots.followed import segment
 from runbook.snapshots.followed.segment import Header
-from runbook.snapshots.format import content
+from runbook.snapshots.opening.flaws import NO_KEYS, Flawed, Use
+from runbook.snapshots.opening.opener import open_snapshot
 from runbook.snapshots.recovery.rebuild import opened
 from runbook.snapshots.sealing import PIECE, Unsealable
 from runbook.snapshots.sidecar import Sidecar, segment_name
 from runbook.snapshots.stores.base import Store
+from runbook.snapshots.wal.remote_reader import Unreadable
 
 Admit = Callable[[upload.Facts], None]
 """Raises if a snapshot with these facts must not become a base."""
@@ -107,9 +109,13 @@ def begin(
         with path.open("rb") as copy:
             file.write(hashlib.file_digest(copy, "sha256").digest())
         file.flush()
-        database, found = opened(file), content.read(path)
-        if not found.keys:
-            raise Refused(f"the database of {member.name} has no keys", reference="snapshot-empty")
+        try:
+            found = open_snapshot(file, Use.TRUST, name=member.name).content
+        except Flawed as error:
+            if error.flaw.id == NO_KEYS:
+                raise Refused(f"the database of {member.name} has no keys", reference="snapshot-empty") from error
+            raise Unreadable(f"its snapshot is damaged: {error.flaw.found}") from error  # another member may be intact
+        database = opened(file)
         head = Header(database.applied(), "", int(at.timestamp()), database.revision())
         origin = (status.version, kubernetes, member.name, status.cluster_id, fingerprints)
         facts = upload.Facts(backup.name, at, head.revision, dict(found.kinds), *origin, found.identity)

@@ -21,7 +21,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.snapshots.format import file_kind
-from runbook.snapshots.format.integrity import TRAILER, SnapshotFacts
+from runbook.snapshots.format.file_facts import TRAILER, SnapshotFacts
 from runbook.snapshots.opening import flaws
 from runbook.snapshots.opening.flaws import Flaw, Flawed, Use
 from runbook.snapshots.opening.opener import open_snapshot

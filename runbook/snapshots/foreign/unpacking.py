@@ -21,7 +21,7 @@ from runbook.model.bundle import File
 from runbook.snapshots import scratch, tars, zipped
 from runbook.snapshots.foreign import decompression, endings, names
 from runbook.snapshots.format.bolt import MAGIC, Database, NotBolt
-from runbook.snapshots.format.integrity import TRAILER
+from runbook.snapshots.format.file_facts import TRAILER
 from runbook.snapshots.sealing import Counted
 from runbook.snapshots.tars import Stream
 from runbook.snapshots.zipped import LIMIT, UNUSED

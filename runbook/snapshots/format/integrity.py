@@ -14,7 +14,6 @@ import stat
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
-from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
@@ -22,8 +21,8 @@ from runbook.base.errors import Refused
 from runbook.snapshots.format import file_kind
 from runbook.snapshots.format.alterations import alteration
 from runbook.snapshots.format.bolt import Database, NotBolt
+from runbook.snapshots.format.file_facts import TRAILER, SnapshotFacts
 
-TRAILER = 32
 _CHUNK = 2 << 20  # fits the L2 cache; otherwise hashing takes a third longer
 _SMALLEST = 4 * 4096
 INTERRUPTED = "Copy the snapshot again, or use another one."
@@ -44,28 +43,6 @@ class SnapshotDamaged(Refused):
         """``path`` is a local path, or the URL of a snapshot in a store."""
         self.reason, self.found, self.do = reason, found, do
         super().__init__(f"{path}: {found}. {do}", reference="snapshot-invalid")
-
-
-@dataclass(frozen=True)
-class SnapshotFacts:
-    """The properties of an intact snapshot. ``path`` is its name in messages.
-
-    ``size`` is in bytes, ``sha256`` is that of the whole file in hex, ``revision`` is the last one in the snapshot.
-
-    ``world_readable``: any user of this machine can read the file, and with it every Secret of the cluster.
-    ``page_size`` is in bytes. ``asks_for_a_login`` and ``has_alarms`` describe a cluster restored from the snapshot:
-    authentication is enabled, alarms are active.
-    """
-
-    path: Path | str
-    size: int
-    sha256: str
-    has_trailer: bool
-    revision: int
-    page_size: int
-    asks_for_a_login: bool
-    has_alarms: bool
-    world_readable: bool
 
 
 def inspect_file(

@@ -6,7 +6,7 @@ import hashlib
 from collections.abc import Iterable, Iterator
 
 from runbook.snapshots.format.bolt import HEADER, MAGIC, META
-from runbook.snapshots.format.integrity import TRAILER
+from runbook.snapshots.format.file_facts import TRAILER
 
 
 class NotASnapshot(ValueError):

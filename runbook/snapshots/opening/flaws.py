@@ -19,7 +19,8 @@ from runbook.cluster.identity import Profile, Stage
 from runbook.snapshots.foreign.unpacking import BadArchive, NoSnapshot
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.content import Changed, Content
-from runbook.snapshots.format.integrity import SnapshotDamaged, SnapshotFacts
+from runbook.snapshots.format.file_facts import SnapshotFacts
+from runbook.snapshots.format.integrity import SnapshotDamaged
 from runbook.snapshots.sealing import Unsealable
 from runbook.snapshots.sidecar import Sidecar
 
@@ -99,7 +100,7 @@ def of_file(facts: SnapshotFacts) -> Iterator[Flaw]:
         yield Flaw(NO_TRAILER, "it has no checksum at its end, so damage may go unnoticed", do, Use.TRUST)
     halts = "a restore will stop in the outage, before the API servers start; type the command it shows, then resume"
     if facts.asks_for_a_login:
-        yield Flaw("authentication", "it has etcd authentication enabled", f"{halts} (etcdctl auth disable)")
+        yield Flaw("auth", "it has etcd authentication enabled", f"{halts} (etcdctl auth disable)")
     if facts.has_alarms:
         yield Flaw("alarm", "it has an active alarm, probably NOSPACE", f"{halts} (etcdctl alarm disarm)")
 
@@ -138,7 +139,9 @@ def of_sidecar(sidecar: Sidecar, facts: SnapshotFacts, content: Content) -> Iter
     The checksum already identifies the file. Object counts may differ, because the sidecar's come from a key listing
     that omits some keys that are not Kubernetes objects.
     """
-    for what, has, says in (("size", facts.size, sidecar.size), ("revision", facts.revision, sidecar.revision)):
+    is_compacted_away = facts.revision < content.compacted == sidecar.revision  # the last entry was a deletion
+    revision = content.compacted if is_compacted_away else facts.revision
+    for what, has, says in (("size", facts.size, sidecar.size), ("revision", revision, sidecar.revision)):
         if has != says:
             yield Flaw("metadata-differs", f"its {what} is {has}, but its metadata file says {says}", stops=Use.TRUST)
     for kind in sorted({*content.kinds, *sidecar.kinds} - {"other"}) if sidecar.kinds else ():

@@ -29,7 +29,8 @@ from runbook.snapshots.copying.host_files import HostFiles
 from runbook.snapshots.copying.wire import Failed
 from runbook.snapshots.format.bolt import MAGIC
 from runbook.snapshots.format.content import WRITTEN, Changed, Content
-from runbook.snapshots.format.integrity import SnapshotDamaged, SnapshotFacts, refuse_part
+from runbook.snapshots.format.file_facts import SnapshotFacts
+from runbook.snapshots.format.integrity import SnapshotDamaged, refuse_part
 from runbook.snapshots.format.reader import beside
 from runbook.snapshots.opening import flaws, held_copy
 from runbook.snapshots.opening.flaws import Flawed, Use
@@ -38,7 +39,7 @@ from runbook.snapshots.opening.opener import open_snapshot
 GONE = 3
 """The exit code of ``LOOK`` if the file does not exist."""
 
-LOOK = load(scripts.__file__, "look_at_snapshot", "remote_reader.LOOK")
+LOOK = load(scripts.__file__, "look_at_snapshot", "on_node.LOOK")
 """Prints the mode; the attributes that change when the file is written to or replaced, as in ``content.touched``, with
 the date repeated for its fractions; then the magic number of bbolt at offset 16."""
 

@@ -20,7 +20,8 @@ from runbook.snapshots.foreign.unpacking import Unpacked, unpack
 from runbook.snapshots.format import reader
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.content import Changed, Content, read, read_open
-from runbook.snapshots.format.integrity import SnapshotFacts, inspect_once, inspect_open, refuse_part
+from runbook.snapshots.format.file_facts import SnapshotFacts
+from runbook.snapshots.format.integrity import inspect_once, inspect_open, refuse_part
 from runbook.snapshots.opening import flaws, held_copy
 from runbook.snapshots.opening.flaws import Flaw, Flawed, Use
 from runbook.snapshots.opening.held_copy import HeldCopy

@@ -21,7 +21,7 @@ from runbook.lab.manifests import manifests
 from runbook.model.finding import Finding, Severity
 from runbook.planfile.writer import Noted, document
 from runbook.runs.journal import without_secrets
-from runbook.snapshots.format.integrity import SnapshotFacts
+from runbook.snapshots.format.file_facts import SnapshotFacts
 from runbook.snapshots.opening import flaws
 from tests.examples import examples
 from tests.patience import patient

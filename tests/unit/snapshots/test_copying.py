@@ -75,7 +75,7 @@ def test_the_next_command_fetches_only_what_has_changed(host):
     assert fetch(host) < PACKED / 4
 
 
-def test_the_copy_is_private_and_useless_after_a_reboot(host):
+def test_the_copy_is_private_and_useless_without_its_key(host):
     fetch(host)
     (directory,) = shared_copy.place().iterdir()
     key = boot_key.read(directory.suffix[1:])
