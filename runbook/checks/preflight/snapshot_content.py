@@ -76,7 +76,8 @@ def _content(plan: Plan) -> Content:
     source = plan.restore.snapshot
     if source.node:
         return fetched(plan).result().content
-    return open_snapshot(source, Use.READ, wanted=tuple(wanted(plan).values())).content
+    begin_reading(plan)  # no flaw of the content is raised here, because SnapshotContent reports them all
+    return open_snapshot(source, Use.IDENTIFY, wanted=tuple(wanted(plan).values())).content
 
 
 def look(plan: Plan) -> Sequence[Result]:

@@ -33,7 +33,7 @@ from runbook.snapshots.copying import boot_key, spare_keys
 from runbook.snapshots.copying.on_host import BLOCK, checksum
 
 LONGEST = 24 * 3600
-"""Seconds after its last new block at which a copy is given up."""
+"""Seconds after a screen has last named a copy, at which it is given up."""
 _LONGEST_OF_A_RUN = 7 * LONGEST
 _NONCE = 12
 _ORDER, _HELD = ".order", ".held"
@@ -107,6 +107,9 @@ def keeping(tell: Callable[[str], object], hosts: Plan | None = None) -> Iterato
         _KEEPING.remove(command)
         if not command.is_brief:
             command.make_spare_keys()
+            for directory in command.used:
+                with contextlib.suppress(OSError):
+                    os.utime(directory)
         for note in command.notes():
             tell(note)
 

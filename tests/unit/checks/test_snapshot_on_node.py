@@ -134,7 +134,7 @@ def test_a_copy_that_is_damaged_though_the_host_says_it_is_whole() -> None:
         (
             Flawed("/opt/etcd.db", flaws.of_error(Changed("was changed or replaced while it was being fetched"))),
             BLOCKS,
-            "m2 was changed or replaced while",
+            "m2: it was changed or replaced while",
         ),
         (Flawed("/opt/etcd.db", flaws.of_error(NotBolt("has at byte 7 what is no key"))), BLOCKS, "has at byte 7"),
     ],
