@@ -94,8 +94,7 @@ def _of_hosts(url: str, store: Store, reference: Reference, seen: Sequence[HostS
 
 
 def _of_store(url: str, store: Store, reference: Reference, listed: catalogue.Catalogue, with_log: bool) -> Source:
-    shelf = Shelf.of(store)
-    if only_others_count(shelf, listed):
+    if not listed.newest() and only_others_count(shelf := Shelf.of(store), listed):
         backups = shelf.at_home or shelf.backups
         newest = max((names.taken(one.entry) for one in backups if one.entry.size), default=None)
         failed = "" if backups[0].entry.size else f"{backups[0].entry.name} (the file is empty)"
@@ -111,7 +110,10 @@ def _of_store(url: str, store: Store, reference: Reference, listed: catalogue.Ca
             last = max(good, key=lambda one: one.taken)
             found = Source(url, damage=_strange_owner(store, last.name), recipients=last.stored.recipients)
         else:
-            found = replace(_of_file(url, store, reference, listed), unread=bool(shelf.backups and reference.latest))
+            found = replace(
+                _of_file(url, store, reference, listed),
+                unread=bool(reference.latest) and any(map(names.may_be_backup, listed.foreign)),
+            )
     except StoreTrouble as error:
         found = Source(url, damage=f"{url} was not checked: {error}", absent=not good)
     return replace(_with_missing_disks(found, store) if good else found, store=state)

@@ -100,7 +100,8 @@ def _by_repairs(offers: Sequence[Offer]) -> Iterator[Offer]:
 
 def _best(offers: Sequence[Offer], ranking: Ranking, *kinds: Kind) -> Offer | None:
     by_source = {one.copy.source: one for one in offers}
-    best = rank([one for one in ranking.copies if one.kind in kinds and one.source in by_source]).chosen
+    usable = (one for one in ranking.copies if one.kind in kinds and one.source in by_source and not one.unusable)
+    best = rank([by_source[one.source].copy for one in usable]).chosen
     return by_source[best.source] if best else None
 
 

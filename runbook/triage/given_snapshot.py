@@ -56,11 +56,12 @@ def offers(backups: Backups, c: Cluster, disks: Sequence[Disk]) -> Iterator[Offe
     if not (backups.is_named and given.url):
         return
     c = replace(c, snapshot=given)
-    copy = Copy(given.url, state=copies.State.UNREAD, revision=given.revision or 0, evidence=Evidence.WORKLOADS)
+    copy = Copy(given.url, state=copies.State.UNREAD, revision=given.revision or 0)
     if found := content(c, disks):
         copy = replace(of_content(given.url, found), unusable=backups.wanted.other_uid(found.identity.uid))
-    elif backups.wanted.by_kubeadm:
-        copy = replace(copy, evidence=Evidence.KUBEADM)
+        copy = replace(
+            copy if backups.wanted.by_kubeadm else copies.without_kubeadm(copy), doubt=backups.wanted.objection(found)
+        )
     yield Offer(replace(copy, unusable=EMPTY) if judged(c, found).empty_snapshot else copy, given)
 
 

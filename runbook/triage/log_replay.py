@@ -43,7 +43,7 @@ def offers(cluster: Cluster, backup: Offer, disks: Sequence[Disk]) -> Iterator[O
     loses = f"only writes that the log of {name} lacks; none if that member was up to date, and its log is whole"
     url = with_option(snapshot.url, f"until={revision}")
     written = as_copy.last_write(next(disk for disk in logs if disk.name == name)) or backup.copy.last_write
-    copy = replace(backup.copy, source=url, revision=revision, last_write=written, writes=None)
+    copy = replace(backup.copy, source=url, revision=revision, last_write=written, writes=None, by_clock=False)
     yield Offer(copy, snapshot, OtherSource(url, revision, what, loses))
 
 

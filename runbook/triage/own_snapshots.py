@@ -12,7 +12,7 @@ from runbook.discovery import stored_snapshot
 from runbook.model.snapshot_url import LATEST
 from runbook.snapshots import catalogue, cluster_names, selection
 from runbook.snapshots.copies import in_store, lineage
-from runbook.snapshots.copies.copy import Copy, State, of_sidecar
+from runbook.snapshots.copies.copy import Copy, State, of_sidecar, without_kubeadm
 from runbook.snapshots.copies.reading import Lead, read
 from runbook.snapshots.followed import restoring, segment
 from runbook.snapshots.foreign.belonging import Wanted
@@ -26,6 +26,8 @@ from runbook.snapshots.stores.base import Entry, Store, StoreTrouble
 from runbook.survey.facts.etcd import OtherSource
 from runbook.survey.facts.snapshot import Source
 from runbook.triage.offer import Offer
+
+_OTHER_CA = "its metadata file names another CA than the hosts have"
 
 
 @dataclass(frozen=True)
@@ -52,10 +54,14 @@ class OwnStore:
         first = judged[newest.name]
         if self.given and first.snapshot and not listed.foreign:
             judged[newest.name] = self._as_given(first.copy, first.snapshot, newest)
+        damaged = {own for own, one in judged.items() if one.copy.state is State.DAMAGED}
         yield from judged.values()
-        (base,) = restoring.bases(self.store, name, "", listed=listed)
-        if base.segments and not first.copy.unusable:
-            yield from self._log(base, judged[newest.name], known)
+        if good:
+            intact = replace(listed, items=tuple(one for one in listed.items if one.name not in damaged))
+            (base,) = restoring.bases(self.store, name, "", listed=intact)
+            if base.segments:
+                own = judged.get(base.sidecar.name) or self._snapshot(base.sidecar, name, known)
+                yield from [own] if own.copy.unusable else self._log(base, judged[good[0].name], known)
         for item in (one for one in listed.items if not one.good):
             state = State.VERIFIED if item.suspect else State.DAMAGED if item.sidecar and item.why else State.UNREAD
             yield Offer(Copy(f"{self.store.url}/{item.name}", state=state, unusable=item.why or "it is not verified"))
@@ -78,15 +84,19 @@ class OwnStore:
             with contextlib.suppress(Locked, age_keys.NoKey, StoreTrouble, OSError):
                 keys = age_keys.of_environment() if sidecar.stored.recipients else ()
                 found = read(Lead(self._backup(sidecar)), keys)
-                copy = replace(found.copy, last_write=found.copy.last_write or copy.last_write)
+                copy = replace(
+                    found.copy, last_write=found.copy.last_write or copy.last_write, by_clock=not found.copy.last_write
+                )
                 if found.opened:
                     source = replace(source, members=stored_snapshot.source_of(found.opened).members)
                     is_certain = self.wanted.is_certain(found.opened.content)
-                    objection = "" if self.given else self.wanted.objection(found.opened.content)
-        withheld = self.withheld
-        if not (self.given or is_certain) and self.wanted.has_other_ca(sidecar.fingerprints):
-            withheld = "its metadata file names another CA than the hosts have"
-        copy = replace(copy, unusable=copy.unusable or objection, withheld=withheld)
+                    objection = self.wanted.objection(found.opened.content)
+        doubt = _OTHER_CA if not is_certain and self.wanted.has_other_ca(sidecar.fingerprints) else ""
+        if self.given:  # the hosts may have been built anew for this store's cluster
+            copy = replace(copy, doubt=objection or doubt)
+        else:
+            copy = replace(copy, unusable=copy.unusable or objection, withheld=self.withheld or doubt)
+        copy = copy if self.wanted.by_kubeadm else without_kubeadm(copy)
         owner = in_store.strange_owner(self.store, sidecar.name) if self.given else ()
         source = replace(source, cluster=cluster, damage="; ".join(one.saw for one in owner))
         return Offer(copy, None if copy.unusable else source)
@@ -114,7 +124,7 @@ class OwnStore:
         if not end or end.revision <= newest.copy.revision:
             return
         withheld = newest.copy.withheld or ("" if self.with_log else f"?{LATEST} leaves the shipped log out")
-        copy = replace(base.copy_at(end), evidence=newest.copy.evidence, withheld=withheld)
+        copy = replace(base.copy_at(end), evidence=newest.copy.evidence, withheld=withheld, doubt=newest.copy.doubt)
         loses = f"every change since {rfc3339(end.at)}, where the shipped log ends"
         if fault:
             copy, loses = replace(copy, source=f"{copy.source}&until={end.revision}"), f"{loses}, because {fault}"
@@ -123,4 +133,4 @@ class OwnStore:
 
 
 def _is_overtaken(copy: Copy, known: Sequence[Copy]) -> bool:
-    return any(lineage.continues(one, copy) for one in known if not (one.unusable or one.withheld))
+    return any(lineage.continues(one, copy) for one in known if not (one.unusable or one.withheld or one.restored))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from enum import IntEnum, StrEnum, auto
 
@@ -75,6 +75,12 @@ class Copy:
     """Why only a person may choose it."""
     obeyed: str = ""
     """Why it is taken even if another copy is newer."""
+    doubt: str = ""
+    """Why it is taken only if no other copy may be."""
+    restored: bool = False
+    """Whether its history is known to begin with a restore."""
+    by_clock: bool = False
+    """Whether ``last_write`` is only when it was stored."""
     count: int = 1
     """How many unread files it stands for."""
 
@@ -90,7 +96,7 @@ def of_content(source: str, content: Content) -> Copy:
         last_write=believed(content.renewed),
         uid=content.identity.uid,
         evidence=evidence,
-        writes=Writes(content.inventory, content.deleted, content.compacted),
+        writes=Writes(content.inventory, content.deleted, max(content.compacted, content.compacting)),
     )
 
 
@@ -101,9 +107,15 @@ def of_sidecar(source: str, sidecar: Sidecar) -> Copy:
         source,
         revision=sidecar.revision,
         last_write=int(sidecar.taken.timestamp()),
+        by_clock=True,
         uid=identity.uid,
         evidence=max(_evidence(identity, sidecar.kinds), Evidence.NAMESPACES),
     )
+
+
+def without_kubeadm(copy: Copy) -> Copy:
+    """Judge a copy for hosts that kubeadm has not made. There, workloads are all the evidence that data can have."""
+    return replace(copy, evidence=Evidence.KUBEADM) if copy.evidence is Evidence.WORKLOADS else copy
 
 
 def described(source: str, revision: int, last_write: int) -> str:

@@ -39,8 +39,14 @@ class Shelf:
 
     @classmethod
     def of(cls, store: Store) -> Shelf:
-        """List a store. Raises StoreTrouble."""
-        entries = store.tree()
+        """List a store. Raises StoreTrouble, but not for the folders beside snapshots of runbook."""
+        try:
+            entries = store.tree()
+        except StoreTrouble:
+            entries = store.entries()
+            if not any(is_name(one.name) for one in entries):
+                raise
+            store.unlisted = tuple(store.folders())
         own = {one.name for one in entries if is_name(posixpath.basename(one.name))}
         others = [one for one in entries if one.name not in own and names.may_be_backup(one.name)]
         others.sort(key=names.order_among(others), reverse=True)
@@ -90,7 +96,7 @@ class Shelf:
 def _folder(name: str) -> str:
     folder = posixpath.dirname(name)
     first = folder.partition("/")[0]
-    return "" if names.has_date(folder) and any(map(str.isdigit, first)) else first
+    return "" if names.has_date(first) or (names.has_date(folder) and not any(map(str.isalpha, first))) else first
 
 
 def _beside(home: Copy, file: Read | None, copy: Copy, content: Content) -> Copy:

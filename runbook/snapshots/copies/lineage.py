@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import functools
 
-from runbook.snapshots.copies.copy import CLOCKS_DIFFER, Copy, Writes
+from runbook.snapshots.copies.copy import CLOCKS_DIFFER, Copy, Kind, Writes
 from runbook.snapshots.format import inventory
 from runbook.snapshots.format.object_names import ROUTINE
 
@@ -17,6 +17,13 @@ _BUMP = 100_000_000
 """A gap of so many revisions is taken for a restore's. etcd's manual suggests ten times as many."""
 _FASTEST = 10_000
 """Revisions in a second. A cluster that seems to have written more was restored with a smaller bump."""
+_WITHOUT_API = 1000
+"""Revisions that etcd may make by itself after a snapshot, as the leases of events end."""
+
+
+def was_restored(copy: Copy) -> bool:
+    """Return True if copies from an earlier time may have writes that this one lacks."""
+    return copy.restored or copy.revision >= _BUMP
 
 
 def are_of_one_cluster(one: Copy, other: Copy) -> bool:
@@ -56,10 +63,12 @@ def is_bumped(later: Copy, earlier: Copy) -> bool:
 
 
 def _runs_backwards(later: Copy, earlier: Copy) -> bool:
-    """A metadata file has its time from another clock than the Leases."""
+    """A metadata file has its time from another clock than the Leases, and is also written while the API is down."""
+    if earlier.by_clock and later.kind is Kind.MEMBER and later.revision - earlier.revision < _WITHOUT_API:
+        return False
     if not (later.last_write and earlier.last_write):
         return False
-    tolerance = 0 if bool(later.writes) == bool(earlier.writes) else CLOCKS_DIFFER
+    tolerance = 0 if later.by_clock == earlier.by_clock else CLOCKS_DIFFER
     return earlier.last_write > later.last_write + tolerance
 
 

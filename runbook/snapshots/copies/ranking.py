@@ -13,6 +13,7 @@ from runbook.snapshots.copies import lineage
 from runbook.snapshots.copies.copy import Copy, Evidence
 
 EMPTY = "it is of an empty cluster"
+_NOT_SET_UP = "it seems to be of an empty cluster: it has workloads, but a new UID and no kubeadm-config"
 
 
 @dataclass(frozen=True)
@@ -48,10 +49,19 @@ class Ranking:
 
 def rank(candidates: Sequence[Copy]) -> Ranking:
     """Order the copies, and choose one if any may be chosen. A copy that is withheld has no say in that."""
+    if any(
+        not (one.unusable or one.withheld or one.doubt) and one.evidence >= Evidence.WORKLOADS for one in candidates
+    ):
+        candidates = [replace(one, withheld=one.withheld or one.doubt) for one in candidates]
     trusted = [one for one in candidates if not (one.unusable or one.withheld)]
     most = max((one.evidence for one in trusted), default=Evidence.NONE)
     real = {one.uid for one in trusted if one.evidence is most} - {""}
-    judged = [replace(one, unusable=EMPTY) if _is_empty(one, most, real) else one for one in candidates]
+    judged = [
+        replace(one, unusable=_NOT_SET_UP if one.evidence is Evidence.WORKLOADS else EMPTY)
+        if _is_empty(one, most, real)
+        else one
+        for one in candidates
+    ]
     usable = [one for one in judged if not one.unusable]
     eligible = [one for one in usable if not one.withheld]
     chosen = next(iter(_in_order([one for one in eligible if one.obeyed] or eligible)), None)

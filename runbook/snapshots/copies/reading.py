@@ -14,7 +14,7 @@ from typing import Any
 
 from runbook.base.text import plural
 from runbook.snapshots.copies import lineage
-from runbook.snapshots.copies.copy import CLOCKS_DIFFER, Copy, Evidence, State, of_content
+from runbook.snapshots.copies.copy import CLOCKS_DIFFER, Copy, Evidence, State, of_content, without_kubeadm
 from runbook.snapshots.copies.ranking import Ranking, rank
 from runbook.snapshots.foreign import names
 from runbook.snapshots.format.content import Content
@@ -84,6 +84,13 @@ class _Series:
     claims: dict[Lead, float] = field(default_factory=dict)
     read: dict[Lead, Read] = field(default_factory=dict)
     is_cut: bool = False
+    best: Copy | None = None
+    """The best of its files that were read, even if only a person may choose it."""
+
+    def note(self, lead: Lead, found: Read) -> None:
+        """Add a file that was read."""
+        self.read[lead], own = found, replace(found.copy, withheld="")
+        self.best = rank([self.best, own] if self.best else [own]).chosen
 
     @cached_property
     def _written(self) -> list[float]:
@@ -117,12 +124,12 @@ def _written(lead: Lead) -> float:
 class Reading:
     """The files that were looked at for one choice. Only the best of them keeps its plain copy.
 
-    ``objection`` says why intact data does not fit. ``by_kubeadm``: the cluster is known to have kubeadm's ConfigMap.
+    ``objection`` says why intact data does not fit. ``by_kubeadm``: whether kubeadm has made the hosts, if known.
     With ``goes_on``, a file that its store does not deliver stays unread, and is no error.
     """
 
     objection: Callable[[Content], str] = lambda _: ""
-    by_kubeadm: bool = False
+    by_kubeadm: bool | None = None
     goes_on: bool = False
     read: list[Read] = field(default_factory=list)
     _series: dict[tuple[str, str], _Series] = field(default_factory=dict)
@@ -160,7 +167,9 @@ class Reading:
             if found.opened and not found.copy.unusable:
                 content = found.opened.content
                 found = replace(found, copy=judged(replace(found.copy, unusable=self.objection(content)), content))
-            series.read[lead] = found
+            if self.by_kubeadm is False:
+                found = replace(found, copy=without_kubeadm(found.copy))
+            series.note(lead, found)
             self.read.append(found)
             best = rank([best, found.copy] if best else [found.copy]).chosen
             self._release_all_but_the_best()
@@ -213,9 +222,10 @@ class Reading:
         return self._series.setdefault(key, _Series())
 
     def _is_worth_it(self, lead: Lead, series: _Series, best: Copy | None) -> bool:
+        best = best or series.best
         if lead.likely and not best:
             return True
-        if lead.likely and best and (self._may_be_empty(best, lead, series) or series.may_have_better(lead, best)):
+        if lead.likely and best and self._may_have_more(lead, series, best):
             series.is_cut = len(series.read) >= MOST
             return not series.is_cut
         size = lead.backup.entry.size
@@ -226,15 +236,24 @@ class Reading:
             return True
         return False
 
-    def _may_be_empty(self, best: Copy, lead: Lead, series: _Series) -> bool:
-        """A cluster without kubeadm's ConfigMap may have replaced the real one. A file from before it shows that."""
-        if best.evidence is Evidence.KUBEADM:
-            return False
+    def _may_have_more(self, lead: Lead, series: _Series, best: Copy) -> bool:
+        if self._may_be_of_the_former_cluster(lead, series, best):
+            return True
+        others = [one for one in series.read.values() if one.opened and one.copy.source != best.source]
+        if lineage.was_restored(best) and not others:
+            return True
+        own = series.best if series.best and series.best.evidence >= best.evidence else best
+        return series.may_have_better(lead, best) and series.may_have_better(lead, own)
+
+    def _may_be_of_the_former_cluster(self, lead: Lead, series: _Series, best: Copy) -> bool:
+        """A cluster that is empty or new may have replaced the real one. An earlier file shows that."""
         found = self.of(best)
+        is_suspect = best.evidence < (Evidence.KUBEADM if self.by_kubeadm else Evidence.WORKLOADS)
         if not (born := found.opened.content.identity.created if found and found.opened else 0):
-            return self.by_kubeadm or best.evidence < Evidence.WORKLOADS
+            return is_suspect
         earlier = [one for one, file in series.read.items() if series.claims[one] < born and file.opened]
-        return series.claims[lead] < born and (self.by_kubeadm or len(earlier) < 2)
+        enough = 1 if best.evidence is Evidence.KUBEADM else 2  # a name may have only the day
+        return series.claims[lead] < born and (is_suspect or len(earlier) < enough)
 
     def _release_all_but_the_best(self) -> None:
         held = [one for one in self.read if held_copy.named(one.backup.place)]

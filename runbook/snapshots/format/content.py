@@ -93,6 +93,8 @@ class Content:
     """The keys of all live objects; see :mod:`runbook.snapshots.format.inventory`."""
     deleted: tuple[str, ...] = field(default=(), compare=False, repr=False)
     """Likewise, the keys whose deletion is not yet compacted."""
+    compacting: int = field(default=0, compare=False)
+    """The revision of the last compaction that has begun."""
     kept: Mapping[str, str] = field(default_factory=dict, compare=False, repr=False)
     """A few values by key; see :mod:`runbook.snapshots.format.kept_values`."""
     authorities: tuple[str, ...] = field(default=(), repr=False)
@@ -198,6 +200,7 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         unfinished_jobs=tuple(sorted(found.unfinished_jobs)),
         inventory=tuple(found.inventory),
         deleted=tuple(found.deleted),
+        compacting=database.compacted(),
         kept=found.kept(database),
     )
 

@@ -10,7 +10,7 @@ from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import BY_KUBEADM, Marks
 from runbook.hosts.upload import SourceTrouble
 from runbook.snapshots import scratch
-from runbook.snapshots.copies.copy import Copy, Evidence, Kind, State, Writes, believed
+from runbook.snapshots.copies.copy import Copy, Evidence, Kind, State, Writes, believed, without_kubeadm
 from runbook.snapshots.format import inventory
 from runbook.snapshots.format.tally import place_of
 from runbook.snapshots.recovery.disks import Disk
@@ -31,7 +31,9 @@ def at_a_glance(source: str, kind: Kind, disk: Disk, log: Disk | None = None) ->
     if disk.setup == BY_KUBEADM and (marks.set_up or disk.candidate().is_set_up):
         evidence = Evidence.KUBEADM
     state = State.UNREAD if disk.skimmed else State.VERIFIED
-    return Copy(source, kind, state, disk.revision, last_write(log or disk), marks.readable_uid, evidence)
+    copy = Copy(source, kind, state, disk.revision, last_write(log or disk), marks.readable_uid, evidence)
+    copy = replace(copy, restored=bool(disk.log and disk.log.restored))
+    return copy if disk.setup == BY_KUBEADM else without_kubeadm(copy)
 
 
 def last_write(disk: Disk) -> int:

@@ -81,7 +81,7 @@ class Files(Store):
 
     def unfollowed_links(self) -> list[str]:
         """See :class:`Store`. No link is followed, but one to a file or folder that is searched hides nothing."""
-        folders, root = self._walk(), Path(os.path.realpath(self.path))
+        folders, root = self._walk(strictly=False), Path(os.path.realpath(self.path))
         searched = {
             root / name for name in (*folders, *(prefix + one.name for prefix in folders for one in folders[prefix]))
         }
@@ -100,7 +100,7 @@ class Files(Store):
             usual.add(Path(Paths().data_dir).stat().st_uid)
         return "" if owner in usual or str(owner) == os.environ.get("SUDO_UID") else str(owner)
 
-    def _walk(self) -> dict[str, list[Entry]]:
+    def _walk(self, *, strictly: bool = True) -> dict[str, list[Entry]]:
         """Return the files of this directory and of its folders, each after their prefix."""
         found, unlisted, count = {}, [], 0
         waiting = [""]
@@ -113,7 +113,7 @@ class Files(Store):
                 found[prefix] = folder.entries()
                 waiting += [f"{prefix}{name}/" for name in sorted(folder.folders()) if not name.startswith(".")]
             except StoreTrouble:
-                if all(map(NUMBERED.search, prefix.split("/")[:-1])):
+                if strictly and all(map(NUMBERED.search, prefix.split("/")[:-1])):
                     raise
                 unlisted.append(prefix)
             count += 1 + len(found.get(prefix, ()))

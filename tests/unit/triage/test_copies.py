@@ -9,6 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from runbook.snapshots.copies.copy import Copy
+from runbook.snapshots.copies.in_store import Shelf
+from runbook.snapshots.copies.reading import Reading
 from runbook.snapshots.stores.files import Files
 from runbook.survey import saved
 from runbook.triage.restores import _searched
@@ -126,6 +129,32 @@ def test_a_runs_snapshot_counts_unless_it_is_empty_damaged_or_older(tmp_path):
     assert source(taken(1)) == f"host://{kept}"
     for worse in (taken(2), taken(1, cluster_data.empty()), taken(1)[:-32] + bytes(32)):
         assert source(worse) == f"file://{tmp_path}/given.db"
+
+
+def test_a_restore_does_not_hide_the_backups_from_before_it(tmp_path):
+    nightly(tmp_path, 12)
+    survivor, reading = Copy("member://m1", revision=8000, last_write=NOW + 30, restored=True), Reading()
+    Shelf.of(Files(tmp_path)).read(reading, [survivor])
+    ranking = reading.ranked([survivor])
+    assert (ranking.chosen, [one.revision for one in ranking.newer]) == (survivor, [9000])
+
+
+def test_a_cluster_that_was_built_anew_does_not_hide_the_former_one(tmp_path):
+    anew = cluster_data.real(cluster_data.OTHER_UID, NOW - 2 * HOUR - 60)
+    nightly(tmp_path / "m1" / USUAL, 12, lambda hours: taken(hours, anew if hours < 3 else None))
+    assert stamp(3) in verdict(triage(tmp_path)).partition("Newer:")[2]
+
+
+def test_of_a_series_that_is_withheld_only_the_best_travels(tmp_path, downloads):
+    nightly(tmp_path / "m1" / USUAL, 30)
+    report = triage(tmp_path, host(tmp_path / "m1", "cp1"))
+    assert ([one.copy.revision for one in report.newer], len(downloads)) == ([9000], 1)
+
+
+def test_a_digit_does_not_make_a_folder_a_date(tmp_path):
+    other = taken(0, cluster_data.real(cluster_data.OTHER_UID))
+    write(tmp_path / "b", {"k8s-prod/2026-01-01/etcd.db": taken(1), "k8s-test/2026-01-01/etcd.db": other})
+    assert "several clusters" in answer("verify", tmp_path / "b", code=3)["message"]
 
 
 def test_no_limit_of_the_search_is_silent(tmp_path):

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.snapshots.copies.copy import Copy, Evidence, Writes
+from runbook.snapshots.copies.copy import Copy, Evidence, Kind, Writes
 from runbook.snapshots.copies.ranking import rank
 from runbook.snapshots.format import inventory
 
@@ -58,3 +58,14 @@ def test_among_members_the_later_term_wins_and_equals_keep_their_order():
     ends = {"m1": (2, 90), "m2": (3, 80), "m3": (3, 80)}
     ranking = rank([Copy(name, history="one", log_end=end, revision=end[1]) for name, end in ends.items()])
     assert [one.source for one in ranking.copies] == ["m2", "m3", "m1"]
+
+
+def test_a_snapshot_that_was_saved_while_the_api_was_down_does_not_beat_the_member():
+    stored = Copy("stored", revision=190, last_write=TUESDAY.last_write + 3600, by_clock=True)
+    ranking = rank([stored, replace(TUESDAY, kind=Kind.MEMBER)])
+    assert (ranking.chosen.source, ranking.newer) == ("tuesday", [])
+
+
+def test_a_named_store_of_another_cluster_is_only_the_last_resort():
+    named = copy("staging", 900, 3, {"z": 5}, uid="other", doubt="another CA")
+    assert (rank([named, MONDAY]).chosen, rank([named]).chosen) == (MONDAY, named)
