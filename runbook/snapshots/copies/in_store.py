@@ -19,7 +19,7 @@ from runbook.snapshots.foreign import names
 from runbook.snapshots.format.content import Content
 from runbook.snapshots.opening.stored import Backup
 from runbook.snapshots.sidecar import is_name
-from runbook.snapshots.stores.base import Store
+from runbook.snapshots.stores.base import Store, StoreTrouble
 
 UNSEARCHED = "folders-unsearched"
 STRANGE_OWNER = "strange-owner"

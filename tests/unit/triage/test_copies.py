@@ -12,6 +12,7 @@ import pytest
 from runbook.snapshots.copies.copy import Copy
 from runbook.snapshots.copies.in_store import Shelf
 from runbook.snapshots.copies.reading import Reading
+from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.files import Files
 from runbook.survey import saved
 from runbook.triage.restores import _searched
@@ -20,7 +21,7 @@ from runbook.triage.ways.restoring import source_of
 from tests.support import cluster_data
 from tests.support.cron_backups import write
 from tests.support.local_copies import host, listing, with_copies
-from tests.support.objects import answer
+from tests.support.objects import answer, typed
 from tests.support.snapshot_file import keyspace, revision, snapshot
 from tests.unit.triage.sketches import cluster, facts_of
 
@@ -155,6 +156,16 @@ def test_a_digit_does_not_make_a_folder_a_date(tmp_path):
     other = taken(0, cluster_data.real(cluster_data.OTHER_UID))
     write(tmp_path / "b", {"k8s-prod/2026-01-01/etcd.db": taken(1), "k8s-test/2026-01-01/etcd.db": other})
     assert "several clusters" in answer("verify", tmp_path / "b", code=3)["message"]
+
+
+def test_a_folder_that_cannot_be_listed_does_not_block_a_snapshot_of_runbook(tmp_path, monkeypatch):
+    def denied(_):
+        raise StoreTrouble("permission denied", "")
+
+    write(tmp_path, {"own.db": taken(1), "b/2026-12-01/dump": b""})
+    answer("push", tmp_path / "own.db", tmp_path / "b", "--name", "prod")
+    monkeypatch.setattr(Files, "tree", denied)
+    assert "2026-12-01/" in typed("verify", tmp_path / "b").stderr
 
 
 def test_no_limit_of_the_search_is_silent(tmp_path):
