@@ -1,4 +1,4 @@
-"""Choose the member to take a snapshot from: a healthy one, preferably a follower.
+"""Choose the member to take a snapshot from: a healthy one with the best data, preferably a follower.
 
 All hosts are asked in parallel, and every unusable one is reported. Nothing is changed.
 """
@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
+from runbook.backup import differing_members
 from runbook.backup.capture import TIDY, directory
 from runbook.backup.etcd_tools import offered
 from runbook.base import untrusted
@@ -51,6 +52,7 @@ class Chosen:
     """The API server's ``--etcd-prefix``."""
     tools: Mapping[str, str] = field(default_factory=dict)
     """The paths of etcdctl and etcdutl on the host, which may be in etcd's image."""
+    members_differ: bool = False
 
     @property
     def node(self) -> Node:
@@ -94,16 +96,25 @@ def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
     clusters = {h.status.cluster_id for h in able if h.status}
     if len(clusters) > 1:
         raise _two_clusters(backup, able)
-    able.sort(key=_last)
+    said = {h.target.name: h.status for h in heard if h.status}
+    difference = differing_members.find(hosts, {n.name: n for n in asked}, said)
+    able.sort(key=lambda h: (difference.place_of(h.target.name), _last(h)))
     best = able[0]
     assert best.status is not None  # noqa: S101 # hosts in `able` have a status
     warns = [f"{h.target.name}: {h.why}; to fix it: {h.do}" for h in heard if h.why]
     warns += [f"{h.target.name}: {text}" for h in heard for text in h.warns]
+    if differ := bool(difference.sides):
+        warns.append(
+            f"the members' data differs: {difference.evidence}. The snapshot is taken on {best.target.name}, and no "
+            "old one is removed until they agree. Run `runbook triage` with all hosts"
+        )
     if best.now and abs(skew := (best.now - now).total_seconds()) > SKEW:
         how = f"{abs(skew):.0f} s {'ahead of' if skew > 0 else 'behind'}"
         warns.append(f"the clock of {best.target.name} is {how} this machine's clock")
     prefix = next((h.prefix for h in (best, *heard) if h.prefix), ETCD_PREFIX)
-    return Chosen(best.target, best.status, best.kubernetes, best.fingerprints, tuple(warns), prefix, best.tools)
+    return Chosen(
+        best.target, best.status, best.kubernetes, best.fingerprints, tuple(warns), prefix, best.tools, differ
+    )
 
 
 def described(

@@ -10,6 +10,7 @@ from datetime import UTC, datetime
 
 from runbook.backup import bundling, metrics, pruning
 from runbook.backup.capture import Order, Taking
+from runbook.backup.differing_members import LISTING
 from runbook.backup.etcd_tools import Tool, brought
 from runbook.backup.inspection import Inspection
 from runbook.backup.member_choice import Chosen, choose, targets
@@ -38,8 +39,6 @@ from runbook.snapshots.signing_key import load_key
 from runbook.snapshots.stores.base import Store, StoreTrouble
 from runbook.snapshots.stores.registry import open_store
 
-LISTING = 120
-"""Maximum seconds for listing a host's objects; after that they are not counted."""
 Tell = Callable[[str], None]
 """Called with each progress message."""
 
@@ -87,7 +86,7 @@ def save(backup: Backup, tell: Tell, *, new_cluster: bool = False) -> Saved:
         warnings += unread
         warnings += [baseline.warning(sidecar)] if sidecar.suspect else []
         values |= _success(sidecar, time.monotonic() - began)
-        pruned = [] if wrong else _pruned(backup, store, tell, warnings)
+        pruned = [] if wrong or chosen.members_differ else _pruned(backup, store, tell, warnings)
         if unbundled:
             values["last_run_success"] = 0
             how = "with an incomplete bundle" if sidecar.bundle else "without a bundle"
@@ -224,8 +223,8 @@ def _content(chosen: Chosen, program: str, revision: int) -> tuple[Identity | No
 def _kinds(result: Result, prefix: str) -> tuple[dict[str, int], str]:
     """Return the number of objects by kind, or why they could not be counted."""
     listed, why = key_listing.lines(result)
-    ended = listed[-1].split() if listed else []
-    if ended[:1] != ["page"] or ended[3:4] != ["end"]:
+    if not key_listing.is_whole(listed):
+        ended = listed[-1].split() if listed else []
         why = why or (" ".join(ended[1:]) if ended[:1] == ["failed"] else "") or result.tail(1) or "it took too long"
         return {}, f"the objects could not be counted by kind: {why[:200]}"
     if key_listing.prefix(listed) not in (prefix, ETCD_PREFIX) and prefix != ETCD_PREFIX:

@@ -29,6 +29,7 @@ class EndpointStatus:
     is_learner: bool
     leader: int
     errors: tuple[str, ...]
+    applied_index: int = 0
 
     @property
     def alarms(self) -> set[tuple[int, str]]:
@@ -60,6 +61,7 @@ def _status(s: Untrusted) -> EndpointStatus:
         is_learner=status.flag("isLearner"),
         leader=status.number("leader", 0),
         errors=tuple(e.strip() for e in status.texts("errors")),
+        applied_index=status.number("raftAppliedIndex", 0),
     )
 
 

@@ -47,6 +47,12 @@ def lines(result: Result) -> tuple[list[str], str]:
     return body.splitlines(), ""
 
 
+def is_whole(listed: list[str]) -> bool:
+    """Return True if the listing has reached its last page."""
+    ended = listed[-1].split() if listed else []
+    return ended[:1] == ["page"] and ended[3:4] == ["end"]
+
+
 def prefix(listed: list[str]) -> str:
     """Return the prefix that was listed. The other functions put ``/registry`` in its place."""
     match listed[0].split() if listed else []:

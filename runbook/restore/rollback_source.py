@@ -16,13 +16,14 @@ from runbook.snapshots import scratch
 from runbook.snapshots.copying.host_files import LARGE
 from runbook.snapshots.format.bolt import NotBolt
 from runbook.snapshots.format.position import Position
-from runbook.snapshots.recovery import databases, passed_over
+from runbook.snapshots.recovery import passed_over
 from runbook.snapshots.recovery.byte_sources import InAnswers
 from runbook.snapshots.recovery.candidate import Candidate
+from runbook.snapshots.recovery.database_choice import Shortlist
 from runbook.snapshots.recovery.disks import ALL_FILES, Disk, HostDisk, in_parallel, read_whole_logs
+from runbook.snapshots.recovery.dissent import point_of
 from runbook.snapshots.recovery.election import APART, Election, Standing, gather, undisputed
 from runbook.snapshots.recovery.emptiness import is_wiped
-from runbook.snapshots.recovery.sources import in_order
 from runbook.snapshots.wal.remote_reader import Unreadable
 from runbook.snapshots.wal.summary import Log
 
@@ -96,13 +97,12 @@ class KeptData:
             if first.complete and ends[chosen.winner] == ends[first.winner]:
                 chosen = replace(chosen, complete=True, committed=first.committed)
             usable = [disk for disk in self.disks if disk.name not in self.unusable]
-            winner = next(disk for disk in usable if disk.name == chosen.winner)
-            ordered = in_order(usable, chosen, winner, first=winner if named or chosen.complete else None)
-            disk = ordered[0]
+            shortlist = Shortlist(self.disks, usable, chosen, named=bool(named), own_log=True, of_all=first)
+            disk = shortlist.in_order()[0]
             try:
-                unverified = _verified(ordered, chosen, named=bool(named))
-                if not named and (why := passed_over.dispute(disk, self.disks, first)):
-                    raise Refused(why, reference="members-disagree")
+                if not disk.log:
+                    raise Refused("a rollback needs its write-ahead log", reference="member-data-unreadable")
+                _, unverified = shortlist.best()  # no room on this machine must not prevent the way back
                 return Source(disk, chosen, unverified)
             except Refused as error:
                 if error.reference != "member-data-unreadable":
@@ -117,6 +117,8 @@ class KeptData:
         others = [disk.candidate() for disk in self.disks if disk is not source.disk and disk.name in self.real]
         newer = [] if source.election.complete else [c for c in others if c.log_end > end or c.is_newer_than(end)]
         unproven = passed_over.by(source.disk, self.disks, source.election).names
+        own = point_of(source.disk)
+        unproven += tuple(disk.name for disk in self.disks if point_of(disk).differs_from(own))
         return [c.name for c in others if standing[c.name] is Standing.OTHER or c in newer or c.name in unproven]
 
 
@@ -157,26 +159,3 @@ def log_in(hosts: Hosts, name: str, directory: str, upto: int | None = None, kno
     """Return :meth:`Disk.scan_log` of a directory on a host. Raises Unreadable."""
     with contextlib.closing(Disk(name, InAnswers(hosts, name), "", directory)) as disk:
         return disk.scan_log(upto, known)
-
-
-def _verified(ordered: Sequence[Disk], chosen: Election, *, named: bool) -> str:
-    """Check the first disk. Return why that was not possible, or "". Raises Refused if it is damaged, or outvoted."""
-    disk = ordered[0]
-    if not disk.log:
-        raise Refused("a rollback needs its write-ahead log", reference="member-data-unreadable")
-    try:
-        winner = next(other for other in ordered if other.name == chosen.winner)
-        with databases.trusted(ordered, winner, chosen.committed, only_first=True) as choice:
-            others = choice.differs_from
-    except OSError as error:  # no room on this machine must not prevent the way back
-        return str(error)
-    except Refused as error:
-        if error.reference not in ("wal-needs-auth", "wal-ambiguous"):
-            raise
-        return error.message  # only etcd itself can apply this log
-    if others and not named:
-        said = f"the database of {disk.name} has other data than that of {', '.join(others)}"
-        if len(others) > 1:  # outvoted
-            raise Refused(said, reference="member-data-unreadable")
-        raise Refused(said, reference="members-disagree")
-    return ""

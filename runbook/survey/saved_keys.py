@@ -100,7 +100,8 @@ FORMS: Forms = {
     plan.NewerCopy: Form("source revision last_write"),
     snapshot.StoreState: Form("url newest trouble failed listed option"),
     EndpointStatus: Form(
-        "endpoint cluster_id member_id revision raft_term raft_index version db_size is_learner leader errors"
+        "endpoint cluster_id member_id revision raft_term raft_index version db_size is_learner leader errors "
+        "applied_index"
     ),
     Setup: Form("name key"),
     Written: Form("name peer_urls client_urls"),

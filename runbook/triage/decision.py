@@ -8,7 +8,7 @@ from dataclasses import replace
 from runbook.survey.cause import Cure, Need
 from runbook.survey.causes.data import hides_data
 from runbook.triage.situation import Situation
-from runbook.triage.way import Rank, Way, WayOut
+from runbook.triage.way import Rank, Way, WayOut, with_proven_loss
 from runbook.triage.ways.clear_alarm import ClearAlarms
 from runbook.triage.ways.fence import FenceEmpty
 from runbook.triage.ways.investigate import Investigate
@@ -70,7 +70,7 @@ def _judged(way: WayOut, s: Situation) -> Way:
         return way.closed("etcd's members and their data could not be examined")
     if s.cluster.dispute and way.chooses_data:
         return way.closed("a person must first choose a side of the split brain")
-    return way.judge(s)
+    return with_proven_loss(way.judge(s), s)
 
 
 def with_fence_first(ways: Sequence[Way]) -> list[Way]:

@@ -1,4 +1,4 @@
-"""How much of the disks triage reads: small ones whole, and large ones only if the answer depends on their data."""
+"""How much of the disks triage reads: small ones whole, and large ones if there is doubt, or no second copy."""
 
 from __future__ import annotations
 
@@ -17,8 +17,9 @@ from runbook.survey.causes.data import DIFFERS_FROM_PEERS
 from runbook.survey.causes.exits import UNKNOWN
 from runbook.survey.facts.etcd import Cluster, Data, Listed
 from runbook.survey.facts.gaps import NotChecked
-from runbook.triage.decision import RESTORES, decide
+from runbook.triage.decision import RESTORES, WAYS, decide
 from runbook.triage.situation import Situation
+from runbook.triage.way import started_unverified
 from runbook.triage.ways.replace_member import to_replace
 
 SMALL = 3_000_000
@@ -98,9 +99,26 @@ def gives_data_up(s: Situation) -> bool:
     return first in RESTORES
 
 
+def starts_a_last_copy(s: Situation) -> bool:
+    """Return True if the recommended way starts etcd on unread data that the quorum cannot do without.
+
+    With a member to spare, the hashes show damage after the start, and a replacement mends it.
+    """
+    c = s.cluster
+    if c.quorum or sum(not (m.broken or m.silent) for m in c.voting) > c.majority:
+        return False
+    return any(m.unread for m in started_unverified(decide(s)[0], s))
+
+
+def is_hashed_by_its_repair(s: Situation) -> bool:
+    """Return True if the checks of the recommended plan, or of the one behind a fence, compare the members' hashes."""
+    first = next(way for way in decide(s) if way.id is not Cure.FENCE)
+    return any(repair.needs_quorum for repair in WAYS[first.id].work(s).repairs)
+
+
 def with_gaps(c: Cluster, no_room: OSError | None = None) -> Cluster:
     """Say which data was not read, and why."""
-    why = "it is large, and the answer does not depend on it; --deep reads it"
+    why = "it is large, so damage in it may have been missed; --deep reads it"
     unknown = (m.name for m in c.members if m.unread and m.data is Data.UNKNOWN)
     gaps = [NotChecked("large-disk", name, f"the data of {name}: {why}") for name in unknown]
     return replace(c, not_checked=(*c.not_checked, *([lack_of_room(no_room)] if no_room else gaps)))

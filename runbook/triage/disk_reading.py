@@ -83,9 +83,10 @@ def with_disks(cluster: Cluster, visit: Visit) -> Cluster:
         large = [disk for disk in disks if weights[disk].is_large and not visit.deep]
         is_needed = False
         try:
-            if large and (found := _by_their_ends(cluster, visit, disks, large)):
+            found = _by_their_ends(cluster, visit, disks, large) if large else None
+            if found and not depth.starts_a_last_copy(_situation(found, visit)):
                 return depth.with_gaps(found)
-            is_needed = bool(large)
+            is_needed = bool(large) and not found
             visit.tell(f"the logs and databases of {listed(visit.hosts_of)}")
             depth.read_whole(weights)
             cluster = _judged(cluster, visit, disks)
@@ -98,19 +99,15 @@ def with_disks(cluster: Cluster, visit: Visit) -> Cluster:
 
 def _by_their_ends(c: Cluster, visit: Visit, disks: Sequence[HostDisk], large: Collection[HostDisk]) -> Cluster | None:
     """Judge without copying the ``large`` disks. Return None as soon as the answer depends on their data."""
-
-    def situation(found: Cluster) -> Situation:
-        return Situation.of(replace(visit.facts, etcd=found))
-
     if not depth.read_ends(c, disks, large, visit.configured):
         return None
     depth.take_members(disks, {name: _member_list([answers]) for name, answers in visit.answers.items()})
-    if depth.is_in_doubt(situation(c := _judged(c, visit, disks))):
+    if depth.is_in_doubt(_situation(c := _judged(c, visit, disks), visit)):
         return None
-    if depth.is_in_doubt(situation(c := _with_hashes(c, visit))):
+    if depth.is_in_doubt(_situation(c := _with_hashes(c, visit), visit)):
         return None
     c = _with_other_data(c, visit, disks)
-    return None if depth.gives_data_up(situation(c)) else c
+    return None if depth.gives_data_up(_situation(c, visit)) else c
 
 
 def _judged(unjudged: Cluster, visit: Visit, disks: Sequence[HostDisk]) -> Cluster:
@@ -147,7 +144,14 @@ def _with_hashes(c: Cluster, visit: Visit) -> Cluster:
     visit.tell("the members' hashes")
     ours = [m.name for m in c.members if m.data not in _APART]
     alarms = own_views.alarms([host for host in visit.facts.hosts if host.name in ours])
-    return _with_etcds_view(etcd_hashes.compared(c, visit.hosts, visit.nodes, fresh=not visit.monitor), alarms)
+    c = etcd_hashes.by_revisions(c, visit.hosts, visit.nodes)
+    for_repair = depth.is_hashed_by_its_repair(_situation(c, visit))
+    c = etcd_hashes.compared(c, visit.hosts, visit.nodes, fresh=not visit.monitor, for_repair=for_repair)
+    return _with_etcds_view(c, alarms)
+
+
+def _situation(c: Cluster, visit: Visit) -> Situation:
+    return Situation.of(replace(visit.facts, etcd=c))
 
 
 def _with_other_data(c: Cluster, visit: Visit, disks: Sequence[HostDisk]) -> Cluster:

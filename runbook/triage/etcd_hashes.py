@@ -1,4 +1,4 @@
-"""Get etcd's own hashes, for the members that serve and whose disks were not compared.
+"""Get etcd's own revisions and hashes, for the members that serve and whose disks were not compared.
 
 Each compaction leaves a hash, which costs nothing. A fresh one reads the whole database, and blocks that member's
 writes meanwhile. Source: etcd's ``mvcc/hash.go``, and ``hashByRev`` in ``kvstore.go``.
@@ -14,40 +14,76 @@ from datetime import datetime
 
 from runbook.base.shell import load
 from runbook.base.untrusted import ParseError, Untrusted, from_json
-from runbook.cluster import etcd
+from runbook.checks.preflight.members import statuses
+from runbook.cluster import divergence, etcd
 from runbook.cluster.membership import HASHING
 from runbook.discovery import questions
 from runbook.hosts.commands import script
 from runbook.model.services import ETCD
-from runbook.model.step import Target
+from runbook.model.step import Command, Target
 from runbook.model.transport import Hosts
 from runbook.supervisors.registry import supervisor
-from runbook.survey.facts.etcd import Cluster, Data, Member
+from runbook.survey.facts.etcd import Cluster, Member
+from runbook.survey.facts.gaps import NotChecked
 from runbook.triage import hashes
 
 KEPT = load(__file__, "kept_hashes", "triage.KEPT_HASHES")
 _LINES = 20_000
 RECENT = 15 * 60
-"""Seconds for which a kept hash verifies a member. It says nothing about later writes, or later damage."""
+"""Seconds for which a kept hash satisfies a monitor. It says nothing about later writes, or later damage."""
 FAILED = "hash-failed"
 """The fault of an unread member that gave no hash. A damaged page can do that."""
 
 
-def compared(c: Cluster, hosts: Hosts, nodes: Sequence[Target], *, fresh: bool) -> Cluster:
-    """Return the facts with the hashes. Without ``fresh``, only the kept ones are used."""
+def by_revisions(c: Cluster, hosts: Hosts, nodes: Sequence[Target]) -> Cluster:
+    """Compare the statuses of the members that serve, also of those without a login."""
     serving = [m for m in c.members if m.serves and not m.broken]
-    known = c.dispute or c.disputed or any(m.data is Data.CORRUPT for m in c.members)
-    if known or len(serving) < 2 or all(m.hash is not None for m in serving) or not c.sound:
+    if c.dispute or c.disputed or len(serving) < 2 or not c.sound:
         return c
-    logins = {n.name: n for n in nodes if any(m.name == n.name and not m.silent for m in serving)}
-    if any(m.unread for m in serving):
-        c = _with_kept(c, hosts, logins)
-    is_settled = all(m.hash is not None for m in c.members if m.serves and not m.broken)
+    logins, asked = _logins(serving, nodes), defaultdict[str, list[Command]](list)
+    for m in serving:
+        n, elsewhere = _way_to(m, c, logins)
+        asked[n.name].append(questions.etcdctl(n, *elsewhere, "endpoint", "status"))
+
+    def ask() -> dict[str, etcd.EndpointStatus]:
+        answers = (answer for own in hosts.ask(asked).values() for answer in own)
+        by_id = {status.member_id: status for answer in answers for status in statuses(answer)}
+        return {m.name: by_id[m.id] for m in serving if m.id in by_id}
+
+    return hashes.of_statuses(c, divergence.confirmed(ask(), ask))
+
+
+def compared(c: Cluster, hosts: Hosts, nodes: Sequence[Target], *, fresh: bool, for_repair: bool = False) -> Cluster:
+    """Return the facts with the hashes. Without ``fresh``, as for a monitor, only the kept ones are used.
+
+    ``for_repair``: the check of the repair that is due will take fresh hashes, so they are taken here too, even if the
+    quorum needs every member.
+    """
     serving = [m for m in c.members if m.serves and not m.broken]
+    if c.dispute or c.disputed or len(serving) < 2 or all(m.hash is not None for m in serving) or not c.sound:
+        return c
+    logins = _logins(serving, nodes)
+    kept = _with_kept(c, hosts, logins) if any(m.unread for m in serving) else c
+    if kept.disputed or len(kept.broken) > len(c.broken):
+        return kept
     can_spare_one = sum(not m.learner for m in serving) > c.majority
-    if fresh and can_spare_one and not (is_settled or c.disputed):
+    if fresh and (can_spare_one or for_repair):
         return _with_fresh(c, hosts, logins, serving)
-    return c
+    if fresh or kept == c or len(serving) < len(c.members):  # no repair may rest on an old hash
+        return c
+    why = f"the values written after revision {kept.compared}; triage without --exit-code compares them"
+    return replace(kept, not_checked=(*kept.not_checked, NotChecked("recent-writes", "", why)))
+
+
+def _logins(serving: Sequence[Member], nodes: Sequence[Target]) -> dict[str, Target]:
+    return {n.name: n for n in nodes if any(m.name == n.name and not m.silent for m in serving)}
+
+
+def _way_to(m: Member, c: Cluster, logins: Mapping[str, Target]) -> tuple[Target, list[str]]:
+    """Return the host that asks this member, and the flag that its etcdctl needs for that."""
+    if m.name in logins:
+        return logins[m.name], []
+    return logins[c.sound[0].name], [f"--endpoints={url}" for url in m.node.client_urls[:1]]
 
 
 def _with_kept(c: Cluster, hosts: Hosts, logins: Mapping[str, Target]) -> Cluster:
@@ -78,8 +114,7 @@ def _with_fresh(c: Cluster, hosts: Hosts, logins: Mapping[str, Target], serving:
     revision = min((m.revision for m in serving if m.revision), default=0)
     answers: list[etcd.HashKV] = []
     for m in serving:
-        n = logins.get(m.name) or logins[c.sound[0].name]
-        elsewhere = [f"--endpoints={url}" for url in m.node.client_urls[:1] if m.name not in logins]
+        n, elsewhere = _way_to(m, c, logins)
         asked = questions.etcdctl(n, *elsewhere, "endpoint", "hashkv", f"--rev={revision}", timeout=HASHING)
         with contextlib.suppress(ParseError):
             answers += etcd.hashkv(hosts.ask({n.name: [asked]})[n.name][0].out)

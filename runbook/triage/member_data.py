@@ -12,14 +12,13 @@ from runbook.cluster.identity import BY_WORKLOADS, Marks
 from runbook.cluster.member_database import Written
 from runbook.model.recovery_url import FRESHEST
 from runbook.snapshots.format.position import Position
-from runbook.snapshots.recovery import passed_over
+from runbook.snapshots.recovery import dissent, passed_over
 from runbook.snapshots.recovery.candidate import Candidate, voters_at_start
-from runbook.snapshots.recovery.databases import trusted
+from runbook.snapshots.recovery.database_choice import Disputed, Shortlist
 from runbook.snapshots.recovery.disks import Disk, State, Verdict, in_parallel
 from runbook.snapshots.recovery.election import APART, Election, Standing, elect, field_of, undisputed
-from runbook.snapshots.recovery.sources import in_order
 from runbook.survey.facts.etcd import BY_REFUSAL, COPIED, EMPTIED, Cluster, Data, Listed, Member, OtherSource
-from runbook.triage import hashes, young_log
+from runbook.triage import differences, young_log
 from runbook.triage.deletion_search import with_deletions
 
 NO_LOG_LOSES = "the writes after revision {}, which only the log had; a running etcd saves them within 0.1 s"
@@ -40,7 +39,7 @@ def judge(
     snapshot = snapshot or Marks(revision=cluster.snapshot.revision or 0)
     # The verification needs the winner's compaction, and the final election needs the verified databases.
     by_logs = _elected(_candidates(cluster, disks, configured), snapshot)
-    horizon = max((disk.compacted for disk in disks if _is_ours(disk, by_logs)), default=0)
+    horizon = _horizon(disks, by_logs)
     verdicts = dict(zip(disks, in_parallel(disks, lambda disk: disk.verify(horizon)), strict=True))
     everyone = _candidates(cluster, disks, configured)
     chosen, field = _elected(everyone, snapshot), field_of(everyone, snapshot)
@@ -56,6 +55,8 @@ def judge(
             judged = _emptied(judged)
         elif judged.id and disk.copied_from:
             judged = _copied(judged, disk.copied_from)
+        elif data is Data.REMOVED and disk.candidate().is_unknown_to_its_database:
+            judged = _mismatched(judged)
         members.append(judged)
     cluster = replace(cluster, members=tuple(members), survivor="")
     if not chosen:
@@ -63,16 +64,22 @@ def judge(
     if chosen.dispute:
         return _with_dispute(cluster, chosen, everyone)
     winner = next(disk for disk in disks if disk.name == chosen.winner)
-    databases = [disk for disk in disks if _is_ours(disk, chosen) and _continues(disk, verdicts[disk], winner)]
+    intact = {m.name for m in members if m.data is Data.INTACT}
+    prints = {disk.name: one for disk in disks if disk.name in intact and (one := verdicts[disk].fingerprint)}
+    same = [disk for disk in disks if chosen.standing[disk.name] is Standing.SAME]
+    compared = differences.compared(
+        replace(cluster, voters=len(chosen.voters), compacted=horizon), same, winner, prints
+    )
+    if compared.dispute:
+        return compared
+    outvoted = {m.name for m in compared.members if m.data is Data.CORRUPT}
+    ours = (disk for disk in disks if _is_ours(disk, chosen) and disk.name not in outvoted)
+    databases = [disk for disk in ours if _continues(disk, verdicts[disk], winner)]
     try:
-        used = _database_to_use(databases, disks, chosen, winner) if databases else None
-        why = passed_over.dispute(used, disks, chosen) if used else ""
-    except Refused:
-        why = "no database agrees with both the freshest log and the other databases"
-    if why:
-        histories = passed_over.histories(databases, disks, chosen)
-        return _with_dispute(cluster, replace(chosen, dispute=why, histories=histories), everyone)
-    cluster = with_deletions(cluster, winner, since)
+        used = Shortlist(disks, databases, chosen).best_of_verified() if databases else None
+    except Disputed as dispute:
+        return _with_dispute(cluster, replace(chosen, dispute=dispute.why, histories=dispute.sides), everyone)
+    cluster = with_deletions(compared, winner, since)
     keeping = {m.name for m in members if not (m.broken or m.learner)}
     is_the_snapshots = bool(winner.marks and snapshot.real_uid and winner.marks.uid == snapshot.real_uid)
     answered = [configured[m.name] for m in members if m.serves and m.name in configured]
@@ -80,19 +87,18 @@ def judge(
     explained |= cluster.setup == BY_WORKLOADS and winner.candidate().is_set_up  # etcd was asked only for a Deployment
     cluster = replace(
         cluster,
-        voters=len(chosen.voters),
         voters_at_start=min((len(voters_at_start(one)) for one in everyone if one.name in keeping), default=0),
         roster=_roster(winner, disks, chosen),
         unconfigured=bool(answered) and not any(answered) and not explained,
         began_empty=chosen.winner in field.suspected,
         log_lacks_writes=winner.name in keeping and young_log.lacks_writes(winner),
         complete=chosen.complete and not any(m.unread for m in members),
-        compacted=horizon,
     )
     if used and winner.log:
         member = _member_to_name(disks, chosen, databases)
         used = next((disk for disk in databases if disk.name == member), used)
-        cluster = replace(cluster, survivor=f"member://{member}", passed_over=passed_over.by(used, disks, chosen))
+        others = cluster.passed_over.joined(passed_over.by(used, disks, chosen))
+        cluster = replace(cluster, survivor=f"member://{member}", passed_over=others)
     elif used:
         other_source = OtherSource(
             url=f"member://{_member_to_name(disks, chosen, [used])}",
@@ -102,9 +108,7 @@ def judge(
             passed_over=passed_over.by(used, disks, chosen),
         )
         cluster = replace(cluster, other_source=other_source)
-    intact = {m.name for m in members if m.data is Data.INTACT}
-    prints = {disk.name: one for disk in disks if disk.name in intact and (one := verdicts[disk].fingerprint)}
-    return hashes.of_disks(cluster, prints)
+    return cluster
 
 
 def members_in(position: Position) -> tuple[Written, ...]:
@@ -129,6 +133,12 @@ def _elected(candidates: Sequence[Candidate], snapshot: Marks) -> Election | Non
     except Refused:
         return None
     return None if chosen.empty else chosen
+
+
+def _horizon(disks: Sequence[Disk], chosen: Election | None) -> int:
+    """Return the cluster's last compaction."""
+    apart = dissent.minority([disk for disk in disks if chosen and chosen.standing[disk.name] is Standing.SAME])
+    return max((disk.compacted for disk in disks if _is_ours(disk, chosen) and disk.name not in apart), default=0)
 
 
 def _with_dispute(cluster: Cluster, chosen: Election, candidates: Sequence[Candidate]) -> Cluster:
@@ -183,6 +193,11 @@ def _emptied(m: Member) -> Member:
     return replace(m, data=Data.MISSING, fault=EMPTIED, why="its database is empty, and it has no log", revision=0)
 
 
+def _mismatched(m: Member) -> Member:
+    why = "its log and its database name different members, as after a restore with etcdctl 3.4"
+    return replace(m, data=Data.DAMAGED, fault="members-mismatch", why=why)
+
+
 def _copied(m: Member, source: str) -> Member:
     why = f"its data is that of the member at {printable(source)}"
     return replace(m, data=Data.DAMAGED, fault=COPIED, why=why, id=0, serves=False, unread=False, unverified=False)
@@ -202,33 +217,6 @@ def _continues(disk: Disk, verdict: Verdict, winner: Disk) -> bool:
     """Return True if the winner's log can be applied to this database."""
     begins = winner.log.first_index if winner.log and not winner.skimmed else 0
     return bool(disk.applied) and verdict.fault != "database-damaged" and disk.applied + 1 >= begins
-
-
-def _database_to_use(usable: Sequence[Disk], disks: Sequence[Disk], chosen: Election, winner: Disk) -> Disk:
-    """Return the database that a restore will take. Raises Refused if it would take none.
-
-    The restore's vote reads the databases again, so it is held only where a member's own log cannot vouch for one.
-    """
-    ordered = in_order(usable, chosen, winner) or usable
-    needs_other_log = ordered[0] is not winner and ordered[0].candidate().is_past_its_log
-    voting = [disk for disk in ordered if _may_vote(disk, winner)]
-    has_rival = len(ordered) > 1 and any(passed_over.is_rival(disk, winner, chosen) for disk in voting)
-    were_read = any(disk.log for disk in disks) and not any(disk.skimmed for disk in (winner, *ordered))
-    if (needs_other_log or has_rival) and were_read:
-        try:
-            with contextlib.suppress(OSError), trusted(ordered, winner, chosen.committed) as choice:
-                return choice.disk
-        except Refused as error:
-            is_about_data = error.reference in ("members-disagree", "member-data-unreadable")
-            if is_about_data and not any(disk.silent for disk in ordered):
-                raise
-    return ordered[0]
-
-
-def _may_vote(disk: Disk, winner: Disk) -> bool:
-    """Return False for an older database without a log that the winner's log does not reach: the vote leaves it out."""
-    is_reached = bool(winner.log and winner.log.first_index <= disk.applied)
-    return bool(disk.log) or is_reached or disk.candidate().is_newer_than(winner.candidate().log_end)
 
 
 def _member_to_name(disks: Sequence[Disk], chosen: Election, databases: Sequence[Disk]) -> str:

@@ -38,6 +38,7 @@ _USUAL_GAPS = {
     "own-kubeconfig": "~/.kube/config (missing)",
     "etcd-metrics": "etcd's metrics",
     "kernel-log": "the kernel's log",
+    "recent-writes": "values since the last compaction",
     "large-disk": "large disks (--deep reads them)",
 }
 """Short names for what often goes unchecked. Any other gap is shown with its reason."""

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import IntEnum, auto
 from typing import ClassVar, Literal
 
 from runbook.base.errors import NextStep
 from runbook.model.repair import Repair
 from runbook.survey.cause import Cure, Need, Problem
-from runbook.survey.facts.etcd import Data, Member
+from runbook.survey.facts.etcd import Data, Member, names
 from runbook.triage.situation import Situation
 
 
@@ -125,6 +125,21 @@ class WayOut(ABC):
 
 
 NO_LOGIN = "the repair needs a healthy member: fix the login on one, and name it with --host"
+
+
+def started_unverified(way: Way, s: Situation) -> list[Member]:
+    """Return the members that an open way brings into service on data of their own that was not verified."""
+    if way.id not in (Cure.RESTART, Cure.RENEW, Cure.REISSUE, Cure.REVERT, Cure.READDRESS):
+        return []
+    return [m for m in s.cluster.members if m.data is Data.UNKNOWN and not (m.silent or m.answers)]
+
+
+def with_proven_loss(way: Way, s: Situation) -> Way:
+    """Say on what it depends that a way loses nothing, unless that is proven."""
+    if way.loses == WayOut.lost and (members := started_unverified(way, s)):
+        hint = "; --deep checks that" if any(m.unread for m in members) else ""
+        return replace(way, loses=f"nothing, if the data of {names(members)} is intact{hint}")
+    return way
 
 
 def by_hand(work: str) -> NextStep:

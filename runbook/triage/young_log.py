@@ -23,7 +23,7 @@ def lacks_writes(disk: Disk) -> bool:
     after the commit on record, although the database may have them.
     """
     log, candidate = disk.log, disk.candidate()
-    if not log or disk.skimmed or log.first_index != 1 or log.snapshot_index:
+    if not log or log.first_index != 1 or log.snapshot_index:
         return False
     if disk.position.series not in ("", "3.4", "3.5") and log.known_commit > _SNAPSHOT_IN_MEMORY:
         return False

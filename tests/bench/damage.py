@@ -1,6 +1,6 @@
 """Damage the disks of real etcd members in thousands of ways, and count what ``member://freshest`` makes of them.
 
-Lone disks that it refuses because of one page are then salvaged.
+Lone disks that it refuses because of one page are then salvaged. Triage judges a sample, skimmed and deep.
 ``python -m tests.bench.damage``; ``--help`` has the options. The exit code is 1 if any case has a wrong outcome.
 """
 
@@ -15,9 +15,9 @@ import tempfile
 from collections import Counter
 from pathlib import Path
 
-from tests.damage import salvaging
+from tests.damage import depths, salvaging
 from tests.damage.cases import KINDS
-from tests.damage.corpus import Corpus, corpora
+from tests.damage.corpus import Corpus, corpora, only_member
 from tests.damage.judge import Outcome
 from tests.damage.sweep import chosen, sweep
 
@@ -52,9 +52,11 @@ def main() -> int:
     parser.add_argument("--keep", type=Path, help="keep the members' disks in this directory, and use them again")
     parser.add_argument("--only", default="", help="only the cases whose description has this text")
     parser.add_argument("--salvaged", type=int, default=150, help="lone disks of each series, refused for one page")
+    parser.add_argument("--skimmed", type=int, default=300, help="cases of each series that triage judges twice")
     options = parser.parse_args()
     salvages = {series: [] for series in options.etcd}
     counts, undetectable, wrong, opened = Counter(), Counter(), 0, 0
+    skims = Counter()
     if options.keep:
         options.keep.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=options.keep) as directory:
@@ -74,6 +76,14 @@ def main() -> int:
                 if result.wrong:
                     wrong += 1
                     print(f"WRONG salvage of {case}: {result.wrong}", flush=True)
+            of_one = chosen([only_member(series, work / f"one-{series}", options.seed)], work, options.seed)
+            of_one = [case for case in of_one if options.only in str(case)][: options.skimmed // 5]
+            for case, skim, why in depths.sweep([*of_one, *found][: options.skimmed], work):
+                skims[skim] += 1
+                if skim is depths.Skim.WORSE:
+                    wrong += 1
+                    print(f"WRONG skim of {case}: {why}", flush=True)
+    print(*(f"skim: {skim}: {skims[skim]}" for skim in depths.Skim), sep="\n", end="\n\n")
     print(salvaging.table(salvages), end="\n\n")
     print(table(counts, options.etcd))
     for kind, count in (+undetectable).most_common():

@@ -312,3 +312,13 @@ def corpora(series: str, home: Path, seed: int = 0) -> list[Corpus]:
     for corpus in (*old, *new):
         corpus.strangers += [("wiped", replace(disk, revision=0)) for disk in empty]
     return [*old, *new]
+
+
+def only_member(series: str, home: Path, seed: int = 0) -> Corpus:
+    """Run a cluster of one, whose disk has no second copy."""
+    with sandbox() as box:
+        life = Life(box, series, home, seed)
+        life.members = life.members[:1]
+        life.start(life.members)
+        life.work(8)
+        return life.end("only member")

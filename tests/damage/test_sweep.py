@@ -4,8 +4,9 @@ import itertools
 
 import pytest
 
-from tests.damage import salvaging
+from tests.damage import depths, salvaging
 from tests.damage.cases import KINDS
+from tests.damage.corpus import only_member
 from tests.damage.judge import Outcome
 from tests.damage.recorded import recorded
 from tests.damage.sweep import chosen, sweep
@@ -30,3 +31,11 @@ def test_a_salvage_claims_no_more_than_is_true(tmp_path):
     results = [salvaging.judge(case, tmp_path, with_etcd=case is pages[0]) for case in (*pages, *others)]
     assert [result.wrong for result in results if result.wrong] == []
     assert sum(result.is_good for result in results[:40]) >= 32
+
+
+def test_a_skim_neither_loses_nor_promises_more(tmp_path):
+    of_three = [case for case in chosen(recorded(tmp_path), tmp_path, seed=1) if case.others][: len(KINDS)]
+    of_one = chosen([only_member("3.5", tmp_path / "one")], tmp_path, seed=1, most=len(KINDS))
+    judged = list(depths.sweep([*of_three, *of_one], tmp_path))
+    assert [f"{case}: {why}" for case, skim, why in judged if skim is depths.Skim.WORSE] == []
+    assert {skim for _, skim, _ in judged} >= {depths.Skim.READS_ON, depths.Skim.SAME}

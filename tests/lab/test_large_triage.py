@@ -58,7 +58,7 @@ def test_a_healthy_cluster_is_verified_by_its_hashes(desk, monkeypatch):
 
     monkeypatch.setenv("TMPDIR", str(desk.home / "gone"))
     report, _ = triage(desk, "--deep")
-    assert (report["recommended"], scans(desk)) == ("nothing", before + 1)
+    assert (report["recommended"], scans(desk)) == ("nothing", before + 2)
     assert "no-room" in gaps(report)
 
 
@@ -75,7 +75,7 @@ def test_a_stopped_or_wiped_member_needs_no_database(desk):
     wipe(desk.lab, "m1")
     eventually("an empty etcd runs", lambda: desk.revision("m1"))
     report, spent = triage(desk)
-    assert (report["recommended"], proofs(report)) == ("replace-member", ["empty-cluster", "unknown", "unknown"])
+    assert (report["recommended"], proofs(report)) == ("replace-member", ["empty-cluster", "hashes", "hashes"])
     assert spent < LITTLE
 
 

@@ -15,6 +15,7 @@ from runbook.backup.follow.tail import BATCH, Broken, OtherHistory, Tail, mark
 from runbook.backup.suspicion import Baseline
 from runbook.base.errors import Refused, RunbookError, Unavailable
 from runbook.cluster import identity
+from runbook.cluster.divergence import Point
 from runbook.cluster.identity import Identity
 from runbook.hosts.upload import SourceTrouble
 from runbook.model.backup_plan import Backup
@@ -155,7 +156,9 @@ class Follower:
                 fit.append((member, asked.result()))
             except Unreadable as error:
                 failed.append(f"{member.name}: {error}")
-        return sorted(fit, key=lambda pair: -pair[1].applied), failed
+        points = {member: Point(status.applied, status.revision, pending=1) for member, status in fit}
+        lacking = [member for member, own in points.items() if any(one.is_ahead_of(own) for one in points.values())]
+        return sorted(fit, key=lambda pair: (pair[0] in lacking, -pair[1].applied)), failed
 
     def _has_the_data(self, status: Status, why: Broken) -> bool:
         """Members that lose their disks start an empty cluster. Its base must not become what ``?latest`` restores.

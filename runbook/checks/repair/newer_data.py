@@ -12,7 +12,7 @@ from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError, Untrusted, from_json
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.members import listed_members, members_listing, own_status, statuses
-from runbook.cluster import clients, membership
+from runbook.cluster import clients, divergence, membership
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import BY_KUBEADM, SYSTEM_NAMESPACES, Profile, Stage
 from runbook.hosts.commands import ask, ssh_command
@@ -26,8 +26,9 @@ from runbook.model.transport import Hosts
 from runbook.snapshots import scratch
 from runbook.snapshots.format.content import read_open
 from runbook.snapshots.objects.index import label
-from runbook.snapshots.recovery import missing_writes
-from runbook.snapshots.recovery.disks import Disk, host_disks
+from runbook.snapshots.recovery import dissent, missing_writes
+from runbook.snapshots.recovery.candidate import Relation, relation
+from runbook.snapshots.recovery.disks import Disk, State, host_disks, read_whole_logs
 from runbook.snapshots.recovery.rebuild import opened, readable
 from runbook.snapshots.wal.remote_reader import Unreadable
 
@@ -50,6 +51,21 @@ class _Serving:
         own = statuses(self._ask(own_status(self.witness)))
         return any(one.member_id in disk.position.members and one.revision >= disk.revision for one in own)
 
+    def dissent_of(self, disk: Disk) -> dict[str, str] | None:
+        """Weigh a member with the cluster's log but other revisions, as triage does. Return None for any other disk."""
+        said = statuses(self._ask(own_status(self.witness)))
+        points = divergence.of_statuses({one.endpoint: one for one in said if one.member_id in disk.position.members})
+        if not any(divergence.Point(disk.applied, disk.revision).differs_from(one) for one in points.values()):
+            return None
+        with contextlib.suppress(OSError), host_disks([self.witness]) as (ours,):
+            disk.read_position()
+            disk.has_quorum()
+            read_whole_logs([ours, disk])
+            if relation(ours.candidate(), disk.candidate()) is Relation.SAME and disk.verify().state is State.VERIFIED:
+                own, theirs = dissent.compared(ours, disk, ours.entries)
+                return {"outvoted" if own.outweighs(theirs) else "better": own.lacks(theirs)}
+        return None
+
     def revision_of(self, key: bytes) -> int:
         """Return the revision of a key's last change; 0 if there is no such key. Raises Unreadable."""
         words = ("get", "--keys-only", "-w", "json", "--", key.decode(errors="replace").replace("\0", ""))
@@ -71,7 +87,8 @@ def _witness(plan: Plan, bound: RunInputs) -> str:
 class NewerData(Check, id="NewerData"):
     """No host that joins has writes that the cluster lacks.
 
-    Its database is copied to your machine only if it is of another etcd cluster, or ahead of this one.
+    Its database is copied to your machine only if it is of another etcd cluster, or ahead of this one, or has
+    another revision at the same log entry.
     """
 
     advice = "Restore the cluster from that host's data, or move the data away if you do not want it."
@@ -99,17 +116,18 @@ class NewerData(Check, id="NewerData"):
         with host_disks([Target(plan, bound, node) for node in with_data]) as disks:
             for disk in disks:
                 is_member = bool(members and membership.matching(members.members, plan, disk.name))
-                found.append({"host": disk.name, "is_member": is_member, **_compared(disk, serving)})
+                weighed = serving.dissent_of(disk) if is_member else None
+                found.append({"host": disk.name, "is_member": is_member, **(weighed or _compared(disk, serving))})
         return [Result(0, json.dumps(one)) for one in found]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """A member only warns: a majority has overruled its data, or the restore was meant for its host too."""
+        """A member only warns, unless it has the better data: it was outvoted, or a restore was meant for it too."""
         for found in (json.loads(result.out) for result in answers[""]):
             node = plan.node(found["host"])
             newer = _at_stake(found)
             if node.name in repair_order.discarded(plan.repair):  # a fork keeps the IDs, and is then not compared
                 yield self.warns(node.name, f"the data here {newer or 'may have writes of its own'}", KEPT)
-            elif newer and found["is_member"]:
+            elif newer and found["is_member"] and "better" not in found:
                 yield self.warns(node.name, f"the data here {newer}", KEPT)
             elif newer:
                 yield self.blocks(node.name, f"the data here {newer}", keep_or_give_up(node))
@@ -139,6 +157,8 @@ def keep_or_give_up(node: Node) -> str:
 def _at_stake(found: dict[str, str]) -> str:
     if unread := found.get("unread"):
         return f"may have writes that the cluster lacks, and could not be compared: {unread}"
+    if lacks := found.get("better") or found.get("outvoted"):
+        return f"differs from the cluster's: {lacks}"
     if missing := found.get("missing"):
         return f"has writes that the cluster lacks: the last changes to {missing}"
     return ""

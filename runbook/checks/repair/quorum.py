@@ -10,7 +10,7 @@ from runbook.base.text import listed, plural
 from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight.members import all_statuses, members_listing, own_status, statuses
 from runbook.checks.repair.walk import CHOOSE_A_TIME, INTERRUPTS, Walk, last_api_server
-from runbook.cluster import below_prefix, clients, etcd, membership, repair_files
+from runbook.cluster import below_prefix, clients, divergence, etcd, membership, repair_files
 from runbook.cluster.identity import BY_WORKLOADS, setup_of
 from runbook.hosts.commands import is_member, script
 from runbook.model import repair_order
@@ -260,8 +260,12 @@ class SameData(Check, id="SameData"):
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Each member that serves must have a hash. Whether enough of them serve is the other check's question."""
         asked = {node.name: results for node, results in heard(answers, plan.nodes)}
-        views = (_View.of(asked[name][:1]) for name in _staying(plan) if name in asked)
-        serving = {view.own.member_id for view in views if view.own and view.serves}
+        views = {name: _View.of(asked[name][:1]) for name in _staying(plan) if name in asked}
+        said = {name: view.own for name, view in views.items() if view.own and view.serves}
+        if divergence.sides(points := divergence.of_statuses(said)):
+            yield self.blocks("", f"the members' data differs: {divergence.described(points)}", TRIAGE)
+            return
+        serving = {own.member_id for own in said.values()}
         for result in (results[2] if results[2:] else UNASKED for results in asked.values() if serving and results[1:]):
             try:
                 hashed = {one.member_id for one in etcd.hashkv(result.out)}

@@ -14,6 +14,7 @@ import gzip
 import hashlib
 import json
 import os
+import re
 import struct
 import subprocess
 import sys
@@ -29,6 +30,9 @@ LARGE_VALUE = 1024
 PUT, DELETE, TXN, REVOKE, ALARM, HEADER = 4, 5, 6, 9, 10, 100
 SHORT_VALUE = 100
 """Bytes. A transaction may compare such a value, as that of a lock. Kubernetes compares only revisions."""
+MAY_DELETE = re.compile(rb"[\x1a*][\x80-\xff]*[\0-\x7f]\n[\x80-\xff]*[\0-\x7f](?!\n..?/)[\0-/]", re.DOTALL)
+"""A delete's tag and length, its key's tag and length, and a key from which a range can reach Kubernetes' keys.
+The exception is the read with which each of Kubernetes' updates ends."""
 
 
 def checksum(data: bytes) -> str:
@@ -213,10 +217,9 @@ class Excerpt:
 def excerpt(out: Output, order: dict[str, Any], *paths: str) -> Iterator[list[Any]]:
     """Yield the rows of an excerpt. Unless it is to be ``counted``, most entries need not be parsed."""
     found = Excerpt(order)
-    signs = [key.rstrip(b"/") for key in found.keys["deleted"]]  # a range may begin before the slash
     for path in paths:
         for _, record in entry_records(out, path):
-            if order["counted"] or any(sign in record for sign in signs):
+            if order["counted"] or any(key in record for key in found.keys["put"]) or MAY_DELETE.search(record):
                 request = Request(record)
                 if 0 < request.index <= order["last"]:
                     found.take(request)

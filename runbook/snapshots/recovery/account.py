@@ -63,3 +63,8 @@ class PassedOver:
 
     names: tuple[str, ...] = ()
     loses: str = ""
+
+    def joined(self, other: PassedOver) -> PassedOver:
+        """Return the members and the losses of both."""
+        everyone = tuple(dict.fromkeys((*self.names, *other.names)))
+        return PassedOver(everyone, "; ".join(said for said in (self.loses, other.loses) if said))

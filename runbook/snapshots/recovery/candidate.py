@@ -81,6 +81,17 @@ class Candidate:
         return self.database.applied > self.log_end[1]
 
     @property
+    def is_unknown_to_its_database(self) -> bool:
+        """Whether a restore has put this member into the log, but left the backup's members in the database.
+
+        etcdctl 3.4 does that. From 3.6 on, etcd then panics at its start.
+        """
+        log, database = self.log, self.database
+        if not (log and log.restored and database.members and log.node_id in (log.voters or ())):
+            return False
+        return log.node_id not in {*database.members, *database.removed}
+
+    @property
     def may_hide_a_fork(self) -> bool:
         """Whether it may have been forced after its log ends. A forced member takes writes only in a new term."""
         return self.is_past_its_log and not (self.log and self.log.last_term == self.database.term)

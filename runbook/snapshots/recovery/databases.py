@@ -1,4 +1,4 @@
-"""Choose the database that a log is applied to. It is verified, and compared with another member's if possible."""
+"""The vote among databases: each is verified with a log, and compared with another member's if possible."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from runbook.snapshots.recovery import comparison
 from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.recovery.byte_sources import is_silence
 from runbook.snapshots.recovery.disks import Disk, in_parallel
+from runbook.snapshots.recovery.dissent import minority, point_of
 from runbook.snapshots.recovery.fingerprint import Fingerprint
 from runbook.snapshots.recovery.keyspace import Keyspace
 from runbook.snapshots.recovery.rebuild import LogToApply, Replayed, granted, opened, readable, replay
@@ -46,16 +47,21 @@ class Choice:
     disk: Disk
     replayed: Replayed
     confirmed_by: list[str] = field(default_factory=list)
-    differs_from: list[str] = field(default_factory=list)
+    dissenters: list[Disk] = field(default_factory=list)
+    """The members with a verified database that has other data."""
     faults: dict[str, str] = field(default_factory=dict)
+    gives_up: dict[str, str] = field(default_factory=dict)
+    """Says for dissenters which of their objects this database lacks."""
 
     def note(self, account: RecoveryReport) -> None:
         """Say what was verified, and what was not."""
         name = self.disk.name
         for other, fault in self.faults.items():
             account.note("database-unused", f"the database of {other} is not used: {fault}", name=other)
-        if self.differs_from:
-            saw = f"the database of {name} has other data than that of {listed(self.differs_from)}"
+        for other, lacks in self.gives_up.items():
+            account.note("passed-over", lacks, f"to keep those instead, use member://{other}", names=[other])
+        if self.dissenters and not self.confirmed_by:
+            saw = f"the database of {name} has other data than that of {listed(d.name for d in self.dissenters)}"
             account.note("database-differs", saw, "one of them is damaged; make sure that you named the right one")
         elif self.confirmed_by:
             saw = f"the database of {name} is verified, and has the same data as that of {listed(self.confirmed_by)}"
@@ -94,9 +100,10 @@ class _Vote:
     def choice(self) -> Choice:
         first = {copy.disk: copy for copy in self.copies[:2]}
         in_parallel(list(first), lambda disk: self._fetch(first[disk]))
-        self._horizon = max(self._compacted(copy) for copy in self.copies)
+        apart = minority([copy.disk for copy in self.copies])
+        self._horizon = max(self._compacted(copy) for copy in self.copies if copy.disk.name not in apart)
         for copy in (*reversed(first.values()), *self.copies[2:]):
-            if copy in first.values() or not self._decided():
+            if copy in first.values() or not self._decided() or any(_are_apart(copy, one) for one in self.copies):
                 self._examine(copy)
         if not self._decided():
             for copy in self._verified():
@@ -112,8 +119,7 @@ class _Vote:
         faults = {c.disk.name: c.fault for c in self.copies if c.damaged}
         if agree:
             faults |= {c.disk.name: f"its data differs from that of {chosen.disk.name}" for c in differ}
-        names = [[c.disk.name for c in some] for some in (agree, [] if agree else differ)]
-        return Choice(chosen.disk, replayed, names[0], names[1], faults)
+        return Choice(chosen.disk, replayed, [c.disk.name for c in agree], [c.disk for c in differ], faults)
 
     def _fetch(self, copy: _Copy) -> None:
         if not copy.fetched:
@@ -182,8 +188,7 @@ class _Vote:
 
     def _votes(self, copy: _Copy) -> tuple[list[_Copy], list[_Copy]]:
         """Return the copies that have the same data, and those that have other data."""
-        own, others = copy.fingerprint, [other for other in self._verified() if other is not copy]
-        votes = [(other, own.agrees(other.fingerprint)) for other in others if own and other.fingerprint]
+        votes = [(other, _agree(copy, other)) for other in self._verified() if other is not copy]
         return [other for other, vote in votes if vote], [other for other, vote in votes if vote is False]
 
     def _preferred(self) -> _Copy | None:
@@ -210,3 +215,16 @@ class _Vote:
             shown = [f"{copy.disk.name}: {copy.disk.candidate().described()}" for copy in left]
             return Refused("; ".join([f"{said}which is right", *shown, *faults]), reference="members-disagree")
         return Refused("; ".join(faults), reference="member-data-unreadable")
+
+
+def _are_apart(one: _Copy, other: _Copy) -> bool:
+    return point_of(one.disk).differs_from(point_of(other.disk))
+
+
+def _agree(one: _Copy, other: _Copy) -> bool | None:
+    """Return None if nothing shows it. Members that run are copied at different entries."""
+    if not (one.fingerprint and other.fingerprint):
+        return None
+    if one.fingerprint.applied != other.fingerprint.applied and _are_apart(one, other):
+        return False
+    return one.fingerprint.agrees(other.fingerprint)

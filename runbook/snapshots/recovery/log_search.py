@@ -21,7 +21,7 @@ _CLOCKS = 3600
 
 
 def events(disk: HostDisk, put: Sequence[str], deleted: Sequence[str], *, counted: bool) -> Iterator[history.Event]:
-    """Return the committed puts and deletes of keys that begin so. Each prefix in ``put`` has one in ``deleted``.
+    """Return the committed puts and deletes of keys that begin so. The deletion of any range counts too.
 
     Times and revisions are right only if all entries are ``counted``, which takes the host ten times as long. Raises
     Unreadable and SourceTrouble, also for a host without Python.

@@ -9,12 +9,12 @@ from runbook.base.errors import Refused
 from runbook.model.plan import Recovery
 from runbook.model.recovery_url import FRESHEST
 from runbook.snapshots import scratch
-from runbook.snapshots.recovery import comparison, databases, early_copy, election_notes, given_up, passed_over
+from runbook.snapshots.recovery import comparison, early_copy, election_notes, given_up, passed_over
 from runbook.snapshots.recovery.account import RecoveryReport
+from runbook.snapshots.recovery.database_choice import Shortlist
 from runbook.snapshots.recovery.disks import Disk, in_parallel, read_whole_logs
 from runbook.snapshots.recovery.election import Election, Standing, choose
 from runbook.snapshots.recovery.keyspace import Keyspace
-from runbook.snapshots.recovery.raft_order import figures
 from runbook.snapshots.recovery.rebuild import LogToApply, opened, readable, rebuild, replay, write_moment
 from runbook.snapshots.wal.summary import Tail
 
@@ -56,12 +56,8 @@ def _write(
     """Write the snapshot, and return whose database it has. An ``early`` copy counts if its later one is trusted."""
     winner = next(disk for disk in disks if disk.name == chosen.winner)
     member = how.member or FRESHEST
-    named = member != FRESHEST
-    ordered = in_order(disks, chosen, winner, first=winner if named else None)
-    with databases.trusted(ordered, winner, chosen.committed, only_first=named) as choice:
+    with Shortlist(disks, disks, chosen, named=member != FRESHEST).chosen() as choice:
         election_notes.note(chosen, choice, disks, member, account)
-        if not named and (why := passed_over.dispute(choice.disk, disks, chosen)):
-            raise Refused(f"{why}; {figures([disk.candidate() for disk in disks])}", reference="members-disagree")
         out.truncate(out.seek(0))
         try:
             write_moment(choice.replayed, how, out, account)
@@ -80,24 +76,6 @@ def _write(
             do = "they were compared only with the log, as far as it reaches; look at the objects that come back"
             account.note("early-copy", saw, do)
     return choice.disk
-
-
-def in_order(disks: Sequence[Disk], chosen: Election, winner: Disk, first: Disk | None = None) -> list[Disk]:
-    """Return the disks whose databases may fit the winner's log, the most promising first.
-
-    One that is ahead of the log has writes that a damaged log has lost. If the log is complete, it is itself suspect.
-    """
-    end = winner.candidate().log_end
-
-    def rank(disk: Disk) -> tuple[object, ...]:
-        ahead = (disk.position.term, disk.applied) if disk.candidate().is_newer_than(end) else (0, 0)
-        suspect = chosen.complete and ahead != (0, 0)
-        vouched = bool(disk.log) or disk is winner
-        return disk is first, not suspect, vouched, ahead, disk.is_at_hand(), disk is winner, disk.applied
-
-    fit = (Standing.SAME, Standing.NO_LOG)
-    usable = [d for d in disks if d is winner or (chosen.standing[d.name] in fit and (d.log or d.applied))]
-    return sorted(usable, key=rank, reverse=True)
 
 
 def from_snapshot(base: IO[bytes], disks: Sequence[Disk], how: Recovery, out: IO[bytes]) -> RecoveryReport:

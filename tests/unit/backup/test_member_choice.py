@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, cast
@@ -12,7 +13,7 @@ from runbook.backup.capture import TIDY
 from runbook.backup.member_choice import choose
 from runbook.base.errors import Refused
 from runbook.checks.preflight import etcd_tools, workspace
-from runbook.cluster import tools
+from runbook.cluster import key_listing, tools
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import Hosts
 from tests.support.backup_plan import backup
@@ -63,3 +64,41 @@ def test_a_backup_uses_the_images_tools_and_warns_of_what_a_restore_would_lack(t
     chosen = choose(backup(tmp_path), cast("Hosts", WithoutPrograms()), datetime.now(UTC))
     assert chosen.tools == {"etcdctl": "/a", "etcdutl": "/b"}
     assert sum("cri-tools" in warning for warning in chosen.warnings) == 3
+
+
+class Differing(WithoutPrograms):
+    """Members at one log entry, each with its revision, and a letter for each of its objects."""
+
+    def __init__(self, members: str) -> None:
+        self.members = {f"m{n}": member.split(":") for n, member in enumerate(members.split(), 1)}
+
+    def _answer(self, host: str, asked: Command) -> Result:
+        revision, objects = self.members[host]
+        if key_listing.LIST in asked.argv:
+            rows = ["plain", *(f"secrets 2 2 a/{name}" for name in objects), "page 9 1 end"]
+            return Result(0, "\n".join(rows)) if objects else Result(1)
+        answer = super()._answer(host, asked)
+        if "status" not in asked.argv:
+            return answer
+        (said,) = json.loads(answer.out)
+        said["Status"]["header"]["revision"] = int(revision)
+        said["Status"]["raftAppliedIndex"] = said["Status"]["raftIndex"]
+        return Result(0, json.dumps([said]))
+
+
+@pytest.mark.parametrize(
+    ("members", "best"),
+    [
+        pytest.param("9:abc 5:a 9:abc", "m1 m3", id="one lacks objects"),
+        pytest.param("9:abc 5:a 5:a", "m1", id="only one is complete"),
+        pytest.param("9:abc 1005:a 1005:a", "m1", id="the others were bumped"),
+        pytest.param("9:bcd 5:ab 9:bcd", "m1 m3", id="the older one has a deleted object"),
+        pytest.param("5: 5: 9:", "m3", id="no keys are listed"),
+    ],
+)
+def test_of_members_that_differ_the_best_is_saved(tmp_path: Path, members: str, best: str) -> None:
+    chosen, usual = (
+        choose(backup(tmp_path), cast("Hosts", Differing(said)), datetime.now(UTC)) for said in (members, "9: 9: 9:")
+    )
+    assert chosen.target.name in best.split()
+    assert (chosen.members_differ, usual.members_differ, len(chosen.warnings)) == (True, False, len(usual.warnings) + 1)

@@ -95,3 +95,20 @@ def test_workloads_count_without_kubeadm_unless_a_disk_may_have_the_real_cluster
 def test_nobody_is_told_to_put_a_fence_off() -> None:
     found = quorum.Quorum().judge(plan("fence: m1", 1), RunInputs(run="r"), serving(1))
     assert {one.severity for one in found} == {Severity.OK}
+
+
+def test_members_that_stay_must_have_one_revision_at_one_entry() -> None:
+    def at(member: int, revision: int) -> tuple[Result]:
+        (said,) = json.loads(status(member).out)
+        said["Status"]["header"]["revision"], said["Status"]["raftAppliedIndex"] = revision, 100
+        return (Result(0, json.dumps([said])),)
+
+    for revision, found in ((50, []), (40, [Severity.BLOCKS])):
+        judged = quorum.SameData().judge(plan("replace: m3"), RunInputs(), {"m1": at(1, 50), "m2": at(2, revision)})
+        assert [one.severity for one in judged] == found
+
+
+@pytest.mark.parametrize(("weighed", "severity"), [("better", Severity.BLOCKS), ("outvoted", Severity.WARNS)])
+def test_the_member_with_the_better_data_is_not_replaced(weighed: str, severity: Severity) -> None:
+    compared = {"": [Result(0, json.dumps({"host": "m3", "is_member": True, weighed: "m1 lacks 5 objects of m3"}))]}
+    assert [one.severity for one in NewerData().judge(plan("replace: m3"), RunInputs(), compared)] == [severity]

@@ -20,7 +20,9 @@ def unread(states, **facts):
 
 
 def reads(c) -> bool:
-    return depth.is_in_doubt(situation(c)) or depth.gives_data_up(situation(c))
+    return (
+        depth.is_in_doubt(situation(c)) or depth.gives_data_up(situation(c)) or depth.starts_a_last_copy(situation(c))
+    )
 
 
 @pytest.mark.parametrize(
@@ -43,7 +45,7 @@ def test_the_same_ways_are_open_without_the_data(states, facts):
     ("states", "facts"),
     [
         *((states, {}) for states in ("wiped wiped waits", "up up corrupt", "up up crashes", "fenced up up")),
-        ("removed up up", {}),
+        *((states, {}) for states in ("removed up up", "stopped", "stopped stopped", "waits stopped silent")),
         ("stopped", {"voters_at_start": 2}),
         ("stopped stopped stopped", {"deletions": NEEDED}),
         ("up up up", {"alarms": ("CORRUPT",)}),
@@ -53,6 +55,12 @@ def test_the_same_ways_are_open_without_the_data(states, facts):
 )
 def test_doubt_or_a_way_that_gives_data_up_needs_the_disks(states, facts):
     assert reads(unread(states, **facts))
+
+
+@pytest.mark.parametrize("states", ["stopped", "up up stopped", "stopped stopped stopped"])
+def test_a_restart_loses_nothing_only_on_verified_data(states):
+    assert decide(cluster(states))[0].loses == "nothing"
+    assert unread(states).members[-1].name in decide(unread(states))[0].loses
 
 
 class Etcds:
@@ -77,7 +85,9 @@ class Etcds:
 @pytest.mark.parametrize(
     ("states", "kept", "fresh", "scans", "data", "doubt"),
     [
-        ("up up up", "111", "222", "", "hashes hashes hashes", False),
+        ("up up up", "111", "222", "m1 m2 m3", "hashes hashes hashes", False),
+        ("up up up", "111", "223", "m1 m2 m3", "hashes hashes corrupt", True),
+        ("up up up", "111", "", "", "hashes hashes hashes", False),
         ("up up up", "11-", "222", "m1 m2 m3", "hashes hashes hashes", False),
         ("up up up", "11-", "", "", "hashes hashes unknown", False),
         ("up up up", "---", "", "", "unknown unknown unknown", False),
@@ -85,14 +95,21 @@ class Etcds:
         ("up up up", "---", "123", "m1 m2 m3", "unknown unknown unknown", True),
         ("up up up", "---", "1-1", "m1 m2", "unknown unknown unknown", True),
         ("up up stopped", "---", "111", "", "unknown unknown unknown", False),
-        ("up up wiped", "11-", "111", "", "hashes hashes missing", False),
+        ("up up stopped", "11-", "111", "", "unknown unknown unknown", False),
+        ("up up wiped", "11-", "111", "m1 m2", "hashes hashes missing", False),
+        ("up up wiped", "11-", "12-", "m1 m2", "unknown unknown missing", True),
+        ("up up wiped", "11-", "", "", "unknown unknown missing", False),
         ("up up", "--", "11", "", "unknown unknown", False),
     ],
 )
-def test_a_fresh_hash_is_the_last_resort_and_spares_the_quorum(states, kept, fresh, scans, data, doubt):
+def test_fresh_hashes_spare_the_quorum_unless_the_repair_takes_them_too(states, kept, fresh, scans, data, doubt):
     c, etcds = unread(states), Etcds(kept, fresh)
     plan = Plan("triage", tuple(m.node for m in c.members))
-    c = etcd_hashes.compared(c, etcds, [Target(plan, RunInputs(), node) for node in plan.nodes], fresh=bool(fresh))
+    nodes, for_repair = (
+        [Target(plan, RunInputs(), node) for node in plan.nodes],
+        depth.is_hashed_by_its_repair(situation(c)),
+    )
+    c = etcd_hashes.compared(c, etcds, nodes, fresh=bool(fresh), for_repair=for_repair)
     assert (etcds.scans, [m.verified_by or m.data for m in c.members]) == (scans.split(), data.split())
     assert reads(c) == doubt
 

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from runbook.checks.preflight.members import statuses
+from runbook.cluster.divergence import Point
 from runbook.cluster.etcd import HashKV
 from runbook.cluster.kubernetes import KubeNode
 from runbook.discovery.draft import Draft
@@ -88,6 +89,19 @@ def fingerprints(*histories: str) -> dict[str, Fingerprint]:
 def test_only_a_majority_at_one_revision_condemns(histories: tuple, corrupt: list[str], disputed: bool) -> None:
     c = hashes.of_disks(cluster("stopped up up"), fingerprints(*histories))
     assert ([m.name for m in c.broken], c.disputed) == (corrupt, disputed)
+
+
+def test_a_member_that_cannot_be_compared_is_not_intact() -> None:
+    prints = fingerprints("", "ab", "ab")
+    c = hashes.of_disks(cluster("stopped up up"), prints | {"m1": replace(prints["m1"], revision=5)})
+    assert ([m.data for m in c.members], decide(c)[0].id) == (["unknown", "intact", "intact"], Cure.RESTART)
+
+
+@pytest.mark.parametrize(("revision", "way"), [(10, Cure.REPLACE), (90, Cure.INVESTIGATE)])
+def test_a_member_without_a_login_is_outvoted_only_if_it_is_behind(revision: int, way: Cure) -> None:
+    points = {"m1": Point(100, 50), "m2": Point(100, 50), "m3": Point(100, revision)}
+    first = decide(hashes.of_statuses(cluster("up up no-ssh"), points))[0]
+    assert (first.id, bool(first.losses)) == (way, way is Cure.REPLACE)
 
 
 def test_hashes_after_different_compactions_are_not_compared() -> None:

@@ -317,3 +317,18 @@ def test_without_python_a_log_is_copied_for_a_deletion_or_else_the_gap_is_named(
     assert ([gap.id for gap in found.not_checked], host.spent() < 300_000) == (["deletions"], True)
     found = with_deletions(Cluster(), disk, 0)
     assert ([one.revision for one in found.deletions], found.not_checked) == ([dead.deleted], ())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("key", "end"), [("/registry/", "/registry0"), ("\0", "\0"), ("/registry/a", "/registry/d")])
+def test_the_host_finds_the_deletion_of_any_range(host, key, end):
+    with cluster() as (m,):
+        set_up(m)
+        m.call("kv/deleterange", key=b64(key), range_end=b64(end))
+        m.snapshot()
+        m.kill()
+        skimmed, whole = host.disk(m.data), host.disk(m.data)
+        assert skimming.skim(skimmed, serves=False)
+        whole.read_log()
+        assert with_deletions(Cluster(), skimmed, 0).deletions == with_deletions(Cluster(), whole, 0).deletions != ()
+        assert log_search.may_have_deleted(skimmed, [NAMESPACES], 0)

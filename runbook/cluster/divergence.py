@@ -1,0 +1,79 @@
+"""The one rule that shows by their revisions that members of one log have different data. No host is asked.
+
+Members with the same data have the same revision at the same applied index, and an entry adds at most one revision.
+Unlike a hash, this needs no revision that all of them still have, and costs nothing.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+
+from runbook.base.text import listed
+from runbook.cluster.etcd import EndpointStatus
+
+Sides = list[tuple[str, ...]]
+
+
+@dataclass(frozen=True)
+class Point:
+    """A member's revision at the entry ``applied``, which is 0 if unknown. It may include ``pending`` later entries."""
+
+    applied: int = 0
+    revision: int = 0
+    pending: int = 0
+
+    def is_ahead_of(self, other: Point) -> bool:
+        """Return True if it has more revisions than its later entries can explain."""
+        if not (self.applied and other.applied):
+            return False
+        return self.revision - other.revision > max(0, self.applied + self.pending - other.applied)
+
+    def differs_from(self, other: Point) -> bool:
+        """Return True if the two cannot be states of the same data."""
+        return self.is_ahead_of(other) or other.is_ahead_of(self)
+
+
+def sides(points: Mapping[str, Point]) -> Sides:
+    """Group the members that differ, the largest side first. A member that lags so far that it fits all is in none."""
+    found: list[list[str]] = []
+    for name, own in points.items():
+        if rivals := {other for other, theirs in points.items() if own.differs_from(theirs)}:
+            if side := next((side for side in found if rivals.isdisjoint(side)), None):
+                side.append(name)
+            else:
+                found.append([name])
+    return sorted(map(tuple, found), key=len, reverse=True)
+
+
+def of_statuses(statuses: Mapping[str, EndpointStatus]) -> dict[str, Point]:
+    """Return the points of the members that follow the same leader as most do. The others may have another log."""
+    leaders = [(one.cluster_id, one.leader) for one in statuses.values() if one.leader]
+    usual = max(leaders, key=leaders.count, default=None)
+    return {
+        name: Point(one.applied_index, one.revision, max(0, one.raft_index - one.applied_index))
+        for name, one in statuses.items()
+        if (one.cluster_id, one.leader) == usual
+    }
+
+
+def confirmed(
+    statuses: Mapping[str, EndpointStatus], ask_again: Callable[[], Mapping[str, EndpointStatus]]
+) -> dict[str, Point]:
+    """Return the points of running members if they differ twice; otherwise none.
+
+    etcd reads its revision and then its indexes, without a lock (``Status`` in ``v3rpc/maintenance.go``).
+    """
+    first = of_statuses(statuses)
+    suspects = [(one, other) for one, other in itertools.permutations(first, 2) if first[one].is_ahead_of(first[other])]
+    if not suspects:
+        return {}
+    second = first | of_statuses(ask_again())
+    return second if any(second[one].is_ahead_of(second[other]) for one, other in suspects) else {}
+
+
+def described(points: Mapping[str, Point]) -> str:
+    """Return each member's figures."""
+    known = ((name, one) for name, one in points.items() if one.applied)
+    return listed(f"{name} has revision {one.revision} at log entry {one.applied}" for name, one in known)

@@ -1,0 +1,35 @@
+"""Revisions at the same applied index."""
+
+import pytest
+
+from runbook.cluster import divergence
+from runbook.cluster.divergence import Point
+from runbook.cluster.etcd import EndpointStatus
+
+
+@pytest.mark.parametrize(
+    ("other", "differs"),
+    [
+        *((point, False) for point in (Point(100, 50), Point(110, 50), Point(110, 60), Point(100, 51, 1), Point(0, 9))),
+        *((point, True) for point in (Point(100, 51), Point(110, 61), Point(110, 49), Point(100, 49, 1))),
+    ],
+)
+def test_an_entry_adds_at_most_one_revision(other, differs):
+    assert Point(100, 50).differs_from(other) == other.differs_from(Point(100, 50)) == differs
+
+
+def test_a_member_that_fits_both_sides_votes_for_neither():
+    points = {"m1": Point(100, 40), "m2": Point(10, 5), "m3": Point(100, 50), "m4": Point(101, 51)}
+    assert divergence.sides(points) == [("m3", "m4"), ("m1",)]
+
+
+def said(*revisions, leaders=(1, 1, 1)):
+    pairs = enumerate(zip(revisions, leaders, strict=True), 1)
+    return {f"m{n}": EndpointStatus("", 7, n, at, 2, 100, "", 0, False, leader, (), 100) for n, (at, leader) in pairs}
+
+
+def test_statuses_must_differ_twice_and_under_one_leader():
+    assert not divergence.confirmed(said(50, 50, 49), lambda: said(50, 50, 50))
+    assert not divergence.confirmed(said(50, 50, 9, leaders=(1, 1, 3)), pytest.fail)
+    assert divergence.confirmed(said(50, 50, 49), lambda: said(50, 50, 49))
+    assert divergence.confirmed(said(50, 50, 49), dict), "silence refutes nothing"

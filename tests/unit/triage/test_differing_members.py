@@ -1,0 +1,131 @@
+"""Real members with one log and different data, as after a restore by hand in which each took another backup."""
+
+from __future__ import annotations
+
+import contextlib
+import shutil
+
+import pytest
+
+from runbook.base.errors import Refused
+from runbook.restore.rollback_source import KeptData
+from runbook.survey.cause import Cure
+from runbook.triage import history_contents
+from runbook.triage.choices import choices
+from tests.support import members as real
+from tests.unit.triage.sketches import decide, situation
+from tests.unit.triage.test_real_members import CONFIG, judged, stop
+
+pytestmark = pytest.mark.slow
+BUMP = ("--bump-revision=1000", "--mark-compacted")
+
+
+@pytest.fixture(scope="module")
+def backups():
+    """``new`` has five objects more than ``old``, and ``newest`` has lost one of those in ``old`` since."""
+    with real.cluster() as (m,):
+        m.put(CONFIG)
+        m.put("/registry/secrets/a/early")
+        found = {"old": m.snapshot()}
+        for number in range(5):
+            m.put(f"/registry/secrets/a/{number}")
+        found["new"] = m.snapshot()
+        m.delete("/registry/secrets/a/early")
+        found["newest"] = m.snapshot()
+        m.kill()
+        yield m, found
+
+
+def restore(m, members, file, *flags):
+    shutil.rmtree(m.data, ignore_errors=True)
+    everyone = ",".join(f"{one.name}={one.peer}" for one in members)
+    flags += (f"--name={m.name}", f"--initial-cluster={everyone}", f"--initial-advertise-peer-urls={m.peer}")
+    argv = [m.program.with_name("etcdutl"), "snapshot", "restore", file, f"--data-dir={m.data}", *flags]
+    m.box.run("etcdutl", argv, 120)
+
+
+@contextlib.contextmanager
+def restored(backups, taken: str):
+    """Yield running members. A plus stands for a restore with a bump."""
+    first, files = backups
+    members = [real.Member(first.box, first.program, name) for name in ("m1", "m2", "m3")]
+    with contextlib.ExitStack() as held:
+        for m, name in zip(members, taken.split(), strict=True):
+            restore(m, members, files[name.rstrip("+")], *(BUMP if "+" in name else ()))
+            m.start(members, "--unsafe-no-fsync")
+            held.callback(m.kill)
+        for m in members:
+            m.wait()
+        yield members
+
+
+def compact_and_stop(members):
+    members[0].call("kv/compaction", revision=members[0].put("/later"), physical=True)
+    for m in members:
+        m.wait()
+    stop(*members)
+
+
+def source_of_a_rollback(members) -> str:
+    with real.disks_of(members) as disks:
+        for disk in disks:
+            disk.read_log()
+        return KeptData(disks, wiped=()).source().disk.name
+
+
+@pytest.mark.parametrize(
+    ("taken", "wrong", "loses"),
+    [("new new old", "m3", False), ("old newest newest", "m1", True), ("new new old+", "m3", False)],
+)
+def test_a_member_that_lacks_objects_is_outvoted_whatever_was_compacted(backups, taken, wrong, loses):
+    with restored(backups, taken) as members:
+        compact_and_stop(members)
+    c = judged(members, "up up up", m1=True, m2=True, m3=True)
+    assert [m.data for m in c.members] == ["corrupt" if m.name == wrong else "intact" for m in members]
+    way = decide(c)[0]
+    assert (way.id, bool(way.losses), way.loses != "nothing") == (Cure.REPLACE, loses, loses)
+    notes = real.noted(real.recover(members))
+    assert (notes["database-unused"]["name"], "passed-over" in notes) == (wrong, loses)
+    assert source_of_a_rollback(members) != wrong
+
+
+@pytest.mark.parametrize("taken", ["old old new", "old+ old+ new"])
+def test_a_majority_does_not_outvote_the_only_complete_member(backups, taken):
+    with restored(backups, taken) as members:
+        compact_and_stop(members)
+    c = judged(members, "up up up", m1=True, m2=True, m3=True)
+    assert (decide(c)[0].id, c.histories, c.broken) == (Cure.INVESTIGATE, (("m3",), ("m1", "m2")), [])
+    assert "intact" not in [m.data for m in c.members[:2]]
+    assert choices(situation(c))[0].way.source == "member://m3?force=true"
+    with real.disks_of(members) as disks:
+        assert [side.only.count for side in history_contents.compared(c, disks, "/registry")] == [5, 0]
+    for choose in (real.recover, source_of_a_rollback):
+        with pytest.raises(Refused) as refused:
+            choose(members)
+        assert refused.value.reference == "members-disagree"
+    assert real.noted(real.recover(members, member="m3")).keys() >= {"database-differs"}
+    shutil.rmtree(members[1].data)
+    assert set(judged(members, "up killed up", m1=True, m3=True).histories) == {("m1",), ("m3",)}
+
+
+@pytest.mark.parametrize(("taken", "data"), [("new new new", "intact"), ("new new old", "corrupt")])
+def test_a_member_that_was_down_during_a_compaction_is_compared_through_the_log(backups, taken, data):
+    with restored(backups, taken) as members:
+        stop(members[2])
+        members[0].wait()
+        for _ in range(10):  # entries without a revision, which hide the difference
+            members[0].delete("/nothing")
+        compact_and_stop(members[:2])
+    assert [m.data for m in judged(members, "up up killed", m1=True, m2=True).members] == ["intact", "intact", data]
+
+
+def test_a_log_and_a_database_of_different_members_are_no_removal(backups):
+    first, files = backups
+    m, other = (real.Member(first.box, first.program, name) for name in ("m1", "default"))
+    for one in (m, other):
+        restore(one, [one], files["new"])
+    shutil.rmtree(m.data / "member/wal")
+    shutil.move(other.data / "member/wal", m.data / "member/wal")
+    c = judged([m], "killed")
+    assert (c.members[0].data, c.members[0].fault) == ("damaged", "members-mismatch")
+    assert (decide(c)[0].id, c.complete, real.recover([m]).complete) == (Cure.SURVIVOR, True, True)
