@@ -160,7 +160,7 @@ def _with_other_data(c: Cluster, visit: Visit, disks: Sequence[HostDisk]) -> Clu
     if any(deletion.revision <= c.compacted for deletion in c.deletions):
         c = replace(c, saved_since=kept_history.first_revision(nodes, disks, c.logged))
     visit.tell("backups, and data that was set aside")
-    if best_copy.is_in_question(c) or decide(Situation.of(replace(visit.facts, etcd=c)))[0].id is Cure.SURVIVOR:
+    if best_copy.is_in_question(c) or decide(_situation(c, visit))[0].id is Cure.SURVIVOR:
         c = visit.search.with_copies(c, disks, visit.prefix, visit.since)
     elif c.snapshot.unread and (c.deletions or not c.serves_its_data):
         c = replace(c, snapshot=visit.search.best_backup(c, disks, on_hosts=False))

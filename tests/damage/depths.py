@@ -85,6 +85,7 @@ def triaged(disks: Mapping[str, Path], *, deep: bool) -> Cluster:
         places=dict.fromkeys(disks, SimpleNamespace(running_on="")),
         answers={name: {} for name in disks},
         facts=facts_of(c),
+        search=SimpleNamespace(best_backup=lambda found, *_, **__: found.snapshot),
         tell=lambda _: None,
         deep=deep,
         monitor=False,

@@ -23,6 +23,7 @@ from runbook.snapshots.format.verification import verified_changes
 from runbook.snapshots.recovery import unstarted
 from runbook.snapshots.recovery.candidate import Candidate, started_empty
 from runbook.snapshots.recovery.disks import Disk, HostDisk, in_parallel
+from runbook.snapshots.recovery.dissent import point_of
 from runbook.snapshots.recovery.election import Election, Standing, undisputed
 from runbook.snapshots.recovery.keyspace import Change, Keyspace
 from runbook.snapshots.recovery.outline import copy_outline, log_end
@@ -142,6 +143,10 @@ def _counted(
             loss.why = _beside_a_rival([disk for disk in disks if disk.name in missing], account)
             if not (loss.why or chosen.complete):
                 loss.why = f"any writes of the other side that {loss.member} lacked"
+    if any(point_of(disk).differs_from(point_of(other)) for disk in history for other in history):
+        loss.why = ", and ".join(
+            filter(None, [loss.why, "objects that only some members had, since their data differed"])
+        )
     return loss
 
 

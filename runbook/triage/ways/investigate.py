@@ -80,7 +80,7 @@ def investigation(s: Situation) -> Iterator[NextStep]:
         yield by_hand("if there is a backup or another control plane, run triage with --snapshot or its --host")
         yield by_hand(f"if there is none, {SalvageDisk.title}")
     if sum(any(m.serves and m.name in history for m in c.members) for history in c.histories) > 1:
-        yield by_hand("several clusters serve now, and only one can keep its writes: choose soon")
+        yield by_hand("several sides serve now, and only one can keep its writes: choose soon")
     if c.histories:
         yield by_hand("compare the sides with --explain, and keep one of them")
     for m in () if c.dispute else (m for m in unjudged(c) if not m.unexamined):

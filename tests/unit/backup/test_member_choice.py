@@ -5,10 +5,12 @@ from __future__ import annotations
 import json
 from datetime import UTC, datetime
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
 
+from runbook.backup import save
 from runbook.backup.capture import TIDY
 from runbook.backup.member_choice import choose
 from runbook.base.errors import Refused
@@ -72,6 +74,9 @@ class Differing(WithoutPrograms):
     def __init__(self, members: str) -> None:
         self.members = {f"m{n}": member.split(":") for n, member in enumerate(members.split(), 1)}
 
+    def close(self) -> None:
+        """There is nothing to close."""
+
     def _answer(self, host: str, asked: Command) -> Result:
         revision, objects = self.members[host]
         if key_listing.LIST in asked.argv:
@@ -102,3 +107,14 @@ def test_of_members_that_differ_the_best_is_saved(tmp_path: Path, members: str, 
     )
     assert chosen.target.name in best.split()
     assert (chosen.members_differ, usual.members_differ, len(chosen.warnings)) == (True, False, len(usual.warnings) + 1)
+
+
+@pytest.mark.parametrize(("members", "pruned"), [("9:a 9:a 9:a", ("old",)), ("9:ab 5:a 9:ab", ())])
+def test_nothing_is_pruned_while_members_differ(tmp_path: Path, monkeypatch, members: str, pruned: tuple) -> None:
+    monkeypatch.setattr(save, "connect", lambda *_: Differing(members))
+    monkeypatch.setattr(save, "open_store", lambda *_: SimpleNamespace(entries=list, trial=list, covering_disks=list))
+    monkeypatch.setattr(save, "_taken", lambda *_: (SimpleNamespace(suspect=""), [], ""))
+    monkeypatch.setattr(save, "_success", lambda *_: {})
+    monkeypatch.setattr(save.metrics, "record", lambda *_: [])
+    monkeypatch.setattr(save, "_pruned", lambda *_: ["old"])
+    assert save.save(backup(tmp_path), print, new_cluster=True).pruned == pruned

@@ -13,6 +13,7 @@ from runbook.survey.cause import Cure
 from runbook.triage import history_contents
 from runbook.triage.choices import choices
 from tests.support import members as real
+from tests.unit.snapshots.recovery.test_at_the_stop import count
 from tests.unit.triage.sketches import decide, situation
 from tests.unit.triage.test_real_members import CONFIG, judged, stop
 
@@ -104,6 +105,7 @@ def test_a_majority_does_not_outvote_the_only_complete_member(backups, taken):
             choose(members)
         assert refused.value.reference == "members-disagree"
     assert real.noted(real.recover(members, member="m3")).keys() >= {"database-differs"}
+    assert count(members, members[0].box.directory / "built.db").why
     shutil.rmtree(members[1].data)
     assert set(judged(members, "up killed up", m1=True, m3=True).histories) == {("m1",), ("m3",)}
 
