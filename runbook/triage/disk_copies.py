@@ -69,7 +69,8 @@ def of_members(c: Cluster, disks: Sequence[Disk], prefix: str | None = None) -> 
     elected = c.survivor or (c.other_source.url if c.other_source else "")
     ours = {m: disk for m, disk in own.items() if elected == f"member://{m.name}"}
     ours = ours or {m: disk for m, disk in own.items() if not m.has_own_cluster}
-    if elected and (sound := [disk for m, disk in ours.items() if m.fault != "database-damaged"]):
+    sound = [disk for m, disk in ours.items() if m.fault not in ("database-damaged", "hash-differs")]
+    if elected and sound:
         disk = max(sound, key=lambda one: one.applied)
         log = max(ours.values(), key=lambda one: one.candidate().log_end) if c.survivor else disk
         copy = replace(described(elected, disk, log), obeyed=_ON_PURPOSE if as_copy.is_just_restored(log) else "")
