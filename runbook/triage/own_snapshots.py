@@ -16,7 +16,6 @@ from runbook.snapshots.copies.copy import Copy, State, of_sidecar, without_kubea
 from runbook.snapshots.copies.reading import Lead, read
 from runbook.snapshots.followed import restoring, segment
 from runbook.snapshots.foreign.belonging import Wanted
-from runbook.snapshots.foreign.unpacking import Unpacked
 from runbook.snapshots.opening import held_copy
 from runbook.snapshots.opening.stored import Backup
 from runbook.snapshots.recovery.moment import rfc3339
@@ -73,7 +72,7 @@ class OwnStore:
         return Backup(self.store, Entry(sidecar.name, sidecar.stored.size, sidecar.taken), sidecar)
 
     def _url(self, sidecar: Sidecar) -> str:
-        return self._backup(sidecar).url(Unpacked())
+        return self._backup(sidecar).url()
 
     def _snapshot(self, sidecar: Sidecar, cluster: str, known: Sequence[Copy]) -> Offer:
         """Judge a snapshot by its content if this machine can decrypt it, and else by its metadata file."""

@@ -172,7 +172,9 @@ def open_snapshot(  # the sources differ in what is known of them
         if isinstance(source, Backup):
             copy = _downloaded(source, download or Download())
             on_failure.callback(copy.release)
-            opened = replace(of_path(copy.path), copy=copy, sidecar=source.sidecar, url=source.url(copy.unpacked))
+            opened = replace(
+                of_path(copy.path), copy=copy, sidecar=source.sidecar, url=source.url(copy.unpacked.packing)
+            )
             copy.names.add(opened.url)
         elif not isinstance(source, Path):
             source.flush()

@@ -47,10 +47,10 @@ class Backup:
         """What changes when the file does."""
         return repr((self.store.endpoint, self.sidecar.stored if self.sidecar else (self.entry.size, self.entry.at)))
 
-    def url(self, unpacked: Unpacked) -> str:
+    def url(self, packed_as: str = "") -> str:
         """Return the URL that names exactly this file."""
         is_sealed = self.sidecar and (self.sidecar.stored.compressed or self.sidecar.stored.recipients)
-        return url_of(self.store.url, self.entry.name, plain=not (unpacked.packing or is_sealed))
+        return url_of(self.store.url, self.entry.name, plain=not (packed_as or is_sealed))
 
     def stored(self) -> Generator[bytes, None, None]:
         """Yield the file as the store has it, perhaps from an earlier command's download."""

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
+from runbook.snapshots.opening import flaws
 from tests.support.golden import golden
 from tests.support.k3s import PASSWORD, PLAIN, SAMPLES, TOKEN, ZIP
 from tests.support.objects import answer, typed
@@ -34,7 +35,10 @@ def checked(token: str, data: bytes = PLAIN, code: int = 0) -> Any:
     Path("s.db").write_bytes(data)
     done = typed("verify", "s.db", "--token-file=token", "--output=json", "--verbose", "--log-file=log", code=code)
     assert PASSWORD not in done.output + Path("log").read_text()
-    return json.loads(done.stdout)
+    result = json.loads(done.stdout)
+    if not code:  # the samples have a few keys, and no workload
+        result["warnings"] = [text for text in result["warnings"] if not text.endswith(flaws.OLDER)]
+    return result
 
 
 def key(password: str) -> bytes:

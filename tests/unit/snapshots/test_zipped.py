@@ -99,13 +99,14 @@ def test_no_more_is_written_than_the_zip_declares(home: Path) -> None:
 
 @pytest.mark.slow
 def test_any_changed_byte_of_the_frame_is_refused_or_harmless(home: Path) -> None:
-    data, file = ZIP.read_bytes(), home / "s.zip"
+    data = ZIP.read_bytes()
     for at in (*range(4, 100), *range(len(data) - 140, len(data))):
         for mask in (0x01, 0xFF):
-            file.write_bytes(data[:at] + bytes([data[at] ^ mask]) + data[at + 1 :])
+            changed = data[:at] + bytes([data[at] ^ mask]) + data[at + 1 :]
             try:
-                with unpacking.plain(file, lambda: home) as path:
-                    assert path.read_bytes() == PLAIN
+                with (home / "s.db").open("w+b") as file:
+                    unpacking.unpack([changed], "s.zip", file, str(home))
+                assert (home / "s.db").read_bytes() == PLAIN
             except Refused:
                 continue
 

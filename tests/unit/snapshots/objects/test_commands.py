@@ -52,6 +52,7 @@ def made(**body: object) -> bytes:
 
 def saved(*writes: tuple[str, bytes | None], name: str = "a.db") -> Path:
     history = [(number, f"/registry/{key}".encode(), value) for number, (key, value) in enumerate(writes, 2)]
+    Path(name).touch(0o600)
     Path(name).write_bytes(snapshot(keyspace(history)))
     return Path(name)
 
