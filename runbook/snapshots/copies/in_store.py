@@ -75,7 +75,8 @@ class Shelf:
         """Return the folders and links that may hide backups. An empty folder may be a mount point."""
         empty = (name for name in self.store.folders() if name not in self.filled and not names.has_date(name))
         folders = {f"{name}/" for name in (*empty, *self.store.unlisted) if name != "lost+found"}
-        return sorted(filter(names.may_be_backup, (*folders, *self.store.unfollowed_links())))
+        found = (*folders, *self.store.unfollowed_links())
+        return sorted(name for name in found if names.may_hide_backups(name))
 
     def read(self, reading: Reading, known: Sequence[Copy] = (), withheld: str = "") -> None:
         """Read what may be the best backup. Raises StoreTrouble and OSError."""

@@ -39,6 +39,7 @@ _OTHER = re.compile(
     r"|\.drill\.|\.(json|ya?ml|log|txt|md|sh|py|conf|crt|key|pem|pub|sig|asc|lock|bundle|prom)$|(sha\d+|md5)(sums?)?$",
     re.IGNORECASE,
 )
+_HIDING = re.compile(r"\..*(etcd|snap|backup|sync|old|trash|version)", re.IGNORECASE)
 _OF_A_SNAPSHOT = re.compile(r"snap|\.db\b|^(?!.*\.t(ar|gz)).*etcd", re.IGNORECASE)
 _OF_A_CLUSTER = re.compile(
     r"etcd|snap|\.db\b|kube|k8s|master|control|cluster|/(backup)?[-_\d:T]*\.[^/]*$", re.IGNORECASE
@@ -48,6 +49,12 @@ _OF_A_CLUSTER = re.compile(
 def may_be_backup(name: str) -> bool:
     """Return False for the files that usually lie beside backups. ``name`` is relative to the store."""
     return name.isprintable() and not _OTHER.search(name)
+
+
+def may_hide_backups(path: str) -> bool:
+    """Return True for a folder or link that is worth a warning if it was not searched, as no hidden folder is."""
+    name = posixpath.basename(path.removesuffix("/"))
+    return may_be_backup(path) or (path.isprintable() and path.endswith("/") and bool(_HIDING.match(name)))
 
 
 def promises_snapshot(name: str) -> bool:

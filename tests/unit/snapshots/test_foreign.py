@@ -444,12 +444,19 @@ def test_the_limit_covers_what_compressed_entries_unpack_to(start, monkeypatch):
 
 
 def test_folders_are_searched_or_named(home):
-    others = ("etcd-2026-04-08.db", "lost+found/1", ".git/x", "2025/04/01/etcd.db", "a/b/c/d/e/f/g/h/etcd.db")
+    others = (
+        "etcd-2026-04-08.db",
+        "lost+found/1",
+        ".git/x",
+        ".sync/etcd.db",
+        "2025/04/01/etcd.db",
+        "a/b/c/d/e/f/g/h/etcd.db",
+    )
     write(home / "b", {"daily/etcd.db": GOOD} | dict.fromkeys(others, at_revision(900)))
     (home / "b/nfs").mkdir()
     snapshot, revision = supplied("b")
     (warning,) = snapshot.warnings
-    assert (revision, warning.saw.endswith("a/b/c/d/e/f/g/h/, nfs/")) == (1000, True)
+    assert (revision, warning.saw.endswith(": .sync/, a/b/c/d/e/f/g/h/, nfs/")) == (1000, True)
 
 
 @pytest.mark.parametrize(
