@@ -73,7 +73,8 @@ class Shelf:
 
     def unsearched(self) -> list[str]:
         """Return the folders and links that may hide backups. An empty folder may be a mount point."""
-        empty = (name for name in self.store.folders() if name not in self.filled and not names.has_date(name))
+        every = self.store.folders()
+        empty = (name for name in every if name.startswith(".") or not (name in self.filled or names.has_date(name)))
         folders = {f"{name}/" for name in (*empty, *self.store.unlisted) if name != "lost+found"}
         found = (*folders, *self.store.unfollowed_links())
         return sorted(name for name in found if names.may_hide_backups(name))

@@ -456,7 +456,7 @@ def test_folders_are_searched_or_named(home):
     (home / "b/nfs").mkdir()
     snapshot, revision = supplied("b")
     (warning,) = snapshot.warnings
-    assert (revision, warning.saw.endswith(": .sync/, a/b/c/d/e/f/g/h/, nfs/")) == (1000, True)
+    assert (revision, warning.saw.rpartition(": ")[2]) == (1000, ".sync/, a/, a/b/c/d/e/f/g/h/, nfs/")
 
 
 @pytest.mark.parametrize(
