@@ -217,7 +217,7 @@ def test_a_store_that_may_only_be_read_is_told_of_and_the_proof_too(desk: Desk) 
         done = desk.type("verify", f"{desk.store.url}/{told.name}")
     finally:
         subprocess.run(["chattr", "-i", str(path)], check=True)
-    warning = done.stderr.splitlines()[-1].partition(told.name)[0]
+    warning = next(line for line in done.stderr.splitlines() if told.name + SUFFIX in line).partition(told.name)[0]
     golden(warning.rstrip(), done.stdout.replace(told.name, "<NAME>"))
 
 
