@@ -86,7 +86,7 @@ def _is_routine(key: bytes) -> bool:
 def described(one: Holdings, other: Holdings) -> str:
     """Say what each of two members lacks."""
     lacking = [said for said in (one.lacks(other), other.lacks(one)) if said]
-    return ", and ".join(lacking) or f"{one.name} and {other.name} have the same objects"
+    return ", and ".join(lacking) or f"neither {one.name} nor {other.name} lacks an object"
 
 
 def point_of(disk: Disk) -> Point:
