@@ -137,6 +137,7 @@ bench: setup tools ## measure the figures of docs/dev/figures.md on this machine
 	$(BIN)/python tests/bench/outage.py
 	$(BIN)/python tests/bench/reading.py
 	$(BIN)/python -m tests.bench.recovery
+	$(BIN)/python -m tests.bench.copies
 	$(BIN)/python -m tests.bench.line
 	$(BIN)/python -m tests.bench.verification
 	$(BIN)/python -m tests.bench.wal_fuzz

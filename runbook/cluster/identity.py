@@ -111,6 +111,8 @@ class Marks:
     set_up: bool = False
     workloads: bool = False
     revision: int = 0
+    authorities: tuple[str, ...] = ()
+    """The CAs that its API servers trust, in PEM."""
 
     @property
     def readable_uid(self) -> str:

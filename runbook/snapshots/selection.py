@@ -135,8 +135,10 @@ def ends(good: Sequence[Sidecar]) -> list[Sidecar]:
     """Return the newest of a cluster's snapshots, and each one that the next does not continue."""
     copies = [of_sidecar(one.name, one) for one in good]
     found = {good[0].name}
+    ids = {one.name: one.cluster_id for one in good}
     for later, earlier in itertools.pairwise(copies):
-        if lineage.are_of_one_cluster(earlier, copies[0]) and not lineage.continues(later, earlier):
+        was_restored = len({ids[later.source], ids[earlier.source]} - {""}) > 1
+        if lineage.are_of_one_cluster(earlier, copies[0]) and (was_restored or not lineage.continues(later, earlier)):
             found.add(earlier.source)
     return [one for one in good if one.name in found]
 

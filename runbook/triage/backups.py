@@ -98,7 +98,7 @@ class Backups:
                 own = OwnStore(self._store_at(f"{state.url}/{folder}") if folder else store, self.wanted)
                 own = replace(own, given=None if folder else self.given, with_log=state.option == "latest")
                 self._read_own(own, known)
-            shelf.read(self.reading, self._with_own(known))
+            shelf.read(self.reading, self.with_own(known))
             saw = [plural(len(shelf.backups), "file of another tool", "files of other tools")]
             saw += [f"snapshots of runbook in {folder or '.'}/" for folder in shelf.own]
             limits = (*in_store.about_unsearched(shelf.unsearched()), *in_store.missing_disks(store))
@@ -130,7 +130,7 @@ class Backups:
             # A restore has staged the same file on every host.
             leads += [self._lead(host, one) for one in host.data.every("kept") if (one.path, one.size) not in kept]
             kept |= {(one.path, one.size) for one in host.data.every("kept") if not one.exposed}
-        self.reading.add(list({lead.backup: lead for lead in leads}.values()), self._with_own(known))
+        self.reading.add(list({lead.backup: lead for lead in leads}.values()), self.with_own(known))
 
     def _lead(self, host: Host, hit: Hit) -> Lead:
         directory = posixpath.dirname(hit.path)
@@ -146,7 +146,7 @@ class Backups:
 
     def _read_own_on(self, host: Host, files: Sequence[Hit], known: Sequence[Copy]) -> None:
         for folder in sorted({posixpath.dirname(one.path) for one in files if _is_own(one)}):
-            reasons = [host.withheld(one) for one in files if one.path.startswith(f"{folder}/")]
+            reasons = [host.withheld(one) for one in files if _is_own(one) and posixpath.dirname(one.path) == folder]
             withheld = max(reasons) or (NAMED if self.is_named else "")
             store = self._store_at(f"host://{host.name}{folder}")
             self._read_own(OwnStore(store, self.wanted, withheld=withheld), known, host.unplanned)
@@ -157,7 +157,8 @@ class Backups:
         except StoreTrouble as error:
             self.searched.append(Searched(own.store.url, limit=f"{own.store.url} is not used: {error}"))
 
-    def _with_own(self, known: Sequence[Copy]) -> list[Copy]:
+    def with_own(self, known: Sequence[Copy]) -> list[Copy]:
+        """Return these copies, and those in the stores of runbook that were read."""
         return [*known, *(one.copy for offers in self._own.values() for one in offers)]
 
     def offers(self) -> Iterator[Offer]:
@@ -171,7 +172,7 @@ class Backups:
                 doubts = () if is_kept else self._doubts(found.copy.source, found.opened.content)
                 source = replace(stored_snapshot.source_of(found.opened, doubts), searched=bool(host) and not is_kept)
             yield Offer(found.copy, source, unplanned_host=host.unplanned if host else "", is_kept=is_kept)
-        yield from map(Offer, self.reading.unread())
+        yield from map(Offer, (*self.reading.continued(), *self.reading.unread()))
 
     def _doubts(self, url: str, content: Content) -> list[str]:
         return [] if self.wanted.is_certain(content) else [f"nothing proves that {url} is of this cluster: {UNPROVEN}"]

@@ -58,6 +58,7 @@ def chosen(c: Cluster, found: Found) -> Cluster:
     backups.read_store(known)
     named = list(given_snapshot.offers(backups, c, found.disks))
     backups.read_hosts([*known, *(one.copy for one in named)])
+    backups.reading.look_for_restores(backups.with_own(known))
     others = [*aside.values(), *named, *backups.offers()]
     if any(not one.copy.unusable for one in others):
         members = list(disk_copies.of_members(c, found.disks, found.prefix))

@@ -9,6 +9,7 @@ from urllib.parse import quote
 
 from runbook.base.errors import Refused, RunbookError
 from runbook.base.state_directory import state_path
+from runbook.cluster.identity import Marks
 from runbook.model.plan import Node
 from runbook.model.recovery_url import FRESHEST
 from runbook.planfile import load as planfile
@@ -111,6 +112,17 @@ def of_set_aside(found: Sequence[Aside], wanted: Wanted, survivor: Disk | None, 
     return offers
 
 
+def marks_of(found: Sequence[Aside], wanted: Wanted) -> Marks | None:
+    """Return the marks of a directory that triage may choose, and whose cluster was set up. Raises OSError."""
+    disks = [one.disk for one in found if not _withheld(one, None)]
+    in_parallel(disks, Disk.read_position)
+    for disk in sorted(disks, key=lambda disk: -disk.revision)[:VERIFIED]:
+        _, objection = _verdict(disk, wanted)
+        if not objection and disk.marks and disk.marks.set_up:
+            return disk.marks
+    return None
+
+
 def _verdict(disk: Disk, wanted: Wanted) -> tuple[State, str]:
     """Return its state, and why it cannot restore this cluster; "" if it can."""
     if not disk.applied:
@@ -128,7 +140,7 @@ def _verdict(disk: Disk, wanted: Wanted) -> tuple[State, str]:
         return State.DAMAGED, verdict.why
     if not disk.log and disk.marks and disk.marks.uid and not disk.marks.real_uid:
         return State.VERIFIED, "it is of a cluster that started empty"
-    return State.VERIFIED, wanted.other_uid(disk.marks.readable_uid if disk.marks else "")
+    return State.VERIFIED, wanted.objection_to_disk(disk.marks) if disk.marks else ""
 
 
 def _withheld(one: Aside, survivor: Disk | None) -> str:

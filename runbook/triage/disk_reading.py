@@ -29,7 +29,6 @@ from runbook.triage import (
     etcd_hashes,
     given_snapshot,
     history_contents,
-    member_data,
     membership,
     unexamined,
     unnamed_hosts,
@@ -112,16 +111,10 @@ def _by_their_ends(c: Cluster, visit: Visit, disks: Sequence[HostDisk], large: C
 
 def _judged(unjudged: Cluster, visit: Visit, disks: Sequence[HostDisk]) -> Cluster:
     """Add what the disks and the member list show. The logs were read."""
-
-    def judged(c: Cluster) -> Cluster:
-        return member_data.judge(c, disks, visit.configured, visit.since, given_snapshot.marks_of_snapshot(c, disks))
-
     # This makes a disk copy its file: a member that runs without quorum would never send a snapshot.
     waiting = {m.name for m in unjudged.members if not m.serves and not process_of(visit.facts, m.name).is_stopped}
     in_parallel([disk for disk in disks if disk.name in waiting and not disk.skimmed], lambda disk: disk.has_quorum())
-    c = judged(unjudged)
-    if c.began_empty:  # a backup can show whether the cluster is empty
-        c = judged(replace(unjudged, snapshot=visit.search.best_backup(c, disks, on_hosts=True)))
+    c = visit.search.with_members(unjudged, disks, visit.configured, visit.since)
     if c.dispute and not any(disk.skimmed for disk in disks):
         visit.tell("the objects on each side of the split brain")
         rivals = history_contents.compared(c, disks, visit.prefix)

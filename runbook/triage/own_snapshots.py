@@ -13,7 +13,7 @@ from runbook.model.snapshot_url import LATEST
 from runbook.snapshots import catalogue, cluster_names, selection
 from runbook.snapshots.copies import in_store, lineage
 from runbook.snapshots.copies.copy import Copy, State, of_sidecar, without_kubeadm
-from runbook.snapshots.copies.reading import Lead, read
+from runbook.snapshots.copies.reading import Lead, Read, read
 from runbook.snapshots.followed import restoring, segment
 from runbook.snapshots.foreign.belonging import Wanted
 from runbook.snapshots.opening import held_copy
@@ -24,8 +24,12 @@ from runbook.snapshots.sidecar import Sidecar
 from runbook.snapshots.stores.base import Entry, Store, StoreTrouble
 from runbook.survey.facts.etcd import OtherSource
 from runbook.survey.facts.snapshot import Source
+from runbook.triage import shipped_log
 from runbook.triage.offer import Offer
+from runbook.triage.ways.restoring import with_option
 
+SMALL = 16 << 20
+"""Bytes of a snapshot that is read in any case: its metadata file does not show a restore without a bump."""
 _OTHER_CA = "its metadata file names another CA than the hosts have"
 
 
@@ -40,27 +44,32 @@ class OwnStore:
     withheld: str = ""
 
     def offers(self, known: Sequence[Copy]) -> Iterator[Offer]:
-        """Yield its copies. One that a ``known`` copy continues is not downloaded. Raises StoreTrouble."""
+        """Yield its copies. A large one that a ``known`` copy continues stays unread. Raises StoreTrouble."""
         now = datetime.now(UTC)
         listed = catalogue.read(self.store, now)
         name = (self.given and self.given.cluster) or cluster_names.of_hosts(listed.items, self.wanted.fingerprints)
         good = selection.usable(self.store, listed, None, now, name)
         newest, judged = good[0], dict[str, Offer]()
         selection.refuse_gap(self.store, listed, newest, None)
+        if newest.stored.size <= SMALL:
+            known = ()
         while good and (todo := [one for one in selection.ends(good) if one.name not in judged]):
             judged |= {one.name: self._snapshot(one, name, known) for one in todo}
             good = [one for one in good if one.name not in judged or judged[one.name].copy.state is not State.DAMAGED]
         first = judged[newest.name]
-        if self.given and first.snapshot and not listed.foreign:
-            judged[newest.name] = self._as_given(first.copy, first.snapshot, newest)
         damaged = {own for own, one in judged.items() if one.copy.state is State.DAMAGED}
+        is_alone = not in_store.Shelf.of(self.store).backups  # otherwise ?latest may mean another tool's file
+        if self.given and first.snapshot and is_alone:
+            judged[newest.name] = self._as_given(first.copy, first.snapshot, newest)
         yield from judged.values()
-        if good:
-            intact = replace(listed, items=tuple(one for one in listed.items if one.name not in damaged))
-            (base,) = restoring.bases(self.store, name, "", listed=intact)
+        for last in selection.ends(good) if good else ():
+            left_out = damaged | {one.name for one in good[: good.index(last)]}
+            earlier = replace(listed, items=tuple(one for one in listed.items if one.name not in left_out))
+            (base,) = restoring.bases(self.store, name, "", listed=earlier)
             if base.segments:
                 own = judged.get(base.sidecar.name) or self._snapshot(base.sidecar, name, known)
-                yield from [own] if own.copy.unusable else self._log(base, judged[good[0].name], known)
+                is_latest = is_alone and last is newest
+                yield from [own] if own.copy.unusable else self._log(base, judged[last.name], known, is_latest)
         for item in (one for one in listed.items if not one.good):
             state = State.VERIFIED if item.suspect else State.DAMAGED if item.sidecar and item.why else State.UNREAD
             yield Offer(Copy(f"{self.store.url}/{item.name}", state=state, unusable=item.why or "it is not verified"))
@@ -79,17 +88,14 @@ class OwnStore:
         url = self._url(sidecar)
         copy, source = of_sidecar(url, sidecar), stored_snapshot.of_sidecar(url, sidecar)
         objection, is_certain = self.wanted.other_uid(copy.uid), bool(copy.uid and self.wanted.uids)
-        if not (objection or _is_overtaken(copy, known)):
-            with contextlib.suppress(Locked, age_keys.NoKey, StoreTrouble, OSError):
-                keys = age_keys.of_environment() if sidecar.stored.recipients else ()
-                found = read(Lead(self._backup(sidecar)), keys)
-                copy = replace(
-                    found.copy, last_write=found.copy.last_write or copy.last_write, by_clock=not found.copy.last_write
-                )
-                if found.opened:
-                    source = replace(source, members=stored_snapshot.source_of(found.opened).members)
-                    is_certain = self.wanted.is_certain(found.opened.content)
-                    objection = self.wanted.objection(found.opened.content)
+        if not (objection or _is_overtaken(copy, known)) and (found := self._read(sidecar)):
+            copy = replace(
+                found.copy, last_write=found.copy.last_write or copy.last_write, by_clock=not found.copy.last_write
+            )
+            if found.opened:
+                source = replace(source, members=stored_snapshot.source_of(found.opened).members)
+                is_certain = self.wanted.is_certain(found.opened.content)
+                objection = self.wanted.objection(found.opened.content)
         doubt = _OTHER_CA if not is_certain and self.wanted.has_other_ca(sidecar.fingerprints) else ""
         if self.given:  # the hosts may have been built anew for this store's cluster
             copy = replace(copy, doubt=objection or doubt)
@@ -107,28 +113,39 @@ class OwnStore:
         hints = stored_snapshot.of_sidecar(url, newest, is_latest=True).hints
         return Offer(replace(copy, source=url), replace(source, url=url, sha256="", hints=hints))
 
-    def _log(self, base: restoring.Base, newest: Offer, known: Sequence[Copy]) -> Iterator[Offer]:
-        """Yield the part of the log that is intact, if it goes beyond the newest snapshot."""
-        end, fault = None, ""
-        try:
+    def _log(self, base: restoring.Base, newest: Offer, known: Sequence[Copy], is_latest: bool) -> Iterator[Offer]:
+        """Yield the part of the log that is intact, if it goes beyond the ``newest`` snapshot of its history."""
+        end = self._end(base, known)
+        url = f"{self.store.url}?latest" if is_latest else self._url(base.sidecar)
+        loses = f"every change since {rfc3339(end.at)}, where the shipped log ends"
+        if end.fault:
+            loses += f", because {end.fault}"
+            yield Offer(Copy(url if is_latest else f"{url}.*.log", state=State.DAMAGED, unusable=end.fault))
+        if end.copy.revision <= newest.copy.revision:
+            return
+        if end.fault or not is_latest:
+            url = with_option(url, f"until={end.copy.revision}")
+        withheld = newest.copy.withheld or ("" if self.with_log else f"?{LATEST} leaves the shipped log out")
+        copy = replace(end.copy, source=url, evidence=newest.copy.evidence, withheld=withheld, doubt=newest.copy.doubt)
+        what = f"the shipped log continues the snapshot up to revision {copy.revision}"
+        yield Offer(copy, newest.snapshot, OtherSource(copy.source, copy.revision, what, loses))
+
+    def _end(self, base: restoring.Base, known: Sequence[Copy]) -> shipped_log.End:
+        with contextlib.suppress(Unsealable, StoreTrouble):
             last = segment.newest_header(self.store, base.segments)
             if last and _is_overtaken(base.copy_at(last), known):
-                end = last
-            else:
-                for found in base.read_segments():
-                    end = found.header
-        except (Unsealable, StoreTrouble) as error:
-            fault = f"a segment of the shipped log {error}" if isinstance(error, Unsealable) else error.what
-            yield Offer(Copy(f"{self.store.url}?latest", state=State.DAMAGED, unusable=fault))
-        if not end or end.revision <= newest.copy.revision:
-            return
-        withheld = newest.copy.withheld or ("" if self.with_log else f"?{LATEST} leaves the shipped log out")
-        copy = replace(base.copy_at(end), evidence=newest.copy.evidence, withheld=withheld, doubt=newest.copy.doubt)
-        loses = f"every change since {rfc3339(end.at)}, where the shipped log ends"
-        if fault:
-            copy, loses = replace(copy, source=f"{copy.source}&until={end.revision}"), f"{loses}, because {fault}"
-        what = f"the shipped log continues the snapshot up to revision {end.revision}"
-        yield Offer(copy, newest.snapshot, OtherSource(copy.source, end.revision, what, loses))
+                return shipped_log.End(base.copy_at(last), last.at)
+        found = self._read(base.sidecar)
+        copy = of_sidecar(self._url(base.sidecar), base.sidecar)
+        if found and found.copy.unusable:
+            return shipped_log.End(copy, copy.last_write, f"its snapshot is unusable: {found.copy.unusable}")
+        return shipped_log.end_of(base, copy, found.opened if found else None)
+
+    def _read(self, sidecar: Sidecar) -> Read | None:
+        """Return None if this machine cannot fetch or decrypt it. A snapshot travels only once."""
+        with contextlib.suppress(Locked, age_keys.NoKey, StoreTrouble, OSError):
+            return read(Lead(self._backup(sidecar)), age_keys.of_environment() if sidecar.stored.recipients else ())
+        return None
 
 
 def _is_overtaken(copy: Copy, known: Sequence[Copy]) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.base.errors import Refused
@@ -22,7 +22,7 @@ from runbook.snapshots.recovery.disks import Disk, HostDisk
 from runbook.snapshots.stores.base import Store
 from runbook.survey.facts.etcd import Cluster
 from runbook.survey.facts.snapshot import Source
-from runbook.triage import best_copy, disk_copies
+from runbook.triage import best_copy, disk_copies, given_snapshot, member_data
 from runbook.triage.backups import Backups, Host
 from runbook.triage.disk_copies import Aside
 
@@ -38,6 +38,25 @@ class Search:
     held: contextlib.ExitStack
     _backups: Backups | None = None
 
+    def with_members(
+        self, unjudged: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool], since: float
+    ) -> Cluster:
+        """Judge the members' disks. Whether they have started empty shows in a backup, or in set-aside data."""
+
+        def judged(c: Cluster) -> Cluster:
+            return member_data.judge(c, disks, configured, since, given_snapshot.marks_of_snapshot(c, disks))
+
+        c = judged(unjudged)
+        if c.began_empty:
+            unjudged = replace(unjudged, snapshot=self.best_backup(c, disks, on_hosts=True))
+            c = judged(unjudged)
+        if c.began_empty and not c.snapshot.url:
+            backups = self._opened(c, disks)
+            with self._set_aside(backups) as aside:
+                if marks := disk_copies.marks_of(aside, backups.wanted):
+                    return member_data.judge(unjudged, disks, configured, since, marks)
+        return c
+
     def best_backup(self, c: Cluster, disks: Sequence[Disk], *, on_hosts: bool) -> Source:
         """Return the best backup in the store that was named, and ``on_hosts``."""
         backups = self._opened(c, disks)
@@ -48,7 +67,13 @@ class Search:
 
     def with_copies(self, c: Cluster, disks: Sequence[Disk], prefix: str, since: float) -> Cluster:
         """Return the facts with all copies. Raises OSError for this machine's disk."""
-        backups, aside = self._opened(c, disks), []
+        backups = self._opened(c, disks)
+        with self._set_aside(backups) as aside:
+            return best_copy.chosen(c, best_copy.Found(disks, aside, backups, prefix, since))
+
+    @contextlib.contextmanager
+    def _set_aside(self, backups: Backups) -> Iterator[list[Aside]]:
+        aside = []
         with contextlib.ExitStack() as held:
             for host, (n, s) in zip(backups.hosts, self._answering(), strict=True):
                 own = target(s, len(self.seen)) if host.unplanned else n
@@ -56,7 +81,7 @@ class Search:
                 for hit in host.data.every("data"):
                     disk = held.enter_context(contextlib.closing(HostDisk(own, member_dir=hit.path)))
                     aside.append(Aside(disk, hit.path, host.withheld(hit), host.unplanned))
-            return best_copy.chosen(c, best_copy.Found(disks, aside, backups, prefix, since))
+            yield aside
 
     def _answering(self) -> list[tuple[Target, HostSurvey]]:
         seen = {(s.place.host, s.place.ssh.port): s for s in self.seen if not s.silent}

@@ -32,15 +32,19 @@ def host(root, unplanned=""):
     return Host(root.name, listing("backups", root), listing("set_aside", root), unplanned)
 
 
+def store_at(home, url):
+    """The files of the host NAME are below ``home/NAME``."""
+    store = Files(Path(url.removeprefix("file://")) if url.startswith("file://") else home / url[len("host://") :])
+    store.url = url
+    return store
+
+
+def given(snapshot):
+    return snapshot_argument.source(snapshot_argument.named(str(snapshot), str, for_triage=True))
+
+
 def with_copies(c, home, hosts=(), *, snapshot="", disks=(), aside=(), wanted=None):
-    """Return the facts after the choice. The files of the host NAME are below ``home/NAME``."""
-
-    @functools.cache
-    def store_at(url):
-        store = Files(Path(url.removeprefix("file://")) if url.startswith("file://") else home / url[len("host://") :])
-        store.url = url
-        return store
-
-    given = snapshot_argument.source(snapshot_argument.named(str(snapshot), str, for_triage=True))
-    backups = Backups(given, hosts, store_at, wanted or Wanted([m.node for m in c.members], by_kubeadm=True))
-    return best_copy.chosen(replace(c, snapshot=given), best_copy.Found(disks, aside, backups))
+    """Return the facts after the choice."""
+    stores = functools.cache(functools.partial(store_at, home))
+    backups = Backups(given(snapshot), hosts, stores, wanted or Wanted([m.node for m in c.members], by_kubeadm=True))
+    return best_copy.chosen(replace(c, snapshot=backups.given), best_copy.Found(disks, aside, backups))

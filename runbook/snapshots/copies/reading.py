@@ -83,9 +83,18 @@ class _Series:
 
     claims: dict[Lead, float] = field(default_factory=dict)
     read: dict[Lead, Read] = field(default_factory=dict)
+    judged: Callable[[Copy, Content], Copy] = field(init=False)
     is_cut: bool = False
     best: Copy | None = None
     """The best of its files that were read, even if only a person may choose it."""
+    continued: list[Read] = field(default_factory=list)
+    """Older files that were read, and have shown nothing new."""
+
+    def continues(self, copy: Copy) -> bool:
+        """Return True if a file that was read has a later state of this usable copy, and may be chosen like it."""
+        files = (one.copy for one in self.read.values() if not (copy.unusable or one.copy.unusable))
+        alike = (one for one in files if one.evidence >= copy.evidence and (copy.withheld or not one.withheld))
+        return any(one.revision > copy.revision and lineage.continues(one, copy) for one in alike)
 
     def note(self, lead: Lead, found: Read) -> None:
         """Add a file that was read."""
@@ -151,28 +160,68 @@ class Reading:
         dates = {lead: order(lead.backup.entry) for lead in leads}
         leads = sorted(dates, key=lambda lead: (lead.likely, dates[lead]), reverse=True)
         for lead in leads:
-            self._series_of(lead).claims[lead] = dates[lead][0].timestamp()
+            series = self._series_of(lead)
+            series.claims[lead], series.judged = dates[lead][0].timestamp(), judged
         best = None if on_their_own else self.ranked(known).chosen
         for lead in leads:
             series = self._series_of(lead)
             if lead in series.read or not self._is_worth_it(lead, series, best):
                 continue
-            try:
-                found = read(lead)
-            except (StoreTrouble, OSError) as error:
-                if lead.likely and not (best or self.goes_on):
-                    raise
-                why = error.what if isinstance(error, StoreTrouble) else str(error)
-                found = Read(lead.backup, Copy(lead.backup.place, state=State.UNREAD, unusable=why))
-            if found.opened and not found.copy.unusable:
-                content = found.opened.content
-                found = replace(found, copy=judged(replace(found.copy, unusable=self.objection(content)), content))
-            if self.by_kubeadm is False:
-                found = replace(found, copy=without_kubeadm(found.copy))
-            series.note(lead, found)
-            self.read.append(found)
-            best = rank([best, found.copy] if best else [found.copy]).chosen
-            self._release_all_but_the_best()
+            copy = self._take(lead, series, is_needed=lead.likely and not (best or self.goes_on))
+            best = rank([best, copy] if best else [copy]).chosen
+
+    def look_for_restores(self, known: Sequence[Copy]) -> None:
+        """Read older files too, because those from before a restore have writes that all later ones lack.
+
+        A restore without a bump may show in no other file, so a series is read whole if that is cheap.
+        """
+        for series in self._series.values():
+            before = len(self.read)
+            left = [lead for lead in series.claims if lead not in series.read and names.is_likely(lead.backup.entry)]
+            sizes = [lead.backup.entry.size for lead in left]
+            if len(left) <= SPARE_FILES and sum(self._spent) + sum(sizes) <= SPARE_BYTES:
+                self._spent += sizes
+                for lead in left:
+                    self._take(lead, series)
+            elif (ranking := self.ranked(known)).chosen:
+                self._bisect(series, ranking.chosen, ranking.newer)
+            series.continued = [one for one in self.read[before:] if series.continues(one.copy)]
+            self.read[before:] = [one for one in self.read[before:] if one not in series.continued]
+
+    def _bisect(self, series: _Series, best: Copy, newer: Sequence[Copy]) -> None:
+        """Find the last file from before the restore that has led to the best copy, if one is known."""
+        parted = [one.last_write for one in newer if not lineage.continues(one, best)]
+        if not (parted or lineage.was_restored(best)):
+            return
+        leads = [one for one in series.claims if one.likely and _written(one) >= max(parted, default=0)]
+        at = len(leads) - 1  # the oldest first: most series begin after the restore
+        while leads and len(series.read) < MOST:
+            copy = series.read[leads[at]].copy if leads[at] in series.read else self._take(leads[at], series)
+            if copy.state is not State.VERIFIED:
+                del leads[at]
+            elif copy.last_write < best.last_write and (lineage.is_bumped(best, copy) or lineage.has_more(copy, best)):
+                del leads[at:]
+            else:
+                del leads[: at + 1]
+            at = len(leads) // 2
+
+    def _take(self, lead: Lead, series: _Series, *, is_needed: bool = False) -> Copy:
+        try:
+            found = read(lead)
+        except (StoreTrouble, OSError) as error:
+            if is_needed:
+                raise
+            why = error.what if isinstance(error, StoreTrouble) else str(error)
+            found = Read(lead.backup, Copy(lead.backup.place, state=State.UNREAD, unusable=why))
+        if found.opened and not found.copy.unusable:
+            content = found.opened.content
+            found = replace(found, copy=series.judged(replace(found.copy, unusable=self.objection(content)), content))
+        if self.by_kubeadm is False:
+            found = replace(found, copy=without_kubeadm(found.copy))
+        series.note(lead, found)
+        self.read.append(found)
+        self._release_all_but_the_best()
+        return found.copy
 
     def ranked(self, known: Sequence[Copy] = ()) -> Ranking:
         """Rank the files that were read together with other copies, which come first among equals."""
@@ -209,6 +258,11 @@ class Reading:
                     why = left[0].withheld or "neither its name nor its size suggests a snapshot"
                 yield Copy(left[0].backup.place, state=State.UNREAD, unusable=why, count=len(left))
 
+    def continued(self) -> Iterator[Copy]:
+        """Yield one entry for the older files of each series that were read in vain."""
+        for files in (series.continued for series in self._series.values() if series.continued):
+            yield replace(files[0].copy, unusable="a later file of its series continues it", count=len(files))
+
     def limits(self) -> Iterator[str]:
         """Yield a warning for each series whose unread files may be newer."""
         for series in (one for one in self._series.values() if one.is_cut):
@@ -240,7 +294,8 @@ class Reading:
         if self._may_be_of_the_former_cluster(lead, series, best):
             return True
         others = [one for one in series.read.values() if one.opened and one.copy.source != best.source]
-        if lineage.was_restored(best) and not others:
+        is_bisected_later = self.goes_on and series.best
+        if lineage.was_restored(best) and not (others or is_bisected_later):
             return True
         own = series.best if series.best and series.best.evidence >= best.evidence else best
         return series.may_have_better(lead, best) and series.may_have_better(lead, own)

@@ -250,7 +250,7 @@ class StoredLog:
         until, wanted = how.until, Recovery(base=name, until=how.until, decrypt=how.decrypt)
         with contextlib.closing(Entries()) as entries:
             try:
-                fault = self._load(opened(snapshot).applied(), entries)
+                fault = self.load(opened(snapshot).applied(), entries)
                 self._note(account, fault, until)
                 rebuild(snapshot, LogToApply(entries, entries.last), wanted, out, account)
             except NotBolt as error:
@@ -269,7 +269,7 @@ class StoredLog:
             return Refused(said, reference="later-release")
         return Refused(said, reference="followed-log-broken")
 
-    def _load(self, index: int, entries: Entries) -> str:
+    def load(self, index: int, entries: Entries) -> str:
         """Add the entries after ``index``. Return what is wrong with the first bad segment, or ""."""
         sidecar, keys = self.base.sidecar, sshsig.public_keys(self.signed_by)
         self.end, good = int(sidecar.taken.timestamp()), 0

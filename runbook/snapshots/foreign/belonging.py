@@ -11,10 +11,12 @@ from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from runbook.base.text import listed, printable
+from runbook.cluster.identity import Marks
 from runbook.model.plan import Node
 from runbook.snapshots.format.content import Content
 
 _OTHER_UID = "its namespace kube-system has another UID"
+_OTHER_CA = "it does not know the hosts' CA"
 UNPROVEN = "neither a UID nor a CA could be compared, and other clusters may have members of the same names"
 
 
@@ -41,6 +43,13 @@ class Wanted:
         """Like :meth:`objection`, for data of which only the UID is known."""
         return f"it is of another cluster: {_OTHER_UID}" if uid and self.uids and uid not in self.uids else ""
 
+    def objection_to_disk(self, marks: Marks) -> str:
+        """Like :meth:`objection`, for a database whose members fit."""
+        if marks.readable_uid and self.uids:
+            return self.other_uid(marks.readable_uid)
+        ours, theirs = _keys(self.cas), _keys(marks.authorities)
+        return f"it is of another cluster: {_OTHER_CA}" if ours and theirs and ours.isdisjoint(theirs) else ""
+
     def has_other_ca(self, fingerprints: Mapping[str, str]) -> bool:
         """Return True if a sidecar names another certificate, which may also be a renewed one."""
         return any(fingerprints.get(file, own) != own for file, own in self.fingerprints.items())
@@ -59,7 +68,7 @@ def objection(content: Content, members: Iterable[Node], cas: Iterable[str], uid
     if content.identity.uid and uids:
         is_same, differs = content.identity.uid in uids, _OTHER_UID
     elif (ours := _keys(cas)) and (theirs := _keys(content.authorities)):
-        is_same, differs = bool(ours & theirs), "it does not know the hosts' CA"
+        is_same, differs = bool(ours & theirs), _OTHER_CA
     else:
         known = {word for node in members for word in (node.name, *node.peer_urls)}
         is_same = not content.members or any(known & {m.name, *m.peer_urls} for m in content.members)

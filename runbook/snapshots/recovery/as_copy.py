@@ -69,12 +69,14 @@ def with_writes(copy: Copy, disk: Disk, log: Disk, prefix: str) -> Copy:
             keyspace = Keyspace(opened(file), spool)
             if log.log:
                 replay(keyspace, LogToApply(log.entries, 0))
-            return _of_keyspace(copy, keyspace, f"{prefix.rstrip('/')}/".encode())
+            return of_keyspace(copy, keyspace, prefix)
     except (Refused, Unreadable, SourceTrouble):
         return copy
 
 
-def _of_keyspace(copy: Copy, keyspace: Keyspace, prefix: bytes) -> Copy:
+def of_keyspace(copy: Copy, keyspace: Keyspace, etcd_prefix: str) -> Copy:
+    """Add the objects, the revision and the last write of a database whose log was applied."""
+    prefix = f"{etcd_prefix.rstrip('/')}/".encode()
     seen, renewed, usual = set(), 0, f"{ETCD_PREFIX}/".encode()
     live: list[bytes] = []
     deleted: list[bytes] = []

@@ -17,9 +17,9 @@ from collections.abc import Callable, Iterator
 from typing import IO, NamedTuple
 
 from runbook.base.errors import Refused
-from runbook.cluster.identity import HASHED, KUBE_SYSTEM, Marks, Setup, is_workload
+from runbook.cluster.identity import HASHED, KUBE_SYSTEM, PUBLISHED, Marks, Setup, is_workload
 from runbook.snapshots.format.bolt import Database
-from runbook.snapshots.format.identity_keys import identity_of
+from runbook.snapshots.format.identity_keys import authorities_of, identity_of
 from runbook.snapshots.format.protobuf import varint
 from runbook.snapshots.format.verification import verified_changes
 from runbook.snapshots.recovery.fingerprint import Checksums, Fingerprint
@@ -184,7 +184,8 @@ class Keyspace:
         if namespace.value.startswith(ENCRYPTED) and namespace.version == 1:
             uid = f"{HASHED}{hashlib.sha256(namespace.value).hexdigest()[:16]}"
         set_up, workloads = any(map(setup.is_shown_by, self._live)), any(map(is_workload, self._live))
-        return Marks(uid, set_up, workloads, self.revision)
+        published = key.removesuffix(end) + PUBLISHED.encode()
+        return Marks(uid, set_up, workloads, self.revision, authorities_of({published: self._get(published).value}))
 
     def leases(self) -> dict[int, int]:
         """Return the seconds of each lease that exists now."""

@@ -34,11 +34,11 @@ def stamp(hours, form="%Y-%m-%d_%H%M%S"):
     return datetime.fromtimestamp(NOW - hours * HOUR, UTC).strftime(form)
 
 
-def taken(hours, keys=None):
+def taken(hours, keys=None, bump=0):
     """A snapshot from so many hours ago. The cluster changes one object in each hour."""
     lease = json.dumps({"spec": {"renewTime": stamp(hours, "%Y-%m-%dT%H:%M:%S.000000Z")}}, separators=(",", ":"))
     rows = [(2 + number, *pair) for number, pair in enumerate((keys or cluster_data.real()).items())]
-    last = 9000 - 2 * hours
+    last = bump + 9000 - 2 * hours
     rows += [(last - 1, b"/registry/configmaps/a/hour", b"{}"), (last, b"/registry/leases/a/b", lease.encode())]
     return snapshot(
         keyspace(rows, meta=dict.fromkeys((b"scheduledCompactRev", b"finishedCompactRev"), revision(last - 1)))
@@ -146,10 +146,11 @@ def test_a_cluster_that_was_built_anew_does_not_hide_the_former_one(tmp_path):
     assert stamp(3) in verdict(triage(tmp_path)).partition("Newer:")[2]
 
 
-def test_of_a_series_that_is_withheld_only_the_best_travels(tmp_path, downloads):
-    nightly(tmp_path / "m1" / USUAL, 30)
+@pytest.mark.parametrize(("count", "read"), [(30, 30), (60, 1)])
+def test_of_a_series_that_is_withheld_only_the_best_is_named(tmp_path, downloads, count, read):
+    nightly(tmp_path / "m1" / USUAL, count)
     report = triage(tmp_path, host(tmp_path / "m1", "cp1"))
-    assert ([one.copy.revision for one in report.newer], len(downloads)) == ([9000], 1)
+    assert ([one.copy.revision for one in report.newer], len(downloads)) == ([9000], read)
 
 
 def test_a_digit_does_not_make_a_folder_a_date(tmp_path):
@@ -206,3 +207,20 @@ def test_a_snapshot_of_runbook_competes_with_the_files_beside_it(tmp_path, own, 
     report = triage(tmp_path, *hosts, snapshot=named and tmp_path / "m1" / named)
     assert report.situation.cluster.copy_of(report.ways[0].source).revision == 8998
     assert answer("verify", store)["revision"] == 8998
+
+
+@pytest.mark.parametrize(("restored", "most"), [(37, 10), (100, 2)])
+def test_the_last_backup_before_a_restore_is_found_in_a_long_series(tmp_path, downloads, restored, most):
+    lost = cluster_data.real() | {b"/registry/secrets/a/lost": b"{}"}
+    nightly(tmp_path / "b", 100, lambda hours: taken(hours, bump=10**9) if hours < restored else taken(hours, lost))
+    newer = [one.copy.revision for one in triage(tmp_path, snapshot=tmp_path / "b").newer]
+    assert newer[:1] == ([9000 - 2 * restored] if restored < 100 else [])
+    assert len(downloads) <= most
+
+
+def test_a_strangers_file_beside_a_store_does_not_taint_it(tmp_path):
+    store = write(tmp_path / "m1" / USUAL, {"app/dump.sql": b"select", "etcd.db": taken(5)})
+    (store / "app").chmod(0o777)
+    answer("push", write(tmp_path, {"own.db": taken(1)}) / "own.db", store, "--name", "prod")
+    report = triage(tmp_path)
+    assert report.situation.cluster.copy_of(report.ways[0].source).revision == 8998

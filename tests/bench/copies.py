@@ -1,0 +1,69 @@
+"""Scatter real copies of a cluster's data in thousands of ways, and count what triage makes of them.
+
+``python -m tests.bench.copies``; ``--help`` has the options. The exit code is 1 if a goal is missed.
+"""
+
+from __future__ import annotations
+
+import argparse
+import pickle
+import sys
+import tempfile
+from collections import Counter
+from pathlib import Path
+
+from runbook.snapshots.copies import reading
+from runbook.triage import own_snapshots
+from tests.scattered import pool, without_lab
+from tests.scattered.generator import scatter
+
+
+def kept(home: Path) -> pool.Pool:
+    index = home / "pool.pickle"
+    if not index.exists():
+        home.mkdir(parents=True, exist_ok=True)
+        index.write_bytes(pickle.dumps(pool.make(home)))
+    return pickle.loads(index.read_bytes())  # noqa: S301 - written above
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--seeds", type=int, default=2000, help="how many")
+    parser.add_argument("--first", type=int, default=0, help="the first seed")
+    parser.add_argument("--show", type=int, nargs="+", help="only these seeds, with their copies and the verdict")
+    parser.add_argument("--keep", type=Path, help="keep the pool in this directory, and use it again")
+    parser.add_argument("--large", action="store_true", help="as if no file were small enough to read without a reason")
+    options, counts = parser.parse_args(), Counter()
+    if options.large:
+        reading.SPARE_BYTES = own_snapshots.SMALL = 0
+    seeds = options.show or range(options.first, options.first + options.seeds)
+    with (
+        tempfile.TemporaryDirectory() as home,
+        without_lab.triage(kept(Path(options.keep or home).resolve())) as triage,
+    ):
+        for seed in seeds:
+            scene = scatter(triage.pool, seed)
+            judgement, text = triage.judged(scene, searches=seed % 50 == 0)
+            if options.show:
+                print(f"\nseed {seed}: {scene}\n{text[text.index('Verdict:') :]}")
+            for fault, copies in judgement.faults().items():
+                counts[fault] += 1
+                print(f"seed {seed}: {fault}: {copies}; chosen: {judgement.chosen}", flush=True)
+            if not scene.needs_a_person:
+                counts["clear"] += 1
+            if judgement.unnamed and not judgement.hidden:
+                counts["covered"] += 1
+    best = counts["clear"] - counts["not the best"]
+    rows = {
+        "writes that neither the chosen copy nor one that is named as newer has": counts["hidden"],
+        "a newer copy is not named itself, but one with all of its writes is": counts["covered"],
+        "the best copy is chosen, where no person must decide": f"{best} of {counts['clear']}",
+        "an empty, foreign, damaged or untrusted copy is chosen": counts["forbidden"],
+        "an unusable copy is named as newer": counts["unusable as newer"],
+    }
+    print(f"| of {len(seeds)} seeds | |\n|---|--:|", *(f"| {row} | {count} |" for row, count in rows.items()), sep="\n")
+    return 1 if counts["hidden"] or counts["forbidden"] or best < 0.99 * counts["clear"] else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,225 @@
+"""Scatter copies from the pool over hosts and a named directory. Nothing here knows how triage chooses.
+
+One lie is left out: new data amid a script's old files, with both their kind of name and their time. Only reading
+every backup would show it.
+"""
+
+from __future__ import annotations
+
+import gzip
+import os
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from pathlib import Path
+
+from tests import seeds
+from tests.scattered.pool import HOUR, OURS, Pool, State, copy_disk
+from tests.support.cron_backups import tar
+
+NAMED = "named"
+"""Stands in the place of a host for the responder's directory."""
+DATA = "var/lib/etcd/member"
+PLACES = ("var/backups/etcd", "var/backups", "opt/backup", "backup/k8s/prod", "root/etcd-backup", "var/lib/etcd/backup")
+FOLDERS = ("", "", "", "old/", "daily/", "cp1/etcd/")
+ASIDE = (f"{DATA}.bak", "var/lib/etcd.old/member", "root/etcd-copy/member", "var/backups/etcd-2099-01-01/member")
+SCRIPTS = (
+    *("etcd-%Y-%m-%d_%H%M%S.db", "snapshot-%d-%m-%Y_%H%M.db", "etcd-%m-%d-%Y-%H.db", "etcd-%d%m%y%H%M.db"),
+    *("etcd_%Y-%m-%d_%I-%M%p.db", "snap-{seconds}.db", "etcd.db.{age}", "etcd-%a-%H.db", "%Y/%m/%d/%H/snapshot.db"),
+)
+BY_HAND = ("etcd-before-upgrade.db", "snapshot-latest.db", "etcd-old.bak", "etcd-2099-01-01.db", "snap-2019-03-01.db")
+PACKERS = {"": bytes, ".gz": lambda data: gzip.compress(data, 1), ".tar": lambda data: tar({"etcd.db": data})}
+DAMAGE = {
+    "cut": lambda data: data[: len(data) // 3],
+    "zero": lambda _: b"",
+    "flipped": lambda data: data[: len(data) // 3] + bytes([data[len(data) // 3] ^ 1]) + data[len(data) // 3 + 1 :],
+}
+
+
+@dataclass(frozen=True)
+class Placed:
+    """A copy. Its ``path`` begins with the host. ``kind``: file, base, log, metadata, set-aside or member."""
+
+    path: str
+    kind: str
+    state: State
+    written: int = 0
+    flaw: str = ""
+    """A key of DAMAGE; or raw (no checksum), no-log, or orphan (a segment after damage)."""
+    exposed: bool = False
+    origin: Path | None = None
+
+    @property
+    def host(self) -> str:
+        return self.path.partition("/")[0]
+
+    @property
+    def is_disk(self) -> bool:
+        return self.kind in ("member", "set-aside")
+
+    def __repr__(self) -> str:
+        late = f"{(self.written - self.state.at) / HOUR:+.1f} h" if self.written else ""
+        return " ".join(filter(None, (self.path, repr(self.state), late, self.flaw, "exposed" if self.exposed else "")))
+
+    def write(self, home: Path) -> None:
+        path = home / self.path
+        path.parent.mkdir(parents=True, exist_ok=True)
+        if self.is_disk:
+            path.mkdir()
+            for part in ("snap",) if self.flaw == "no-log" else ("snap", "wal"):
+                copy_disk(self.state.home / self.host / "member" / part, path / part)
+            if self.flaw in DAMAGE:
+                (path / "snap/db").write_bytes(DAMAGE[self.flaw]((path / "snap/db").read_bytes()))
+        else:
+            data = (self.origin or self.state.snapshot).read_bytes()
+            data = PACKERS.get(path.suffix, bytes)(data[:-32] if self.flaw == "raw" else data)
+            path.write_bytes(DAMAGE.get(self.flaw, bytes)(data))
+            os.utime(path, (self.written, self.written))
+        if self.exposed and os.geteuid() == 0:
+            os.chown(path, 4711, 4711)
+        elif self.exposed:
+            path.chmod(0o777)
+
+
+@dataclass
+class Scene:
+    """``given`` is the path for ``--snapshot``. ``reset`` is a host after `kubeadm reset`."""
+
+    placed: dict[str, Placed] = field(default_factory=dict)
+    given: str = ""
+    reset: str = ""
+
+    @property
+    def usable(self) -> list[Placed]:
+        ours = (one for one in self.placed.values() if one.state.history in OURS and one.kind != "metadata")
+        return [one for one in ours if one.flaw in ("", "raw", "no-log")]
+
+    @property
+    def eligible(self) -> list[Placed]:
+        """The copies that triage may choose by itself."""
+        trusted = (one for one in self.usable if one.host == NAMED or not one.exposed)
+        return [one for one in trusted if one.flaw != "raw" and one.host != self.reset]
+
+    @property
+    def best(self) -> Placed | None:
+        return max(self.eligible, key=lambda one: (one.state.at, one.kind != "log"), default=None)
+
+    @property
+    def needs_a_person(self) -> bool:
+        """A file was named, histories compete, or the best data is in a copy that triage may not choose."""
+        if not (best := self.best) or self.given in self.placed:
+            return True
+        return any(one.state.writes - best.state.writes for one in self.usable)
+
+    def __str__(self) -> str:
+        shown = (repr(one) for one in self.placed.values() if one.kind != "metadata")
+        return "\n".join((f"--snapshot: {self.given or None}; reset: {self.reset or None}", *shown))
+
+
+class _Generator:
+    def __init__(self, pool: Pool, seed: int) -> None:
+        self.pool, self.chance, self.scene = pool, seeds.chance("scattered", seed), Scene()
+        self.hosts = list(pool.peers)
+        self.line = list(pool.states["first"])
+        if restored := self.one_of("", "", "", "bumped", "unbumped"):
+            self.line += pool.states[restored][: self.chance.randint(1, 10)]
+        self.empty = pool.states["empty"][: self.one_of(0, 0, 0, 1, 2, 5, 7)]
+        self.scene.given = self.one_of("", NAMED)
+        if len(self.hosts) > 1 and self.sometimes():
+            self.scene.reset = "m2"
+
+    def one_of(self, *choices):
+        return self.chance.choice(choices)
+
+    def sometimes(self, share: float = 0.1) -> bool:
+        return self.chance.random() < share
+
+    def add(self, one: Placed) -> None:
+        self.scene.placed.setdefault(one.path, one)
+
+    def directory(self) -> str:
+        if self.scene.given and self.sometimes(0.6):
+            return f"{NAMED}/{self.one_of(*FOLDERS)}"
+        return f"{self.one_of(*self.hosts)}/{self.one_of(*PLACES)}/"
+
+    def name(self, script: str, at: int, age: int = 0) -> str:
+        return datetime.fromtimestamp(at, UTC).strftime(script).format(seconds=at, age=age)
+
+    def cron_job(self, script: str) -> None:
+        """It may have stopped early, have gone on into the empty cluster, or be another cluster's."""
+        states = [*self.line, *self.empty] if self.sometimes(0.4) else self.line[: -self.chance.randint(1, 12)]
+        states = self.pool.states["foreign"] if self.sometimes() else states
+        script = self.directory() + script + self.one_of("", "", *PACKERS)
+        zone, was_copied, exposed = self.one_of(0, 0, -8, 9) * HOUR, self.sometimes(0.3), self.sometimes()
+        for age, state in enumerate(states[:: -self.one_of(1, 1, 2, 3)][: self.one_of(1, 2, 3, 5, 10, 16)]):
+            written = self.pool.now - self.chance.randrange(60) if was_copied else state.at + 5
+            flaw = self.one_of(*DAMAGE) if self.sometimes(0.05 if age else 0.25) else ""
+            self.add(Placed(self.name(script, state.at + 3 + zone, age), "file", state, written, flaw, exposed))
+        for _ in range(self.one_of(0, 0, 0, 1, 2)):  # any data under a name of this script
+            at = self.pool.now + self.one_of(-9600, -1, 0, 9600) * HOUR
+            state = self.one_of(*self.line)
+            self.add(Placed(self.name(script, at, 99), "file", state, self.one_of(state.at + 5, self.pool.now)))
+
+    def file_by_hand(self) -> None:
+        state = self.one_of(*self.line, *self.line[-4:], *self.empty, *self.pool.states["foreign"])
+        at_work = f"{self.one_of(*self.hosts)}/{self.one_of('root', 'tmp', 'opt')}/"
+        path = (at_work if self.sometimes(0.2) else self.directory()) + self.one_of(*BY_HAND)
+        written = self.one_of(state.at + 5, self.pool.now, self.pool.now - 9600 * HOUR, self.pool.now + 9600 * HOUR)
+        flaw = self.one_of("raw", "raw", *DAMAGE) if self.sometimes(0.2) else ""
+        self.add(Placed(path, "file", state, written, flaw, self.sometimes(0.15)))
+
+    def store(self) -> None:
+        """The last snapshots of runbook, perhaps with their logs, and perhaps with one bad file."""
+        directory, states = self.directory(), self.line[: len(self.line) - self.one_of(0, 0, 1, 3, 8)]
+        files = {file: state for file, state in self.pool.shipped.items() if state in states}
+        bases = [file for file in files if file.name.endswith(".age")][-self.one_of(1, 2, 3) :]
+        has_log, was_copied, exposed = self.sometimes(0.7), self.sometimes(0.3), self.sometimes(0.05)
+        for base in bases:
+            own = [file for file in files if file.name.startswith(base.name) and file != base]
+            log = [file for file in own if file.suffix != ".json" and has_log]
+            bad, flaw = self.one_of(base, *log) if self.sometimes(0.2) else None, ""
+            kinds = {file: "metadata" for file in own if file.suffix == ".json"} | {base: "base"}
+            for file, kind in (kinds | dict.fromkeys(log, "log")).items():
+                flaw = self.one_of(*DAMAGE) if file == bad else flaw and "orphan"
+                written = self.pool.now if was_copied else files[file].at + 5
+                self.add(Placed(directory + file.name, kind, files[file], written, flaw, exposed, file))
+
+    def disk_state(self, states: list[State]) -> State:
+        return self.one_of(*[one for one in states if one.has_disks][-5:])
+
+    def set_aside(self, place: str) -> None:
+        if self.sometimes(0.2):
+            other = self.pool.states[self.one_of("empty", "foreign")]
+            self.add(Placed(f"m1/{place}", "set-aside", self.disk_state(other)))
+            return
+        for host in self.chance.sample(self.hosts, self.one_of(1, 1, len(self.hosts))):
+            flaw = self.one_of("no-log", "no-log", "zero") if self.sometimes(0.2) else ""
+            self.add(Placed(f"{host}/{place}", "set-aside", self.disk_state(self.line), 0, flaw, self.sometimes()))
+
+    def members(self) -> None:
+        """An only member with its log needs no restore."""
+        if self.sometimes(0.35):
+            flaw = "no-log" if len(self.hosts) == 1 or self.sometimes(0.2) else ""
+            self.add(Placed(f"{self.hosts[-1]}/{DATA}", "member", self.disk_state(self.line), flaw=flaw))
+        if (empty := [one for one in self.empty if one.has_disks]) and self.sometimes(0.5):
+            self.add(Placed(f"m1/{DATA}", "member", empty[-1]))
+
+
+def scatter(pool: Pool, seed: int) -> Scene:
+    """Return a scene with at least one copy that triage may choose."""
+    made = _Generator(pool, seed)
+    scene = made.scene
+    made.members()
+    for script in made.chance.sample(SCRIPTS, made.one_of(0, 1, 1, 2, 3)):
+        made.cron_job(script)
+    for place in made.chance.sample(ASIDE, made.one_of(0, 0, 0, 1, 2)):
+        made.set_aside(place)
+    if made.sometimes(0.35):
+        made.store()
+    for _ in range(made.one_of(0, 1, 2, 3)):
+        made.file_by_hand()
+    while not scene.best:
+        made.file_by_hand()
+    if not scene.given and made.sometimes(0.15):
+        scene.given = f"{NAMED}/chosen.db"
+        made.add(Placed(scene.given, "file", made.one_of(*made.line), pool.now))
+    return scene

@@ -1,0 +1,85 @@
+"""Compare triage's answer with the writer's record. It reads only the recommended source and the verdict's text."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from dataclasses import dataclass
+from urllib.parse import parse_qsl, unquote, urlsplit
+
+from tests.scattered.generator import DATA, NAMED, Placed, Scene
+
+
+def meant(scene: Scene, url: str) -> Placed | None:
+    """Return the copy that a plan with this source restores."""
+    parts = urlsplit(url)
+    query = dict(parse_qsl(parts.query, keep_blank_values=True))
+    if parts.scheme == "member":
+        own = [one for one in scene.placed.values() if one.path == one.host + query.get("dir", f"/{DATA}")]
+        own = [one for one in own if parts.netloc in ("freshest", one.host)]
+        return max(own, key=lambda one: (one in scene.usable, one.state.at), default=None)
+    path = unquote(parts.path)
+    path = parts.netloc + path if parts.netloc else NAMED + path.partition(f"/{NAMED}")[2]
+    file = f"{path}/{query['name']}" if "name" in query else path
+    if "latest" not in query and "until" not in query:
+        return scene.placed.get(file)
+    kinds = ("base",) if query.get("latest") else ("base", "log")
+    own = [one for one in scene.placed.values() if one.kind in kinds and one.path.startswith(file)]
+    own = [one for one in own if file in scene.placed or path == posixpath.dirname(one.path)]
+    if file not in scene.placed:  # ?latest passes over a snapshot of the wrong size, with its log
+        short = tuple(one.path for one in own if one.kind == "base" and one.flaw in ("cut", "zero"))
+        own = [one for one in own if not one.path.startswith(short)]
+    if "until" in query:
+        own = [one for one in own if one.state.revision == int(query["until"])]
+    return max(own, key=lambda one: (one.state.at, one in scene.usable), default=None)
+
+
+def named_in(scene: Scene, text: str) -> list[Placed]:
+    urls = re.findall(r"(?:host|file|member)://[^\s,;()]*[^\s,;:.()]", text)
+    return [one for url in urls if (one := meant(scene, url))]
+
+
+@dataclass(frozen=True)
+class Judgement:
+    """``newer`` are the copies that the verdict names as that."""
+
+    scene: Scene
+    chosen: Placed | None
+    newer: list[Placed]
+
+    @classmethod
+    def of(cls, scene: Scene, source: str, text: str) -> Judgement:
+        lines = re.findall(r"^ *Newer:.*(?:\n {4,}.*)*", text.partition("Verdict:")[2], re.MULTILINE)
+        return cls(scene, meant(scene, source) if source else None, named_in(scene, "\n".join(lines)))
+
+    @property
+    def lacked(self) -> list[Placed]:
+        """The usable copies with writes that the chosen one lacks."""
+        kept = self.chosen.state.writes if self.chosen else frozenset()
+        return [one for one in self.scene.usable if one.state.writes - kept]
+
+    @property
+    def unnamed(self) -> list[Placed]:
+        return [one for one in self.lacked if one not in self.newer]
+
+    @property
+    def hidden(self) -> list[Placed]:
+        """Those of them for which the verdict does not name a copy with all of their writes either."""
+        named = [one.state.writes for one in self.newer if one in self.scene.usable]
+        return [one for one in self.unnamed if not any(one.state.writes <= writes for writes in named)]
+
+    @property
+    def is_best(self) -> bool:
+        return bool(self.chosen and self.chosen.state.writes == self.scene.best.state.writes)
+
+    def faults(self) -> dict[str, object]:
+        """Return what is wrong, with the copies that show it."""
+        scene, chosen = self.scene, self.chosen
+        is_disobeyed = chosen and scene.given in scene.placed and not (chosen.is_disk or chosen.path == scene.given)
+        found = {
+            "hidden": self.hidden,
+            "not the best": not (scene.needs_a_person or self.is_best) and scene.best,
+            "forbidden": (chosen not in scene.eligible or is_disobeyed) and chosen,
+            "unusable as newer": [one for one in self.newer if one not in scene.usable],
+        }
+        return {fault: copies for fault, copies in found.items() if copies}

@@ -1,0 +1,55 @@
+"""A sample of the scenes of ``tests.bench.copies``, and single scenes that need real disks or logs."""
+
+import pytest
+
+from tests import seeds
+from tests.scattered import pool, without_lab
+from tests.scattered.generator import DATA, Placed, Scene, scatter
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture(scope="module")
+def triage(tmp_path_factory):
+    with without_lab.triage(pool.make(tmp_path_factory.mktemp("pool"))) as made:
+        yield made
+
+
+def judged(triage, *placed):
+    judgement, text = triage.judged(Scene({one.path: one for one in placed}), searches=False)
+    assert not judgement.faults(), text
+    return judgement
+
+
+def store(triage, *histories):
+    for file, state in triage.pool.shipped.items():
+        if state.history in histories:
+            kind = {".age": "base", ".log": "log", ".json": "metadata"}[file.suffix]
+            yield Placed(f"m1/backup/{file.name}", kind, state, state.at, origin=file)
+
+
+def test_the_best_copy_is_chosen_and_newer_ones_are_named(triage):
+    for number, seed in enumerate(seeds.chance("scenes").sample(range(2000), 25)):
+        judgement, text = triage.judged(scatter(triage.pool, seed), searches=number < 3)
+        assert not judgement.faults(), f"seed {seed}\n{judgement.scene}\n{text}"
+
+
+@pytest.mark.parametrize(
+    ("history", "path", "kind"), [("foreign", f"{DATA}.old", "set-aside"), ("empty", DATA, "member")]
+)
+def test_a_later_disk_of_another_cluster_does_not_beat_data_that_was_set_aside(triage, history, path, kind):
+    *_, other = (one for one in triage.pool.states[history] if one.has_disks)
+    ours = Placed(f"m1/{DATA}.bak", "set-aside", triage.pool.states["first"][-1])
+    assert judged(triage, ours, Placed(f"m1/{path}", kind, other)).chosen == ours
+
+
+@pytest.mark.parametrize("restored", ["bumped", "unbumped"])
+def test_the_shipped_log_from_before_a_restore_is_named(triage, restored):
+    judgement, states = judged(triage, *store(triage, "first", restored)), triage.pool.states
+    assert (judgement.chosen.state, judgement.newer[0].state) == (states[restored][-1], states["first"][-1])
+
+
+def test_a_shipped_log_at_a_higher_revision_does_not_hide_another_history(triage):
+    state = triage.pool.states["first"][-1]
+    before = Placed("m2/backup/etcd.db", "file", state, state.at)
+    assert judged(triage, before, *store(triage, "unbumped")).newer == [before]
