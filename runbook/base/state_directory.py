@@ -7,6 +7,8 @@ import pwd
 from pathlib import Path
 
 _IN_HOME = ".local/state"
+COPIES = "copies"
+"""The directory for what was fetched from hosts and stores."""
 
 
 def state_path() -> Path:

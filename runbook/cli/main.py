@@ -16,6 +16,7 @@ import click
 from runbook import __version__
 from runbook.base import invocation, process
 from runbook.base.errors import Again, Interrupted, NextStep, RunbookError
+from runbook.cli import expiry
 from runbook.cli.errors import fail, interrupted, misused, unexpected, unwritable
 from runbook.cli.verbs import Verbs
 
@@ -104,6 +105,7 @@ def cli() -> None:
     Environment: RUNBOOK_STATE_DIR (where runs are stored), RUNBOOK_AGE_IDENTITY (key file for encrypted snapshots),
     NO_COLOR, TMPDIR.
     """
+    expiry.tidy()
 
 
 def main() -> NoReturn:

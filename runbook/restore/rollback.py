@@ -70,7 +70,7 @@ def rollback(
         elif back.discard:
             journal.append(Event.CONSENT, {"text": "--discard-writes: writes to the current data are discarded"})
         engine.options = back.options
-        with shared_copy.meanwhile():
+        with shared_copy.meanwhile(engine.plan):
             engine.back_to(back.to, "requested by the user")
 
     with run.locked() as journal:

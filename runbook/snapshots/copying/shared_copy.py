@@ -25,7 +25,7 @@ from cryptography.exceptions import InvalidTag
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
 from runbook.base.files import replace_file
-from runbook.base.state_directory import state_path
+from runbook.base.state_directory import COPIES, state_path
 from runbook.hosts.upload import SourceTrouble
 from runbook.model.plan import Plan
 from runbook.snapshots import scratch
@@ -150,7 +150,7 @@ def awaited_hosts(cluster: str, name: str) -> list[str]:
 
 def place() -> Path:
     """Return the directory that has the copies, one directory for each host and for each file of a store."""
-    return state_path() / "copies"
+    return state_path() / COPIES
 
 
 def note_database(host: str) -> None:
@@ -287,12 +287,20 @@ def _remove(directory: Path) -> None:
         directory.parent.rmdir()
 
 
-def _tidy() -> None:
+def remove_expired() -> None:
+    """Remove the copies whose time is over."""
     for directory in _directories():
         with contextlib.suppress(OSError):
             longest = _LONGEST_OF_A_RUN if _is_held(directory) else LONGEST
-            has_a_key = _key(directory) or spare_keys.exist(directory)
-            if not has_a_key or directory.stat().st_mtime < time.time() - longest:
+            if directory.stat().st_mtime < time.time() - longest:
+                _remove(directory)
+
+
+def _tidy() -> None:
+    remove_expired()
+    for directory in _directories():
+        with contextlib.suppress(OSError):
+            if not (_key(directory) or spare_keys.exist(directory)):
                 _remove(directory)
 
 

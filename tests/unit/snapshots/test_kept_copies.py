@@ -8,6 +8,7 @@ import os
 import subprocess
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import MagicMock, Mock
 
 import pytest
 
@@ -15,7 +16,7 @@ from runbook.base.errors import Refused
 from runbook.hosts.upload import SourceTrouble
 from runbook.model.step import Result
 from runbook.planfile.builder import snapshot_of
-from runbook.restore import snapshot_supply
+from runbook.restore import rollback, snapshot_supply
 from runbook.snapshots.copying import boot_key, shared_copy, spare_keys
 from runbook.snapshots.opening import held_copy
 from runbook.snapshots.stores.files import Files
@@ -195,3 +196,26 @@ def test_it_ends_although_a_host_could_give_its_key(bastion, end):
     else:
         os.utime(directory, (0, directory.stat().st_mtime - shared_copy.LONGEST - 1))
     assert (bastion.has_the_moment(), directory.exists()) == (False, False)
+
+
+def test_any_command_removes_a_copy_whose_time_is_over(bastion):
+    bastion.keep_a_moment()
+    (directory,) = shared_copy.place().iterdir()
+    typed("list", "--help")
+    os.utime(directory, (0, directory.stat().st_mtime - shared_copy.LONGEST - 1))
+    typed("list", "--help")
+    assert (directory.exists(), boot_key.read(directory.suffix[1:])) == (False, None)
+
+
+def test_a_rollback_gets_the_key_again_after_a_logout(bastion, monkeypatch):
+    bastion.keep_a_moment()
+    log_out()
+    read = []
+    engine = Mock(plan=bastion.plan, back_to=lambda *_: read.extend(shared_copy.whole("cluster", "7")))
+    for name in ("replay", "_check_source", "changed_manifests", "EngineSession"):
+        monkeypatch.setattr(rollback, name, Mock())
+    monkeypatch.setattr(rollback.preconditions, "rollback", Mock(return_value=""))
+    monkeypatch.setattr(rollback, "bound_plan", lambda *_: (bastion.plan, None))
+    monkeypatch.setattr(rollback, "carry_out", lambda _, work: work(engine, Mock()))
+    rollback.rollback(MagicMock(), MagicMock(), Mock())
+    assert b"".join(read) == b"about" + SAMPLE.read_bytes()
