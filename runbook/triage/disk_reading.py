@@ -139,7 +139,10 @@ def _with_hashes(c: Cluster, visit: Visit) -> Cluster:
     alarms = own_views.alarms([host for host in visit.facts.hosts if host.name in ours])
     c = etcd_hashes.by_revisions(c, visit.hosts, visit.nodes)
     for_repair = depth.is_hashed_by_its_repair(_situation(c, visit))
-    c = etcd_hashes.compared(c, visit.hosts, visit.nodes, fresh=not visit.monitor, for_repair=for_repair)
+    is_well = not (visit.deep or alarms) and decide(_situation(c, visit))[0].id is Cure.NOTHING
+    c = etcd_hashes.compared(
+        c, visit.hosts, visit.nodes, fresh=not visit.monitor, for_repair=for_repair, is_well=is_well
+    )
     return _with_etcds_view(c, alarms)
 
 

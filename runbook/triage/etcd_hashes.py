@@ -30,7 +30,7 @@ from runbook.triage import hashes
 KEPT = load(__file__, "kept_hashes", "triage.KEPT_HASHES")
 _LINES = 20_000
 RECENT = 15 * 60
-"""Seconds for which a kept hash satisfies a monitor. It says nothing about later writes, or later damage."""
+"""Seconds for which a kept hash counts. It says nothing about later writes, or later damage."""
 FAILED = "hash-failed"
 """The fault of an unread member that gave no hash. A damaged page can do that."""
 
@@ -53,11 +53,13 @@ def by_revisions(c: Cluster, hosts: Hosts, nodes: Sequence[Target]) -> Cluster:
     return hashes.of_statuses(c, divergence.confirmed(ask(), ask))
 
 
-def compared(c: Cluster, hosts: Hosts, nodes: Sequence[Target], *, fresh: bool, for_repair: bool = False) -> Cluster:
+def compared(
+    c: Cluster, hosts: Hosts, nodes: Sequence[Target], *, fresh: bool, for_repair: bool = False, is_well: bool = False
+) -> Cluster:
     """Return the facts with the hashes. Without ``fresh``, as for a monitor, only the kept ones are used.
 
     ``for_repair``: the check of the repair that is due will take fresh hashes, so they are taken here too, even if the
-    quorum needs every member.
+    quorum needs every member. ``is_well``: nothing is to be done, so recent kept hashes of all members are enough.
     """
     serving = [m for m in c.members if m.serves and not m.broken]
     if c.dispute or c.disputed or len(serving) < 2 or all(m.hash is not None for m in serving) or not c.sound:
@@ -66,12 +68,18 @@ def compared(c: Cluster, hosts: Hosts, nodes: Sequence[Target], *, fresh: bool, 
     kept = _with_kept(c, hosts, logins) if any(m.unread for m in serving) else c
     if kept.disputed or len(kept.broken) > len(c.broken):
         return kept
+    if is_well and kept != c and all(m.hash is not None for m in kept.members):
+        return _with_gap(kept)
     can_spare_one = sum(not m.learner for m in serving) > c.majority
     if fresh and (can_spare_one or for_repair):
         return _with_fresh(c, hosts, logins, serving)
     if fresh or kept == c or len(serving) < len(c.members):  # no repair may rest on an old hash
         return c
-    why = f"the values written after revision {kept.compared}; triage without --exit-code compares them"
+    return _with_gap(kept)
+
+
+def _with_gap(kept: Cluster) -> Cluster:
+    why = f"the values written after revision {kept.compared}; --deep compares them"
     return replace(kept, not_checked=(*kept.not_checked, NotChecked("recent-writes", "", why)))
 
 

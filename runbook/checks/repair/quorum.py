@@ -231,14 +231,14 @@ class SameData(Check, id="SameData"):
     A newcomer copies the leader's data, and a compaction would hide a difference.
     """
 
-    advice = "Type `runbook triage`, which finds the member with the wrong data."
+    advice = "Type `runbook triage --deep`, which finds the member with the wrong data."
 
     def applies(self, plan: Plan) -> bool:
         """Only if the repair talks to etcd, and two members stay."""
         return bool(repair_order.witnesses(plan)) and len(_staying(plan)) > 1
 
     def within(self, plan: Plan) -> float:
-        """A member may be a moment behind, or in a compaction."""
+        """A member may be a moment behind, in a compaction, or apply a write while it reports its status."""
         return 5.0
 
     def asks(self, n: Target) -> Sequence[Command]:
@@ -272,7 +272,7 @@ class SameData(Check, id="SameData"):
             except untrusted.ParseError:
                 hashed = set()
             if objection := membership.unequal(replace(result, code=0 if hashed and hashed >= serving else 1)):
-                yield self.blocks("", objection, TRIAGE)
+                yield self.blocks("", objection, "type `runbook triage --deep` with all hosts")
             else:
                 yield self.ok("", f"{len(hashed)} of the members that stay have answered, with the same hash")
 

@@ -5,9 +5,11 @@ from __future__ import annotations
 import json
 from dataclasses import replace
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
+from runbook.checks import runner
 from runbook.checks.repair import quorum
 from runbook.checks.repair.newer_data import NewerData
 from runbook.cluster.host_config import ApiServerConfig, Setting
@@ -112,3 +114,13 @@ def test_members_that_stay_must_have_one_revision_at_one_entry() -> None:
 def test_the_member_with_the_better_data_is_not_replaced(weighed: str, severity: Severity) -> None:
     compared = {"": [Result(0, json.dumps({"host": "m3", "is_member": True, weighed: "m1 lacks 5 objects of m3"}))]}
     assert [one.severity for one in NewerData().judge(plan("replace: m3"), RunInputs(), compared)] == [severity]
+
+
+@pytest.mark.parametrize("lasts", [False, True])
+def test_one_sample_of_the_revisions_blocks_no_repair(monkeypatch, lasts: bool) -> None:
+    check = quorum.SameData()
+    differs = {check.id(): [check.blocks("", "the members' data differs", "")]}
+    passes = [dict(differs), differs if lasts else {check.id(): []}, {}]
+    monkeypatch.setattr(runner._Pass, "run", Mock(side_effect=passes))
+    slow = Mock(monotonic=Mock(side_effect=[0, 600]))
+    assert bool(runner.inspect([check], plan("replace: m3"), RunInputs(), Mock(), [], slow)) == lasts

@@ -127,3 +127,12 @@ def test_old_hashes_can_only_show_a_difference(kept, fresh, data):
     plan = Plan("triage", tuple(m.node for m in c.members))
     c = etcd_hashes.compared(c, etcds, [Target(plan, RunInputs(), node) for node in plan.nodes], fresh=bool(fresh))
     assert [m.verified_by or m.data for m in c.members] == data.split()
+
+
+@pytest.mark.parametrize(("kept", "age", "scans"), [("111", 0, 0), ("11-", 0, 3), ("---", 0, 3), ("111", 86_400, 3)])
+def test_recent_hashes_of_all_members_spare_a_healthy_cluster_the_fresh_ones(kept, age, scans):
+    c, etcds = unread("up up up"), Etcds(kept, "222", age=age)
+    plan = Plan("triage", tuple(m.node for m in c.members))
+    nodes = [Target(plan, RunInputs(), node) for node in plan.nodes]
+    c = etcd_hashes.compared(c, etcds, nodes, fresh=True, is_well=decide(c)[0].id == "nothing")
+    assert (len(etcds.scans), [gap.id for gap in c.not_checked]) == (scans, [] if scans else ["recent-writes"])
