@@ -43,6 +43,12 @@ TIDY = load(__file__, "remove_leftovers", "capture.TIDY")
 """Removes the leftovers of a power cut, unless a snapshot is being taken on the host."""
 
 
+class Damaged(Refused):
+    """One member's snapshot is of no use, but another member's may be. ``stored`` names its files in the store."""
+
+    stored: tuple[str, ...] = ()
+
+
 @dataclass(frozen=True)
 class Order:
     """A snapshot to take: from ``target``, as ``name``. ``octets`` is the database size that etcd reports.

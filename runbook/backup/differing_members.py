@@ -14,6 +14,7 @@ from runbook.hosts.commands import script
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import Hosts
 from runbook.snapshots.copies.copy import Copy, Kind
+from runbook.snapshots.copies.lineage import spans_a_bump
 from runbook.snapshots.copies.ranking import rank
 from runbook.snapshots.recovery import dissent
 from runbook.snapshots.recovery.dissent import Holdings, Version
@@ -28,6 +29,7 @@ class Difference:
 
     sides: Sequence[tuple[str, ...]] = ()
     evidence: str = ""
+    is_confirmed: bool = True
 
     def place_of(self, name: str) -> int:
         """Return a sort key, which is the lowest for a member of the best side."""
@@ -36,19 +38,26 @@ class Difference:
 
 def find(hosts: Hosts, nodes: Mapping[str, Target], said: Mapping[str, EndpointStatus]) -> Difference:
     """Compare the members' statuses. Only if they differ, one member of each side is asked for its keys."""
+    silent = set(said)
 
     def ask_again() -> dict[str, EndpointStatus]:
         answers = hosts.ask({name: [own_status(nodes[name])] for name in said})
-        return {name: status for name, (answer,) in answers.items() for status in statuses(answer)}
+        again = {name: status for name, (answer,) in answers.items() for status in statuses(answer)}
+        silent.difference_update(again)
+        return again
 
-    points = divergence.confirmed(said, ask_again)
+    points = confirmed = divergence.confirmed(said, ask_again)
+    first = divergence.of_statuses(said)
+    if not confirmed and any(silent.issuperset(side) for side in divergence.sides(first)):
+        points = first  # nothing has refuted it, so pruning must wait
     if not (sides := {side[0]: side for side in divergence.sides(points)}):
         return Difference()
     listings = hosts.ask({name: [_listing(nodes[name])] for name in sides})
     held = {name: _holdings(nodes[name], points[name], listings[name][0]) for name in sides}
     best, *others = (one.source for one in rank([_as_copy(own, held) for own in held.values()]).copies)
     lacking = (dissent.described(held[name], held[best]) for name in others)
-    return Difference([sides[name] for name in (best, *others)], "; ".join([divergence.described(points), *lacking]))
+    evidence = "; ".join([divergence.described(points), *lacking])
+    return Difference([sides[name] for name in (best, *others)], evidence, bool(confirmed))
 
 
 def _listing(n: Target) -> Command:
@@ -65,11 +74,18 @@ def _holdings(n: Target, point: Point, listing: Result) -> Holdings:
 
 
 def _as_copy(own: Holdings, held: Mapping[str, Holdings]) -> Copy:
-    """A restore with a bump can give the poorer data the higher revision."""
-
-    def is_richer(other: Holdings) -> bool:
-        return (other.set_up, len(other.beyond(own))) > (own.set_up, len(own.beyond(other)))
-
-    is_poorer = any(is_richer(other) and not own.outweighs(other) for other in held.values())
-    withheld = "another member has more of the cluster's objects" if is_poorer else ""
+    is_poorer = any(_better(own, other) is other for other in held.values() if other is not own)
+    withheld = "another member has more of the cluster's writes" if is_poorer else ""
     return Copy(own.name, Kind.MEMBER, revision=own.point.revision, history="one log", withheld=withheld)
+
+
+def _better(one: Holdings, other: Holdings) -> Holdings:
+    if one.lacks_setup != other.lacks_setup:
+        return other if one.lacks_setup else one
+    ahead, behind = (one, other) if one.point.is_ahead_of(other.point) else (other, one)
+    gained, lost = ahead.beyond(behind), behind.beyond(ahead)
+    if spans_a_bump(ahead.point.revision, behind.point.revision):  # it comes from a backup, so it must show more
+        return ahead if len(gained) > len(lost) else behind
+    if ahead.set_up and set(lost).isdisjoint(ahead.objects or ()):  # these may have been deleted
+        return ahead
+    return behind if len(lost) > len(gained) else ahead

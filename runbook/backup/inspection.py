@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterable, Iterator
 
-from runbook.snapshots import scratch
+from runbook.snapshots import memory_file, scratch
 from runbook.snapshots.opening.flaws import EMPTY_CLUSTER, NO_OBJECTS, Flaw, Flawed, Use
 from runbook.snapshots.opening.opener import open_snapshot
 
@@ -13,17 +13,18 @@ from runbook.snapshots.opening.opener import open_snapshot
 class Inspection:
     """Pass on the pieces of a snapshot. At their end, its ``flaws`` are known, or ``unchecked`` says why they are not.
 
-    No trouble with this machine's disk stops the backup.
+    No trouble with this machine's disk stops the backup. With ``off_disk``, the copy is in memory if it fits there.
     """
 
-    def __init__(self, pieces: Iterable[bytes], size: int) -> None:
-        self._pieces, self._size = iter(pieces), size
+    def __init__(self, pieces: Iterable[bytes], size: int, *, off_disk: bool = False) -> None:
+        self._pieces, self._size, self._off_disk = iter(pieces), size, off_disk
         self.flaws: tuple[Flaw, ...] = ()
         self.unchecked = ""
 
     def __iter__(self) -> Iterator[bytes]:
+        in_memory = memory_file.create(self._size) if self._off_disk else None
         try:
-            copy = scratch.room(2 * self._size)  # etcd may need this disk too
+            copy = in_memory or scratch.room(2 * self._size)  # etcd may need this disk too
         except OSError as error:
             self._give_up(error)
             yield from self._pieces
@@ -32,7 +33,7 @@ class Inspection:
             for piece in self._pieces:
                 with self._judging():
                     if not self.unchecked:
-                        scratch.write([piece], copy, scratch.place())
+                        scratch.write([piece], copy, "the memory" if in_memory else scratch.place())
                 yield piece
             with self._judging():
                 if not self.unchecked:

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
 from runbook.backup import differing_members
@@ -53,6 +53,8 @@ class Chosen:
     tools: Mapping[str, str] = field(default_factory=dict)
     """The paths of etcdctl and etcdutl on the host, which may be in etcd's image."""
     members_differ: bool = False
+    spares: tuple[Chosen, ...] = ()
+    """The other usable members with the same data, for the case that this one's snapshot is damaged."""
 
     @property
     def node(self) -> Node:
@@ -100,21 +102,24 @@ def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
     difference = differing_members.find(hosts, {n.name: n for n in asked}, said)
     able.sort(key=lambda h: (difference.place_of(h.target.name), _last(h)))
     best = able[0]
-    assert best.status is not None  # noqa: S101 # hosts in `able` have a status
     warns = [f"{h.target.name}: {h.why}; to fix it: {h.do}" for h in heard if h.why]
     warns += [f"{h.target.name}: {text}" for h in heard for text in h.warns]
     if differ := bool(difference.sides):
+        differs = "differs" if difference.is_confirmed else "may differ, and not all have answered a second time"
         warns.append(
-            f"the members' data differs: {difference.evidence}. The snapshot is taken on {best.target.name}, and no "
-            "old one is removed until they agree. Run `runbook triage` with all hosts"
+            f"the members' data {differs}: {difference.evidence}. {best.target.name} is chosen for the snapshot, and "
+            "no old one is removed until they agree. Run `runbook triage` with all hosts"
         )
     if best.now and abs(skew := (best.now - now).total_seconds()) > SKEW:
         how = f"{abs(skew):.0f} s {'ahead of' if skew > 0 else 'behind'}"
         warns.append(f"the clock of {best.target.name} is {how} this machine's clock")
     prefix = next((h.prefix for h in (best, *heard) if h.prefix), ETCD_PREFIX)
-    return Chosen(
-        best.target, best.status, best.kubernetes, best.fingerprints, tuple(warns), prefix, best.tools, differ
+    first, *spares = (
+        Chosen(h.target, h.status, h.kubernetes, h.fingerprints, tuple(warns), prefix, h.tools, differ)
+        for h in able
+        if h.status and difference.place_of(h.target.name) == difference.place_of(best.target.name)
     )
+    return replace(first, spares=tuple(spares))
 
 
 def described(

@@ -19,6 +19,7 @@ KNOWN = {
     "last_run_success": "1 if the last attempt stored and verified a snapshot, and any bundle was complete, else 0.",
     _SUCCESS: "Time when the newest stored snapshot was taken. A suspect snapshot does not count.",
     "suspect": "1 if the last stored snapshot is of an empty or foreign cluster, else 0.",
+    "members_differ": "1 if the last attempt saw members with different data, and so pruned nothing, else 0.",
     _AGE: "Age of the newest verified snapshot when this file was written. It does not grow between two runs, so an "
     f"alert uses time() - {PREFIX}{_SUCCESS}.",
     "verified_timestamp_seconds": "Time when a snapshot was last read completely and verified.",

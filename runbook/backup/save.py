@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
 from runbook.backup import bundling, metrics, pruning
-from runbook.backup.capture import Order, Taking
+from runbook.backup.capture import Damaged, Order, Taking
 from runbook.backup.differing_members import LISTING
 from runbook.backup.etcd_tools import Tool, brought
 from runbook.backup.inspection import Inspection
@@ -34,7 +34,7 @@ from runbook.snapshots import catalogue, upload
 from runbook.snapshots.format import identity_keys
 from runbook.snapshots.format.content import named
 from runbook.snapshots.format.reader import beside
-from runbook.snapshots.sidecar import Sidecar, cluster_of
+from runbook.snapshots.sidecar import BUNDLE, SUFFIX, Sidecar, cluster_of
 from runbook.snapshots.signing_key import load_key
 from runbook.snapshots.stores.base import Store, StoreTrouble
 from runbook.snapshots.stores.registry import open_store
@@ -78,15 +78,26 @@ def save(backup: Backup, tell: Tell, *, new_cluster: bool = False) -> Saved:
         finally:
             hosts.close()
         warnings += chosen.warnings
-        about = f"revision {chosen.status.revision}, {size(chosen.status.db_size)}"
-        tell(f"saving on {chosen.target.name} ({chosen.node.host}): {about}")
-        if bring:
-            tell(f"uploading {' and '.join(t.name for t in bring)} from {backup.hosts.tools.upload}")
-        sidecar, unread, unbundled = _taken(backup, store, baseline, chosen, bring, at, tell)
+        values["members_differ"] = int(chosen.members_differ)
+        damaged: list[Damaged] = []
+        for member in (chosen, *chosen.spares):
+            _announce(backup, member, bring, tell)
+            try:
+                sidecar, unread, unbundled = _taken(backup, store, baseline, member, bring, at, tell)
+                break
+            except Damaged as error:
+                damaged.append(error)
+                warnings.append(f"{error.message}. No old snapshot is removed. Run `runbook triage --deep`")
+        else:
+            warnings += _discard(store, damaged[1:])
+            raise damaged[0]
+        if damaged:
+            values["members_differ"] = 1
+            warnings += [] if sidecar.suspect else _discard(store, damaged)
         warnings += unread
         warnings += [baseline.warning(sidecar)] if sidecar.suspect else []
         values |= _success(sidecar, time.monotonic() - began)
-        pruned = [] if wrong or chosen.members_differ else _pruned(backup, store, tell, warnings)
+        pruned = [] if wrong or damaged or chosen.members_differ else _pruned(backup, store, tell, warnings)
         if unbundled:
             values["last_run_success"] = 0
             how = "with an incomplete bundle" if sidecar.bundle else "without a bundle"
@@ -104,6 +115,23 @@ def save(backup: Backup, tell: Tell, *, new_cluster: bool = False) -> Saved:
         raise
     warnings += metrics.record(backup, values)
     return Saved(sidecar, time.monotonic() - began, tuple(pruned), tuple(warnings))
+
+
+def _announce(backup: Backup, chosen: Chosen, bring: Sequence[Tool], tell: Tell) -> None:
+    about = f"revision {chosen.status.revision}, {size(chosen.status.db_size)}"
+    tell(f"saving on {chosen.target.name} ({chosen.node.host}): {about}")
+    if bring:
+        tell(f"uploading {' and '.join(t.name for t in bring)} from {backup.hosts.tools.upload}")
+
+
+def _discard(store: Store, attempts: Sequence[Damaged]) -> list[str]:
+    """Remove what these attempts of this command have stored, because pruning never would. Return warnings."""
+    try:
+        for name in (name for attempt in attempts for name in attempt.stored):
+            store.remove(name)
+    except StoreTrouble as error:
+        return [f"a damaged snapshot stays in the store: {error.what}"]
+    return []
 
 
 def clock(store: Store, cluster: str, now: datetime) -> str:
@@ -144,7 +172,7 @@ def _taken(
             fingerprints=dict(chosen.fingerprints),
         )
 
-        inspection = Inspection(taking.pieces(), taking.size)
+        inspection = Inspection(taking.pieces(), taking.size, off_disk=bool(backup.recipients))
 
         def completed() -> upload.Facts:
             identity, kinds, uncounted = reading.result()
@@ -161,13 +189,16 @@ def _taken(
             refused=unbundled.append,
         )
     if sidecar.damaged:
-        raise Refused(
+        error = Damaged(
             f"the snapshot from {chosen.target.name} is damaged: {sidecar.damaged}",
             reference="snapshot-invalid",
-            true=f"it was stored as {sidecar.name} and marked as damaged; no snapshot was removed",
+            true=f"it was stored as {sidecar.name} and marked as damaged; no older snapshot was removed",
             means="?latest still selects the previous snapshot, and this member may need to be replaced",
             next=(NextStep("runbook triage --help", "with --deep, triage reads each member's disk"),),
         )
+        endings = ("", BUNDLE, SUFFIX) if sidecar.bundle else ("", SUFFIX)
+        error.stored = tuple(sidecar.name + ending for ending in endings)
+        raise error
     identity, _, uncounted = reading.result()
     unknown = f"etcd on {chosen.target.name} did not say which Kubernetes cluster it holds"
     warnings = (uncounted, "" if identity else unknown, *files.warnings, *inspection.warnings(sidecar.name))
@@ -192,7 +223,7 @@ def _status(text: str, chosen: Chosen) -> etcd.SnapshotStatus:
         if status.total_key:
             return status
         why = f"the snapshot from {chosen.target.name} is empty: it has no keys"
-    raise Refused(
+    raise Damaged(
         why,
         reference="snapshot-invalid",
         true="no snapshot was stored, and nothing is left on the host",

@@ -14,6 +14,7 @@ from runbook.base.text import listed
 from runbook.cluster.etcd import EndpointStatus
 
 Sides = list[tuple[str, ...]]
+_SAMPLES = 3
 
 
 @dataclass(frozen=True)
@@ -64,13 +65,21 @@ def confirmed(
     """Return the points of running members if they differ twice; otherwise none.
 
     etcd reads its revision and then its indexes, without a lock (``Status`` in ``v3rpc/maintenance.go``).
+    Silence neither confirms nor refutes. Different applied indexes can hide a difference, so they get a second look.
     """
-    first = of_statuses(statuses)
-    suspects = [(one, other) for one, other in itertools.permutations(first, 2) if first[one].is_ahead_of(first[other])]
-    if not suspects:
-        return {}
-    second = first | of_statuses(ask_again())
-    return second if any(second[one].is_ahead_of(second[other]) for one, other in suspects) else {}
+    known: dict[str, Point] = {}
+    suspects: set[tuple[str, str]] = set()
+    for sample in range(_SAMPLES):
+        points = of_statuses(ask_again() if sample else statuses)
+        known |= points
+        pairs = set(itertools.permutations(points, 2))
+        ahead = {(one, other) for one, other in pairs if points[one].is_ahead_of(points[other])}
+        if ahead & suspects:
+            return known
+        suspects = ahead | (suspects - pairs)
+        if not suspects and (sample or len({one.applied for one in points.values()}) < 2):
+            break
+    return {}
 
 
 def described(points: Mapping[str, Point]) -> str:

@@ -79,6 +79,11 @@ CASES = [
         {59: {}, 61: {"EtcdSnapshotSuspect": ""}, 121: {}},
     ),
     Case(
+        "members that differ, and then agree",
+        {SUCCESS: series((0, 24 * H)), f"runbook_snapshot_members_differ{TIMER}": series((0, 60), (1, 60), (0, 60))},
+        {59: {}, 61: {"EtcdSnapshotMembersDiffer": ""}, 121: {}},
+    ),
+    Case(
         "half as large, for a day",
         {SUCCESS: series((0, 24 * H)), f"runbook_snapshot_size_bytes{TIMER}": series((2**30, 60), (2**29, 26 * H))},
         {59: {}, 61: {"EtcdSnapshotShrunk": "512Mi"}, 11 * H: {"EtcdSnapshotShrunk": "512Mi"}},
@@ -145,7 +150,7 @@ def test_when_an_alert_speaks(case: Case, promtool: Path, tmp_path: Path) -> Non
     for minute, speaking in case.speaks.items():
         for name, rule in every.items():
             labels = rule["labels"]
-            if name in ("EtcdSnapshotFailed", "EtcdSnapshotShrunk", "EtcdSnapshotSuspect"):
+            if name in ("EtcdSnapshotFailed", "EtcdSnapshotShrunk", "EtcdSnapshotSuspect", "EtcdSnapshotMembersDiffer"):
                 labels = labels | {"instance": "ops1:9100"}
             told = {"exp_labels": labels, "exp_annotations": filled(rule["annotations"], speaking.get(name, ""))}
             expected = [told] if name in speaking else []

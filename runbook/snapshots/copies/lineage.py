@@ -56,6 +56,11 @@ def has_more(one: Copy, other: Copy) -> bool:
     return any(not key.startswith(ROUTINE) for keys in (written, deleted) for key in keys)
 
 
+def spans_a_bump(revision: int, other: int) -> bool:
+    """Return True if two revisions are so far apart that the higher one says nothing of later writes."""
+    return abs(revision - other) >= _BUMP
+
+
 def is_bumped(later: Copy, earlier: Copy) -> bool:
     """Return True if more revisions lie between two copies than a cluster writes."""
     gap, seconds = later.revision - earlier.revision, abs(later.last_write - earlier.last_write)

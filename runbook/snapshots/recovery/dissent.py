@@ -12,6 +12,7 @@ from runbook.base.text import listed, plural
 from runbook.cluster.divergence import Point, sides
 from runbook.hosts.upload import SourceTrouble
 from runbook.snapshots import scratch
+from runbook.snapshots.copies.lineage import spans_a_bump
 from runbook.snapshots.format.object_names import ROUTINE
 from runbook.snapshots.recovery.account import names
 from runbook.snapshots.recovery.disks import Disk
@@ -28,10 +29,16 @@ _NOT_READ = (Refused, Unreadable, SourceTrouble)
 
 
 class Version(NamedTuple):
-    """An object's last revision, and a hash of its value; 0 if the value was not read."""
+    """An object's last revision, and a hash of its value; None if the value was not read."""
 
     revision: int
-    value: int = 0
+    value: int | None = None
+
+    def is_later_than(self, other: Version) -> bool:
+        """Without the values, only the revisions can show an update."""
+        if self.value is None or other.value is None:
+            return self.revision > other.revision and not spans_a_bump(self.revision, other.revision)
+        return self.revision > other.revision and self.value != other.value
 
 
 @dataclass(frozen=True)
@@ -43,6 +50,15 @@ class Holdings:
     objects: Mapping[bytes, Version] | None = None
     set_up: bool = False
 
+    @property
+    def lacks_setup(self) -> bool:
+        """Whether it is known not to be set up."""
+        return self.objects is not None and not self.set_up
+
+    def has_written_more(self, other: Holdings) -> bool:
+        """Return True if it is ahead, and no restore's bump explains that."""
+        return self.point.is_ahead_of(other.point) and not spans_a_bump(self.point.revision, other.point.revision)
+
     def beyond(self, other: Holdings) -> list[bytes]:
         """Return the objects that the other member lacks, or has with an older content, apart from routine ones."""
         if self.objects is None or other.objects is None:
@@ -50,28 +66,37 @@ class Holdings:
         found = []
         for key, own in self.objects.items():
             theirs = other.objects.get(key)
-            is_later = not theirs or (own.value != theirs.value and own.revision > theirs.revision)
+            is_later = not theirs or own.is_later_than(theirs)
             if is_later and not _is_routine(key):
                 found.append(key)
         return found
 
     def outweighs(self, other: Holdings) -> bool:
         """Return True if a majority with this data may replace the other member's without a person's choice."""
-        if self.objects is None or other.objects is None:
-            return not other.point.is_ahead_of(self.point)
-        if other.set_up and not self.set_up:
+        if self.lacks_setup and not other.lacks_setup:
             return False
+        if self.objects is None or other.objects is None:
+            return self.has_written_more(other) or not self.point.differs_from(other.point)
         kept, lost = len(self.beyond(other)), len(other.beyond(self))
         if not self.point.differs_from(other.point):  # both have taken the same writes, so one is damaged
             return lost <= kept + IN_ONE_PAGE
         # An older state also has objects of its own: those that were deleted since.
+        if self._may_have_missed_deletions(other):
+            return False
         return not lost or (self.point.is_ahead_of(other.point) and kept > lost)
 
+    def _may_have_missed_deletions(self, other: Holdings) -> bool:
+        is_emptied = self.set_up and other.lacks_setup
+        return other.has_written_more(self) and not is_emptied and bool(self.beyond(other))
+
     def lacks(self, other: Holdings) -> str:
-        """Say which of the other member's objects this one lacks; "" if it is proven to lack none."""
+        """Say which of the other member's objects or deletions this one lacks; "" if it is proven to lack none."""
         if self.objects is None or other.objects is None:
             return f"{self.name} may lack objects of {other.name}"
         if not (keys := other.beyond(self)):
+            if self._may_have_missed_deletions(other):
+                extra = plural(len(self.beyond(other)), "object")
+                return f"{self.name} still has {extra} that {other.name}, which is ahead, may have deleted"
             return ""
         more = " and more" if len(keys) > _NAMED else ""
         return f"{self.name} lacks {plural(len(keys), 'object')} of {other.name} ({listed(names(keys[:_NAMED]))}{more})"

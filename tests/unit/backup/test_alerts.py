@@ -18,6 +18,7 @@ from tests.support.backup_plan import VERSIONS, Json, backup, cronjob, faults, r
 WRITTEN = {
     "runbook_snapshot_last_success_timestamp_seconds",
     "runbook_snapshot_last_run_success",
+    "runbook_snapshot_members_differ",
     "runbook_snapshot_size_bytes",
     "runbook_snapshot_suspect",
     "runbook_snapshot_verified_timestamp_seconds",

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
+from unittest.mock import MagicMock, Mock
 
 import pytest
 
@@ -18,9 +20,12 @@ from runbook.checks.preflight import etcd_tools, workspace
 from runbook.cluster import key_listing, tools
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import Hosts
+from runbook.snapshots import catalogue
+from runbook.snapshots.stores.files import Files
 from tests.support.backup_plan import backup
 from tests.support.golden_errors import raises_golden
 from tests.support.healthy_cluster import BOUND, PLAN, healthy
+from tests.support.store import SAMPLE
 
 
 class Answering:
@@ -69,7 +74,10 @@ def test_a_backup_uses_the_images_tools_and_warns_of_what_a_restore_would_lack(t
 
 
 class Differing(WithoutPrograms):
-    """Members at one log entry, each with its revision, and a letter for each of its objects."""
+    """Members at one log entry, each with its revision, and a letter for each of its objects.
+
+    A capital is an object that was updated, and a star is kubeadm's ConfigMap.
+    """
 
     def __init__(self, members: str) -> None:
         self.members = {f"m{n}": member.split(":") for n, member in enumerate(members.split(), 1)}
@@ -80,7 +88,10 @@ class Differing(WithoutPrograms):
     def _answer(self, host: str, asked: Command) -> Result:
         revision, objects = self.members[host]
         if key_listing.LIST in asked.argv:
-            rows = ["plain", *(f"secrets 2 2 a/{name}" for name in objects), "page 9 1 end"]
+            rows = ["plain", *(f"secrets 2 {4 if name.isupper() else 2} a/{name.lower()}" for name in objects)]
+            if "*" in objects:
+                rows.append("configmaps 2 2 kube-system/kubeadm-config")
+            rows.append("page 9 1 end")
             return Result(0, "\n".join(rows)) if objects else Result(1)
         answer = super()._answer(host, asked)
         if "status" not in asked.argv:
@@ -98,6 +109,13 @@ class Differing(WithoutPrograms):
         pytest.param("9:abc 5:a 5:a", "m1", id="only one is complete"),
         pytest.param("9:abc 1005:a 1005:a", "m1", id="the others were bumped"),
         pytest.param("9:bcd 5:ab 9:bcd", "m1 m3", id="the older one has a deleted object"),
+        pytest.param("205:*ab 1278:*a 1278:*a", "m2 m3", id="only a deletion"),
+        pytest.param("205:abc 1278:AB 1278:AB", "m2 m3", id="updates count"),
+        pytest.param("1000000205: 1278: 1278:", "m2 m3", id="bumped and unread"),
+        pytest.param("1000000205:*a 1000000205:*a 1278:*ab", "m3", id="bumped and poorer"),
+        pytest.param("1000001278:*ab 205:*a 205:*a", "m1", id="bumped and richer"),
+        pytest.param("900:a 900:a 300:", "m3", id="known not to be set up"),
+        pytest.param("900:abcd 900:abcd 300:*", "m3", id="only one is set up"),
         pytest.param("5: 5: 9:", "m3", id="no keys are listed"),
     ],
 )
@@ -106,6 +124,7 @@ def test_of_members_that_differ_the_best_is_saved(tmp_path: Path, members: str, 
         choose(backup(tmp_path), cast("Hosts", Differing(said)), datetime.now(UTC)) for said in (members, "9: 9: 9:")
     )
     assert chosen.target.name in best.split()
+    assert sorted(one.target.name for one in (chosen, *chosen.spares)) == best.split()
     assert (chosen.members_differ, usual.members_differ, len(chosen.warnings)) == (True, False, len(usual.warnings) + 1)
 
 
@@ -115,6 +134,47 @@ def test_nothing_is_pruned_while_members_differ(tmp_path: Path, monkeypatch, mem
     monkeypatch.setattr(save, "open_store", lambda *_: SimpleNamespace(entries=list, trial=list, covering_disks=list))
     monkeypatch.setattr(save, "_taken", lambda *_: (SimpleNamespace(suspect=""), [], ""))
     monkeypatch.setattr(save, "_success", lambda *_: {})
-    monkeypatch.setattr(save.metrics, "record", lambda *_: [])
+    gauges = {}
+    monkeypatch.setattr(save.metrics, "record", lambda _, values: gauges.update(values) or [])
     monkeypatch.setattr(save, "_pruned", lambda *_: ["old"])
     assert save.save(backup(tmp_path), print, new_cluster=True).pruned == pruned
+    assert gauges["members_differ"] == (0 if pruned else 1)
+
+
+def test_a_difference_that_nobody_refutes_stops_the_pruning(tmp_path: Path) -> None:
+    class FallingSilent(Differing):
+        def ask(self, questions):
+            return {host: said if said[1:] else [Result(1)] for host, said in super().ask(questions).items()}
+
+    chosen = choose(backup(tmp_path), FallingSilent("9:a 5:a 5:a"), datetime.now(UTC))
+    assert (chosen.target.name, chosen.members_differ) == ("m1", True)
+    assert any("may differ" in warning for warning in chosen.warnings)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("faults", ["gap none", "page gap none", "gap gap gap"])
+def test_after_a_damaged_snapshot_the_next_member_is_tried(tmp_path: Path, monkeypatch, faults: str) -> None:
+    (tmp_path / "store").mkdir(mode=0o700)
+    store, data, tried, gauges = Files(tmp_path / "store"), SAMPLE.read_bytes(), {}, {}
+
+    def taking(_link, order):
+        fault = tried[order.target.name] = faults.split()[len(tried)]
+        monkeypatch.setattr(save.Inspection, "damage", "it lacks revisions" if fault == "gap" else "")
+        status = "panic" if fault == "page" else '{"hash": 1, "revision": 9, "totalKey": 5, "totalSize": 9}'
+        return MagicMock(__enter__=lambda _: Mock(size=len(data), pieces=lambda: [data], status=status))
+
+    answers = {"connect": Differing("9:a 9:a 9:a"), "open_store": store, "Link": None, "_content": (None, {}, "-")}
+    for name, answer in answers.items():
+        monkeypatch.setattr(save, name, Mock(return_value=answer))
+    monkeypatch.setattr(save, "Taking", taking)
+    monkeypatch.setattr(save, "_pruned", lambda *_: pytest.fail("pruned"))
+    monkeypatch.setattr(save.metrics, "record", lambda _, values: gauges.update(values) or [])
+    plan = replace(backup(tmp_path), recipients=(), bundle=False)
+    if is_saved := "none" in faults:
+        saved = save.save(plan, print, new_cluster=True)
+        assert (tried[saved.sidecar.member], gauges["members_differ"]) == ("none", 1)
+    else:
+        with pytest.raises(Refused, match="is damaged"):
+            save.save(plan, print, new_cluster=True)
+    assert list(tried.values()) == faults.split()
+    assert [item.good for item in catalogue.read(store, datetime.now(UTC)).items] == [is_saved]

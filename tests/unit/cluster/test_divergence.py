@@ -1,5 +1,7 @@
 """Revisions at the same applied index."""
 
+from dataclasses import replace
+
 import pytest
 
 from runbook.cluster import divergence
@@ -32,4 +34,15 @@ def test_statuses_must_differ_twice_and_under_one_leader():
     assert not divergence.confirmed(said(50, 50, 49), lambda: said(50, 50, 50))
     assert not divergence.confirmed(said(50, 50, 9, leaders=(1, 1, 3)), pytest.fail)
     assert divergence.confirmed(said(50, 50, 49), lambda: said(50, 50, 49))
-    assert divergence.confirmed(said(50, 50, 49), dict), "silence refutes nothing"
+
+
+def test_silence_neither_confirms_nor_refutes():
+    assert not divergence.confirmed(said(50, 50, 49), dict)
+    assert divergence.confirmed(said(50, 50, 49), [said(50, 50, 49), {}].pop)
+
+
+def test_members_at_different_entries_are_asked_again():
+    first = said(50, 50, 40)
+    first["m3"] = replace(first["m3"], applied_index=80, raft_index=80)
+    assert divergence.confirmed(first, lambda: said(50, 50, 45))
+    assert not divergence.confirmed(first, [said(50, 50, 50), said(50, 50, 49)].pop)

@@ -18,7 +18,7 @@ from tests.unit.triage.sketches import decide, situation
 from tests.unit.triage.test_real_members import CONFIG, judged, stop
 
 pytestmark = pytest.mark.slow
-BUMP = ("--bump-revision=1000", "--mark-compacted")
+BUMP = ("--bump-revision=1000000000", "--mark-compacted")
 
 
 @pytest.fixture(scope="module")

@@ -59,6 +59,18 @@ spec:
               Type next:
                 runbook snapshot list ${plan_file}
                 runbook triage --host HOST
+        - alert: EtcdSnapshotMembersDiffer
+          expr: |
+            runbook_snapshot_members_differ{cluster="${cluster}"} == 1
+          labels: {severity: warning, cluster: ${cluster}}
+          annotations:
+            summary: |-
+              The etcd members of ${cluster} seem to have different data
+            description: |
+              Their revisions differ, or one has given a damaged snapshot. No old snapshot is removed until they agree, so the store grows.
+              Type next:
+                journalctl -u ${unit}.service
+                runbook triage --deep --host HOST
         # Compared with the maximum of three intervals, which certainly includes the previous snapshot.
         - alert: EtcdSnapshotShrunk
           expr: |

@@ -1,0 +1,25 @@
+"""Where the plain copy of a snapshot is while it is inspected."""
+
+import os
+
+import pytest
+
+from runbook.backup.inspection import Inspection
+from runbook.snapshots import memory_file
+from tests.support.store import SAMPLE
+
+
+@pytest.mark.skipif(not hasattr(os, "memfd_create"), reason="needs Linux")
+@pytest.mark.parametrize(("available", "limit", "fits"), [(10**6, "max", True), (9, "max", False), (10**6, "9", False)])
+def test_it_needs_no_disk_if_there_is_plenty_of_memory(tmp_path, monkeypatch, available, limit, fits):
+    files = {"proc/meminfo": f"MemAvailable: {available} kB", "proc/self/cgroup": "0::/slice/unit"}
+    for name, text in (files | {"sys/fs/cgroup/slice/memory.max": limit}).items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    monkeypatch.setattr(memory_file, "ROOT", tmp_path)
+    data = SAMPLE.read_bytes()
+    on_disk, inspection = (Inspection([data], len(data), off_disk=off_disk) for off_disk in (False, True))
+    assert list(on_disk) == [data]
+    monkeypatch.setenv("TMPDIR", str(tmp_path / "gone"))
+    assert list(inspection) == [data]
+    assert (not inspection.unchecked, inspection.flaws) == (fits, on_disk.flaws if fits else ())
