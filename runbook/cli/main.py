@@ -14,9 +14,8 @@ from typing import Any, ClassVar, NoReturn
 import click
 
 from runbook import __version__
-from runbook.base import invocation, process
+from runbook.base import invocation, process, state_directory
 from runbook.base.errors import Again, Interrupted, NextStep, RunbookError
-from runbook.cli import expiry
 from runbook.cli.errors import fail, interrupted, misused, unexpected, unwritable
 from runbook.cli.verbs import Verbs
 
@@ -105,7 +104,16 @@ def cli() -> None:
     Environment: RUNBOOK_STATE_DIR (where runs are stored), RUNBOOK_AGE_IDENTITY (key file for encrypted snapshots),
     NO_COLOR, TMPDIR.
     """
-    expiry.tidy()
+    _remove_expired()
+
+
+def _remove_expired() -> None:
+    """Remove the kept copies whose time is over. Nothing here stops a command."""
+    with contextlib.suppress(OSError, RuntimeError):  # an account may have no home
+        if (state_directory.state_path() / state_directory.COPIES).exists():
+            from runbook.snapshots.copying import shared_copy  # noqa: PLC0415 # slow to import
+
+            shared_copy.remove_expired()
 
 
 def main() -> NoReturn:
