@@ -73,7 +73,7 @@ DRAWS = {
         Draw("broken/test_lost_disks", most=1),
         Draw("faults/triage/test_clusters", most=1),
         Draw("faults/test_power", most=1),
-        Draw("faults/test_power_cuts"),
+        Draw("faults/test_power_cuts", ("*ext4-all", "*xfs-data", "the_guard")),
     ),
     "compat": (
         Draw("compat/test_interface", ("*0.4.0",)),
