@@ -1,9 +1,11 @@
 """The gate and the soak repeat with a seed, and count only what has passed."""
 
 import json
+from types import SimpleNamespace
 
 import pytest
 
+from tests.lab.moments import SEEDED, Moments
 from tests.long import gate, parts, soak
 from tests.long.cases import NEWEST, ROOT, Case, cases_of, collect
 from tests.long.sitting import Sitting
@@ -56,6 +58,22 @@ def test_a_repeat_has_the_last_failures_of_its_seed_and_forgets_none(tmp_path):
     for seed in (8, 9, 10):
         with pytest.raises(LookupError):
             gate.failed_before(file, "labs", seed, cases)
+
+
+@pytest.mark.parametrize(("skips_the_last", "kills"), [(False, 3), (True, 1)])
+def test_each_draw_of_kills_meets_the_run(skips_the_last, kills, tmp_path):
+    for number in range(50):  # the steps' IDs decide the draw, as the seed does
+        sizes = {f"First-{number}": 3, "Last-1": 6}
+        steps = [
+            {"id": step, "hosts": {"m1": {"commands": [":"] * size, "uploads": []}}} for step, size in sizes.items()
+        ]
+        preview = SimpleNamespace(stdout=json.dumps({"plan": {"repair": True}, "steps": steps}))
+        seen = Moments(SEEDED)
+        seen.draw(SimpleNamespace(runbook=lambda *_, preview=preview: preview), tmp_path)
+        run = [(step, str(command)) for step, size in sizes.items() for command in range(size)]
+        while not seen.is_over:
+            seen.tried.add(next(filter(seen.is_new, run[:3] if skips_the_last else run), ()))
+        assert len(seen.tried - {()}) == kills
 
 
 @pytest.mark.slow
