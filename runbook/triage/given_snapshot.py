@@ -18,9 +18,10 @@ from runbook.snapshots.copies import copy as copies
 from runbook.snapshots.copies.copy import Copy, Evidence, of_content
 from runbook.snapshots.copies.ranking import EMPTY
 from runbook.snapshots.download import UNAVAILABLE, downloaded
-from runbook.snapshots.format.bolt import NotBolt
-from runbook.snapshots.format.content import Changed, Content, read_open
+from runbook.snapshots.format.content import Content
 from runbook.snapshots.opening import held_copy
+from runbook.snapshots.opening.flaws import Flaw, Flawed, Use
+from runbook.snapshots.opening.opener import Opened, open_snapshot
 from runbook.snapshots.recovery.candidate import started_empty
 from runbook.snapshots.recovery.disks import Disk, HostDisk
 from runbook.snapshots.recovery.keyspace import Keyspace
@@ -32,13 +33,22 @@ from runbook.triage.offer import Offer
 
 
 def content(c: Cluster, disks: Sequence[Disk]) -> Content | None:
-    """Return None if it cannot be read, or would have to be downloaded although no restore is due. Raises OSError."""
+    """Return what the snapshot holds, if that is at hand. Raises OSError."""
+    found = _opened(c, disks)
+    return found.content if isinstance(found, Opened) else None
+
+
+def _opened(c: Cluster, disks: Sequence[Disk]) -> Opened | Flaw | None:
+    """Return None if it is out of reach, or would have to be downloaded although no restore is due."""
     is_needless = c.serves_its_data or any(m.unread for m in c.members)
     if not c.snapshot.url or (is_needless and not c.snapshot.members):
         return None
-    with contextlib.suppress(NotBolt, Changed, SourceTrouble), contextlib.ExitStack() as held:
+    with contextlib.suppress(SourceTrouble), contextlib.ExitStack() as held:
         if file := plain_file(c.snapshot, disks, held):
-            return read_open(file.fileno())
+            try:
+                return open_snapshot(file, Use.READ, name=c.snapshot.url)
+            except Flawed as error:
+                return error.flaw
     return None
 
 
@@ -57,12 +67,21 @@ def offers(backups: Backups, c: Cluster, disks: Sequence[Disk]) -> Iterator[Offe
         return
     c = replace(c, snapshot=given)
     copy = Copy(given.url, state=copies.State.UNREAD, revision=given.revision or 0)
-    if found := content(c, disks):
-        copy = replace(of_content(given.url, found), unusable=backups.wanted.other_uid(found.identity.uid))
-        copy = replace(
-            copy if backups.wanted.by_kubeadm else copies.without_kubeadm(copy), doubt=backups.wanted.objection(found)
-        )
-    yield Offer(replace(copy, unusable=EMPTY) if judged(c, found).empty_snapshot else copy, given)
+    found, wanted = _opened(c, disks), backups.wanted
+    if isinstance(found, Flaw):
+        copy = replace(copy, state=copies.State.DAMAGED, unusable=found.found)
+        doubts = [found.text(given.url)]
+    elif found:
+        flaw = found.obstacle(Use.TRUST)
+        copy = replace(of_content(given.url, found.content), unusable=wanted.other_uid(found.cluster))
+        copy = replace(copy, doubt=flaw.found if flaw else wanted.objection(found.content))
+        doubts = [] if given.members else list(found.warnings())  # whoever has read its members has named its flaws
+    else:
+        doubts = []
+    if judged(c, found.content if isinstance(found, Opened) else None).empty_snapshot:
+        copy = replace(copy, unusable=EMPTY)
+    backups.given = replace(given, damage="; ".join(filter(None, (given.damage, *doubts))))
+    yield Offer(copy if wanted.by_kubeadm else copies.without_kubeadm(copy), given)
 
 
 def marks_of_snapshot(cluster: Cluster, disks: Sequence[Disk]) -> Marks | None:

@@ -93,7 +93,8 @@ class OwnStore:
                 found.copy, last_write=found.copy.last_write or copy.last_write, by_clock=not found.copy.last_write
             )
             if found.opened:
-                source = replace(source, members=stored_snapshot.source_of(found.opened).members)
+                seen = stored_snapshot.source_of(found.opened)
+                source = replace(source, members=seen.members, damage=seen.damage)
                 is_certain = self.wanted.is_certain(found.opened.content)
                 objection = self.wanted.objection(found.opened.content)
         doubt = _OTHER_CA if not is_certain and self.wanted.has_other_ca(sidecar.fingerprints) else ""
@@ -103,7 +104,9 @@ class OwnStore:
             copy = replace(copy, unusable=copy.unusable or objection, withheld=self.withheld or doubt)
         copy = copy if self.wanted.by_kubeadm else without_kubeadm(copy)
         owner = in_store.strange_owner(self.store, sidecar.name) if self.given else ()
-        source = replace(source, cluster=cluster, damage="; ".join(one.saw for one in owner))
+        source = replace(
+            source, cluster=cluster, damage="; ".join(filter(None, (source.damage, *(one.saw for one in owner))))
+        )
         return Offer(copy, None if copy.unusable else source)
 
     def _as_given(self, copy: Copy, source: Source, newest: Sidecar) -> Offer:
