@@ -207,7 +207,7 @@ def _has_majority(history: Sequence[Candidate], winner: Candidate) -> bool:
     intact = {c.log.node_id for c in history if c.log and c.intact and not (c.shortened or c.copy)}
     informed = [c for c in history if c.log_end == winner.log_end and c.intact] or [winner]
     newest = max(informed, key=lambda c: (bool(c.database.members), c.database.applied))
-    if newest.is_unknown_to_its_database and newest.log and newest.log.voters == intact:
+    if newest.is_unknown_to_its_database and newest.log and newest.log.voters == frozenset(intact):
         return True
     return all(len(intact & members.voters) > len(members.voters) // 2 for members in memberships(newest))
 
