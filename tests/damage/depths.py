@@ -19,7 +19,7 @@ from runbook.cluster import identity
 from runbook.snapshots.wal import log_end
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import Cluster, Data
-from runbook.triage import depth, disk_reading, membership
+from runbook.triage import depth, disk_reading, member_data, membership
 from tests.damage.cases import Case
 from tests.damage.corpus import DATABASE
 from tests.support.shell_host import ShellHost, target
@@ -85,7 +85,7 @@ def triaged(disks: Mapping[str, Path], *, deep: bool) -> Cluster:
         places=dict.fromkeys(disks, SimpleNamespace(running_on="")),
         answers={name: {} for name in disks},
         facts=facts_of(c),
-        search=SimpleNamespace(best_backup=lambda found, *_, **__: found.snapshot),
+        search=SimpleNamespace(with_members=member_data.judge),
         tell=lambda _: None,
         deep=deep,
         monitor=False,
