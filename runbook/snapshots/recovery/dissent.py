@@ -87,7 +87,12 @@ class Holdings:
 
     def _may_have_missed_deletions(self, other: Holdings) -> bool:
         is_emptied = self.set_up and other.lacks_setup
-        return other.has_written_more(self) and not is_emptied and bool(self.beyond(other))
+        if is_emptied or not (self.objects and (extra := self.beyond(other))):
+            return False
+        if self.point.is_ahead_of(other.point) and not self.has_written_more(other):
+            # A bump hides who is further. An older state would lack only what was written after its revision.
+            return all(self.objects[key].revision <= other.point.revision for key in extra)
+        return other.has_written_more(self)
 
     def lacks(self, other: Holdings) -> str:
         """Say which of the other member's objects or deletions this one lacks; "" if it is proven to lack none."""
@@ -96,7 +101,7 @@ class Holdings:
         if not (keys := other.beyond(self)):
             if self._may_have_missed_deletions(other):
                 extra = plural(len(self.beyond(other)), "object")
-                return f"{self.name} still has {extra} that {other.name}, which is ahead, may have deleted"
+                return f"{self.name} still has {extra} that {other.name} may have deleted"
             return ""
         more = " and more" if len(keys) > _NAMED else ""
         return f"{self.name} lacks {plural(len(keys), 'object')} of {other.name} ({listed(names(keys[:_NAMED]))}{more})"

@@ -22,3 +22,10 @@ def test_a_stale_majority_does_not_undo_deletions():
 @pytest.mark.parametrize(("revision", "wins"), [(205, False), (2000, True), (1_000_000_205, False)])
 def test_a_bump_says_nothing_of_unread_objects(revision, wins):
     assert Holdings("m1", Point(100, revision)).outweighs(Holdings("m3", Point(100, 1278))) == wins
+
+
+def test_a_bumped_majority_does_not_undo_deletions():
+    objects = {b"/registry/secrets/a/revoked": Version(90)}
+    bumped = Holdings("m1", Point(100, 1_000_000_205), objects, set_up=True)
+    assert not bumped.outweighs(Holdings("m3", Point(100, 605), {}, set_up=True))
+    assert bumped.outweighs(Holdings("m3", Point(100, 50), {}, set_up=True))
