@@ -29,10 +29,12 @@ from tests.support import wal
 from tests.support.cluster_data import CONFIG, NAMESPACE, OTHER_UID, UID, namespace_json
 from tests.support.drills import Drills
 from tests.support.following import Site
+from tests.support.local_copies import with_copies
 from tests.support.members import Member, cluster
 from tests.support.mounts import unmounted_here
 from tests.support.store import PUBLIC
 from tests.support.workload import Workload
+from tests.unit.triage import sketches
 
 pytestmark = pytest.mark.slow
 KEY, AT_ONCE = "/registry/configmaps/shop/a", {"base": "1s"}
@@ -301,3 +303,19 @@ def test_a_time_just_after_a_base_is_found_in_the_previous_log(site: Site) -> No
     site.follow(follow=AT_ONCE)
     account = site.build(f"until={rfc3339(datetime.now(UTC) + timedelta(seconds=1))}")
     assert (account["revision"], account["base"]) == (wanted, site.files(".age")[0].name)
+
+
+@pytest.mark.parametrize("beside_cron", [False, True])
+def test_the_source_that_triage_chooses_brings_the_shipped_writes_back(site, monkeypatch, beside_cron):
+    (member,) = site.members
+    member.put(NAMESPACE.decode(), namespace_json())
+    member.put(CONFIG.decode())
+    follower = site.follow()
+    if beside_cron:
+        (site.shelf.path / "etcd.db").write_bytes(member.snapshot().read_bytes())
+    member.put(KEY, "shipped")
+    follower.round()
+    monkeypatch.setenv("RUNBOOK_AGE_IDENTITY", site.keys["identityFile"])
+    found = with_copies(sketches.cluster("wiped", survivor=""), site.home, snapshot=site.shelf.path)
+    site.keys = {"from": sketches.decide(found)[0].source}
+    assert_latest_is(site, member.state())
