@@ -35,6 +35,8 @@ def drill_of(word: str, tell: Callable[[str], None]) -> Drill:
         word = with_fixed_times(through_store(word, Path.cwd()), datetime.now(UTC))
         try:
             if (how := parse_recovery(word)) and how.from_store:
+                if parse_reference(how.base).name:
+                    raise _invalid(word, "has name= after ?latest, which a drill does not take; leave it out")
                 return Drill(StoreLocation(store_of(word.partition("?")[0])), follow=True, until=how.until)
             reference = parse_reference(word)
         except ValueError as error:

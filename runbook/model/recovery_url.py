@@ -9,7 +9,7 @@ from urllib.parse import unquote
 
 from runbook.model.object_name import ObjectName, parse_object
 from runbook.model.plan import Recovery
-from runbook.model.snapshot_url import PACKED, SCHEMES, SEALED, is_store
+from runbook.model.snapshot_url import LATEST, PACKED, SCHEMES, SEALED, is_store
 from runbook.model.times import EXAMPLES, NotATime, fixed_time
 
 FRESHEST = "freshest"
@@ -58,9 +58,10 @@ def parse_recovery(text: str) -> Recovery | None:
         )
     if own and "until" not in own:
         raise ValueError(f"has {next(iter(own))}=, which is only for member:// or together with until=")
-    latest = others == ["latest"] and place.startswith(tuple(f"{scheme}://" for scheme in SCHEMES))
+    choice = others[1] if own and len(others) == 2 and others[1].startswith("name=") else ""
+    latest = others in (["latest"], ["latest", choice]) and place.startswith(tuple(f"{one}://" for one in SCHEMES))
     if latest or (own and not others and is_store(place)):
-        return Recovery("", "", f"{place}?latest=verified", *how, from_store=True)
+        return Recovery("", "", f"{place}?{choice or LATEST}", *how, from_store=True)
     return Recovery("", "", f"{place}?{'&'.join(others)}" if others else place, *how) if own else None
 
 

@@ -298,12 +298,13 @@ def _from_store(
     plan: RestorePlan, source: Snapshot, how: Recovery, held: contextlib.ExitStack, stream: TextIO | None
 ) -> RestorePlan:
     """Build on the newest base that has the moment: with its followed log, or else with the hosts' log."""
+    name = source.name or parse_reference(how.base).name
     with _building():
         store = _open(replace(plan, snapshot=source))
         if not source.signed_by:
-            bases = restoring.of_any_tool(store, plan.name, how.until, source.name, needs_bundle=bool(plan.fresh_hosts))
+            bases = restoring.of_any_tool(store, plan.name, how.until, name, needs_bundle=bool(plan.fresh_hosts))
         else:
-            bases = iter(restoring.bases(store, plan.name, how.until, source.name))
+            bases = iter(restoring.bases(store, plan.name, how.until, name))
         first = next(bases)
     failures: list[SnapshotUnavailable] = []
     for base in itertools.chain([first], bases):

@@ -119,11 +119,11 @@ class OwnStore:
     def _log(self, base: restoring.Base, newest: Offer, known: Sequence[Copy], is_latest: bool) -> Iterator[Offer]:
         """Yield the part of the log that is intact, if it goes beyond the ``newest`` snapshot of its history."""
         end = self._end(base, known)
-        url = f"{self.store.url}?latest" if is_latest else self._url(base.sidecar)
+        url = f"{self.store.url}?latest" if is_latest else f"{self.store.url}?latest&name={base.sidecar.name}"
         loses = f"every change since {rfc3339(end.at)}, where the shipped log ends"
         if end.fault:
             loses += f", because {end.fault}"
-            yield Offer(Copy(url if is_latest else f"{url}.*.log", state=State.DAMAGED, unusable=end.fault))
+            yield Offer(Copy(url, state=State.DAMAGED, unusable=end.fault))
         if end.copy.revision <= newest.copy.revision:
             return
         if end.fault or not is_latest:

@@ -21,8 +21,8 @@ def meant(scene: Scene, url: str) -> Placed | None:
     path = unquote(parts.path)
     path = parts.netloc + path if parts.netloc else NAMED + path.partition(f"/{NAMED}")[2]
     file = f"{path}/{query['name']}" if "name" in query else path
-    if "latest" not in query and "until" not in query:
-        return scene.placed.get(file)
+    if "latest" not in query:
+        return None if "until" in query else scene.placed.get(file)
     kinds = ("base",) if query.get("latest") else ("base", "log")
     own = [one for one in scene.placed.values() if one.kind in kinds and one.path.startswith(file)]
     own = [one for one in own if file in scene.placed or path == posixpath.dirname(one.path)]

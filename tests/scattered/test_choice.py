@@ -2,9 +2,13 @@
 
 import pytest
 
+from runbook.restore.snapshot_supply import local_snapshot
+from runbook.snapshots.format import content
 from tests import seeds
 from tests.scattered import pool, without_lab
 from tests.scattered.generator import DATA, Placed, Scene, scatter
+from tests.support.following import Site
+from tests.support.store import Shelf
 
 pytestmark = pytest.mark.slow
 
@@ -53,3 +57,14 @@ def test_a_shipped_log_at_a_higher_revision_does_not_hide_another_history(triage
     state = triage.pool.states["first"][-1]
     before = Placed("m2/backup/etcd.db", "file", state, state.at)
     assert judged(triage, before, *store(triage, "unbumped")).newer == [before]
+
+
+def test_a_plan_can_name_the_log_of_revisions_that_were_used_twice(triage, tmp_path):
+    for one in store(triage, "first", "unbumped"):
+        one.write(tmp_path)
+    *_, base = (one for one in store(triage, "first") if one.kind == "base")
+    site, last = Site(tmp_path, ()), triage.pool.states["first"][-1]
+    site.shelf, site.keys = Shelf(tmp_path / "m1/backup"), {"identityFile": str(triage.pool.key)}
+    with local_snapshot(site.plan(f"latest&name={base.origin.name}&until={last.revision}"), "again", None) as plan:
+        built = content.read(plan.snapshot.path)
+    assert (built.revision, built.renewed) == (last.revision, last.at)
