@@ -44,8 +44,10 @@ class Reissuable(OnFiles, id="Reissuable"):
             saw = f"the host gets the cluster's CA in the place of {listed(other)}"
             found.append(self.warns(n.name, saw, "the old files stay in the run's directory until `runbook finish`"))
         if (serving := hosts[n.name].of(API_SERVING)) and not serving.names:
-            saw = f"{serving.path} shows no names, so the new one lacks any further certSANs"
-            found.append(self.warns(n.name, saw, "if clients use such a name, add it afterwards with kubeadm"))
+            saw = (
+                f"{serving.path} shows no names, so the new one has further certSANs only if kubeadm-config can be read"
+            )
+            found.append(self.warns(n.name, saw, "check its names afterwards, and add a missing one with kubeadm"))
         for flaw in filter(stops_kubelet, flaws(hosts[n.name])):
             if not (concerns.is_renewed(n.plan, n.node) and flaw.cause is EXPIRED):
                 found.append(self.finding(n.node, flaw, blocks=concerns.needs_etcd(n.plan, n.node)))

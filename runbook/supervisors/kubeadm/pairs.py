@@ -19,11 +19,11 @@ from runbook.model.network_address import host_and_port, is_own
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Target
 from runbook.supervisors.kubeadm.addresses import alternative_name
+from runbook.supervisors.kubeadm.configured_names import SERVICE
 
 WORK = "new-pairs"
 """A directory of the run, with the donor's CAs and the new files until they are in place."""
 _OF_MEMBER = ("etcd-server", "etcd-peer")
-_SERVICE = "kubernetes.default.svc"
 _LABEL = re.compile(r"[\w*:.-]+")
 
 
@@ -69,8 +69,10 @@ def to_read(n: Target) -> list[str]:
     return [*of_cas, *(one.path for one in of_host(n)), n.node.paths.kubeconfig]
 
 
-def orders(n: Target, files: HostCertificates, api: ApiServerConfig | None) -> Iterator[tuple[str, ...]]:
-    """Yield the lines for reissue.sh."""
+def orders(
+    n: Target, files: HostCertificates, api: ApiServerConfig | None, configured: Sequence[str] = ()
+) -> Iterator[tuple[str, ...]]:
+    """Yield the lines for reissue.sh. ``configured`` are further names of the API server."""
     for name, path in authorities(n).items():
         given = donated(n, name)
         if not (keys := set(certificates.public_keys(files.pem(given)))):
@@ -80,6 +82,7 @@ def orders(n: Target, files: HostCertificates, api: ApiServerConfig | None) -> I
         key = given if files.value(given, "half") else key_of(path)
         for one in (one for one in of_host(n) if one.ca == path):
             subject, usages, names = _content(n, one, files, api)
+            names += configured if one.name == "apiserver" else ()
             listed = ",".join(map(alternative_name, filter(_LABEL.fullmatch, dict.fromkeys(names))))
             yield "pair", one.path, given, key, subject, usages, listed
 
@@ -119,11 +122,11 @@ def _own(node: Node) -> list[str]:
 
 
 def _of_service(api: ApiServerConfig | None) -> Iterator[str]:
-    """Yield the names under which pods reach an API server. kubeadm's issuer of tokens has the cluster's domain."""
+    """Yield the names under which pods reach an API server. The issuer of tokens is usually one of them."""
     if not api:
         raise ParseError("the settings of the API server cannot be read")
-    yield from ("kubernetes", "kubernetes.default", _SERVICE)
-    yield from (host for host in _hosts(api.flag("service-account-issuer")) if host.startswith(_SERVICE))
+    yield from ("kubernetes", "kubernetes.default", SERVICE)
+    yield from (host for host in _hosts(api.flag("service-account-issuer")) if host.startswith(SERVICE))
     if not is_own(api.flag("advertise-address")):
         yield api.flag("advertise-address")
     for network in api.urls("service-cluster-ip-range")[:1]:

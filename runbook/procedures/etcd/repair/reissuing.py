@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from functools import partial
+from functools import partial, reduce
 
 from runbook.cluster import certificate_files, repair_files
 from runbook.cluster.commands import in_run, script
@@ -13,7 +13,7 @@ from runbook.procedures.etcd.host import absent, make_dir, remove
 from runbook.procedures.etcd.repair import host, renewal, scripts
 from runbook.procedures.etcd.repair.base import Group, RepairStep
 from runbook.procedures.etcd.repair.services import MendForRestore
-from runbook.supervisors.kubeadm import pairs
+from runbook.supervisors.kubeadm import configured_names, pairs
 from runbook.supervisors.mixed import in_turn
 from runbook.supervisors.registry import editor, supervisor
 
@@ -54,7 +54,9 @@ class ReissueCertificates(RepairStep, id="ReissueCertificates"):
     def do(self, n: Target) -> Sequence[Action]:
         wait, work = n.plan.timeouts.command, in_run(n, pairs.WORK)
         files = script(certificate_files.READ, *pairs.to_read(n), timeout=wait)
-        read = in_turn(in_turn(files, Command(("echo", _CUT), wait)), supervisor(n).read_config())
+        cut = Command(("echo", _CUT), wait)
+        names = configured_names.ask(n) if n.node.is_api_host else Command(("echo",), wait)
+        read = reduce(in_turn, (files, cut, names, cut, supervisor(n).read_config()))
         return [
             *renewal.note_api(n),
             make_dir(n, pairs.WORK),
@@ -110,6 +112,8 @@ def _alone(question: Command) -> Command:
 
 
 def _orders(n: Target, answer: str) -> str:
-    files, _, config = answer.partition(f"\n{_CUT}\n")
+    files, _, rest = answer.partition(f"\n{_CUT}\n")
+    names, _, config = rest.partition(f"\n{_CUT}\n")
     api = supervisor(n).parse_config(Result(0, config)).api
-    return "".join("\t".join(words) + "\n" for words in pairs.orders(n, certificate_files.seen(files), api))
+    orders = pairs.orders(n, certificate_files.seen(files), api, configured_names.names(names))
+    return "".join("\t".join(words) + "\n" for words in orders)

@@ -1,0 +1,68 @@
+"""The names that kubeadm's configuration gives an API server's certificate. That server may be down for want of it."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import functools
+import re
+from collections.abc import Iterator
+
+from runbook.base.errors import Refused
+from runbook.base.shell import Script
+from runbook.base.untrusted import ParseError, Untrusted, from_json, from_yaml
+from runbook.cluster import clients
+from runbook.cluster.commands import script
+from runbook.cluster.identity import KUBEADM_CONFIG
+from runbook.model.network_address import host_and_port
+from runbook.model.step import Command, Target
+from runbook.snapshots.objects.decoding import decode
+from runbook.supervisors.mixed import in_turn
+
+SERVICE = "kubernetes.default.svc"
+_DOMAIN = "cluster.local"
+_SECONDS = 5
+_AS_LINE = Script("kubeadm.AS_LINE", 'printf "%s " "$1"; shift; "$@" 2>/dev/null | tr -d "\\n"; echo')
+_STORED = Script(
+    "kubeadm.STORED",
+    f'{clients.FIND_PREFIX}\nat=$(find_prefix "$@") && "$@" get "$at{KUBEADM_CONFIG}" --consistency=s -w json',
+)
+
+
+def ask(n: Target) -> Command:
+    """Return the question to the kubelet's file, to any other API server, and to the host's etcd. It never fails."""
+    path = "/api/v1/namespaces/kube-system/configmaps/kubeadm-config"
+    asked: dict[str, tuple[str, ...]] = {
+        "kubelet": ("grep", "^clusterDomain:", "/var/lib/kubelet/config.yaml"),
+        "served": (*clients.with_kubeconfig(n.node.paths.kubeconfig, _SECONDS), "get", "--raw", path),
+    }
+    if n.node.is_member:
+        etcdctl = (*clients.etcdctl_words(n, _SECONDS), f"--endpoints={n.node.client_urls[0]}")
+        asked["stored"] = ("sh", "-c", _STORED, "runbook", *etcdctl)
+    lines = (script(_AS_LINE, name, *words, timeout=4 * _SECONDS, changes=False) for name, words in asked.items())
+    return functools.reduce(in_turn, lines)
+
+
+def names(answer: str) -> list[str]:
+    """Return the Service's name in the cluster's domain, and the endpoint and the certSANs if they can be read."""
+    said = {name: text for name, _, text in (line.partition(" ") for line in answer.splitlines())}
+    for config_map in _config_maps(said):
+        with contextlib.suppress(ParseError):
+            config = Untrusted(from_yaml(config_map.maybe("data").text("ClusterConfiguration")), "kubeadm-config")
+            endpoint = host_and_port(f"https://{config.text('controlPlaneEndpoint', '')}", 0)
+            domain = config.maybe("networking").text("dnsDomain", "") or _DOMAIN
+            return [
+                f"{SERVICE}.{domain}",
+                *(endpoint[:1] if endpoint else ()),
+                *config.maybe("apiServer").texts("certSANs"),
+            ]
+    of_kubelet = re.match(r"""clusterDomain:[ "']*([\w.-]*\w)""", said.get("kubelet", ""))
+    return [f"{SERVICE}.{of_kubelet[1] if of_kubelet else _DOMAIN}"]
+
+
+def _config_maps(said: dict[str, str]) -> Iterator[Untrusted]:
+    with contextlib.suppress(ParseError):
+        yield Untrusted(from_json(said.get("served", ""), "kubeadm-config"), "kubeadm-config")
+    with contextlib.suppress(ParseError, Refused, ValueError):
+        for pair in Untrusted(from_json(said.get("stored", ""), "etcd"), "etcd").children("kvs"):
+            yield Untrusted(decode(base64.b64decode(pair.text("value"))).body, "kubeadm-config")
