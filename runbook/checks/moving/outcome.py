@@ -18,10 +18,16 @@ from runbook.cluster.kubernetes import KubeNode
 from runbook.hosts.commands import script
 from runbook.model.check import Answers, heard
 from runbook.model.finding import LATER, Finding
+from runbook.model.network_address import host_key, is_own, url_address
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 
 SERVICE = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes"
+_VARIABLE = "KUBERNETES_SERVICE_HOST"
+_PINNED = (
+    'jsonpath={range .items[*]}{.kind}/{.metadata.namespace}/{.metadata.name}{" "}'
+    '{.spec.template.spec..env[?(@.name=="' + _VARIABLE + '")].value}{"\\n"}{end}'
+)
 
 
 def _nodes(listing: Result) -> Sequence[KubeNode]:
@@ -39,6 +45,21 @@ def _askers(n: Target) -> list[str]:
 
 def _to_kubelet(n: Target, name: str) -> Command:
     return clients.kubectl(n, "get", "--raw", f"/api/v1/nodes/{name}/proxy/healthz")
+
+
+def _pinned(n: Target) -> list[Command]:
+    words = ("get", "daemonsets,deployments,statefulsets", "--all-namespaces", "-o", _PINNED)
+    return [replace(clients.kubectl(n, *words, timeout=LISTING), large=True)] if n.name in _askers(n)[:1] else []
+
+
+def _left_behind(plan: Plan, listing: str) -> Iterator[str]:
+    """Yield the workloads with an old address. If the plan lacks that, any address that it does not have may be one."""
+    olds = {host_key(one.old_address) for one in plan.readdress}
+    known = {*(node.address for node in plan.nodes), host_key(plan.endpoint.rpartition(":")[0])}
+    for name, *values in filter(None, map(str.split, listing.splitlines())):
+        for value in dict.fromkeys(map(host_key, values)):
+            if value not in known and (value in olds or ("" in olds and url_address(value) and not is_own(value))):
+                yield f"{name.lower()} ({value})"
 
 
 class Moved(OnCluster, id="Moved"):
@@ -61,18 +82,29 @@ class Moved(OnCluster, id="Moved"):
         return [node_listing.ask(n, LISTING), script(OWN_ADDRESSES), endpoint, service]
 
     def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
-        """A request to the kubelet, on the way that `kubectl logs` takes."""
-        return [_to_kubelet(n, quote(kube_name(n.node, _nodes(results[0])), ""))]
+        """A request to the kubelet, on the way that `kubectl logs` takes, and the workloads' API servers."""
+        return [_to_kubelet(n, quote(kube_name(n.node, _nodes(results[0])), "")), *_pinned(n)]
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """The same, for the preview."""
-        return [_to_kubelet(n, "$NODE")] if self.asks(n) else ()
+        return [_to_kubelet(n, "$NODE"), *_pinned(n)] if self.asks(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A cluster that no client reaches is not repaired, even if only a person can correct its load balancer."""
         for node, results in heard(answers, plan.api_hosts):
-            found = list(self._of_host(node, *results))
+            found = list(self._of_host(node, *results[:5]))
+            for workloads in results[5:]:
+                found += self._of_workloads(plan, workloads)
             yield from found or [self.ok(node.name, "the endpoint answers, and the Node has the host's address")]
+
+    def _of_workloads(self, plan: Plan, listing: Result) -> Iterator[Finding]:
+        """A network plugin that replaces kube-proxy has the API server's own address."""
+        if not listing.ok:
+            saw = f"cannot list the workloads: {listing.tail(1)}"
+            yield self.warns("", saw, f"look for an old address in each workload's {_VARIABLE}", LATER)
+        elif stale := list(_left_behind(plan, listing.out)):
+            saw = f"the {_VARIABLE} of these is no address of the plan's hosts: {some(stale)}"
+            yield self.warns("", saw, f"correct an old address in {some(stale)} with `kubectl set env`", LATER)
 
     def _of_host(
         self, node: Node, listing: Result, own: Result, endpoint: Result, service: Result, kubelet: Result

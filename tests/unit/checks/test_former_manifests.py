@@ -179,7 +179,10 @@ def test_the_default_quota_is_too_small_beside_peers_that_have_outgrown_it(machi
     assert machine.chosen({"etcd": ""}, small, raised) == {"etcd": 1}
 
 
-@pytest.mark.parametrize("name", ["authorization-mode", "service-account-issuer", "service-cluster-ip-range"])
+@pytest.mark.parametrize(
+    "name",
+    ["authorization-mode", "service-account-issuer", "service-cluster-ip-range", "oidc-issuer-url", "anonymous-auth"],
+)
 def test_another_setting_for_access_warns(machine, name):
     machine.edit("former", API, flag(f"--{name}=other"))
     assert [one.severity for one in machine.findings() if name in one.saw] == [Severity.WARNS]

@@ -139,3 +139,12 @@ def test_a_rollback_makes_nothing_worse(entries: str, address: str, serving: str
     view = serving and f"{member_json(PLAN)}\n{status_json(PLAN, serving.split())}"
     said = guard.judge(Result(0, f"{address} 10.9.9.9\n{view}"))
     assert (bool(said), "10.9.9.9" in said) == (refused, refused and address != "has")
+
+
+@pytest.mark.parametrize("entry", ["readdress: m1", "readdress: m1, oldAddress: 10.0.1.10"])
+@pytest.mark.parametrize("value", ["10.0.1.10", "10.0.2.10", "127.0.0.1", "api.example", ""])
+def test_a_workload_with_the_old_address_of_the_api_server_is_named(entry: str, value: str) -> None:
+    nodes, has = Result(0, nodes_json().replace("10.0.1.10", "10.0.2.10")), Result(0, "10.0.2.10")
+    answers = (nodes, has, YES, NO, YES, Result(0, f"DaemonSet/kube-system/cilium {value}\n"))
+    found = Moved().judge(plan(entry), RunInputs(), {"m1": answers})
+    assert any("kube-system/cilium" in one.saw for one in found) == (value == "10.0.1.10")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base.text import listed, size
@@ -61,10 +62,17 @@ KEYS = "encryption-provider-config"
 _QUOTA_FLAG = "quota-backend-bytes"
 _ANOTHER = "correct that copy, name another one as `from`, or leave it out with `components`"
 _ACCESS = {
-    "authorization-mode": "other requests may be allowed or refused",
-    "service-account-issuer": "the pods' tokens may be refused",
-    "service-cluster-ip-range": "the Services' addresses may be out of range",
+    "authorization-(mode|config|policy|webhook-config)": "other requests may be allowed or refused",
+    "(en|dis)able-admission-plugins": "other objects may be admitted or refused",
+    "service-account-(issuer|.*key-file|lookup)|api-audiences": "the pods' tokens may be refused",
+    "authentication-(config|token)|oidc-|requestheader-|anonymous-auth|token-auth-file|enable-bootstrap-token-auth"
+    "|client-ca-file|(peer-)?(trusted-ca-file|client-cert-auth)"
+    "|(peer|client)-cert-allowed-": "other clients may be trusted",
+    "root-ca-file|cluster-signing-.*-file|kubelet-certificate-authority": "other certificates may be trusted",
+    "service-(cluster-ip|node-port)-range": "the Services' addresses may be out of range",
+    "cluster-cidr": "the Nodes' pod networks may be out of range",
 }
+"""How the flags begin that decide who is trusted, and which addresses exist."""
 _IN_IMAGES = ("/etc/ssl/", "/usr/")
 """Where an image may have a file of its own."""
 
@@ -109,7 +117,7 @@ def of_one(host: Host, change: Change) -> list[Objection]:
         ]
     if change.name == API_SERVER:
         found += _api_server(host, change, pod)
-    return [*found, *_starts(host, change, pod)]
+    return [*found, *_access(change, pod), *_starts(host, change, pod)]
 
 
 def of_all(host: Host, changes: Sequence[Change]) -> Iterator[Objection]:
@@ -178,9 +186,19 @@ def _api_server(host: Host, change: Change, pod: StaticPod) -> Iterator[Objectio
         if present.pod and pod.flag(flag) != present.flag(flag):
             saw = f"{change} sets --{flag} to {pod.flag(flag) or 'its default'}, so it may serve other data"
             yield Objection(OTHER_DATA, saw, "make sure that the cluster's data is there", blocks=False)
-    for flag, danger in _ACCESS.items():
-        if (present.pod or present.flag(flag)) and pod.flag(flag) != present.flag(flag):
-            saw = f"{change} changes --{flag} to {pod.flag(flag) or 'its default'}, so {danger}"
+
+
+def _access(change: Change, pod: StaticPod) -> Iterator[Objection]:
+    """A flag may be repeated, as an issuer is while it is replaced. An invalid manifest may have lost any of them."""
+    present, former = change.present, change.former
+    flags = {*pod.settings, *(present.pod.settings if present.pod else re.findall(r"--([a-z-]+)=", present.text))}
+    for flag in sorted(flag for flag in flags if present.pod or present.flag(flag)):
+        danger = next((danger for start, danger in _ACCESS.items() if re.match(start, flag)), "")
+        if not danger:
+            continue
+        now, then = ([*one.words_after(f"--{re.escape(flag)}=")[:-1], one.flag(flag)] for one in (present, former))
+        if now != then:
+            saw = f"{change} changes --{flag} to {listed(then) or 'its default'}, so {danger}"
             yield Objection("", saw, "make sure that the cluster has last worked with that value", blocks=False)
 
 
