@@ -7,6 +7,9 @@ from dataclasses import dataclass, field
 
 from runbook.base.untrusted import ParseError, Untrusted, brief, from_json, whole
 
+PLACEHOLDER = "runbook/placeholder"
+"""The annotation of an object that a salvage has made in the place of a lost one."""
+
 
 @dataclass(frozen=True)
 class KubeNode:

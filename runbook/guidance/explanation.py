@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from runbook.guidance import fresh_hosts, repairs
-from runbook.guidance.before_the_run import had_no_data, has_no_way_back
+from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.outage import last_seen, serving, stopped
 from runbook.guidance.run_commands import awaited, catch_up_command
 from runbook.model.states import FINISHED, StepState
@@ -195,6 +195,8 @@ def _data(past: RunState) -> str:
     if had_no_data(past):
         return NO_DATA
     state, kept = past.steps.get(past.step_that(Effect.REPLACES_DATA), StepState.PENDING), past.back.outgoing
+    if state in FINISHED and was_salvaged(past):
+        return "the damaged files are kept in a hidden directory next to the new data"
     if state in FINISHED:
         return ASIDE.format(kept=kept)
     if state in (StepState.PENDING, StepState.BLOCKED, StepState.UNDONE):

@@ -36,7 +36,9 @@ FORMS: Forms = {
         "role path kind service needed renew key ca hosts lost unreadable not_before not_after names subject "
         "fingerprint for_clients public_keys own_key key_sum key_fits signed trusts_server server"
     ),
-    client.ApiState: Form("ready said failed_checks admin_error etcd wrong_port reads_secrets secret_error"),
+    client.ApiState: Form(
+        "ready said failed_checks admin_error etcd wrong_port reads_secrets secret_error lacks_keys_flag"
+    ),
     client.Attempt: Form("what error"),
     client.Routes: Form("direct proxied"),
     client.Route: Form("role path server error service resolves_to proxy proxy_from"),
@@ -87,7 +89,7 @@ FORMS: Forms = {
     member.Usage: Form("kinds complete"),
     member.KindUsage: Form("prefix keys size written"),
     nodes.Nodes: Form("nodes leaders watched"),
-    nodes.NodeState: Form("name host control_plane ready since why pressures lease addresses"),
+    nodes.NodeState: Form("name host control_plane ready since why pressures lease addresses placeholder"),
     nodes.Leader: Form("service lease renewed"),
     services.Services: Form(
         "services runtime_error blank upgrade_backup upgrade_left fenced dangers forces_new_cluster config_file"

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from runbook.base.text import listed
 from runbook.cluster.identity import BY_KUBEADM
+from runbook.cluster.kubeadm_objects import UPLOAD_CONFIG
 from runbook.survey.facts.etcd import Cluster, Data, names
 from runbook.triage.deletions import keeper, to_undo, window_closes
 from runbook.triage.situation import Situation
@@ -48,6 +49,7 @@ def warnings(s: Situation) -> Iterator[tuple[str, str]]:
         if c.setup == BY_KUBEADM:
             undelete = "runbook undelete configmap/kube-system/kubeadm-config --snapshot BACKUP --host HOST"
             said += f"; joins and upgrades need it, and `{undelete}` brings it back"
+            said += f"; without a backup, type `{UPLOAD_CONFIG}` with your kubeadm configuration"
         yield "no-kubeadm-config", said
     if c.log_lacks_writes and c.sound and not c.cannot_grow:
         source = f"member://{c.sound[0].name}?force=true"

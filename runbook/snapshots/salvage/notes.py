@@ -6,6 +6,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from runbook.base.text import listed, plural, revisions
+from runbook.cluster.host_config import ETCD_PREFIX
+from runbook.cluster.kubernetes import PLACEHOLDER
 from runbook.model.kinds import RESTLESS
 from runbook.snapshots.recovery.account import RecoveryReport, names
 from runbook.snapshots.salvage.database import Remains
@@ -44,7 +46,8 @@ _LISTS = {
     ),
     "placeholder": (
         "missing, and replaced by a placeholder, so that their pods or tokens stay",
-        "give a Node its labels and taints again, check its pod network, and uncordon it",
+        "such a Node is cordoned: give it its labels and taints again, check its pod network, uncordon it, and remove "
+        f"its annotation {PLACEHOLDER}",
     ),
     "endpoints": (
         "Endpoints of a missing Service, annotated so that Kubernetes does not delete them",
@@ -68,7 +71,7 @@ def describe(account: RecoveryReport, remains: Remains, log: Log, found: Survivo
             where = f"{len(found.lost)} ranges within {_words(Span(found.lost[0].low, found.lost[-1].high))}"
         saw = f"objects that were last written in {where} may be missing"
         spans = [[low, None if high == ENDLESS else high] for low, high in found.lost]
-        account.note("lost-revisions", f"{saw}; their number and their names cannot be known", _COMPARE, spans=spans)
+        account.note("lost-revisions", f"{saw}; only those that others need can be named", _COMPARE, spans=spans)
     if found.stale_below:
         below = min(found.stale_below, account.revision + 1)
         which = "any object" if below > account.revision else f"any object with a resourceVersion below {below}"
@@ -79,6 +82,7 @@ def describe(account: RecoveryReport, remains: Remains, log: Log, found: Survivo
         account.note("unlocated", saw, _COMPARE)
     absent = (key for key in protection.absent if key not in found.deleted)
     _name(account, "missing", [*found.missing, *absent], protection.lost_owners)
+    _of_kubeadm(account, protection)
     _name(account, "stale", found.stale)
     _name(account, "retained", protection.retained)
     _name(account, "orphaned", protection.orphans)
@@ -116,6 +120,18 @@ def _overview(account: RecoveryReport, remains: Remains, log: Log, found: Surviv
     do = "keep the damaged files: a run sets them aside until `runbook finish`"
     figures = {"keys": len(found.live), "from_log": found.from_log, "pages": pages, "page_count": len(pages)}
     account.note("salvaged", saw, do, revision=account.revision, lost_entries=log.lost, **figures)
+
+
+def _of_kubeadm(account: RecoveryReport, protection: Protection) -> None:
+    lost, tasks = [], []
+    for phase in protection.of_kubeadm:
+        lost += (own := names(f"{ETCD_PREFIX}{key}".encode() for key in phase.keys))
+        tasks.append(
+            {"why": f"on the control plane, create {listed(own)} again; {phase.remark}", "command": phase.command}
+        )
+    if tasks:
+        do = f"after the run, on the control plane: {'; '.join(task['command'] for task in tasks)}"
+        account.note("kubeadm", f"missing, and only kubeadm creates them: {_some(lost)}", do, names=lost, tasks=tasks)
 
 
 def _name(account: RecoveryReport, id_: str, keys: Iterable[bytes], more: Iterable[str] = ()) -> None:

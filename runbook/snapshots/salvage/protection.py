@@ -9,22 +9,26 @@ from __future__ import annotations
 
 import uuid
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
+from runbook.cluster import kubeadm_objects
 from runbook.cluster.host_config import ETCD_PREFIX
+from runbook.cluster.kubernetes import PLACEHOLDER
 from runbook.model import kinds
 from runbook.snapshots.format.object_names import parts_of
 from runbook.snapshots.format.tally import ENCRYPTED, place_of
 from runbook.snapshots.objects.cleaning import at
+from runbook.snapshots.objects.controlled import has_ended
 from runbook.snapshots.objects.decoding import Json, decode
 from runbook.snapshots.objects.encryption import EncryptionKey, decrypt, encrypt_like
-from runbook.snapshots.salvage import editing
+from runbook.snapshots.salvage import editing, node_labels
 from runbook.snapshots.salvage.objects import LEADER, examine
 from runbook.snapshots.salvage.survivors import Survivors
 
-FORMER_POLICY, LOST_OWNERS, PLACEHOLDER = "runbook/reclaim-policy", "runbook/lost-owners", "runbook/placeholder"
+FORMER_POLICY, LOST_OWNERS = "runbook/reclaim-policy", "runbook/lost-owners"
 """The annotations of what was changed."""
 _CRDS = "apiextensions.k8s.io/customresourcedefinitions"
+_API_SERVERS = "pods/kube-system/kube-apiserver-"
 _WITHOUT_CRD = (b"apiextensions.k8s.io", b"apiregistration.k8s.io", b"services")
 
 
@@ -51,11 +55,14 @@ class Protection:
         """Objects that need a placeholder which cannot be encrypted."""
         self.lost_owners: set[str] = set()
         self.absent: dict[bytes, list[bytes]] = defaultdict(list)
+        self.of_kubeadm: list[kubeadm_objects.Phase] = []
+        """The objects of kubeadm that are missing. Nothing refers to them, but their names are known."""
         self._find_absent()
         self._detach_orphans()
         self._retain_volumes()
         if found.lost or found.unlocated or found.missing:
             self._stand_in()
+            self._find_kubeadms()
 
     @property
     def closed_volumes(self) -> list[bytes]:
@@ -80,6 +87,15 @@ class Protection:
             for other in needed:
                 if other not in self._found.live:
                     self.absent[other].append(key)
+
+    def _find_kubeadms(self) -> None:
+        def has(path: str) -> bool:
+            key = self._prefix + path.encode()
+            return key in self._found.live or key in self._found.deleted
+
+        servers = (key for key in self._outlines if key.startswith(self._key(_API_SERVERS)))
+        is_kubeadms = any(b"kubeadm.kubernetes.io/" in self._plain(key) for key in servers)
+        self.of_kubeadm = list(kubeadm_objects.lacking(has, by_kubeadm=is_kubeadms))
 
     def _detach_orphans(self) -> None:
         uids = {one.uid for one in self._outlines.values()}
@@ -131,7 +147,7 @@ class Protection:
                 continue
             tokens = [user for user in users if self._outlines[user].kind == "Secret"]
             if key.startswith(place := self._key("minions/")):
-                self._add(place, key, _node([decode(self._plain(pod)).body for pod in users]), users)
+                self._add(place, key, self._node(users), users)
             elif key.startswith(place := self._key("serviceaccounts/")) and tokens:
                 self._add(place, key, _account(decode(self._plain(tokens[0])).body), tokens)
             elif key.startswith(self._key("services/specs/")) and not key.endswith(b"/default/kubernetes"):
@@ -152,14 +168,30 @@ class Protection:
         self.values[key] = encrypt_like(model, stored, key, plain, self._keys)
         self.placeholders.append(key)
 
+    def _node(self, pods: Sequence[bytes]) -> Json:
+        """It has the labels that its pods need, and takes no new pods, because its taints are unknown."""
+        name = self._body(pods[0])["spec"]["nodeName"]
+        likely = {"kubernetes.io/hostname": name}
+        if self._key(f"{_API_SERVERS}{name}") in pods:
+            likely["node-role.kubernetes.io/control-plane"] = ""
+        labels = node_labels.satisfying(name, (terms for pod in pods for terms in self._demands(pod)), likely)
+        return {"kind": "Node", "metadata": {"name": name, "labels": labels}, "spec": {"unschedulable": True}}
 
-def _node(pods: Sequence[Json]) -> Json:
-    """It has the labels that its pods select, and takes no new pods, because its taints are unknown."""
-    name = pods[0]["spec"]["nodeName"]
-    labels = {"kubernetes.io/hostname": name}
-    for pod in pods:
-        labels |= pod["spec"].get("nodeSelector") or {}
-    return {"kind": "Node", "metadata": {"name": name, "labels": labels}, "spec": {"unschedulable": True}}
+    def _demands(self, key: bytes) -> Iterator[node_labels.Terms]:
+        """A DaemonSet deletes its pod from a Node that its template does not match. The pod lacks that affinity."""
+        pod, outline = self._body(key), self._outlines[key]
+        if has_ended("pods", pod):
+            return
+        yield from node_labels.of_pod(pod["spec"])
+        for owner in (one for one in outline.owners if one.get("kind") == "DaemonSet"):
+            daemons = self._body(self._key(f"daemonsets/{pod['metadata'].get('namespace')}/{owner.get('name')}"))
+            yield from node_labels.of_pod(at(daemons, ("spec", "template", "spec")))
+        for claim in (path for path in outline.needs if path.startswith("persistentvolumeclaims/")):
+            volume = at(self._body(self._key(claim)), ("spec", "volumeName"))
+            yield node_labels.of_volume(self._body(self._key(f"persistentvolumes/{volume}")))
+
+    def _body(self, key: bytes) -> Json:
+        return decode(self._plain(key)).body if key in self._outlines else {}
 
 
 def _account(token: Json) -> Json:

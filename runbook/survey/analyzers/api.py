@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from runbook.base.errors import NextStep
 from runbook.base.text import listed
-from runbook.cluster import admission
+from runbook.cluster import admission, kubeadm_objects
 from runbook.hosts.commands import ssh_command
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node
@@ -32,6 +32,10 @@ _DENIED = re.compile("denied (?:the )?request")
 _REFUSED = re.compile(r"\((?:Forbidden|Invalid|BadRequest|NotFound|AlreadyExists|MethodNotAllowed)\)|is invalid")
 """The API server has judged the object. Any other error of a write is a failure."""
 _UNVERIFIED = "curl: (60)"
+_FLAG_BACK = (
+    "give the API server --encryption-provider-config and its volume again; add both to kubeadm-config too, or "
+    "`kubeadm upgrade` drops them"
+)
 REFUSED_WRITE = "writes"
 
 
@@ -41,7 +45,14 @@ def api_servers(facts: Facts) -> Iterator[Problem | NotChecked]:
     for host in facts.hosts:
         if not (api := host.api):
             continue
-        if api.secret_error:
+        if api.lacks_keys_flag:
+            said = (
+                f"{API_SERVER} on {host.name} has no --encryption-provider-config for its Secrets: {api.secret_error}"
+            )
+            yield causes.SECRETS_UNREADABLE.seen(host.name, said, service=API_SERVER, remedy=_FLAG_BACK).quoting(
+                api.secret_error
+            )
+        elif api.secret_error:
             said = f"{API_SERVER} on {host.name} cannot decrypt Secrets with its encryption keys: {api.secret_error}"
             yield causes.SECRETS_UNREADABLE.seen(host.name, said, service=API_SERVER).quoting(api.secret_error)
         elif api.ready and not api.reads_secrets:
@@ -145,10 +156,8 @@ def _of_write(facts: Facts, host: HostFacts, requests: Requests, attempt: Attemp
 
 def _bind_admins(facts: Facts) -> tuple[NextStep, ...]:
     """Return the command that gives kubeadm's admin its rights. Only the first control plane has the file for it."""
-    group = "kubeadm:cluster-admins"
     for host in facts.hosts:
         if host.certificates and (file := host.certificates.of("super-admin.conf")) and file.exists:
-            words = ("create", "clusterrolebinding", group, "--clusterrole=cluster-admin", f"--group={group}")
-            command = ssh_command(host.place, "kubectl", f"--kubeconfig={file.path}", *words)
+            command = ssh_command(host.place, "kubectl", f"--kubeconfig={file.path}", *kubeadm_objects.BIND_ADMINS)
             return (NextStep(command, "gives the admin its rights again"),)
     return ()

@@ -55,6 +55,15 @@ def not_ready(facts: Facts) -> Iterator[Problem]:
         yield causes.NODES_NOT_READY.seen("", _described(facts, others))
 
 
+@Analyzer
+def placeholders(facts: Facts) -> Iterator[Problem]:
+    """Such a Node is Ready, but only a person knows what the lost one had."""
+    if names := [node.name for node in facts.nodes.nodes if node.placeholder]:
+        more = f" and {len(names) - SHOWN} more" if names[SHOWN:] else ""
+        said = f"a salvage has put a cordoned placeholder in the place of the Node {listed(names[:SHOWN])}{more}"
+        yield causes.NODE_IS_PLACEHOLDER.seen("", said)
+
+
 def _lacks_network(node: NodeState) -> bool:
     return node.lease is not Pulse.STALE and bool(re.search(causes.NETWORK_NOT_READY.pattern, node.why))
 

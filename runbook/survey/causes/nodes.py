@@ -37,6 +37,14 @@ NETWORK_NOT_READY = Cause(
     pattern="NetworkPluginNotReady|NetworkReady=false",
     symptoms=("cni plugin not initialized",),
 )
+NODE_IS_PLACEHOLDER = Cause(
+    id="node-placeholder",
+    layer=Layer.NODES,
+    title="A Node is the placeholder that a salvage has made",
+    remedy="give it its labels and taints, and check its pod network; then type `kubectl uncordon NODE` and "
+    "`kubectl annotate node NODE runbook/placeholder-`",
+    severity=Severity.RISK,
+)
 NODE_MISSING = Cause(
     id="node-missing",
     layer=Layer.NODES,

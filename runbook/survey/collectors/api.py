@@ -51,18 +51,27 @@ def _collect(visit: Visit) -> Collecting[ApiState]:
 
     answer = got.get("ready", answer)
     secret_error = printable(": ".join(dict.fromkeys(got["secrets"].out.splitlines()))) if "secrets" in got else ""
+    no_flag = bool(secret_error and visit.config.api and not visit.config.api.flag("encryption-provider-config"))
     if ready:
         own_fault = not (timed_out(answer) or _failed(answer))
         return ApiState(
             ready=True,
             admin_error=error_of(answer) if own_fault else "",
             secret_error=secret_error,
+            lacks_keys_flag=no_flag,
             reads_secrets="secrets" in got and got["secrets"].ok,
         )
     tried = tuple(Attempt(printable(url), _etcd_error(more[url])) for url in _etcd_urls(visit) if url in more)
     said = _reasons(failed, got.get("reason")) if failed else error_of(answer)
     wrong = _names_other_ports(visit) and all(url in more and more[url].code == _REFUSED for url in _etcd_urls(visit))
-    return ApiState(said=said, failed_checks=failed, etcd=tried, wrong_port=wrong, secret_error=secret_error)
+    return ApiState(
+        said=said,
+        failed_checks=failed,
+        etcd=tried,
+        wrong_port=wrong,
+        secret_error=secret_error,
+        lacks_keys_flag=no_flag,
+    )
 
 
 def _readyz(n: Target, seconds: float) -> Command:

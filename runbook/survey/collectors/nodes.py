@@ -15,6 +15,7 @@ from runbook.base.redaction import redact
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, brief, whole
 from runbook.cluster import node_listing
+from runbook.cluster.kubernetes import PLACEHOLDER
 from runbook.hosts.commands import ask
 from runbook.model.services import CONTROLLERS, KUBE_SYSTEM
 from runbook.model.step import Result
@@ -42,7 +43,8 @@ _NODES = (
     '{{range .items}}{{.metadata.name}}{{"\\t"}}{{range $key, $_ := .metadata.labels}}'
     '{{if eq $key "node-role.kubernetes.io/control-plane" "node-role.kubernetes.io/master"}}c{{end}}{{end}}{{"\\t"}}'
     '{{range .status.addresses}}{{if eq .type "InternalIP"}}{{.address}} {{end}}{{end}}{{"\\t"}}'
-    '{{range .status.conditions}}{{if and (ne .type "Ready") (eq .status "True")}}{{.type}} {{end}}{{end}}{{"\\t"}}'
+    '{{range .status.conditions}}{{if and (ne .type "Ready") (eq .status "True")}}{{.type}} {{end}}{{end}}'
+    '{{range $key, $_ := .metadata.annotations}}{{if eq $key "' + PLACEHOLDER + '"}}{{$key}}{{end}}{{end}}{{"\\t"}}'
     '{{range .status.conditions}}{{if eq .type "Ready"}}{{.status}}{{if ne .status "True"}}'
     '{{printf "\\t%s\\t%.200q" (or .lastTransitionTime "") (or .message .reason "")}}{{end}}{{end}}{{end}}'
     '{{"\\n"}}{{end}}'
@@ -197,6 +199,7 @@ def _nodes(text: str, facts: Facts) -> Iterator[NodeState]:
             why=reasons[why],
             pressures=tuple(one for one in conditions.split() if one in _PRESSURES),
             addresses=tuple(addresses[name]) if role else (),
+            placeholder=PLACEHOLDER in conditions.split(),
         )
 
 

@@ -29,6 +29,8 @@ class ApiState:
     reads_secrets: bool = False
     secret_error: str = ""
     """Why it cannot decrypt them."""
+    lacks_keys_flag: bool = False
+    """It cannot, and has no ``--encryption-provider-config`` at all."""
 
 
 @dataclass(frozen=True)

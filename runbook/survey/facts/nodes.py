@@ -29,6 +29,8 @@ class NodeState:
     lease: Pulse = Pulse.FRESH
     addresses: tuple[str, ...] = ()
     """They are only kept for a control plane."""
+    placeholder: bool = False
+    """A salvage has put it in the place of the lost one."""
 
     @property
     def is_down(self) -> bool:

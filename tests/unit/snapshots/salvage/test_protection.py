@@ -7,6 +7,7 @@ import json
 import pytest
 
 from runbook.base.errors import Refused
+from runbook.cluster.kubeadm_objects import PHASES
 from runbook.snapshots.objects.decoding import decode
 from runbook.snapshots.objects.encryption import PROVIDERS, EncryptionKey, decrypt
 from runbook.snapshots.salvage import editing
@@ -153,3 +154,39 @@ def test_the_endpoints_of_a_lost_service_stay(tmp_path):
     objects, notes = without(tmp_path, stored, "services/specs/n/db").salvage()
     assert b"control-plane.alpha.kubernetes.io/leader" in objects["services/endpoints/n/db"]
     assert notes["missing"]["names"] == ["namespaces/n", "services/n/db"]
+
+
+def terms(*rules):
+    """Each rule, such as ``zone In a b``, is a term of its own."""
+    parsed = ({"key": key, "operator": how, "values": values} for key, how, *values in map(str.split, rules))
+    return {"nodeSelectorTerms": [{"matchExpressions": [rule]} for rule in parsed]}
+
+
+def affine(*rules):
+    return {"affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": terms(*rules)}}}
+
+
+def test_a_placeholder_matches_its_pods_their_daemon_sets_and_their_volumes(tmp_path):
+    wishes = [["zone In a b"], ["zone NotIn a"], ["cores Gt 7"], ["spot DoesNotExist"], ["spot Exists", "gpu Exists"]]
+    stored = {f"pods/n/{at}": body("Pod", str(at), {"nodeName": "m1", **affine(*one)}) for at, one in enumerate(wishes)}
+    mounts = {"nodeName": "m1", "volumes": [{"persistentVolumeClaim": {"claimName": "data"}}]}
+    stored |= {
+        "minions/m1": b"lost",
+        "pods/kube-system/kube-apiserver-m1": body("Pod", "kube-apiserver-m1", {"nodeName": "m1"}),
+        "daemonsets/n/d": body("DaemonSet", "d", {"template": {"spec": affine("pool In x")}}),
+        "pods/n/p": body("Pod", "p", mounts, namespace="n", ownerReferences=[owner("d") | {"kind": "DaemonSet"}]),
+        CLAIM: body("PersistentVolumeClaim", "data", {"volumeName": "disk"}),
+        VOLUME: body("PersistentVolume", "disk", {"nodeAffinity": {"required": terms("rack In 3")}}),
+    }
+    objects, _ = without(tmp_path, stored, "minions/m1").salvage()
+    wanted = {"zone": "b", "cores": "8", "gpu": "", "pool": "x", "rack": "3"}
+    wanted |= {"kubernetes.io/hostname": "m1", "node-role.kubernetes.io/control-plane": ""}
+    assert json.loads(objects["minions/m1"])["metadata"]["labels"] == wanted
+
+
+def test_kubeadms_lost_objects_are_named_with_their_commands(tmp_path):
+    lost = ["clusterrolebindings/kubeadm:cluster-admins", "configmaps/kube-system/kubeadm-config"]
+    keys = [key[1:] for phase in PHASES if not phase.optional for key in phase.keys]
+    _, notes = without(tmp_path, {key: body("Any", key.rpartition("/")[2]) for key in keys}, *lost).salvage()
+    assert notes["kubeadm"]["names"] == lost
+    assert [task["command"].split()[0] for task in notes["kubeadm"]["tasks"]] == ["kubectl", "kubeadm"]

@@ -1,0 +1,78 @@
+"""The objects that only kubeadm writes, and the commands that create them again.
+
+Source: Kubernetes' cmd/kubeadm/app/phases. The keys lack the API server's prefix.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
+
+from runbook.cluster.identity import KUBEADM_CONFIG
+
+ADMINS = "kubeadm:cluster-admins"
+BIND_ADMINS = ("create", "clusterrolebinding", ADMINS, "--clusterrole=cluster-admin", f"--group={ADMINS}")
+UPLOAD_CONFIG = "kubeadm init phase upload-config kubeadm --config FILE"
+FILE = "FILE is your kubeadm configuration; if you have none, edit the output of `kubeadm config print init-defaults`"
+_BINDING = f"/clusterrolebindings/{ADMINS}"
+
+
+class Phase(NamedTuple):
+    """A cluster may have skipped an ``optional`` one."""
+
+    command: str
+    keys: tuple[str, ...]
+    optional: bool = False
+    remark: str = FILE
+
+
+def _role(name: str) -> tuple[str, str]:
+    return f"/roles/{name}", f"/rolebindings/{name}"
+
+
+def _add_on(name: str, *keys: str) -> Phase:
+    own = (f"/configmaps/kube-system/{name}", f"/serviceaccounts/kube-system/{name}")
+    return Phase(f"kubeadm init phase addon {name} --config FILE", (*own, *keys), optional=True)
+
+
+_FOR_NODES = ("get-nodes", "kubelet-bootstrap", "node-autoapprove-bootstrap", "node-autoapprove-certificate-rotation")
+PHASES = (
+    Phase(
+        " ".join(("kubectl", "--kubeconfig=/etc/kubernetes/super-admin.conf", *BIND_ADMINS)),
+        (_BINDING,),
+        remark="since kubeadm 1.29, admin.conf has no rights without it, so the verification fails",
+    ),
+    Phase(UPLOAD_CONFIG, (KUBEADM_CONFIG, *_role("kube-system/kubeadm:nodes-kubeadm-config"))),
+    Phase(
+        "kubeadm init phase upload-config kubelet --config FILE",
+        ("/configmaps/kube-system/kubelet-config", *_role("kube-system/kubeadm:kubelet-config")),
+    ),
+    Phase(
+        "kubeadm init phase bootstrap-token --config FILE",
+        (
+            *("/configmaps/kube-public/cluster-info", *_role("kube-public/kubeadm:bootstrap-signer-clusterinfo")),
+            *("/clusterroles/kubeadm:get-nodes", *(f"/clusterrolebindings/kubeadm:{name}" for name in _FOR_NODES)),
+        ),
+    ),
+    _add_on(
+        "kube-proxy",
+        *("/daemonsets/kube-system/kube-proxy", "/clusterrolebindings/kubeadm:node-proxier"),
+        *_role("kube-system/kube-proxy"),
+    ),
+    _add_on(
+        "coredns",
+        *("/deployments/kube-system/coredns", "/services/specs/kube-system/kube-dns"),
+        *("/clusterroles/system:coredns", "/clusterrolebindings/system:coredns"),
+    ),
+)
+
+
+def lacking(has: Callable[[str], bool], *, by_kubeadm: bool) -> Iterator[Phase]:
+    """Yield each phase with those of its keys that are missing. ``by_kubeadm``: something else shows who set it up."""
+    if not (by_kubeadm or any(has(key) for phase in PHASES for key in phase.keys if "kubeadm" in key)):
+        return
+    for phase in PHASES:
+        missing = tuple(key for key in phase.keys if not has(key))
+        if missing and not (phase.optional and missing == phase.keys):
+            remark = f"skip this if you have replaced that add-on; {FILE}" if phase.optional else phase.remark
+            yield phase._replace(keys=missing, remark=remark)
