@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import pwd
+import time
 from pathlib import Path
 
+DELETIONS, RECORDS_OF_DELETIONS, DELETIONS_DAYS = "deleted", "undeleted", 7
+"""The directories for the copies of `undelete`, and how long a copy stays."""
 _IN_HOME = ".local/state"
 COPIES = "copies"
 """The directory for what was fetched from hosts and stores."""
@@ -21,3 +25,16 @@ def state_path() -> Path:
 def usual_state_path(user: str) -> Path:
     """Return another user's directory, if no variable moves it. Raises KeyError for an unknown user."""
     return Path(pwd.getpwnam(user).pw_dir) / _IN_HOME / "runbook"
+
+
+def remove_expired_deletions() -> None:
+    """Remove the copies of deletions whose time is over, and the records of all that are gone."""
+    with contextlib.suppress(OSError, RuntimeError):  # an account may have no home
+        copies = state_path() / DELETIONS
+        for file in (file for pattern in ("*.sealed", "*.undone", ".*.part") for file in copies.glob(pattern)):
+            with contextlib.suppress(OSError):
+                if time.time() - file.stat().st_mtime > DELETIONS_DAYS * 86400:
+                    file.unlink()
+        for file in (state_path() / RECORDS_OF_DELETIONS).glob("*.json"):
+            if not (copies / f"{file.stem}.sealed").exists():
+                file.unlink()

@@ -13,14 +13,17 @@ from runbook.discovery.init import Request, ask_hosts, plan_from
 from runbook.model.plan import Node
 from runbook.model.recovery_url import with_fixed_times
 from runbook.model.repairs import Undelete
+from runbook.undelete.kept_copy import KeptCopy
 
 
 def text(asked: Request, entries: Sequence[Undelete]) -> str:
     """Ask the hosts, and return a plan with those that answer. Raises UsageError, Refused and HostLocked."""
     path, mark, query = asked.snapshot.partition("?")
     of_plan = "://" not in path and path.endswith((".yaml", ".yml"))
-    seen, found = ask_hosts(replace(asked, snapshot="") if of_plan else asked)
-    source = with_fixed_times(f"{Path(path).absolute().as_uri()}{mark}{query}") if of_plan else found.url
+    if copy := KeptCopy.named_by(asked.snapshot):
+        path, mark, query = str(copy.path), "", ""
+    seen, found = ask_hosts(replace(asked, snapshot="") if of_plan or copy else asked)
+    source = with_fixed_times(f"{Path(path).absolute().as_uri()}{mark}{query}") if of_plan or copy else found.url
     draft, answered = plan_from(asked, seen, found).draft, [one.place.host for one in seen if not one.silent]
 
     def read(nodes: list[Node]) -> list[Node]:

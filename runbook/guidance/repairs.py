@@ -8,10 +8,12 @@ from typing import Any
 from runbook.base.errors import NextStep
 from runbook.base.text import listed, stamp
 from runbook.checks.repair.outcome import Repaired
+from runbook.checks.undelete.afterwards import NOT_BACK
 from runbook.guidance import before_the_run, host_facts
 from runbook.guidance.approved_plan import known_plan
 from runbook.model import command_lines, repair_order
 from runbook.model.events import Event
+from runbook.model.finding import Finding
 from runbook.model.reason import LEARNER_DIFFERS
 from runbook.model.repairs import of_header
 from runbook.model.states import FINISHED, StepState
@@ -85,6 +87,8 @@ def statements(past: RunState) -> list[str]:
         if fenced := listed(repair_order.fenced(past.repairs)):
             kept.append(f"the fence on {fenced} outlasts a reboot and `finish`; `replace`, `add` or a restore lifts it")
         done = listed(str(repair) for repair in past.repairs)
+        if any(found.data.get(NOT_BACK) for found in _last_verification(past)):
+            return [f"the repair has ended, but not every object is as it was: {done}", *kept]
         return [f"the repair was verified at {stamp(past.done_at(past.step_that(Effect.VERIFIES)))}: {done}", *kept]
     if not changed(past):
         return [UNCHANGED]
@@ -159,13 +163,17 @@ def _leaves_a_fault(past: RunState) -> bool:
     joined = repair_order.newcomers(past.repairs)
     if any(r.leaves_stopped and r.target not in joined for r in past.repairs):
         return True
-    warned = False
+    return any(found.check == Repaired.id() and found.severity != "ok" for found in _last_verification(past))
+
+
+def _last_verification(past: RunState) -> list[Finding]:
+    found: list[Finding] = []
     for line in (line for line in past.lines if line.get("step") == past.step_that(Effect.VERIFIES)):
         if line["event"] == Event.STEP and line["to"] not in FINISHED:
-            warned = False
-        elif line["event"] == Event.FINDING and line["check"] == Repaired.id() and line["severity"] != "ok":
-            warned = True
-    return warned
+            found = []
+        elif line["event"] == Event.FINDING:
+            found.append(Finding.of_line(line))
+    return found
 
 
 def _triage(past: RunState, note: str) -> NextStep:

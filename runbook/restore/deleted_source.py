@@ -1,4 +1,4 @@
-"""Open the sources of an undelete, each once, and find the revision at which an object was still whole."""
+"""Open the sources of an undelete, each once, and take the deletions of an object from them."""
 
 from __future__ import annotations
 
@@ -9,10 +9,12 @@ from pathlib import Path
 from typing import IO, TextIO
 from urllib.parse import quote, unquote
 
-from runbook.base.errors import NotFound, Refused
+from runbook.base.errors import NotFound
+from runbook.cluster.host_config import ETCD_PREFIX
+from runbook.cluster.identity import KUBE_SYSTEM
 from runbook.hosts.connecting import enter_lab
 from runbook.model.object_name import parse_object
-from runbook.model.plan import Plan, Recovery, StoreLocation
+from runbook.model.plan import Plan, StoreLocation
 from runbook.model.recovery_url import BEFORE_DELETE, FRESHEST
 from runbook.model.repairs import Undelete
 from runbook.model.step import RunInputs, Target
@@ -21,31 +23,28 @@ from runbook.restore import recovered_copy
 from runbook.snapshots import scratch
 from runbook.snapshots.format.bolt import Database, NotBolt
 from runbook.snapshots.format.reader import beside
-from runbook.snapshots.objects.encryption import EncryptionKey, decrypt
-from runbook.snapshots.objects.index import Index, Wanted
+from runbook.snapshots.objects.cleaning import at
+from runbook.snapshots.objects.decoding import Json
+from runbook.snapshots.objects.encryption import EncryptionKey
+from runbook.snapshots.objects.index import Index, Wanted, label
 from runbook.snapshots.objects.lookup import resolved
-from runbook.snapshots.recovery import early_copy, moment
-from runbook.snapshots.recovery.account import RecoveryReport
+from runbook.snapshots.recovery import early_copy
 from runbook.snapshots.recovery.disks import host_disks
-from runbook.snapshots.recovery.keyspace import Keyspace
 from runbook.snapshots.recovery.rebuild import opened, readable
-from runbook.undelete import sight
+from runbook.undelete import parcel, selection, sight
+from runbook.undelete.deletion import Deletion, captured
+from runbook.undelete.history import History
 from runbook.undelete.parcel import Note
+from runbook.undelete.reading import Reader
 from runbook.view.progress import waiting
 
+OWN_HISTORY = "etcd's own history"
 _MEMBERS = f"member://{FRESHEST}"
 _MAKE_SURE = "make sure that this is the data that you want"
 _OF_THE_END = ("minority", "shortened", "skew", "uncertain")
 """Doubts about the newest writes and their times. The moment before a deletion that was found is not among them."""
-
-
-@dataclass(frozen=True)
-class Found:
-    """The keys that an entry means. ``named``: it names one object, and not a whole kind."""
-
-    index: Index
-    keys: list[bytes]
-    named: bool
+_MOST = 4
+"""So many deletions of one object are saved. A controller may have made it anew any number of times."""
 
 
 @dataclass
@@ -56,51 +55,87 @@ class Sources:
     keys: list[EncryptionKey]
     held: contextlib.ExitStack
     stream: TextIO
-    notes: list[Note] = field(default_factory=list)
-    _open: dict[str, Database] = field(default_factory=dict)
+    reader: Reader
+    _open: dict[str, History] = field(default_factory=dict)
+    _doubts: dict[History, list[Note]] = field(default_factory=dict)
+    _taken: dict[tuple[int, bytes], Deletion] = field(default_factory=dict)
 
-    def find(self, entry: Undelete) -> Found:
-        """Return an entry's objects. Raises Refused and UsageError."""
-        wanted, name = Wanted((parse_object(entry.target),)), entry.source or "etcd's own history"
+    def find(self, entry: Undelete) -> list[Deletion]:
+        """Return the deletions that have an entry's objects, the newest first. Raises Refused and UsageError."""
+        name, shown = parse_object(entry.target), entry.source or OWN_HISTORY
         try:
             with readable():
-                database, revision = (self._database(entry.source, entry), 0) if entry.source else self._before(entry)
-                (index,) = resolved([Index(name, database, wanted, self.keys, revision)])
+                history, revision = (self._history(entry.source, entry), 0) if entry.source else self._before(entry)
+                (index,) = resolved([Index(shown, history.database, Wanted((name,)), self.keys, revision)])
+                keys, index = index.named(*index.wanted.names), index.of(Wanted())
+                if entry.source:
+                    return [self._of_source(entry, index, keys, history)]
+                # Two API groups may have an object of that kind and name.
+                key = next((one for one in keys if history.goes_after(one, index.revision)), keys[0])
+                return self._of_history(index, key, history)
         except NotFound as error:
             if error.reference == "object-not-found":  # it may have spelt out the short name of a kind
                 error.wanted = entry.target
             raise
-        self.notes.append(Note("source", f"{entry.target} as of revision {index.revision}, from {name}"))
-        (meant,) = index.wanted.names
-        return Found(index, index.named(meant), meant.single)
 
-    def _before(self, entry: Undelete) -> tuple[Database, int]:
-        """Several entries share one copy of the members' data. Only a search for one also tries what runs have kept."""
-        until = f"{BEFORE_DELETE}{entry.target}"
-        if self.plan.repair[1:]:
-            early = self._early
-            database = self._database(_MEMBERS, entry)
-            if revision := self._revision(database, until):
-                return database, revision
-            if early and early.compacted() < database.compacted() and (revision := self._revision(early, until)):
+    def _of_source(self, entry: Undelete, index: Index, keys: list[bytes], history: History) -> Deletion:
+        found = captured(index, keys, self.reader.object)
+        found.about.source, found.about.target = entry.source, entry.target
+        found.about.notes = self._notes(history)
+        theirs = selection.readable(self.reader.object, index, f"{ETCD_PREFIX}{KUBE_SYSTEM}".encode())["metadata"]
+        ours = at(self.reader.current(f"/api/v1{KUBE_SYSTEM}"), ("metadata", "uid"))
+        do = "decline, unless you mean to create that cluster's objects and Secrets here"
+        if not (ours and theirs.get("uid")):
+            saw = f"it is unknown whether {entry.source} is of this cluster: the UIDs of kube-system cannot be compared"
+            found.about.notes.append(vars(Note("unknown-cluster", saw, _MAKE_SURE)))
+        elif ours != theirs["uid"]:
+            saw = f"{entry.source} is of another cluster: its kube-system has the UID {theirs['uid']}, and not {ours}"
+            found.about.notes.append(vars(Note(parcel.OTHER_CLUSTER, saw, do)))
+        return found
+
+    def _of_history(self, index: Index, key: bytes, history: History) -> list[Deletion]:
+        found: list[Deletion] = []
+        while key in index.live:
+            before, root = selection.origin(index, key, self.reader.object, history)
+            whole = self._whole(before, root, history)
+            found.append(whole if key in whole.objects else self._whole(index, key, history))
+            if not (revision := history.earlier(key, before.revision)):
+                break
+            if len(found) == _MOST:
+                saw = f"etcd has still earlier deletions of {label(key)}, which are not saved"
+                do = f"for the next one, add --snapshot '{_MEMBERS}?until={revision}'"
+                found[0].about.notes.append(vars(Note("more-deletions", saw, do)))
+                break
+            index = index.at(revision)
+        return found
+
+    def _whole(self, index: Index, root: bytes, history: History) -> Deletion:
+        if (index.revision, root) not in self._taken:
+            self._taken[index.revision, root] = captured(index, [root], self.reader.object, history)
+            self._taken[index.revision, root].about.notes = self._notes(history)
+        return self._taken[index.revision, root]
+
+    def _notes(self, history: History) -> list[Json]:
+        of_moment = (Note(one["id"], one["saw"], _MAKE_SURE) for one in history.account.notes if one["do"])
+        return [vars(note) for note in (*self._doubts.get(history, ()), *of_moment)]
+
+    def _before(self, entry: Undelete) -> tuple[History, int]:
+        """All entries share one copy of the members' data. The last resort also tries what runs have kept."""
+        early = self._early
+        history = self._history(_MEMBERS, entry)
+        if revision := history.before(entry.target):
+            return history, revision
+        if early and early.compacted() < history.database.compacted():
+            history = History(early, self.keys)
+            if revision := history.before(entry.target):
                 saw = f"etcd has just compacted, so {entry.target} is from one member alone, and was not compared"
-                self.notes.append(Note("early-copy", saw, _MAKE_SURE))
-                return early, revision
-        return self._database(f"{_MEMBERS}?until={quote(until, safe=':/')}", entry), 0
-
-    def _revision(self, database: Database, until: str) -> int:
-        """Return 0 if the database lacks that moment."""
-        window, account = moment.Window(max(1, database.compacted()), database.revision(), ()), RecoveryReport()
-        how = Recovery(until=until, decrypt=partial(decrypt, keys=self.keys))
-        with contextlib.suppress(Refused), scratch.room(0) as spool:
-            revision, _ = moment.find(Keyspace(database, spool), window, how, account)
-            self.notes += (Note(note["id"], note["saw"], _MAKE_SURE) for note in account.notes if note["do"])
-            return revision
-        return 0
+                self._doubts[history] = [Note("early-copy", saw, _MAKE_SURE)]
+                return history, revision
+        return self._history(f"{_MEMBERS}?until={quote(BEFORE_DELETE + entry.target, safe=':/')}", entry), 0
 
     @cached_property
     def _early(self) -> Database | None:
-        """One serving member's database, if it is large. A search for a single entry takes its own."""
+        """One serving member's database, if it is large."""
         via = sight.host_of(self.plan, RunInputs()).node
         member = Target(self.plan, RunInputs(), via if via.is_member else self.plan.members[0])
 
@@ -115,7 +150,7 @@ class Sources:
             return opened(file) if beside(partial(copied, file)).result() else None
         return None
 
-    def _database(self, source: str, entry: Undelete) -> Database:
+    def _history(self, source: str, entry: Undelete) -> History:
         if source not in self._open:
             url, hosts, (path, mark, query) = source, self.plan, source.partition("?")
             if path.endswith((".yaml", ".yml")):
@@ -126,7 +161,7 @@ class Sources:
             store = StoreLocation("", entry.store_endpoint, entry.store_region)
             copy = self.held.enter_context(recovered_copy.built(url, hosts, store, None, self.stream, self.keys))
             doubts = {saw: about for saw, about in copy.warnings.items() if entry.source or about not in _OF_THE_END}
-            self.notes += (Note(about, saw, _MAKE_SURE) for saw, about in doubts.items())
             self.keys += copy.bundled_keys()
-            self._open[source] = opened(self.held.enter_context(copy.path.open("rb")))
+            self._open[source] = History(opened(self.held.enter_context(copy.path.open("rb"))), self.keys)
+            self._doubts[self._open[source]] = [Note(about, saw, _MAKE_SURE) for saw, about in doubts.items()]
         return self._open[source]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
@@ -11,6 +12,7 @@ from runbook.model.command_lines import again
 from runbook.model.events import Event
 from runbook.model.plan import Plan
 from runbook.procedures.replay import replay
+from runbook.restore import deleted_copies
 from runbook.restore.session import EngineSession, carry_out
 from runbook.runs import directory as runs
 from runbook.runs.run_state import RunState
@@ -43,6 +45,7 @@ def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress
             without = {"hosts": list(past.absent)} if past.absent else {}
             journal.append(Event.ACCEPTED, {"text": "finish --accept", **without})
         engine.lock.not_anothers()  # another run may be restoring here: keep its rollback possible
+        deleted_copies.count(plan, bound, past, engine.hosts)
         engine.sweep(accept=accept)
 
     with run.locked() as journal:
@@ -50,7 +53,10 @@ def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress
         if journal.lines[-1:] != asked:
             raise preconditions.moved_on(past, run.id)
         plan, bound = bound_plan(run, past, typed_)
-        return carry_out(EngineSession("finish", run, journal, plan, bound, progress), work), ""
+        past = carry_out(EngineSession("finish", run, journal, plan, bound, progress), work)
+    for said in deleted_copies.release(plan, past):
+        print(said, file=sys.stderr)
+    return past, ""
 
 
 def _question(plan: Plan, past: RunState) -> str:

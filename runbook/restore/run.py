@@ -15,11 +15,11 @@ from runbook.model.plan import Plan, RestorePlan
 from runbook.model.plan_digest import plan_digest
 from runbook.model.repairs import as_journalled
 from runbook.model.transport import Claim
-from runbook.restore import builds, kept_moment
+from runbook.restore import builds, deleted_copies, kept_moment
 from runbook.restore import snapshot_supply as supply
 from runbook.restore.agreed_loss import AgreedLoss
 from runbook.restore.binding import full_binding
-from runbook.restore.deleted_objects import discard, has_copy, secured
+from runbook.restore.deleted_objects import secured
 from runbook.restore.final_count import list_salvage
 from runbook.restore.prefetch import is_late
 from runbook.restore.preflight import checked, require_files, way_out
@@ -89,7 +89,6 @@ def _repair(
 
     Those of an undelete always run first, because its objects may exist.
     """
-    had_copy = has_copy(repair.plan)
     plan, digest = secured(repair.plan, f"runbook run {repair.typed}", sys.stderr), repair.digest
     repair = replace(repair, bound=without_silent(plan, repair.bound))
     if consent or plan.deleted_objects:
@@ -97,7 +96,9 @@ def _repair(
         if refusal := verdict.refusal():
             raise refusal
         if any(found.has(NO_WORK) for found in verdict.findings):
-            return Needless(f"{repair_view.needless(verdict.findings)} {discard(plan, is_earlier=had_copy)}")
+            return Needless(
+                "\n".join([repair_view.needless(verdict.findings), *deleted_copies.unneeded(verdict.findings)])
+            )
         if consent:
             consent(repair_view.question(plan, repair.bound, repair.procedure, verdict.findings))
     return _begin(repair, plan, listener(), (lambda _: ()) if consent else None, digest)

@@ -29,7 +29,7 @@ from runbook.model.step import RunInputs
 from runbook.model.transport import Claim
 from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay
-from runbook.restore import builds, deleted_objects, growing, kept_moment
+from runbook.restore import builds, deleted_copies, growing, kept_moment
 from runbook.restore import snapshot_supply as supply
 from runbook.restore.final_count import final_count
 from runbook.restore.prefetch import learned
@@ -105,7 +105,8 @@ def carry_out(on: EngineSession, work: Callable[[Engine, Journal], None]) -> Run
             journal.listener = lambda _: None
             debug_log.close_log()
         past = replay(journal.lines)
-        deleted_objects.settle(on.plan, past)
+        if on.command != "finish":
+            deleted_copies.settle(on.plan, past)
         kept_moment.settle(past)
         growing.write_plan(run, past, on.plan)
         progress.stop(failure, past)

@@ -1,14 +1,42 @@
-# Patches or deletes objects. A line of the list is `patch`, a merge patch and its objects; or `delete`, a path and the
-# options. Arguments: the list, and kubectl with its flags.
+# Patches or deletes objects. A line of the list is `delete`, a path and the options; or a verb, a merge patch and its
+# objects. For `manage`, UIDs and their field managers take the place of the patch.
+# Arguments: the list, and kubectl with its flags.
 
 list=$1
 shift
 tab=$(printf '\t')
 rm -f "$list.failed" "$list.refusals" "$list.unread"
+seconds() { cut -d . -f 1 /proc/uptime; }
+merge() { printf '%s\n' "$input" | "$@" -f - --type=merge --field-manager=runbook --patch "$argument"; }
+# One `kubectl patch` gives all its objects the same. So these are read, and written back if nobody has changed them.
+# `kubectl replace` would overwrite the last applied configuration.
+manage() {
+  {
+    printf '%s\n' "$argument"
+    printf '%s\n' "$input" |
+      "$@" get -f - -o 'jsonpath={range .items[*]}{.metadata.uid}{"\t"}{.metadata.managedFields}{"\t"}{@}{"\n"}{end}'
+  } | awk -F '\t' '
+    NR == 1 { count = split($0, words, "\037"); for (at = 1; at < count; at += 2) old[words[at]] = words[at + 1]; next }
+    ($1 in old) && $2 != "" && (at = index($3, $2)) && !index($2, "/last-applied-configuration") {
+      print substr($3, 1, at - 1) old[$1] substr($3, at + length($2))
+    }' | "$@" replace --validate=false --field-manager=runbook -f -
+}
+# The pod of a webhook may just be starting.
+insist() {
+  until "$@"; do
+    [ "$(seconds)" -lt "${limit:=$(($(seconds) + 60))}" ] || return 1
+    sleep 2
+  done
+}
+limit=
 for lane in 0 1 2 3; do
   { awk -v lane="$lane" 'NR % 4 == lane' "$list" || : >"$list.unread"; } | while IFS=$tab read -r verb argument input; do
     case $verb in
-      patch) printf '%s\n' "$input" | "$@" patch -f - --type=merge --field-manager=runbook --patch "$argument" ;;
+      patch) merge "$@" patch ;;
+      insist) insist merge "$@" patch ;;
+      manage) insist manage "$@" ;;
+      # A controller that has read the object before the first patch writes its own status over it.
+      status) merge "$@" patch --subresource=status && sleep 1 && merge "$@" patch --subresource=status ;;
       delete) printf '%s\n' "$input" | "$@" delete --raw "$argument" -f - ;;
     esac >/dev/null 2>>"$list.refusals" || : >"$list.failed"
   done &

@@ -1,6 +1,7 @@
 # Creates objects wave by wave, and never overwrites one. Each new UID is appended to the file `created`.
 # Arguments: the run's directory, the list of work, the seconds for which a failure is tried again, and kubectl.
 # A line of the list has a wave, an object's word and its form. A wave that ends with ? may leave objects behind.
+# The waves `ready` and `bound` create nothing: they have pods or claims to wait for, each with further seconds.
 
 cd "$1" || exit
 list=$2 patience=$3
@@ -73,7 +74,20 @@ attempt() {
   { missing && { [ ! -s open ] || without status; }; } >left || exit
   [ ! -s left ]
 }
+# A wait that fails stops nothing, and the verification names the claim or the workload.
+await() {
+  state=condition=Ready
+  [ "$wave" = ready ] || state='jsonpath={.status.phase}=Bound'
+  awk -F '\t' -v wave="$wave" '$1 == wave { print $2 "\texact" }' "$list" >open || exit
+  tag=body lane=0 lanes=1
+  requests | timeout "$((patience * 5))" "$@" wait --for="$state" --timeout="$((patience * 5))s" -f - >/dev/null 2>&1 || :
+  sleep "$(awk -F '\t' '$1 == "ready" && $3 > most { most = $3 } END { print most + 0 }' "$list")"
+}
 cut -f 1 "$list" | uniq | while read -r wave; do
+  if [ "$wave" = ready ] || [ "$wave" = bound ]; then
+    await "$@" </dev/null
+    continue
+  fi
   limit=
   until attempt "$@" </dev/null; do
     case $wave in

@@ -14,13 +14,27 @@ from runbook.snapshots.objects.decoding import Json
 
 NAMESPACE, DEFINITION = "Namespace", "CustomResourceDefinition.apiextensions.k8s.io"
 VOLUME, CLAIM, SERVICE, ACCOUNT = "PersistentVolume", "PersistentVolumeClaim", "Service", "ServiceAccount"
+POD, JOB, CRON_JOB, STATEFUL_SET = "Pod", "Job.batch", "CronJob.batch", "StatefulSet.apps"
+API_SERVICE = "APIService.apiregistration.k8s.io"
 AVAILABLE = {
     "Deployment.apps": "availableReplicas",
-    "StatefulSet.apps": "readyReplicas",
+    STATEFUL_SET: "readyReplicas",
     "DaemonSet.apps": "numberAvailable",
+    "ReplicaSet.apps": "availableReplicas",
+    "ReplicationController": "availableReplicas",
+    JOB: "ready",
 }
 """The workloads, with the field of their status that counts the pods that work."""
 LEASE = "Lease.coordination.k8s.io"
+_ALL_AND_UPDATED = {
+    "Deployment.apps": ("replicas", "updatedReplicas"),
+    STATEFUL_SET: ("replicas", "updatedReplicas"),
+    "DaemonSet.apps": ("currentNumberScheduled", "updatedNumberScheduled"),
+}
+_OF_CONTROLLERS = (
+    *(f"{name}.kubernetes.io/" for name in ("deployment", "pv", "volume", "volume.beta", "endpoints", "batch")),
+    *("deprecated.daemonset.", LAST_APPLIED[-1]),
+)
 
 
 class Id(NamedTuple):
@@ -69,11 +83,48 @@ class Item:
     """For a CustomResourceDefinition: the kind."""
     additions: Json = field(default_factory=dict)
     """For a default ServiceAccount: what the controller's own lacks."""
+    annotations: str = ""
+    """The digest of those that Kubernetes does not write."""
+    managers: str = ""
+    """The name under which the parcel has its field managers."""
+    part: bool = False
+    """It is created only together with its controller, which adopts it."""
+    left_out: str = ""
+    """Why the run does not create it, although it should exist in the end."""
+    outdated: int = 0
+    """For a workload: how many of its pods had a former template."""
+    current_revision: str = ""
+    """For a StatefulSet in a rollout: the revision of the pods below its partition."""
+    over_limit: bool = False
+    """For a claim: it must be bound before a LimitRange comes back."""
+    ready_for: int = 0
+    """For a DaemonSet's pod: the seconds for which it must be ready before the DaemonSet may see it."""
 
     @property
     def word(self) -> str:
         """The name by which the scripts know it."""
         return "/".join((self.api_version, self.id.kind.partition(".")[0], self.id.namespace, self.id.name))
+
+
+def controller_of(owners: Iterable[Json] | None) -> Json:
+    """Return the reference to the controller among an object's owners; {} if it has none."""
+    return next((one for one in owners or () if one.get("controller")), {})
+
+
+def available(kind: str, body: Json) -> int:
+    """Return how many pods of a workload work. A Pod counts itself."""
+    if kind == POD:
+        conditions = at(body, ("status", "conditions")) or ()
+        return len([one for one in conditions if (one.get("type"), one.get("status")) == ("Ready", "True")])
+    return int(at(body, ("status", AVAILABLE[kind])) or 0) if kind in AVAILABLE else 0
+
+
+def outdated(kind: str, body: Json) -> int:
+    """Return how many pods of a workload have a former template."""
+    if kind not in _ALL_AND_UPDATED:
+        return 0
+    every, updated = (int(at(body, ("status", name)) or 0) for name in _ALL_AND_UPDATED[kind])
+    return max(0, every - updated)
 
 
 def addresses(service: Json) -> list[str]:
@@ -97,7 +148,19 @@ def digests(body: Json) -> dict[str, str]:
     """Return a digest of each part of an object. Controllers write annotations, so only kubectl's counts."""
     parts = {name: value for name, value in body.items() if name not in ("apiVersion", "kind", "metadata")}
     parts = _without_empty({**parts, "labels": at(body, ("metadata", "labels")), "last-applied": last_applied(body)})
-    return {name: hashlib.sha256(json.dumps(v, sort_keys=True).encode()).hexdigest()[:12] for name, v in parts.items()}
+    return {name: digest(value) for name, value in parts.items()}
+
+
+def annotations_digest(body: Json) -> str:
+    """Return a digest of the annotations that Kubernetes does not write; "" if there are none."""
+    every = body["metadata"].get("annotations") or {}
+    own = {name: value for name, value in every.items() if not name.startswith(_OF_CONTROLLERS)}
+    return digest(own) if own else ""
+
+
+def digest(value: object) -> str:
+    """Return a short hash of JSON."""
+    return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()[:12]
 
 
 def _without_empty(value: Any) -> Any:

@@ -1,15 +1,19 @@
-"""The copy of the deleted objects on this machine, which outlasts a compaction, a declined question and a crash.
+"""The copy of a deletion on this machine, which outlasts a compaction, a declined question, a crash and a rollback.
 
-It has Secrets, so it is encrypted with a key that only root on a control plane can work out.
+It has Secrets, so it is encrypted with a key that only root on a control plane can work out. What has become of its
+objects is in a plain record, which has only their names.
 """
 
 from __future__ import annotations
 
 import contextlib
 import hashlib
-import time
-from dataclasses import dataclass
+import json
+from collections.abc import Iterator
+from dataclasses import asdict, dataclass, field, fields
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from urllib.parse import unquote
 
 from nacl.exceptions import CryptoError
 from nacl.secret import SecretBox
@@ -17,57 +21,139 @@ from nacl.secret import SecretBox
 from runbook.base import formats
 from runbook.base.errors import Refused
 from runbook.base.files import replace_file
+from runbook.base.state_directory import DELETIONS, DELETIONS_DAYS, RECORDS_OF_DELETIONS, state_path
 from runbook.model.plan import Plan
 from runbook.runs.directory import state_dir
-from runbook.undelete import parcel
+from runbook.snapshots.objects.decoding import Json
+from runbook.undelete import old_copy, parcel
+from runbook.undelete.deletion import Deletion
 from runbook.undelete.sight import entries
 
-DAYS = 7
+SUFFIX = ".sealed"
+
+
+@dataclass
+class Record:
+    """What has become of a copy's objects. Times are this machine's, in seconds since 1970; 0 for never."""
+
+    plan: str = ""
+    """The file of a plan whose host has the key."""
+    chosen: float = 0
+    """When a command last meant to bring objects back from it."""
+    undone: float = 0
+    """When that was rolled back."""
+    settled: list[str] = field(default_factory=list)
+    """Nobody waits for these any more, so a later deletion of one is another accident."""
+    owed: list[str] | None = None
+    """These are not known to be back. None: they were never counted."""
+    shadowed: list[str] = field(default_factory=list)
+    """For these, the plan has taken another deletion's object of the same name."""
+    runs: list[str] = field(default_factory=list)
+    """The runs whose rollback would need it again."""
 
 
 @dataclass(frozen=True)
 class KeptCopy:
-    """The copy for one plan's entries. The file need not exist."""
+    """The file need not exist."""
 
     path: Path
 
     @classmethod
+    def every(cls) -> list[KeptCopy]:
+        """Return the copies of all clusters."""
+        return [cls(path) for path in sorted((state_path() / DELETIONS).glob(f"*{SUFFIX}"))]
+
+    @classmethod
+    def called(cls, name: str) -> KeptCopy:
+        """Return the copy with this name in the state directory."""
+        return cls(state_path() / DELETIONS / f"{Path(name).name.removesuffix(SUFFIX)}{SUFFIX}")
+
+    @classmethod
+    def named_by(cls, source: str) -> KeptCopy | None:
+        """Return the copy that a source is, if it is one."""
+        path = unquote(source.removeprefix("file://")) if source.startswith("file://") else source
+        return cls(Path(path).expanduser().absolute()) if path.endswith(SUFFIX) and "://" not in path else None
+
+    @classmethod
     def of(cls, plan: Plan) -> KeptCopy:
-        """Return the place of a plan's copy, after removing all that are too old."""
-        directory, own = state_dir() / "deleted", entries(plan)
-        for file in directory.glob("*"):
-            with contextlib.suppress(OSError):
-                if time.time() - file.stat().st_mtime > DAYS * 86400:
-                    file.unlink()
-        node = plan.node(own[0].via)
-        what = repr((node.name, node.peer_urls, sorted((one.target, one.source) for one in own)))
-        return cls(directory / f"{plan.name}-{hashlib.sha256(what.encode()).hexdigest()[:12]}.sealed")
+        """Return where 0.4.0 has kept the objects of this plan."""
+        node = plan.node(entries(plan)[0].via)
+        what = repr((node.name, node.peer_urls, sorted((one.target, one.source) for one in entries(plan))))
+        return cls.called(f"{plan.name}-{hashlib.sha256(what.encode()).hexdigest()[:12]}")
 
     @property
-    def undone(self) -> Path:
-        """The mark of a rollback. The newest deletion is then the rollback's own, which may lack objects."""
-        return self.path.with_suffix(".undone")
+    def saved(self) -> datetime:
+        """When it was written. Raises OSError."""
+        return datetime.fromtimestamp(self.path.stat().st_mtime, UTC)
 
-    def write(self, packed: bytes, secret: bytes) -> None:
-        """Keep a parcel. Raises OSError."""
+    @property
+    def expires(self) -> datetime:
+        """When it is removed. Raises OSError."""
+        return self.saved + timedelta(days=DELETIONS_DAYS)
+
+    def write(self, plain: bytes, secret: bytes) -> None:
+        """Encrypt and store. Raises OSError."""
+        state_dir()
         self.path.parent.mkdir(mode=0o700, exist_ok=True)
-        self.undone.unlink(missing_ok=True)
-        replace_file(self.path, _box(secret).encrypt(packed), 0o600)
+        replace_file(self.path, _box(secret).encrypt(plain), 0o600)
 
     def read(self, secret: bytes) -> bytes:
-        """Return the parcel; b"" if this cluster has none. Raises Refused if a later release has written it."""
+        """Return what was stored; b"" if it is gone, damaged, or of another cluster."""
         try:
-            packed = _box(secret).decrypt(self.path.read_bytes())
+            return _box(secret).decrypt(self.path.read_bytes())
         except (OSError, CryptoError):
             return b""
-        if later := formats.DELETED_OBJECTS.later(parcel.version(packed)):
+
+    def opened(self, secret: bytes) -> Deletion | None:
+        """Return the deletion, if this secret opens it. Raises Refused if a later release has written it."""
+        if not (plain := self.read(secret)):
+            return None
+        if plain.startswith(b"{"):
+            return Deletion.loaded(plain, str(self.path))
+        if later := formats.DELETED_OBJECTS.later(parcel.version(plain)):
             raise Refused(f"{self.path} is {later}", reference="later-release")
-        return packed
+        return old_copy.as_deletion(plain)
+
+    def required(self, secret: bytes) -> Deletion:
+        """Return the deletion in a copy that somebody has named. Raises Refused."""
+        if found := self.opened(secret):
+            return found
+        why = "the host's key does not open it" if self.path.is_file() else "there is no such file"
+        raise Refused(f"{self.path}: {why}", reference="undelete-copy")
+
+    def record(self) -> Record:
+        """Return its record. 0.4.0 wrote none, kept only what was chosen, and marked a rollback with a file."""
+        if stored := self._stored():
+            return Record(**{one.name: stored[one.name] for one in fields(Record) if one.name in stored})
+        record = Record()
+        with contextlib.suppress(OSError):
+            record.chosen = self.saved.timestamp()
+            record.undone = self.path.with_suffix(".undone").stat().st_mtime
+        return record
+
+    @contextlib.contextmanager
+    def recording(self) -> Iterator[Record]:
+        """Yield the record, and store it afterwards. If that fails, the copy only stays longer."""
+        yield (record := self.record())
+        stored = {formats.KEY: str(formats.DELETION), **self._stored(), **asdict(record)}
+        with contextlib.suppress(OSError):
+            if self.path.exists():
+                self._record_path.parent.mkdir(mode=0o700, exist_ok=True)
+                replace_file(self._record_path, json.dumps(stored).encode())
 
     def remove(self) -> None:
         """Remove the copy. Raises OSError."""
-        self.path.unlink(missing_ok=True)
-        self.undone.unlink(missing_ok=True)
+        for path in (self.path, self.path.with_suffix(".undone"), self._record_path):
+            path.unlink(missing_ok=True)
+
+    @property
+    def _record_path(self) -> Path:
+        return state_path() / RECORDS_OF_DELETIONS / f"{self.path.stem}.json"
+
+    def _stored(self) -> Json:
+        with contextlib.suppress(OSError, ValueError, TypeError):
+            return dict(json.loads(self._record_path.read_bytes())) if self.path.exists() else {}
+        return {}
 
 
 def _box(secret: bytes) -> SecretBox:

@@ -5,11 +5,11 @@
 dir=$1 purpose=$2 scopes=$3
 shift 3
 tab=$(printf '\t')
-# Prints the index's items or scopes for this purpose.
+# Prints the index's items, field managers or scopes for this purpose.
 indexed() {
   gzip -dc "$dir/objects.gz" 2>/dev/null | awk -F '\t' -v tag="$1" -v purpose=",$purpose," '
     $0 == "end" { whole = 1; exit }
-    $1 == tag && index("," $2 ",", purpose) { print (tag == "item" ? $1 FS $3 : $3 FS $4 FS $5) }
+    $1 == tag && index("," $2 ",", purpose) { print (tag == "item" ? $1 FS $3 : tag == "fields" ? $1 FS $3 FS $4 : $3 FS $4 FS $5) }
     END { if (!whole) exit 9 }' && return
   [ "$?" != 9 ] || echo "$dir/objects.gz is missing or damaged" >&2
   return 1
@@ -18,6 +18,7 @@ if [ -n "$dir" ]; then
   [ -n "$scopes" ] || scopes=$(indexed scope) || exit
   [ -n "$scopes" ] || exit 0
   gzip -t "$dir/objects.gz" && indexed item || exit
+  indexed fields || exit
   [ ! -f "$dir/created" ] || sed "s/^/created$tab/" "$dir/created" || exit
 fi
 # An aggregated API that is down makes kubectl fail, after it has printed all other kinds. Its error names the groups.
@@ -58,7 +59,8 @@ printf '%s\n' "$scopes" | while IFS=$tab read -r depth kinds namespace; do
   where=--all-namespaces fields=$meta optional=
   [ "$depth" != optional ] || depth=meta optional=yes
   [ -z "$namespace" ] || where=--namespace=$namespace
-  [ "$depth" = meta ] || fields='{@}'
+  [ "$depth" != whole ] || fields='{@}'
+  [ "$depth" != managers ] || fields=$meta'{"\t"}{.metadata.managedFields}'
   "$@" get "$resources" "$where" -o "jsonpath={range .items[*]}$depth{\"\\t\"}$fields{\"\\n\"}{end}" </dev/null || {
     code=$?
     [ -n "$optional" ] && [ "$code" = 1 ] || exit "$code"

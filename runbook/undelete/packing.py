@@ -1,41 +1,58 @@
-"""Turn the deleted objects of a source into a parcel, by the rules of ``snapshot extract``."""
+"""Choose from saved deletions what a run creates, and turn that into a parcel."""
 
 from __future__ import annotations
 
-import contextlib
 import copy
 from collections import defaultdict
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 
 from runbook.base.errors import Refused
-from runbook.snapshots.format.object_names import RESTLESS, kind_of, namespace_of
+from runbook.snapshots.format.object_names import RESTLESS, kind_of, namespace_of, parts_of
 from runbook.snapshots.objects import cleaning, controlled
 from runbook.snapshots.objects.cleaning import at
 from runbook.snapshots.objects.decoding import Json
+from runbook.snapshots.objects.encryption import EncryptionKey
 from runbook.snapshots.objects.index import Index, label
 from runbook.snapshots.objects.order import Wave, wave_of
-from runbook.undelete import selection
+from runbook.undelete import managers, roles, rollouts, selection
+from runbook.undelete.deletion import About, Deletion
 from runbook.undelete.item import (
     ACCOUNT,
-    AVAILABLE,
     CLAIM,
     DEFINITION,
+    POD,
     SERVICE,
+    STATEFUL_SET,
     VOLUME,
+    Id,
     Item,
     addresses,
+    annotations_digest,
+    available,
+    controller_of,
     digests,
     id_of,
     last_applied,
+    outdated,
     some,
 )
 from runbook.undelete.parcel import Form, Note, Packer
 
+_LABELS = ("metadata", "labels")
 _IPS = (("spec", "clusterIP"), ("spec", "clusterIPs"))
-_COME_AND_GO = ("pods", "replicasets", "jobs", "endpoints", "endpointslices", "controllerrevisions")
+UNREADABLE = "unreadable"
+_MADE_ANEW = (controlled.CONTROLLED, roles.OPERATED, roles.EPHEMERAL)
+_BRIEF = (controlled.TRANSIENT, "copied-annotation")
 _NOTES = {
     **{reason: (f"left out ({why})", "") for reason, why in controlled.REASONS.items()},
-    "unreadable": ("left out, because they cannot be read", "create them by hand; an operator may make new ones"),
+    roles.OPERATED: ("left to their operators, which may run their work again", "let the operators run afterwards"),
+    roles.EPHEMERAL: ("left out (their pods get new, empty volumes)", ""),
+    "copied-annotation": ("these lose their copy of another object's last applied configuration", ""),
+    "spared": (
+        "these have outlived an owner, and the run does not point them to it again",
+        "set their ownerReferences, unless a controller adopts them",
+    ),
+    UNREADABLE: ("left out, because they cannot be read", "create them by hand; an operator may make new ones"),
     "unsearched": (
         "these cannot be read, so they are left out even if they went with their owner",
         "check that they exist",
@@ -55,47 +72,73 @@ _NOTES = {
 class Packing:
     """Collects the objects of all entries. ``partial``: one that cannot be read is left out, and not refused."""
 
-    def __init__(self, read: selection.Read, *, partial: bool) -> None:
-        self.packer, self._read, self._partial = Packer(), read, partial
-        self._keys: set[bytes] = set()
-        self._noted: dict[str, set[bytes]] = defaultdict(set)
-        self._context: dict[bytes, Json] = {}
+    def __init__(self, read: selection.Read, keys: Sequence[EncryptionKey] = (), *, partial: bool) -> None:
+        self.packer, self._read, self._encryption_keys, self._partial = Packer(), read, keys, partial
+        self._packed: dict[bytes, Item] = {}
+        self._noted: dict[str, set[str]] = defaultdict(set)
 
-    def add(self, index: Index, roots: Collection[bytes], *, named: bool) -> None:
-        """Add these keys, and what belongs to them. ``named``: each was asked for by its name. Raises Refused."""
-        chosen = selection.with_dependents(index, roots, self._read, self._noted["unsearched"])
-        within = selection.content(roots)
-        earlier = (key for key, _ in index.live.deletions() if within(key) and not key.startswith(RESTLESS))
-        self._noted["earlier"].update(key for key in earlier if kind_of(key) not in _COME_AND_GO)
-        for key in sorted(chosen - self._keys, key=lambda key: (wave_of(kind_of(key)), key)):
+    def add(self, deletion: Deletion, roots: Collection[bytes], *, named: bool) -> list[Item]:
+        """Add these keys and what belongs to them, and return those items. Raises Refused.
+
+        ``named``: each was asked for by its name.
+        """
+        index = deletion.index(self._encryption_keys)
+        chosen = self._chosen(deletion, index, roots)
+        of_pods = (key for key in chosen if kind_of(key) in rollouts.KINDS)
+        pods = rollouts.Rollouts((key, selection.readable(self._read, index, key)) for key in of_pods)
+        items = []
+        for key in chosen:
             asked = named and key in roots
-            if key.startswith(RESTLESS) and not asked:
-                self._noted[controlled.TRANSIENT].add(key)
-            elif body := self._body(index, key):
-                if reason := self._why_left_out(index, key, body, asked=asked):
-                    self._noted[reason].add(key)
-                else:
-                    self._pack(index, key, body)
+            if (earlier := self._packed.get(key)) and not (asked and earlier.left_out):
+                earlier.part &= not asked
+                items += [earlier] if earlier.uid == deletion.objects[key].uid else []
+            elif key.startswith(RESTLESS) and not asked:
+                self._noted[controlled.TRANSIENT].add(label(key))
+            elif not (body := self._body(index, key)):
+                items.append(self._expect(key, Item(Id(*parts_of(key)), "v1", Wave.DATA), UNREADABLE))
+            elif (role := self._role(index, key, body, pods, asked=asked)) in (roles.CREATED, roles.PART):
+                items.append(self._pack(deletion.about, key, body, pods, part=role == roles.PART))
+            else:
+                self._noted[role].add(label(key))
+                if role in _MADE_ANEW and not body["metadata"].get("deletionTimestamp"):
+                    items.append(self._expect(key, _item(key, body), role))
+        for key in sorted(pods.built.keys() - self._packed.keys()):
+            self._pack(deletion.about, key, pods.built[key], pods, part=True)
+        return items
 
     def packed(self) -> bytes:
         """Return the parcel."""
+        created = {label(key) for key, item in self._packed.items() if not item.left_out}
         for reason, (saw, do) in _NOTES.items():
-            keys = (
-                self._noted[reason] if reason in ("unknown-fields", "half-gone") else self._noted[reason] - self._keys
-            )
-            if names := controlled.rare_first(map(label, keys)):
-                self.packer.note(
-                    Note(reason, f"{saw}: {some(names, 2 if reason == controlled.TRANSIENT else 20)}", do, names)
-                )
+            is_of_created = reason in ("unknown-fields", "half-gone", "spared", "copied-annotation")
+            if names := controlled.rare_first(self._noted[reason] if is_of_created else self._noted[reason] - created):
+                self.packer.note(Note(reason, f"{saw}: {some(names, 2 if reason in _BRIEF else 20)}", do, names))
         return self.packer.packed()
 
-    def _why_left_out(self, index: Index, key: bytes, body: Json, *, asked: bool) -> str:
-        reason = controlled.why_left_out(key, body, index)
+    def _chosen(self, deletion: Deletion, index: Index, roots: Collection[bytes]) -> list[bytes]:
+        if set(deletion.roots) <= set(roots):
+            keys = {*roots, *(key for key, saved in deletion.objects.items() if saved.is_taken)}
+            for reason, names in deletion.about.beside.items():
+                self._noted[reason].update(names)
+        else:
+            found = selection.Selection(index, roots, self._read)
+            keys = found.keys
+            self._noted["unsearched"].update(map(label, found.unsearched))
+        return sorted(keys, key=lambda key: (wave_of(kind_of(key)).place, key))
+
+    def _role(self, index: Index, key: bytes, body: Json, pods: rollouts.Rollouts, *, asked: bool) -> str:
         if not asked:
-            return "" if reason == controlled.DYING and self._noted["half-gone"] else reason
-        if reason == controlled.DYING:
-            self._noted["half-gone"].add(key)
-        return controlled.FINISHED if controlled.is_finished(key, body) else ""
+            role = roles.PART if key in pods.held else roles.role(key, body, index)
+            return roles.CREATED if role == controlled.DYING and self._noted["half-gone"] else role
+        if body["metadata"].get("deletionTimestamp"):
+            self._noted["half-gone"].add(label(key))
+        return controlled.FINISHED if controlled.is_finished(key, body) else roles.CREATED
+
+    def _expect(self, key: bytes, item: Item, why: str) -> Item:
+        item.left_out = why
+        self.packer.add(item, {}, None, {})
+        self._packed[key] = item
+        return item
 
     def _body(self, index: Index, key: bytes) -> Json | None:
         try:
@@ -107,27 +150,27 @@ class Packing:
             if not self._partial:
                 said = f"{label(key)}: {error.message}; the API server cannot show revision {index.revision} of it"
                 raise Refused(said, reference="undelete-unreadable") from None
-            self._noted["unreadable"].add(key)
+            self._noted[UNREADABLE].add(label(key))
             return None
         if found.unknown:
-            self._noted["unknown-fields"].add(key)
+            self._noted["unknown-fields"].add(label(key))
         return found.body
 
-    def _pack(self, index: Index, key: bytes, body: Json) -> None:
-        meta, kind = body["metadata"], kind_of(key)
-        if namespace := namespace_of(key):  # kubectl would choose `default` for an object that names none
-            meta["namespace"] = namespace.decode()
-        item = Item(
-            id_of(body), body["apiVersion"], wave_of(kind), meta.get("uid", ""), meta.get("ownerReferences") or []
-        )
-        item.created = meta.get("creationTimestamp") or ""
-        if item.id.kind in AVAILABLE:
-            item.available = at(body, ("status", AVAILABLE[item.id.kind])) or 0
+    def _pack(self, about: About, key: bytes, body: Json, pods: rollouts.Rollouts, *, part: bool) -> Item:
+        item, kind = _item(key, body), kind_of(key)
+        item.part = part
+        _mind_rollout(item, body, pods)
+        if key in pods.at_odds and item.id.kind == CLAIM:
+            item.over_limit = True
+        elif key in pods.at_odds:
+            item.wave = Wave.CLAIM_LIMITS
+        if (entries := managers.of(body)) and not part:
+            item.managers = self.packer.managers(entries)
+        inherits = kind == "jobs" and at(body, _LABELS) == at(body, ("spec", "template", *_LABELS))
         clean(kind, body)
-        item.digests, applied = digests(body), last_applied(body)
+        item.digests, item.annotations, applied = digests(body), annotations_digest(body), last_applied(body)
         if item.id.kind == CLAIM and (volume := at(body, ("spec", "volumeName"))):
-            stored = self._other(index, f"/registry/persistentvolumes/{volume}")
-            item.volume, item.reclaim_policy = volume, at(stored, ("spec", "persistentVolumeReclaimPolicy")) or ""
+            item.volume, item.reclaim_policy = volume, about.policies.get(volume, "")
         elif item.id.kind == VOLUME:
             item.reclaim_policy = at(body, ("spec", "persistentVolumeReclaimPolicy")) or ""
         elif item.id.kind == SERVICE:
@@ -136,22 +179,40 @@ class Packing:
             item.defines = f"{body['spec']['names']['kind']}.{body['spec']['group']}"
         elif (item.id.kind, item.id.name) == (ACCOUNT, "default"):
             item.additions = copy.deepcopy(body)
-        cleaning.strip(body, [cleaning.LAST_APPLIED])
-        apart = item.wave == Wave.CUSTOM and self._has_status_apart(index, kind, item.api_version)
+        if cleaning.strip(body, [cleaning.LAST_APPLIED]) and not applied:  # kubectl can only set an object's own
+            self._noted["copied-annotation"].add(label(key))
+        if inherits:  # only a Job without labels gets those of its pods, with its new UID
+            cleaning.strip(body, [_LABELS])
+        versions = about.status_apart.get(kind, {})
+        apart = versions.get(item.api_version.rpartition("/")[2], any(versions.values()))
         self.packer.add(item, dict(_forms(item, body)), body.get("status") if apart else None, applied)
-        self._keys.add(key)
+        self._packed[key] = item
+        return item
 
-    def _has_status_apart(self, index: Index, kind: str, api_version: str) -> bool:
-        definition = self._other(index, f"/registry/apiextensions.k8s.io/customresourcedefinitions/{kind}")
-        own = (one for one in at(definition, ("spec", "versions")) or () if api_version.endswith(f"/{one['name']}"))
-        return any(at(one, ("subresources", "status")) is not None for one in own)
 
-    def _other(self, index: Index, path: str) -> Json:
-        key = path.encode()
-        if key not in self._context and key in index.live:
-            with contextlib.suppress(Refused):
-                self._context[key] = self._read(index, key).body
-        return self._context.get(key, {})
+def _item(key: bytes, body: Json) -> Item:
+    meta = body["metadata"]
+    if namespace := namespace_of(key):  # kubectl would choose `default` for an object that names none
+        meta["namespace"] = namespace.decode()
+    owners, created = meta.get("ownerReferences") or [], meta.get("creationTimestamp") or ""
+    return Item(id_of(body), body["apiVersion"], wave_of(kind_of(key)), meta.get("uid", ""), owners, created=created)
+
+
+def _mind_rollout(item: Item, body: Json, pods: rollouts.Rollouts) -> None:
+    """Note what has served, and give the item the wave in which it serves again."""
+    kind = item.id.kind
+    if kind == POD and item.part:
+        item.wave = Wave.ADOPTED
+        if available(POD, body) and (owner := controller_of(item.owners)["uid"]) in pods.min_ready:
+            item.ready_for = pods.min_ready[owner] + 1
+        return
+    item.available, item.outdated = available(kind, body), outdated(kind, body)
+    if kind == STATEFUL_SET:
+        item.current_revision = rollouts.held_revision(body)
+    elif item.uid in pods.min_ready:
+        item.wave = Wave.DAEMONS
+    elif item.wave == Wave.LIMITS and pods.is_later_than_a_pod(body):
+        item.wave = Wave.LATER_LIMITS
 
 
 def clean(kind: str, body: Json) -> None:

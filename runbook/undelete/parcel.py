@@ -5,6 +5,7 @@ It is compressed text. Each line has a tag and further fields, separated by tabs
     format  VERSION
     item    PURPOSES  JSON                an ``Item``, and the looks that need it
     scope   PURPOSE   DEPTH  KINDS  NS    what that look lists
+    fields  PURPOSES  NAME   JSON         field managers, which items share
     needs   TAG       WORD                this object has a line with that tag
     end                                   of the index; a look unpacks no further
     note    JSON                          what the responder must know
@@ -19,7 +20,7 @@ import gzip
 import io
 import json
 import zlib
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from enum import StrEnum
 from itertools import takewhile
@@ -27,9 +28,11 @@ from itertools import takewhile
 from runbook.base import formats
 from runbook.snapshots.objects.decoding import Json
 from runbook.undelete import scopes
-from runbook.undelete.item import Id, Item
+from runbook.undelete.item import Id, Item, digest
 
 FILE = "objects.gz"
+SOURCE, TWICE, OTHER_CLUSTER = "source", "deleted-twice", "other-cluster"
+"""The notes that later commands look for."""
 _AS_GZIP = 16 + zlib.MAX_WBITS
 
 
@@ -51,6 +54,8 @@ class Note:
     saw: str
     do: str = ""
     names: list[str] = field(default_factory=list)
+    copies: list[str] = field(default_factory=list)
+    """The files in which this machine keeps them."""
 
 
 class Packer:
@@ -61,6 +66,12 @@ class Packer:
         self._packed = io.BytesIO()
         self._compressor = zlib.compressobj(3, wbits=_AS_GZIP)  # unlike a GzipFile, it may be dropped after a refusal
         self._needs: list[str] = []
+        self._managers: dict[str, str] = {}
+
+    def managers(self, entries: list[Json]) -> str:
+        """Add field managers, and return their name."""
+        self._managers[name := digest(entries)] = compact(entries)
+        return name
 
     def add(self, item: Item, forms: dict[Form, Json], status: object, applied: Json) -> None:
         """Add an object. ``status`` is set if that needs a request of its own."""
@@ -98,6 +109,8 @@ class Packer:
             yield f"item\t{purposes}\t{compact({name: value for name, value in vars(item).items() if value})}"
         for purpose in scopes.Purpose:
             yield from (f"scope\t{purpose}\t{scope}" for scope in scopes.lines(purpose, self.items.values()))
+        purposes = f"{scopes.Purpose.MANAGERS},{scopes.Purpose.LIMITS}"
+        yield from (f"fields\t{purposes}\t{name}\t{text}" for name, text in self._managers.items())
         yield from (*self._needs, "end")
 
     def _line(self, *fields: str) -> None:
@@ -109,20 +122,36 @@ def compact(value: object) -> str:
     return json.dumps(value, separators=(",", ":"))
 
 
-def with_note(packed: bytes, note: Note) -> bytes:
-    """Return the file with a further note."""
-    return packed + gzip.compress(f"note\t{compact(vars(note))}\n".encode(), mtime=0)
+def with_notes(packed: bytes, more: Iterable[Note]) -> bytes:
+    """Return the file with further notes."""
+    return packed + gzip.compress("".join(f"note\t{compact(vars(note))}\n" for note in more).encode(), mtime=0)
 
 
 def item_of(text: str) -> Item:
     """Parse an item's JSON."""
-    values = json.loads(text)
+    values = {name: value for name, value in json.loads(text).items() if name in Item.__dataclass_fields__}
     return Item(**{**values, "id": Id(*values["id"])})
 
 
 def items(packed: bytes) -> list[Item]:
-    """Return the items of a file."""
-    return [item_of(text) for text in _tagged(packed, b"item\t", b"end\n")]
+    """Return the items of a file that a run creates."""
+    return [item for item in map(item_of, _tagged(packed, b"item\t", b"end\n")) if not item.left_out]
+
+
+def requests(packed: bytes, tag: str) -> Iterator[tuple[str, str]]:
+    """Yield the word and the rest of each line with this tag."""
+    with gzip.open(io.BytesIO(packed), "rt", encoding="utf-8") as file:
+        for line in (line for line in file if line.startswith(f"{tag}\t")):
+            _, word, rest = line.rstrip("\n").split("\t", 2)
+            yield word, rest
+
+
+def bodies(packed: bytes) -> Iterator[tuple[str, Json]]:
+    """Yield the word and the exact form of each object."""
+    for word, rest in requests(packed, "body"):
+        form, _, text = rest.partition("\t")
+        if form == Form.EXACT:
+            yield word, json.loads(text)
 
 
 def notes(packed: bytes) -> list[Note]:

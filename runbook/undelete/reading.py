@@ -9,12 +9,18 @@ from functools import cached_property
 
 from runbook.base.errors import Refused
 from runbook.base.untrusted import ParseError
-from runbook.model.step import Target
+from runbook.model.step import Command, Target
 from runbook.snapshots.format.object_names import kind_of, parts_of
-from runbook.snapshots.objects.decoding import Decoded
+from runbook.snapshots.objects.cleaning import at
+from runbook.snapshots.objects.decoding import Decoded, Json
 from runbook.snapshots.objects.index import Index
+from runbook.snapshots.objects.order import DEFINITIONS, Wave, wave_of
 from runbook.undelete import sight
+from runbook.undelete.item import kind_with_group
 from runbook.undelete.parcel import compact
+from runbook.undelete.selection import definition_key, readable
+
+_DEFINITIONS = sight.Resource(DEFINITIONS, "apiextensions.k8s.io/v1", namespaced=False)
 
 
 class Reader:
@@ -23,6 +29,7 @@ class Reader:
     def __init__(self, ask: sight.Ask, n: Target) -> None:
         self._ask, self._n = ask, n
         self._lists: dict[tuple[str, str, int], dict[str, str]] = {}
+        self._definitions: dict[str, Json] = {}
 
     def object(self, index: Index, key: bytes) -> Decoded:
         """Return a live key's object. Raises Refused."""
@@ -33,7 +40,47 @@ class Reader:
                 return through_api
             raise
         self._complete(key, found)
-        return (self._through_api(index, key) or found) if found.unknown else found
+        if found.unknown:
+            return self._through_api(index, key) or found
+        return self._as_served(index, key, found)
+
+    def current(self, path: str) -> Json:
+        """Return an object that the cluster has now; {} if it does not show one."""
+        words = (*sight.kubectl(self._n), "get", "--raw", path)
+        with contextlib.suppress(ParseError, ValueError, TypeError):
+            result = self._ask(Command(words, self._n.plan.timeouts.command, changes=False, large=True))
+            return dict(json.loads(sight.answer(result)))
+        return {}
+
+    def _as_served(self, index: Index, key: bytes, found: Decoded) -> Decoded:
+        """An object stays in the version of its last write, which the API server may only read by now."""
+        kind, stored = kind_of(key), found.body.get("apiVersion")
+        if not (isinstance(stored, str) and isinstance(found.body.get("kind"), str)):
+            return found
+        group, _, version = stored.rpartition("/")
+        if wave_of(kind) is not Wave.CUSTOM:
+            is_stable = "alpha" not in version and "beta" not in version
+            return found if is_stable else self._through_api(index, key) or found
+        resource = self._served.get(kind_with_group(found.body))
+        if resource and resource.api_version == stored:
+            return found
+        spec = self._definition(index, kind).get("spec") or {}
+        served = [one for one in spec.get("versions") or () if one.get("served")]
+        if not served or any(one["name"] == version for one in served):
+            return found
+        if converted := self._through_api(index, key):
+            return converted
+        if at(spec, ("conversion", "strategy")) != "Webhook":  # the API server would change nothing else either
+            best = next((one for one in served if one.get("storage")), served[0])
+            found.body["apiVersion"] = f"{group}/{best['name']}"
+        return found
+
+    def _definition(self, index: Index, kind: str) -> Json:
+        if kind not in self._definitions:
+            self._definitions[kind] = self.current(_DEFINITIONS.path("", kind))
+        if not self._definitions[kind].get("spec"):
+            self._definitions[kind] = readable(self.object, index, definition_key(kind))
+        return self._definitions[kind]
 
     def _complete(self, key: bytes, found: Decoded) -> None:
         """An API server takes the kind from the key, if somebody has put JSON without one into etcd."""

@@ -8,7 +8,19 @@ from enum import StrEnum
 from typing import NamedTuple, assert_never
 
 from runbook.snapshots.objects.order import Wave
-from runbook.undelete.item import ACCOUNT, AVAILABLE, CLAIM, LEASE, NAMESPACE, SERVICE, VOLUME, Item, kind_with_group
+from runbook.undelete.item import (
+    ACCOUNT,
+    API_SERVICE,
+    CLAIM,
+    CRON_JOB,
+    JOB,
+    LEASE,
+    NAMESPACE,
+    SERVICE,
+    VOLUME,
+    Item,
+    kind_with_group,
+)
 
 ALL = "*"
 WEBHOOKS = tuple(f"{kind}WebhookConfiguration.admissionregistration.k8s.io" for kind in ("Validating", "Mutating"))
@@ -26,6 +38,9 @@ class Purpose(StrEnum):
     ACCOUNTS = "accounts"
     REST = "rest"
     OWNERS = "owners"
+    STATUS = "status"
+    MANAGERS = "managers"
+    LIMITS = "limits"
     WORK = "work"
     UNDO = "undo"
 
@@ -38,40 +53,59 @@ class Scope(NamedTuple):
     whole: bool = False
     optional: bool = False
     """A kind that cannot be listed is left out, so that another team's broken webhook stops no undo."""
+    managers: bool = False
+    """The metadata has the field managers too."""
 
     @property
     def depth(self) -> str:
         """Its word for ``look.sh``."""
         if self.optional:
             return "optional"
+        if self.managers:
+            return "managers"
         return "whole" if self.whole else "meta"
 
 
 def of_item(purpose: Purpose, item: Item) -> list[Scope]:
     """Return what a look needs for this item; nothing if it does not concern the item."""
     kind, namespace, _ = item.id
+    if item.left_out:
+        return [Scope(kind, namespace)] if purpose is Purpose.WORK else []
     own = Scope(kind, namespace, whole=kind in (NAMESPACE, CLAIM, VOLUME))
     in_full = own._replace(whole=True)
     volumes = [Scope(VOLUME, whole=True)] if item.volume else []
     owners = [Scope(kind_with_group(owner), namespace) for owner in item.owners]
+    aggregated = [Scope(API_SERVICE, whole=True)] if kind == NAMESPACE else []
+    is_base = Wave(item.wave).place < Wave.CUSTOM.place
     match purpose:
         case Purpose.CHECK:
             shared = [NAMESPACE, *WEBHOOKS, *([SERVICE] if item.addresses else [])]
-            return [own, *volumes, *owners, *(Scope(one, whole=True) for one in shared)]
+            return [own, *volumes, *owners, *aggregated, *(Scope(one, whole=True) for one in shared)]
         case Purpose.VOLUMES:
             return [own, *volumes, Scope(NAMESPACE, whole=True)] if volumes else []
         case Purpose.DELETION:
-            return [own]
+            return [own, *aggregated]
         case Purpose.BASE:
-            return [own, *volumes] if item.wave < Wave.CUSTOM else []
+            return [own, *volumes] if is_base else []
         case Purpose.ACCOUNTS:
             return [Scope(ACCOUNT, namespace, whole=True)] if item.additions else []
         case Purpose.REST:
-            return [own] if item.wave >= Wave.CUSTOM else []
+            return [] if is_base or item.wave == Wave.CLAIM_LIMITS else [own]
         case Purpose.OWNERS:
             return [own, *owners] if owners else []
+        case Purpose.STATUS:
+            schedules = [one._replace(whole=True) for one in owners if (kind, one.kind) == (JOB, CRON_JOB)]
+            return [in_full, *schedules] if schedules or item.current_revision else []
+        case Purpose.MANAGERS:
+            return [Scope(kind, namespace, managers=True)] if item.managers else []
+        case Purpose.LIMITS:
+            if item.wave == Wave.CLAIM_LIMITS:
+                return [Scope(kind, namespace, managers=True), *owners]
+            return [own, *volumes] if item.over_limit else []
         case Purpose.WORK:
-            return [in_full, *volumes] if volumes or (kind in AVAILABLE and item.available) else []
+            if volumes or item.available or item.outdated:
+                return [in_full, *volumes]
+            return [own] if item.part else []
         case Purpose.UNDO:  # an object without a namespace may have dependents in any
             below = [Scope(ALL, namespace)]
             if kind == NAMESPACE:

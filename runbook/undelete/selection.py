@@ -1,4 +1,7 @@
-"""Which keys of a source belong to a deleted object: all that Kubernetes has deleted with it."""
+"""Which keys of a source belong to a deleted object: all that Kubernetes has deleted with it.
+
+Sources, below Kubernetes' pkg/controller: garbagecollector (``attemptToDeleteItem``) and namespace/deletion.
+"""
 
 from __future__ import annotations
 
@@ -8,13 +11,29 @@ from collections.abc import Callable, Collection, Iterator
 
 from runbook.base.errors import Refused
 from runbook.snapshots.format.object_names import RESTLESS, kind_of, namespace_of, parts_of
-from runbook.snapshots.objects.decoding import Decoded
+from runbook.snapshots.objects.decoding import Decoded, Json
 from runbook.snapshots.objects.index import Index
 from runbook.snapshots.objects.order import DEFINITIONS
+from runbook.undelete.history import History
 
 Read = Callable[[Index, bytes], Decoded]
 """Returns the object of a live key. Raises Refused."""
-_UID = re.compile(rb"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
+_UID = re.compile(rb"-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
+"""Without its first part: a search is much faster if it begins with a fixed byte."""
+_CONTAINERS = ("namespaces", DEFINITIONS)
+
+
+def definition_key(kind: str) -> bytes:
+    """Return the key of a custom kind's definition."""
+    return f"/registry/apiextensions.k8s.io/customresourcedefinitions/{kind}".encode()
+
+
+def readable(read: Read, index: Index, key: bytes) -> Json:
+    """Return an object; one without fields if it does not exist or cannot be read."""
+    if key in index.live:
+        with contextlib.suppress(Refused):
+            return read(index, key).body
+    return {"metadata": {}}
 
 
 def content(roots: Collection[bytes]) -> Callable[[bytes], bool]:
@@ -25,34 +44,91 @@ def content(roots: Collection[bytes]) -> Callable[[bytes], bool]:
     return lambda key: bool((namespaces and namespace_of(key) in namespaces) or (kinds and kind_of(key) in kinds))
 
 
-def with_dependents(index: Index, roots: Collection[bytes], read: Read, unread: set[bytes]) -> set[bytes]:
-    """Return the roots with their content and their dependents. ``unread`` gets the keys whose owners are unknown."""
-    chosen = {*roots, *filter(content(roots), index.live)}
-    endpoints = (key.replace(b"/services/specs/", b"/services/endpoints/", 1) for key in roots)
-    chosen.update(key for key in endpoints if key in index.live)  # they go with their Service, but have no owner
-    in_whole_namespace = content([key for key in roots if kind_of(key) == "namespaces"])
-    owners = {key for key in chosen if kind_of(key) not in ("namespaces", DEFINITIONS) and not in_whole_namespace(key)}
-    while owners:
-        owners = set(_dependents(index, owners, read, unread)) - chosen
-        chosen |= owners
-    return chosen
+class Selection:
+    """``keys`` are the roots, their content and their dependents, and so on.
 
+    The owners of ``unsearched`` cannot be read. ``spared`` have outlived an owner, as far as ``history`` shows.
+    """
 
-def _dependents(index: Index, owners: Collection[bytes], read: Read, unread: set[bytes]) -> Iterator[bytes]:
-    uids, namespaces = set(), {namespace_of(key) for key in owners}
-    for key in owners:
-        with contextlib.suppress(Refused):  # it is reported when the object is packed
-            uids.add(str(read(index, key).body["metadata"].get("uid")).encode())
-    for key in index.live:
-        if key.startswith(RESTLESS) or kind_of(key) == "other" or namespaces.isdisjoint((b"", namespace_of(key))):
-            continue
-        with contextlib.suppress(Refused):  # a search is much faster than decoding
-            if uids.isdisjoint(_UID.findall(index.plain(key))):
+    def __init__(self, index: Index, roots: Collection[bytes], read: Read, history: History | None = None) -> None:
+        self._index, self._read, self._history = index, read, history
+        self.keys: set[bytes] = set()
+        self.unsearched: set[bytes] = set()
+        self.spared: set[bytes] = set()
+        self._uids: set[str] = set()
+        new = set(roots)
+        while new:
+            new.update(filter(content(new), index.live))
+            endpoints = {key.replace(b"/services/specs/", b"/services/endpoints/", 1) for key in new} - new
+            new.update(key for key in endpoints if key in index.live)  # they go with their Service, but have no owner
+            new -= self.keys
+            self.keys |= new
+            in_whole_namespace = content([key for key in self.keys if kind_of(key) == "namespaces"])
+            new = set(self._dependents([key for key in new if not in_whole_namespace(key)]))
+        self.unsearched -= self.keys
+        self.spared -= self.keys
+
+    def _dependents(self, owners: Collection[bytes]) -> Iterator[bytes]:
+        uids = {str(readable(self._read, self._index, key)["metadata"].get("uid")) for key in owners}
+        self._uids |= uids
+        for key in self._suspects(owners, {uid.encode()[8:] for uid in uids}):
+            try:
+                references = self._read(self._index, key).body["metadata"].get("ownerReferences") or []
+            except Refused:
+                self.unsearched.add(key)
                 continue
-        try:
-            if any(
-                one["uid"].encode() in uids for one in read(index, key).body["metadata"].get("ownerReferences") or ()
-            ):
+            if any(one["uid"] in uids for one in references):
+                if self._is_spared(key, references):
+                    self.spared.add(key)
+                else:
+                    yield key
+
+    def _suspects(self, owners: Collection[bytes], ends: set[bytes]) -> Iterator[bytes]:
+        """Yield the keys that may name one of the owners. A search is much faster than decoding."""
+        namespaces = {namespace_of(key) for key in owners}
+        seldom_own = all(kind_of(key) in _CONTAINERS for key in owners)
+        for key, place in self._index.live.items():
+            if key in self.keys or key.startswith(RESTLESS):
+                continue
+            if b"" not in namespaces and namespace_of(key) not in namespaces:
+                continue
+            try:
+                is_suspect = not ends.isdisjoint(_UID.findall(self._index.plain(key, place)))
+            except Refused:  # with KMS, the API server would have to list every Secret for each deleted namespace
+                is_suspect = not seldom_own or self._goes(key)
+            if is_suspect and kind_of(key) != "other":
                 yield key
-        except Refused:
-            unread.add(key)
+
+    def _goes(self, key: bytes) -> bool:
+        return bool(self._history and self._history.goes_after(key, self._index.revision))
+
+    def _is_spared(self, key: bytes, references: list[Json]) -> bool:
+        """The garbage collector only removes the reference if another owner stays, or with ``--cascade=orphan``."""
+        if not self._history:
+            return False
+        last = self._history.last_owners(key, self._index.revision)
+        if last is not None and self._uids.isdisjoint(one["uid"] for one in last):
+            return True
+        namespace = parts_of(key)[1]
+        others = (self._history.keys_of(one, namespace) for one in references if one["uid"] not in self._uids)
+        stays = any(not any(self._goes(one) or one not in self._index.live for one in keys) for keys in others)
+        return stays and not self._goes(key)
+
+
+def origin(index: Index, key: bytes, read: Read, history: History) -> tuple[Index, bytes]:
+    """Return the object whose deletion has led to that of a key, and the index from before. It may be the key."""
+    kind, namespace, _ = parts_of(key)
+    meta = readable(read, index, key)["metadata"]
+    containers = (f"/registry/namespaces/{namespace}".encode(), definition_key(kind))
+    dying = [one for one in containers if readable(read, index, one)["metadata"].get("deletionTimestamp")]
+    causes = dict.fromkeys(dying, "")
+    for reference in meta.get("ownerReferences") or ():
+        causes |= dict.fromkeys(history.keys_of(reference, namespace), reference["uid"])
+    for cause, uid in causes.items():
+        if revision := history.earlier(cause, index.revision):
+            before = index.at(revision)
+            own, owner = (readable(read, before, one)["metadata"] for one in (key, cause))
+            is_owned = not uid or any(one["uid"] == owner.get("uid") for one in own.get("ownerReferences") or ())
+            if key in before.live and own.get("uid") == meta.get("uid") and is_owned and uid in ("", owner.get("uid")):
+                return origin(before, cause, read, history)
+    return index, key

@@ -16,6 +16,7 @@ from runbook.model.object_name import ObjectName
 from runbook.model.plan import Plan
 from runbook.model.repairs import Undelete
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.transport import Hosts
 from runbook.snapshots.objects.cleaning import at
 from runbook.snapshots.objects.decoding import Json
 from runbook.undelete import parcel, scopes
@@ -82,6 +83,9 @@ class Sight:
     created: dict[str, str] = field(default_factory=dict)
     served: dict[str, Resource] = field(default_factory=dict)
     live: dict[Id, Live] = field(default_factory=dict)
+    expected: list[Item] = field(default_factory=list)
+    """What should exist, although the run does not create it."""
+    managers: dict[str, str] = field(default_factory=dict)
 
     def lasting(self, which: Id) -> Live | None:
         """Return an object, unless it or its namespace is being deleted."""
@@ -111,6 +115,11 @@ def is_partial(plan: Plan) -> bool:
 def host_of(plan: Plan, bound: RunInputs) -> Target:
     """Return the host through whose API server the objects are created."""
     return Target(plan, bound, plan.node(entries(plan)[0].via))
+
+
+def through(hosts: Hosts, n: Target) -> Ask:
+    """Return the function that asks this host one question."""
+    return lambda command: hosts.ask({n.name: [command]})[n.name][0]
 
 
 def kubectl(n: Target) -> tuple[str, ...]:
@@ -158,15 +167,20 @@ def parsed(text: str) -> Sight:
 def _take(seen: Sight, fields: list[str]) -> None:
     match fields:
         case ["item", text]:
-            seen.items.append(parcel.item_of(text))
+            item = parcel.item_of(text)
+            (seen.expected if item.left_out else seen.items).append(item)
+        case ["fields", name, text]:
+            seen.managers[name] = text
         case ["created", word, *uid]:  # a crash of the host may have torn the line
             seen.created[word] = "".join(uid)
         case ["served", kind, name, version, namespaced]:
             seen.served[kind] = Resource(name, version, namespaced == "true")
-        case ["meta", version, kind, namespace, name, uid, created, deleted, finalizers, owners]:
+        case ["meta" | "managers", version, kind, namespace, name, uid, created, deleted, finalizers, owners, *more]:
             meta = {"namespace": namespace, "name": name, "uid": uid}
             meta |= {"creationTimestamp": created, "deletionTimestamp": deleted}
             meta |= {"finalizers": json.loads(finalizers or "[]"), "ownerReferences": json.loads(owners or "[]")}
+            if any(more):
+                meta["managedFields"] = json.loads(more[0])
             body = {"apiVersion": version, "kind": kind, "metadata": meta}
             seen.live.setdefault(id_of(body), Live(id_of(body), body))
         case ["whole", text]:
@@ -185,6 +199,8 @@ def listed_whole(ask: Ask, n: Target, path: str, revision: int = 0) -> Iterator[
     while True:
         words = (*kubectl(n), "get", "--raw", f"{path}?{urlencode({'limit': limit, **start})}")
         result = ask(Command(words, n.plan.timeouts.command, changes=False, large=True))
+        if not revision and result.code == 1 and "(NotFound)" in result.err:  # that version is not served
+            return
         text = answer(result)
         try:
             page = json.loads(text)

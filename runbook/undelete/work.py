@@ -3,14 +3,27 @@
 from __future__ import annotations
 
 import json
+import shlex
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from runbook.snapshots.objects.controlled import has_ended
 from runbook.snapshots.objects.decoding import Json
 from runbook.snapshots.objects.order import Wave
 from runbook.undelete import volumes
-from runbook.undelete.item import NAMESPACE, Id, Item, kind_with_group, some
+from runbook.undelete.item import (
+    API_SERVICE,
+    CRON_JOB,
+    JOB,
+    NAMESPACE,
+    POD,
+    Id,
+    Item,
+    controller_of,
+    kind_with_group,
+    some,
+)
 from runbook.undelete.parcel import Form, compact
 from runbook.undelete.sight import Live, Sight
 from runbook.undelete.volumes import Fate
@@ -25,7 +38,17 @@ class Change(NamedTuple):
     line: str
 
 
-def _patch(objects: Sequence[Live], patch: Json) -> Change:
+def patches(objects: Sequence[Live], patch: Json, verb: str = "patch") -> Iterator[Change]:
+    """Yield the changes that give many objects one patch."""
+    return (_patch(objects[start : start + _AT_ONCE], patch, verb) for start in range(0, len(objects), _AT_ONCE))
+
+
+def _patch(objects: Sequence[Live], patch: Json, verb: str = "patch") -> Change:
+    return change(verb, compact(patch), objects)
+
+
+def change(verb: str, argument: str, objects: Sequence[Live]) -> Change:
+    """Return one line for these objects."""
     named = (
         {
             "apiVersion": one.get("apiVersion"),
@@ -34,7 +57,7 @@ def _patch(objects: Sequence[Live], patch: Json) -> Change:
         }
         for one in objects
     )
-    return Change(objects[0].id, f"patch\t{compact(patch)}\t{''.join(map(compact, named))}\n")
+    return Change(objects[0].id, f"{verb}\t{argument}\t{''.join(map(compact, named))}\n")
 
 
 def retaining(seen: Sight) -> Iterator[Change]:
@@ -56,26 +79,69 @@ def still_deleting(seen: Sight) -> str:
         return ""
     held = [f"the finalizer {name} of {one.id}" for one in dying for name in one.finalizers]
     conditions = (it for one in dying if one.id.kind == NAMESPACE for it in one.get("status.conditions") or ())
-    held += [it.get("message", "") for it in conditions if it.get("status") == "True"]
+    held += [f"{_typed(one)}, which does not answer" for one in silent_apis(seen)]
+    explained = "NamespaceDeletionDiscoveryFailure" if silent_apis(seen) else ""
+    held += [it.get("message", "") for it in conditions if it.get("status") == "True" and it.get("type") != explained]
     said = f"the deletion of {some((one.id for one in dying), 3)} is not over"
     return f"{said}; it waits for: {some(held)}" if held else said
+
+
+def silent_apis(seen: Sight) -> list[Live]:
+    """Return the aggregated APIs that hold the deletion of a namespace: Kubernetes cannot list their objects in it."""
+    spaces = (item.id for item in seen.items if item.id.kind == NAMESPACE and item.id in seen.live)
+    dying, found = {one.name for one in spaces if not seen.lasting(one)}, []
+    for api in seen.of_kind(API_SERVICE) if dying else ():
+        is_down = any(one.get("status") == "False" for one in api.get("status.conditions") or ())
+        if is_down or api.get("spec.service.namespace") in dying:
+            found.append(api)
+    return found
+
+
+def setting_aside(seen: Sight, kubeconfig: str) -> str:
+    """Return how to let the deletion end without those APIs; "" if there are none."""
+    if not (names := shlex.join(map(_typed, silent_apis(seen)))):
+        return ""
+    kubectl, file = shlex.join(("kubectl", f"--kubeconfig={kubeconfig}")), "apiservices.yaml"
+    aside = f"{kubectl} get {names} -o yaml > {file} && {kubectl} delete -f {file}"
+    return f"set the APIService aside: `{aside}`; after the run, put it back: `{kubectl} create -f {file}`"
+
+
+def _typed(api: Live) -> str:
+    return f"apiservice/{api.id.name}"
+
+
+def to_create(seen: Sight) -> list[Item]:
+    """Return the items that are missing, or this run's. A workload that somebody else has made gets no old parts."""
+    wanted = {item.id: item for item in seen.items if seen.own(item) or not seen.lasting(item.id)}
+
+    def has_controller(item: Item) -> bool:
+        if not item.part:
+            return True
+        controller = wanted.get(owner_ids(item, controller_of(item.owners))[0])
+        # Once the controller runs, it may have removed the part on purpose.
+        return bool(controller and not seen.own(controller) and has_controller(controller))
+
+    return list(filter(has_controller, wanted.values()))
 
 
 def creating(seen: Sight, *, partial: bool) -> str:
     """Return the list for ``create.sh``. It has this run's objects too, whose status may be missing.
 
-    Custom resources get a second turn, because their webhook may be among the workloads.
+    Custom resources and bare pods get a second turn, because their webhook may be among the workloads.
     """
     empty = {item.id for item, fate in volumes.fates(seen) if fate is Fate.DELETED}
-    lines = []
+    lines, items = [], to_create(seen)
     turns = [*Wave]
-    turns.insert(turns.index(Wave.GATES), Wave.CUSTOM)
+    turns[Wave.DAEMONS.place : Wave.DAEMONS.place] = Wave.CUSTOM, Wave.PODS
     for turn, wave in enumerate(turns):
         may_fail = partial or wave in turns[turn + 1 :]
-        for item in seen.items:
-            if item.wave == wave and (seen.own(item) or not seen.lasting(item.id)):
-                form = Form.NEW_VOLUME if item.id in empty else Form.EXACT
-                lines.append(f"wave{turn}{'?' if may_fail else ''}\t{item.word}\t{form}\n")
+        if wave is Wave.DAEMONS:
+            lines += [f"ready\t{item.word}\t{item.ready_for}\n" for item in items if item.ready_for]
+        if wave is Wave.CLAIM_LIMITS and any(item.wave == wave for item in items):
+            lines += [f"bound\t{item.word}\t0\n" for item in items if item.over_limit and item.volume]
+        for item in (item for item in items if item.wave == wave):
+            form = Form.NEW_VOLUME if item.id in empty else Form.EXACT
+            lines.append(f"wave{turn}{'?' if may_fail else ''}\t{item.word}\t{form}\n")
     return "".join(lines)
 
 
@@ -108,12 +174,31 @@ def owner_ids(item: Item, reference: Json) -> list[Id]:
 def linking(seen: Sight) -> Iterator[Change]:
     """Yield the changes that point this run's objects to their owners. An old UID would get them deleted."""
     alike: dict[str, list[Live]] = defaultdict(list)
-    for item in seen.items:
+    for item in (item for item in seen.items if not (item.part and item.id.kind == POD)):  # it may go at any time
         if (own := seen.own(item)) and (more := list(_unlinked(seen, item, own))):
             alike[compact([*own.owners, *more])].append(own)
     for owners, objects in alike.items():
-        for start in range(0, len(objects), _AT_ONCE):
-            yield _patch(objects[start : start + _AT_ONCE], {"metadata": {"ownerReferences": json.loads(owners)}})
+        yield from patches(objects, {"metadata": {"ownerReferences": json.loads(owners)}})
+
+
+def reminding(seen: Sight) -> Iterator[Change]:
+    """Yield what controllers know only from their own status: a held-back revision, and a CronJob's running Jobs."""
+    running: dict[Id, list[Json]] = defaultdict(list)
+    for item in seen.items:
+        if not (own := seen.own(item)):
+            continue
+        if item.current_revision not in ("", own.get("status.currentRevision")):
+            if (own.get("status.updatedReplicas") or 0) < (own.get("spec.replicas") or 0):
+                yield _patch([own], {"status": {"currentRevision": item.current_revision}}, "status")
+        elif item.id.kind == JOB and not has_ended("jobs", own.body):
+            job = {"apiVersion": item.api_version, "kind": "Job", "namespace": item.id.namespace, "name": item.id.name}
+            running[Id(CRON_JOB, item.id.namespace, controller_of(own.owners).get("name", ""))].append(
+                job | {"uid": own.uid}
+            )
+    for schedule in filter(None, map(seen.lasting, running)):
+        active = schedule.get("status.active") or []
+        if more := [job for job in running[schedule.id] if all(job["uid"] != one.get("uid") for one in active)]:
+            yield _patch([schedule], {"status": {"active": [*active, *more]}}, "status")
 
 
 def _unlinked(seen: Sight, item: Item, own: Live) -> Iterator[Json]:

@@ -91,7 +91,6 @@ def assert_back(desk: Responder) -> None:
     assert [one["uid"] for one in secret["metadata"]["ownerReferences"]] == [get(desk, "deploy/web")["metadata"]["uid"]]
     free = {"persistentVolumeReclaimPolicy": "Retain", "claimRef": {"namespace": "shop", "name": "data"}}
     assert get(desk, "pv/shop")["spec"] == free
-    assert not list(desk.home.glob("state/deleted/*"))
 
 
 def test_one_command_with_one_host_and_no_backup(desk: Responder) -> None:
@@ -103,10 +102,12 @@ def test_one_command_with_one_host_and_no_backup(desk: Responder) -> None:
         copy.unlink()
     print(undelete(desk, "namespace/shop"))
     assert_back(desk)
+    assert list(desk.home.glob("state/deleted/*")), "a rollback would need it"
     assert desk.get("m3", "later") == "stays"
     print(desk.runbook("report", desk.lines()[0]["run"]).stdout)
     desk.runbook("finish", "--yes")
     assert on(desk, "m2", "find /var/lib -name objects.gz") == ""
+    assert not list(desk.home.glob("state/deleted/*"))
 
 
 @pytest.mark.long

@@ -166,6 +166,9 @@ def test_the_kept_objects_of_an_undelete_are_found_and_decrypted(release, laptop
     packed = KeptCopy.of(planfile.load(release.stored / "kept/undelete.yaml", repairs=True)).read(secret.encode())
     assert {item.id.name for item in parcel.items(packed)} >= {"shop", "web", "db", "data"}
     assert b'"password":"c2VjcmV0"' in gzip.decompress(packed)
+    (copy,) = KeptCopy.every()
+    found = copy.required(secret.encode()).index().object(b"/registry/secrets/shop/db").body
+    assert (found["data"], found["metadata"]["ownerReferences"][0]["name"]) == ({"password": "c2VjcmV0"}, "web")
 
 
 @each_with_facts

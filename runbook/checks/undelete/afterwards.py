@@ -4,27 +4,38 @@ from __future__ import annotations
 
 import json
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import asdict, replace
 from itertools import islice
 
 from runbook.base.text import plural
 from runbook.base.untrusted import ParseError
-from runbook.checks.undelete.beforehand import VOLUMES
+from runbook.checks.undelete.beforehand import JOURNALLED, OLD_ONE, VOLUMES
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
-from runbook.snapshots.objects.decoding import Json
-from runbook.undelete import sight, volumes
-from runbook.undelete.item import AVAILABLE, Id, Item, addresses, digests, id_of, some
-from runbook.undelete.packing import clean
+from runbook.undelete import account, roles, sight, volumes
+from runbook.undelete.item import JOB, POD, Id, Item, available, outdated, some
+from runbook.undelete.packing import UNREADABLE
 from runbook.undelete.scopes import Purpose
 from runbook.undelete.sight import Live, Sight
 
 AGAIN = "check the API server, then type `runbook resume`"
-JOURNALLED = 20_000
-"""So many UIDs leave the journal room for further verifications. The undo goes by the host's list, which has all."""
+NOT_BACK = "not_back"
+"""In the data of a finding: the objects that are not as they were."""
+_NOT_MADE = {
+    roles.OPERATED: ("their operators have not created these yet", "let the operators run, and check them"),
+    UNREADABLE: ("these could not be read, and are missing", "undelete them with their key, or create them by hand"),
+}
+_GRACE = 10.0
+"""Seconds for a controller to notice the new objects."""
+_BY_KUBERNETES = ("their controllers have not made these again", "see the events in the namespace")
+
+
+def _naming(finding: Finding, names: Iterable[object]) -> Finding:
+    return replace(finding, data={NOT_BACK: [str(one) for one in islice(names, JOURNALLED)]})
 
 
 class Undeleted(Check, id="Undeleted"):
@@ -45,9 +56,11 @@ class Undeleted(Check, id="Undeleted"):
         n = sight.host_of(plan, bound)
         try:
             seen = sight.parsed(sight.answer(answers[n.name][0]))
-            return [Result(0, json.dumps(_compared(seen, lambda one: hosts.ask({n.name: [one]})[n.name][0], n)))]
+            found = account.compared(seen, seen.items, sight.through(hosts, n), n)
         except ParseError as error:
             return [Result(1, err=str(error))]
+        uids = {str(item.id): seen.created[item.word] for item in seen.items if item.word in seen.created}
+        return [Result(0, json.dumps({"uids": uids, "account": asdict(found)}))]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The journal gets each new UID."""
@@ -55,40 +68,32 @@ class Undeleted(Check, id="Undeleted"):
         if not result.ok:
             yield self.blocks("", f"cannot list the objects: {result.err}", AGAIN)
             return
-        found = json.loads(result.out)
-        uids = dict(islice(found["uids"].items(), JOURNALLED))
-        yield self.ok("", f"this run has created {plural(len(found['uids']), 'object')}", {"uids": uids})
-        if missing := some(found["missing"]):
+        values = json.loads(result.out)
+        found, uids = account.Account(**values["account"]), values["uids"]
+        data = {
+            "uids": dict(islice(uids.items(), JOURNALLED)),
+            "existing": [one for one in found.back if one not in uids][:JOURNALLED],
+        }
+        yield self.ok("", f"this run has created {plural(len(uids), 'object')}", data)
+        if found.missing:
             say = self.warns if sight.is_partial(plan) else self.blocks
-            yield say("", f"these do not exist: {missing}", "find out what refuses or deletes them")
-        if other := some(found["other"]):
-            yield self.warns("", f"these differ from the source: {other}", "check that this is intended")
-
-
-def _compared(seen: Sight, ask: sight.Ask, n: Target) -> Json:
-    left, other = {item.id: item for item in seen.items}, []
-    lists: dict[tuple[str, str], set[str]] = defaultdict(set)
-    for item in (item for item in seen.items if item.id.kind in seen.served):
-        lists[item.id.kind, item.api_version].add(item.id.namespace)
-    for (kind, version), namespaces in lists.items():
-        resource = seen.served[kind]._replace(api_version=version)
-        for body in sight.listed_whole(ask, n, resource.path(namespaces.pop() if len(namespaces) == 1 else "")):
-            if id_of(body) in left and not body["metadata"].get("deletionTimestamp"):
-                clean(resource.in_etcd, body)
-                other += _differences(left.pop(id_of(body)), body)
-    uids = {str(item.id): seen.created[item.word] for item in seen.items if item.word in seen.created}
-    return {"uids": uids, "missing": [str(one) for one in left], "other": other}
-
-
-def _differences(item: Item, body: Json) -> list[str]:
-    if item.addresses and item.addresses != addresses(body):
-        return [f"{item.id} (has {some(addresses(body))} instead of {some(item.addresses)})"]
-    fields = sorted({name for name, _ in digests(body).items() ^ item.digests.items()})
-    return [f"{item.id} ({some(fields)})"] if fields else []
+            saw = f"these do not exist: {some(found.missing)}"
+            yield _naming(say("", saw, "find out what refuses or deletes them"), found.missing)
+        if found.differing:
+            yield _naming(
+                self.warns("", f"these differ from the source: {found.differences()}", OLD_ONE), found.differing
+            )
+        if found.unmanaged:
+            saw = f"these lack their old field managers: {some(found.unmanaged)}"
+            do = "the next server-side apply needs --force-conflicts, and removes no field"
+            yield _naming(self.warns("", saw, do), found.unmanaged)
 
 
 class UndeletedWork(Check, id="UndeletedWork"):
-    """The claims are bound to their old volumes, and the workloads have as many available pods as they had."""
+    """The claims are bound to their old volumes, and the workloads have as many available pods as they had.
+
+    What was left to a controller is named if it does not exist by then.
+    """
 
     advice = "See the events in the namespace. Then check again with `runbook resume`."
 
@@ -113,8 +118,14 @@ class UndeletedWork(Check, id="UndeletedWork"):
         for wanted, (saw, do) in VOLUMES.items():
             if claims := [item for item, fate in volumes.fates(seen) if fate is wanted]:
                 hopeless.update(item.id for item in claims)
-                yield self.warns("", f"{saw}: {some(f'pv/{item.volume}' for item in claims)}", do)
-        wanted_items = (item for item in seen.items if item.id not in hopeless and (item.volume or plan.verify.pods))
+                names = some(f"pv/{item.volume}" for item in claims)
+                yield _naming(self.warns("", f"{saw}: {names}", do), (item.id for item in claims))
+        yield from self._of_controllers(plan, seen)
+        wanted_items = (
+            item
+            for item in seen.items
+            if item.id not in hopeless and (item.volume or (item.available and plan.verify.pods))
+        )
         idle = [own for item in wanted_items if (own := seen.own(item)) and not _works(item, own)]
         if waiting := some(one.id for one in idle if one.get("status") is not None):
             yield self.blocks("", f"not bound, or with fewer available pods than before: {waiting}", self.advice)
@@ -122,13 +133,38 @@ class UndeletedWork(Check, id="UndeletedWork"):
             saw = f"these have no status, so it is unknown whether they work: {some(one.id for one in idle)}"
             yield self.warns("", saw, "check the controller manager")
         elif not hopeless:
-            yield self.ok("", "the claims and the workloads are as before")
+            yield self.ok("", "the claims are bound, and the workloads are as available as before")
+
+    def _of_controllers(self, plan: Plan, seen: Sight) -> Iterator[Finding]:
+        missing = defaultdict(list)
+        for item in account.not_made(seen):
+            if plan.verify.pods or item.left_out in _NOT_MADE:
+                missing[_NOT_MADE.get(item.left_out, _BY_KUBERNETES)].append(item.id)
+        for (saw, do), names in missing.items():
+            patience = 0 if (saw, do) == _NOT_MADE[UNREADABLE] else _GRACE
+            yield _naming(replace(self.warns("", f"{saw}: {some(names)}", do), patience=patience), names)
+        moved = {}
+        for item in (item for item in seen.items if item.outdated):
+            live = seen.lasting(item.id)
+            if (
+                live
+                and live.get("status.observedGeneration")
+                and (now := outdated(item.id.kind, live.body)) < item.outdated
+            ):
+                moved[item.id] = f"{item.id} ({now} instead of {item.outdated})"
+        if moved:
+            saw = f"these rollouts have gone on, and fewer pods have a former version: {some(moved.values())}"
+            yield _naming(self.warns("", saw, "if that is wrong, use `kubectl rollout undo`"), moved)
 
 
 def _works(item: Item, own: Live) -> bool:
     if item.volume:
         return (own.get("status.phase"), own.get("spec.volumeName")) == ("Bound", item.volume)
+    if item.id.kind == POD:
+        return bool(available(POD, own.body)) or own.get("status.phase") == "Succeeded"
+    if item.id.kind == JOB:
+        return bool(available(JOB, own.body) or own.get("status.succeeded"))
     if not own.get("status.observedGeneration"):
         return False
     wanted = own.get("spec.replicas") or own.get("status.desiredNumberScheduled") or 0
-    return bool((own.get(f"status.{AVAILABLE[item.id.kind]}") or 0) >= min(item.available, wanted))
+    return bool(available(item.id.kind, own.body) >= min(item.available, wanted))

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import json
 import shlex
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import asdict, replace
 
 from runbook.base.text import plural
 from runbook.base.untrusted import ParseError, Untrusted
@@ -15,9 +16,10 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.transport import Hosts
 from runbook.snapshots.objects.order import Wave
-from runbook.undelete import parcel, sight, volumes, work
-from runbook.undelete.item import ACCOUNT, NAMESPACE, SERVICE, Id, Item, addresses, some
+from runbook.undelete import account, parcel, sight, volumes, work
+from runbook.undelete.item import ACCOUNT, JOB, NAMESPACE, POD, SERVICE, Id, Item, addresses, some
 from runbook.undelete.scopes import WEBHOOKS
 from runbook.undelete.sight import Sight
 from runbook.undelete.volumes import Fate
@@ -29,7 +31,7 @@ VOLUMES = {
     ),
     Fate.FORGOTTEN: (
         "these volumes are gone, so their claims stay Pending",
-        "if their data still exists, undelete them too",
+        "if their data still exists, name them too: the saved copy has them",
     ),
     Fate.DYING: (
         "these volumes are being deleted too, so their claims do not get their data back",
@@ -41,11 +43,17 @@ VOLUMES = {
     ),
     Fate.PASSED_OVER: (
         "these volumes stay unused, because their claims exist again with other ones",
-        "delete the new claim, and undelete the old one",
+        "stop their pods, delete the new claims, and type this undelete again: it takes the saved ones",
     ),
 }
 NO_WORK = {"no_work": True}
 """The ``data`` of the finding that no step would change anything."""
+EXISTING = "existing"
+OLD_ONE = (
+    "for an old one, delete the new one and undelete it, or read it from the saved copy with `runbook snapshot extract`"
+)
+JOURNALLED = 20_000
+"""So many names leave the journal room for further verifications. The undo goes by the host's list, which has all."""
 _NAMES = 2000
 """Of each note, in the journal."""
 _PARTIAL = "or go on without them: --partial, which is `partial: true` in a plan"
@@ -77,6 +85,18 @@ class Undeletable(Check, id="Undeletable"):
         """The same for the preview."""
         return [_ready_pods(n, "$NAMESPACE/$SERVICE")] if self.asks(n) else ()
 
+    def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[Result]:
+        """Compare the objects that exist with the deleted ones."""
+        n = sight.host_of(plan, bound)
+        for _, (_, _, listing, *_) in heard(answers, plan.nodes):
+            try:
+                seen = sight.parsed(sight.answer(listing))
+                existing = (item for item in parcel.items(plan.deleted_objects) if seen.lasting(item.id))
+                return [Result(0, json.dumps(asdict(account.compared(seen, existing, sight.through(hosts, n), n))))]
+            except ParseError as error:
+                return [Result(1, err=str(error))]
+        return ()
+
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only an object that cannot be created at all blocks."""
         for node, (programs, versions, listing, *pods) in heard(answers, plan.nodes):
@@ -89,8 +109,10 @@ class Undeletable(Check, id="Undeletable"):
                 do = "use a host whose API server works; `runbook triage` shows why this one does not"
                 yield self.blocks(node.name, f"cannot list the objects: {error}", do)
                 return
-            new = [item for item in seen.items if not seen.lasting(item.id)]
+            new = work.to_create(seen)
             yield from self._summary(plan, seen, new)
+            for compared in answers.get("", ()):
+                yield from self._existing(seen, compared)
             for saw, do in _impossible(seen, new, versions.out.split()):
                 yield self.warns("", saw, do) if sight.is_partial(plan) else self.blocks("", saw, f"{do}; {_PARTIAL}")
             kubeconfig = node.paths.kubeconfig
@@ -108,11 +130,25 @@ class Undeletable(Check, id="Undeletable"):
             patches = [*work.retaining(seen), *work.freeing(seen), *work.completing(seen)]
             do = "to set one back that exists, use `runbook snapshot extract`"
             yield self.warns("", "there is no object to create", do, {} if patches else NO_WORK)
-        if existing := [item.id for item in seen.items if seen.lasting(item.id)]:
-            yield self.ok("", f"these exist, and are not overwritten: {some(existing)}", {"about": "existing"})
         for note in parcel.notes(plan.deleted_objects):
-            data = {"about": note.id, "names": note.names[:_NAMES]}
+            data = {"about": note.id, "names": note.names[:_NAMES], **({"copies": note.copies} if note.copies else {})}
             yield self.warns("", note.saw, note.do, data) if note.do else self.ok("", note.saw, data)
+
+    def _existing(self, seen: Sight, compared: Result) -> Iterator[Finding]:
+        if not compared.ok:
+            saw = f"the objects that exist cannot be compared with the deleted ones: {compared.err}"
+            yield self.warns("", saw, "check the API server; they are not overwritten")
+            return
+        found = account.Account(**json.loads(compared.out))
+        if found.back:
+            disks = [str(volumes.volume_of(item)) for item, fate in volumes.fates(seen) if fate is Fate.FINE]
+            data = {"about": EXISTING, "names": [*disks, *found.back][:JOURNALLED]}
+            yield self.ok("", f"these exist as they were: {some(found.back)}", data)
+        for item in (item for item in seen.items if item.additions):  # the run completes it
+            found.differing.pop(str(item.id), None)
+        if found.differing:
+            saw = f"these exist, differ from the deleted ones, and are not overwritten: {found.differences()}"
+            yield self.warns("", saw, OLD_ONE, {"about": "differing", "names": list(found.differing)[:_NAMES]})
 
 
 Warnings = Iterator[tuple[str, str, str]]
@@ -124,12 +160,21 @@ def _impossible(seen: Sight, new: Sequence[Item], versions: Sequence[str]) -> It
     spaces = (Id(NAMESPACE, "", item.id.namespace) for item in new if item.id.namespace)
     if gone := some(one for one in spaces if one not in coming and not seen.lasting(one)):
         yield f"objects need {gone}, which is deleted", "undelete the namespace too, or create it"
-    known = (item for item in new if item.id.kind not in defined)
-    unknown = (
-        item for item in known if item.id.kind not in seen.served or (versions and item.api_version not in versions)
-    )
-    if kinds := some(f"{item.id.kind.partition('.')[0]} of {item.api_version}" for item in unknown):
-        yield f"the API server does not serve {kinds}", "undelete the definition too, as crd/NAME, or install it"
+    unknown, retired = [], []
+    for item in (item for item in new if item.id.kind not in defined):
+        kind = f"{item.id.kind.partition('.')[0]} of {item.api_version}"
+        if item.id.kind not in seen.served:
+            unknown.append(kind)
+        elif versions and item.api_version not in versions:
+            retired.append(kind)
+    if unknown:
+        yield (
+            f"the API server does not serve {some(unknown)}",
+            "undelete the definition too, as crd/NAME, or install it",
+        )
+    if retired:
+        do = "serve that version again (`served: true` in its definition), or convert the output of `snapshot extract`"
+        yield f"the API server no longer serves {some(retired)}, and could not convert the deleted objects", do
 
 
 def _losses(seen: Sight, new: Sequence[Item]) -> Warnings:
@@ -156,25 +201,25 @@ def _losses(seen: Sight, new: Sequence[Item]) -> Warnings:
             f"an owner of these does not come back: {orphans}",
             "undelete it too, or remove them yourself in time",
         )
-    if jobs := some(item.id for item in new if item.id.kind in ("Job.batch", "Pod")):
+    if jobs := some((item.id for item in new if item.id.kind in (JOB, POD) and not item.part), 40):
         do = "if one must not, decline, and apply the others with `runbook snapshot extract`"
         yield "jobs", f"these had not finished, and start from the beginning: {jobs}", do
+    if rolling := some(item.id for item in new if item.outdated):
+        saw = f"these were in a rollout, and each pod comes back in the version that it had: {rolling}"
+        yield "rollouts", saw, "a rollout goes on from there, unless it was paused, held back or stuck"
 
 
 def _hindrances(seen: Sight, new: Sequence[Item], pods: Sequence[Result], kubeconfig: str) -> Warnings:
     if saw := work.still_deleting(seen):
-        yield (
-            "finalizers",
-            saw,
-            "the run waits for it; if a finalizer's controller is gone, remove that finalizer yourself",
-        )
+        do = "the run waits for it; if a finalizer's controller is gone, remove that finalizer yourself"
+        yield "finalizers", saw, work.setting_aside(seen, kubeconfig) or do
     groups = [item.api_version.partition("/")[0] for item in new if item.wave == Wave.CUSTOM]
     if groups:
         saw = f"the operators of {some(groups)} see their resources for a moment without status and owners"
         yield "operators", saw, "if one runs and might set things up anew, scale it to 0 until the run has ended"
     resources = {seen.served[item.id.kind].name for item in new if item.id.kind in seen.served}
     resources |= {item.id.name for item in new if item.defines}
-    if any(item.wave == Wave.WORKLOADS for item in new):
+    if any(item.wave in (Wave.REPLICA_SETS, Wave.WORKLOADS, Wave.DAEMONS) for item in new):
         resources |= {"pods", "replicasets.apps"}
     patterns = {
         one for name in resources for one in (name, name.partition(".")[0], f"*.{name.partition('.')[2]}", "*", "*/*")

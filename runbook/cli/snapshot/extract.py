@@ -23,7 +23,8 @@ from runbook.view import objects as view
 def extract(source: str, raw: bool, skip_unreadable: bool, **options: Any) -> None:
     """Print objects of a snapshot as YAML for `kubectl apply --server-side`. No cluster is changed.
 
-    SOURCE is a file, STORE/NAME, STORE?latest=verified, or a plan (*.yaml) for its cluster's current data.
+    SOURCE is a file, STORE/NAME, STORE?latest=verified, a copy that `undelete` has saved (*.sealed),
+    or a plan (*.yaml) for its cluster's current data.
     It may also be member://freshest, and may end with ?until=REVISION, TIME or before-delete:OBJECT; both need --plan.
     OBJECT is KIND/NAMESPACE/NAME, KIND/NAME with -n, a whole KIND, or /KEY.
     """

@@ -26,10 +26,11 @@ from runbook.model.plan import RestorePlan, StoreLocation
 from runbook.model.recovery_url import FRESHEST, needs_log, with_fixed_times
 from runbook.planfile import load as planfile
 from runbook.planfile.sources import through_store
-from runbook.restore import recovered_copy
+from runbook.restore import deleted_objects, recovered_copy
 from runbook.snapshots.objects.encryption import EncryptionKey, load_keys
 from runbook.snapshots.objects.index import Index, Wanted
 from runbook.snapshots.objects.lookup import resolved
+from runbook.undelete.kept_copy import KeptCopy
 
 _BATCH = 64
 """Pieces of output for each write."""
@@ -105,6 +106,8 @@ class Request:
         self, word: str, wanted: Wanted, plan: Path | None, keys: Sequence[EncryptionKey], held: contextlib.ExitStack
     ) -> Index:
         """Open one source. ``plan`` has the hosts, if it must be built from their data."""
+        if saved := KeptCopy.named_by(word):
+            return deleted_objects.saved_index(saved, plan, keys).of(wanted)
         if not Path(word).is_file():
             word = through_store(word, Path.cwd())
         source = self._source(word)

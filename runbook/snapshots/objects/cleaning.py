@@ -23,7 +23,7 @@ BOOKKEEPING = (
 _LIFE = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "ownerReferences")
 """The garbage collector deletes an object whose owner has a new uid."""
 _BY_KIND: dict[str, tuple[Field, ...]] = {
-    "pods": (("spec", "nodeName"), ("spec", "ephemeralContainers")),
+    "pods": (("spec", "ephemeralContainers"),),
     "secrets": ((*ANNOTATIONS, "kubernetes.io/service-account.uid"),),
     "persistentvolumes": (("spec", "claimRef", "uid"), ("spec", "claimRef", "resourceVersion")),
     "persistentvolumeclaims": (
@@ -65,6 +65,8 @@ def assigned(kind: str, body: Json) -> Iterator[Field]:
         yield ("status",)
     if kind == "services" and at(body, ("spec", "clusterIP")) != "None":
         yield from (("spec", name) for name in ("clusterIP", "clusterIPs") if not _is_pinned(body, name))
+    if kind == "pods" and not _is_pinned(body, "nodeName"):
+        yield ("spec", "nodeName")
     if kind == "secrets" and body.get("type") == "kubernetes.io/service-account-token":
         yield ("data", "token")  # it names the old uid, and the controller fills in only a missing one
     if kind == "jobs" and not at(body, ("spec", "manualSelector")):
@@ -73,12 +75,12 @@ def assigned(kind: str, body: Json) -> Iterator[Field]:
             yield from (("metadata", "labels", name), ("spec", "template", "metadata", "labels", name))
 
 
-def _is_pinned(service: Json, name: str) -> bool:
-    """Return True if a client has set this address. One that the API server allocated has no field manager."""
-    managers = at(service, ("metadata", "managedFields"))
+def _is_pinned(body: Json, name: str) -> bool:
+    """Return True if a client has set this field. An allocated address and a scheduled node have no field manager."""
+    managers = at(body, ("metadata", "managedFields"))
     owned = [at(one, ("fieldsV1", "f:spec", f"f:{name}")) for one in managers] if isinstance(managers, list) else []
     try:
-        applied = json.loads(at(service, LAST_APPLIED))
+        applied = json.loads(at(body, LAST_APPLIED))
     except (ValueError, TypeError, RecursionError):
         applied = None
     return any(one is not None for one in owned) or bool(at(applied, ("spec", name)))

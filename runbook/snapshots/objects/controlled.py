@@ -19,7 +19,7 @@ REASONS = {
     CONTROLLED: "a controller creates them again",
     TRANSIENT: "short-lived",
 }
-_MAY_BE_UNIQUE = ("secrets", "configmaps", "persistentvolumeclaims")
+_MAY_BE_UNIQUE = ("secrets", "configmaps")
 """These stay even if they have a controller, and so do custom resources: it may not be able to make the same again."""
 
 
@@ -34,9 +34,14 @@ def why_left_out(key: bytes, body: Json, index: Index) -> str:
 
 def is_finished(key: bytes, body: Json) -> bool:
     """Return True for a Job or a Pod that has ended. Only its status says so, and no new object has one."""
-    if kind_of(key) == "pods":
+    return has_ended(kind_of(key), body)
+
+
+def has_ended(kind: str, body: Json) -> bool:
+    """Like :func:`is_finished`, by the kind's name in etcd."""
+    if kind == "pods":
         return at(body, ("status", "phase")) in ("Succeeded", "Failed")
-    conditions = at(body, ("status", "conditions")) if kind_of(key) == "jobs" else None
+    conditions = at(body, ("status", "conditions")) if kind == "jobs" else None
     true = [at(one, ("type",)) for one in conditions or () if at(one, ("status",)) == "True"]
     return any(one in true for one in ("Complete", "Failed", "SuccessCriteriaMet", "FailureTarget"))
 
@@ -56,12 +61,15 @@ def _is_controlled(key: bytes, body: Json, index: Index) -> bool:
         return _is_untouched(body)
     if kind == "endpoints" and _has_selector(key.replace(b"/services/endpoints/", b"/services/specs/", 1), index):
         return True
-    return is_made_by(kind, body["metadata"].get("ownerReferences"))
+    owners = body["metadata"].get("ownerReferences")
+    return is_made_by(kind, owners) and not any(at(one, ("kind",)) == "CronJob" for one in owners)  # it repeats no Job
 
 
 def is_made_by(kind: str, owners: object) -> bool:
     """Return True if one of these owners creates an object of this kind again. A copy would conflict with its own."""
     controllers = [at(one, ("kind",)) for one in owners if at(one, ("controller",))] if isinstance(owners, list) else []
+    if kind == "persistentvolumeclaims":  # Kubernetes refuses an ephemeral volume's claim to any other pod
+        return "Pod" in controllers
     if kind in _MAY_BE_UNIQUE:
         return False
     return "Pod" in controllers if "." in kind else bool(controllers)

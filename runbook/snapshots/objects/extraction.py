@@ -70,4 +70,4 @@ def _keys(index: Index) -> set[bytes]:
 
 
 def _order(key: bytes) -> tuple[int, bytes]:
-    return wave_of(kind_of(key)), key
+    return wave_of(kind_of(key)).place, key

@@ -52,13 +52,17 @@ class Index:
         later = (self.revision + 1).to_bytes(8, "big")
         self.live = KeyTable(
             (key, offset, size, int.from_bytes(written[:8], "big") if len(written) == 18 else 0)
-            for key, written, offset, size in _entries(database, endings or (b"",))
+            for key, written, offset, size in entries(database, endings or (b"",))
             if written < later and wanted(key)
         )
 
     def of(self, wanted: Wanted) -> Index:
         """Return an index of other keys of the same database."""
         return Index(self.name, self._database, wanted, self._keys, self.revision)
+
+    def at(self, revision: int) -> Index:
+        """Return an index of the same keys at another revision."""
+        return Index(self.name, self._database, self.wanted, self._keys, revision)
 
     def all_keys(self) -> Iterator[bytes]:
         """Yield every key that exists, wanted or not, in constant memory."""
@@ -77,9 +81,9 @@ class Index:
         except (ValueError, LookupError, TypeError, OSError):
             raise Refused(f"{self.name}: cannot read the entry of {label(key)}", reference="snapshot-invalid") from None
 
-    def plain(self, key: bytes) -> bytes:
+    def plain(self, key: bytes, place: EntryLocation | None = None) -> bytes:
         """Return a live key's value, decrypted. Raises Refused."""
-        return decrypt(key, self.stored(key)[1], self._keys)
+        return decrypt(key, self.stored(key, place)[1], self._keys)
 
     def object(self, key: bytes) -> Decoded:
         """Return a live key's object. Raises Refused."""
@@ -89,7 +93,7 @@ class Index:
         return found
 
 
-def _entries(database: Database, endings: tuple[bytes, ...]) -> Iterator[tuple[bytes, bytes, int, int]]:
+def entries(database: Database, endings: tuple[bytes, ...] = (b"",)) -> Iterator[tuple[bytes, bytes, int, int]]:
     """Yield key, revision, offset and size, newest first. This is the inner loop."""
     for revision, head, offset, size in database.newest_first(b"key", 130):
         if not size:  # written by a restore with --bump-revision

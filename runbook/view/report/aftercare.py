@@ -10,7 +10,7 @@ from runbook.base import invocation
 from runbook.base.errors import NextStep, closing
 from runbook.base.layout import Screen
 from runbook.base.state_directory import state_path
-from runbook.base.text import listed, plural, stamp
+from runbook.base.text import listed, plural, printable, stamp
 from runbook.checks.preflight.connectivity import Reachable
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.etcd_tools import EtcdTools
@@ -32,10 +32,12 @@ from runbook.model.repairs import restart_clients
 from runbook.model.services import API_SERVER
 from runbook.model.step import Effect, RunInputs
 from runbook.runs.directory import Run
+from runbook.runs.run_state import RECOVERED
 from runbook.snapshots import newer_copies
 from runbook.snapshots.changes import some
 from runbook.snapshots.recovery.account import SALVAGED
 from runbook.view.preview.follow_up import Found, follow_up, sentence
+from runbook.view.report import undeletion
 from runbook.view.report.data_loss import NOTHING, OPEN, REPAIR, SINCE_RESTORE, SINCE_SNAPSHOT, lost
 from runbook.view.report.newest_findings import newest
 from runbook.view.report.verified import verified
@@ -77,6 +79,14 @@ def _lost_history(past: RunState) -> list[str]:
     return _wrapped("You lost:", f"the writes that only {listed(hosts)} had; that data stays there until `finish`")
 
 
+def _not_back(past: RunState) -> list[str]:
+    lines: list[str] = []
+    for label, findings in (("Source:", undeletion.doubts(past)), ("Not as before:", undeletion.shortfalls(past))):
+        for number, found in enumerate(findings):
+            lines += _wrapped("" if number else label, printable(found.saw))
+    return lines
+
+
 def _after_a_repair(past: RunState, plan: Plan | None) -> Iterator[str]:
     if hosts := _given_up(past):
         if plan and not plan.is_stacked:
@@ -86,7 +96,15 @@ def _after_a_repair(past: RunState, plan: Plan | None) -> Iterator[str]:
         yield restart_clients(hosts)
 
 
+def _salvage_notes(past: RunState, *ids: str) -> list[Mapping[str, Any]]:
+    notes = past.header.get(RECOVERED, {}).get("notes", ()) if was_salvaged(past) else ()
+    return [note for note in notes if note.get("id") in ids]
+
+
 def _after_a_salvage(past: RunState) -> Iterator[dict[str, str]]:
+    for note in _salvage_notes(past, "kubeadm", "placeholder"):
+        for task in note["data"].get("tasks") or [{"why": f"{note['saw']}; {note['do']}", "command": ""}]:
+            yield {"why": printable(task["why"]), "on": "", "command": printable(task["command"]), "when": ""}
     if (found := lost(past.lines, past)).get("salvaged"):
         why = "go through what the salvage lacks, doubts and has changed"
         command = f"cat {quote(found['list'])}" if found["list"] else f"runbook report {past.run}"
@@ -214,9 +232,11 @@ def _by_hand(past: RunState, plan: Plan | None) -> list[str]:
 def essentials(past: RunState, plan: Plan | None) -> list[str]:
     """Return the lines about the loss, which come last."""
     if not restored(past):
-        return _lost_history(past)
+        return [*_lost_history(past), *_not_back(past)]
     found = lost(past.lines, past)
     lines = _wrapped("You lost:", "; ".join(filter(None, (loss(found), _kept(past, plan)))))
+    for note in _salvage_notes(past, "kubeadm", "placeholder"):
+        lines += _wrapped("", printable(note["saw"]))
     if found["list"] and not (past.back.number or found.get("salvaged")):
         note = "names the objects that are known" if found["why"] else "names every object"
         lines += Screen.current().commands([NextStep(f"cat {quote(found['list'])}", note)])

@@ -25,7 +25,16 @@ def judged(made, *live, plan=PLAN, unserved=""):
 
 
 def test_the_question():
-    made = packed(SHOP, WEB, BOOK, CLAIM, DONE, volume("Delete"), thing("Job", "import"), thing("Pod", "a", owner=WEB))
+    made = packed(
+        SHOP,
+        WEB,
+        BOOK,
+        CLAIM,
+        DONE,
+        volume("Delete"),
+        thing("Job", "import"),
+        thing("Pod", "a", owner=thing("ReplicaSet", "web")),
+    )
     held = thing("Book", "main", {**DYING, "finalizers": ["example.com/drop"]})
     golden(question(PLAN, RunInputs(), for_plan(PLAN), judged(made, thing("Namespace", "shop", DYING), held)))
 

@@ -18,6 +18,7 @@ from runbook.procedures.registry import for_plan
 from runbook.snapshots.objects.index import Index, Wanted
 from runbook.snapshots.recovery.rebuild import opened
 from runbook.undelete import parcel, scopes, sight, undoing, volumes, work
+from runbook.undelete.deletion import captured
 from runbook.undelete.item import id_of
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.undelete.packing import Packing
@@ -29,12 +30,19 @@ from tests.support.golden import golden
 from tests.support.snapshot_file import keyspace
 
 VERSIONS = {"Book": "example.com/v1", "Deployment": "apps/v1", "Job": "batch/v1", "Lease": "coordination.k8s.io/v1"}
+VERSIONS |= dict.fromkeys(("ReplicaSet", "StatefulSet", "DaemonSet", "ControllerRevision"), "apps/v1")
+WIDE = {
+    "Tenant": "example.com/v1",
+    "CustomResourceDefinition": "apiextensions.k8s.io/v1",
+    "APIService": "apiregistration.k8s.io/v1",
+}
+VERSIONS |= {"CronJob": "batch/v1", **WIDE}
 PLAN = repair_plans.plan("undelete: namespace/shop")
 
 
 def thing(kind, name, meta=None, owner=None, **fields):
     meta = {"name": name, "uid": str(uuid.uuid4()), **(meta or {})}
-    if kind not in ("Namespace", "PersistentVolume"):
+    if kind not in ("Namespace", "PersistentVolume", *WIDE):
         meta.setdefault("namespace", "shop")
     if owner:
         named = {key: owner["metadata"][key] for key in ("name", "uid")}
@@ -45,7 +53,9 @@ def thing(kind, name, meta=None, owner=None, **fields):
 
 
 def key(body):
-    place = "example.com/books" if body["kind"] == "Book" else f"{body['kind'].lower()}s"
+    place = "services/specs" if body["kind"] == "Service" else f"{body['kind'].lower()}s"
+    if body["kind"] in ("Book", *WIDE):
+        place = f"{body['apiVersion'].partition('/')[0]}/{place}"
     return "/".join(filter(None, ("/registry", place, *id_of(body)[1:]))).encode()
 
 
@@ -56,7 +66,8 @@ def packed(root, *others, read=Index.object, partial=False):
     with tempfile.TemporaryFile(buffering=0) as file:
         file.write(keyspace(history))
         packing = Packing(read, partial=partial)
-        packing.add(Index("a.db", opened(file), Wanted(), (), len(stored)), [key(root)], named=True)
+        index = Index("a.db", opened(file), Wanted(), (), len(stored))
+        packing.add(captured(index, [key(root)], read), [key(root)], named=True)
         return packing.packed()
 
 
@@ -94,11 +105,11 @@ DYING = {"deletionTimestamp": "2026-04-09T14:00:00Z"}
 
 
 def test_a_namespace_comes_in_order_and_names_what_is_left_out():
-    left = (DONE, thing("Pod", "web-1", owner=WEB), thing("Secret", "going", DYING))
+    left = (DONE, thing("Pod", "web-1", owner=thing("ReplicaSet", "web")), thing("Secret", "going", DYING))
     made = packed(
         SHOP, WEB, BOOK, CLAIM, thing("LimitRange", "small"), thing("Secret", "far", {"namespace": "b"}), *left
     )
-    assert names(made) == ["shop", "small", "data", "main", "web"]
+    assert names(made) == ["shop", "data", "small", "main", "web"]
     assert {note.id: note.names for note in parcel.notes(made)} == {
         "finished": ["jobs/shop/done"],
         "controlled": ["pods/shop/web-1"],
@@ -239,7 +250,8 @@ def test_the_undo_deletes_by_uid_and_accepts_what_controllers_make():
     assert [one.of.name for one in undoing.deleting(seen(made, SHOP, CLAIM, own=[WEB]))] == ["web"]
 
 
-def test_the_kept_copy_needs_the_hosts_secret(tmp_path):
+def test_the_kept_copy_needs_the_hosts_secret(tmp_path, monkeypatch):
+    monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path))
     copy, made = KeptCopy(tmp_path / "deleted/a.sealed"), packed(SHOP)
     copy.write(made, b"one")
     assert (copy.read(b"one"), copy.read(b"another")) == (made, b"")

@@ -2,6 +2,7 @@
 
 import gzip
 import itertools
+import json
 import shutil
 import subprocess
 
@@ -65,3 +66,17 @@ def test_changes_fail_with_awk(tmp_path):
     assert run(broken + sight.CHANGE, work, "true").returncode
     assert run(broken + sight.CREATE, tmp_path, work, "0", "true").returncode
     assert not run(sight.CHANGE, work, "true").returncode
+
+
+def test_objects_of_many_shapes_get_their_managers_from_one_kubectl(tmp_path):
+    def shown(uid, managers):
+        body = {"data": {"a": '[{"manager":"runbook"}] \\ & \t'}, "metadata": {"managedFields": managers, "uid": uid}}
+        return f"{uid}\t{json.dumps(managers)}\t{json.dumps(body)}\n"
+
+    old = {uid: [{"manager": uid, "fieldsV1": {'k:{"port":80}': {}}}] for uid in "ab"}
+    (tmp_path / "live").write_text("".join(shown(uid, [{"manager": "runbook"}]) for uid in "abc"))
+    words = "\x1f".join(f"{uid}\x1f{json.dumps(managers)}" for uid, managers in old.items())
+    (work := tmp_path / "list").write_text(f"manage\t{words}\t{{}}\n")
+    fake = f'cd {tmp_path}; cat >"$0"; [ "$0" != get ] || cat live'
+    assert run(sight.CHANGE, work, "sh", "-c", fake).returncode == 0
+    assert (tmp_path / "replace").read_text() == "".join(shown(*pair).split("\t")[2] for pair in old.items())

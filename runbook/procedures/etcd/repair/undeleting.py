@@ -6,13 +6,14 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from hashlib import sha256
+from itertools import chain
 from typing import ClassVar
 
 from runbook.base.untrusted import ParseError
 from runbook.cluster.commands import in_run, script
 from runbook.model.step import Action, Command, Effect, Phase, Probe, Result, Step, Target, Upload, probe
 from runbook.procedures.etcd.repair.base import Group, RepairStep
-from runbook.undelete import parcel, sight, undoing, work
+from runbook.undelete import managers, parcel, sight, undoing, work
 from runbook.undelete.item import some
 from runbook.undelete.scopes import Purpose
 from runbook.undelete.sight import Sight
@@ -32,6 +33,9 @@ def steps(group: Group) -> Iterator[Step]:
         CompleteAccounts,
         CreateWorkloads,
         LinkOwners,
+        RemindControllers,
+        RestoreManagers,
+        CreateLimits,
     )
     yield from (kind(at, first, first.hosts) for kind in kinds)
 
@@ -46,10 +50,10 @@ def _seen(n: Target, purpose: Purpose, says: str, objection: Callable[[Sight], s
     return probe(says, sight.look(n, purpose), judge, slow=True)
 
 
-def _list_of_work(n: Target, purpose: Purpose, lines: Callable[[Sight], str]) -> Upload:
+def _list_of_work(n: Target, purpose: Purpose, lines: Callable[[Sight], str], name: str = "") -> Upload:
     look = sight.look(n, purpose)
     return Upload(
-        in_run(n, f"{purpose}.work"),
+        in_run(n, f"{name or purpose}.work"),
         "",
         "the list of work",
         printed_by=look,
@@ -57,8 +61,8 @@ def _list_of_work(n: Target, purpose: Purpose, lines: Callable[[Sight], str]) ->
     )
 
 
-def _change(n: Target, purpose: Purpose, changes: Changes, *, optional: bool = False) -> list[Action]:
-    todo = _list_of_work(n, purpose, lambda seen: "".join(change.line for change in changes(seen)))
+def _change(n: Target, purpose: Purpose, changes: Changes, *, optional: bool = False, name: str = "") -> list[Action]:
+    todo = _list_of_work(n, purpose, lambda seen: "".join(change.line for change in changes(seen)), name)
     return [
         todo,
         script(sight.CHANGE, todo.dest, *sight.kubectl(n), timeout=n.plan.timeouts.restore, optional=optional),
@@ -115,7 +119,12 @@ class AwaitDeletion(RepairStep, id="AwaitDeletion"):
         return []
 
     def done(self, n: Target) -> Probe:
-        return _seen(n, Purpose.DELETION, "the deletion is over", work.still_deleting).within(n.plan.timeouts.stop)
+        def objection(seen: Sight) -> str:
+            return "; ".join(
+                filter(None, (work.still_deleting(seen), work.setting_aside(seen, n.node.paths.kubeconfig)))
+            )
+
+        return _seen(n, Purpose.DELETION, "the deletion is over", objection).within(n.plan.timeouts.stop)
 
 
 class FreeVolumes(_Patching, id="FreeVolumes"):
@@ -181,3 +190,38 @@ class LinkOwners(_Patching, id="LinkOwners"):
     label, changes_short = "Point the objects to their owners", "the new objects"
     after = "the new objects point to their owners"
     purpose, patches = Purpose.OWNERS, work.linking
+
+
+class RemindControllers(_Patching, id="RemindControllers"):
+    """Tell each StatefulSet which revision it had held back, and each CronJob which of its Jobs run."""
+
+    label, changes_short = "Restore the state of rollouts", "the new objects' status"
+    after = "the controllers know their revisions and their Jobs"
+    purpose, patches = Purpose.STATUS, work.reminding
+
+
+class RestoreManagers(RepairStep, id="RestoreManagers"):
+    """Give the new objects their old field managers. A refusal stops nothing, and the verification names it."""
+
+    label, changes_short = "Restore the field managers", "the new objects"
+    after = "the old field managers were sent to the API server"
+
+    def do(self, n: Target) -> Sequence[Action]:
+        return [*_change(n, Purpose.MANAGERS, managers.restoring, optional=True), self.mark(n)]
+
+    def done(self, n: Target) -> Probe:
+        return self.marked(n)
+
+
+class CreateLimits(CreateBase, id="CreateLimits"):
+    """Create each LimitRange that an older claim exceeds, once that claim is bound and needs no further change."""
+
+    label, after = "Create limits that claims exceed", "all objects were created"
+    purpose = Purpose.LIMITS
+
+    def do(self, n: Target) -> Sequence[Action]:
+        def completing(seen: Sight) -> Iterator[work.Change]:
+            return chain(work.linking(seen), managers.restoring(seen))
+
+        *create, mark = super().do(n)
+        return [*create, *_change(n, self.purpose, completing, optional=True, name="new-limits"), mark]

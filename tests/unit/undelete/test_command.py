@@ -1,45 +1,39 @@
 """How `runbook undelete` ends if it starts no run. The hosts' answers are made up."""
 
-import io
 import json
+import os
 import shlex
+import time
 from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner
 
+from runbook.checks.undelete.beforehand import Undeletable
 from runbook.cli.main import cli
-from runbook.model.step import Result
-from runbook.restore import deleted_objects
 from runbook.restore.deleted_source import Sources
 from runbook.snapshots.recovery.rebuild import opened
+from runbook.undelete.history import History
 from tests.support import repair_plans
 from tests.support.snapshot_file import keyspace, snapshot
-from tests.unit.undelete.test_checks import judged
-from tests.unit.undelete.test_rules import SHOP, packed
+from tests.unit.undelete.test_rules import SHOP, thing
 
 
 @pytest.fixture(autouse=True)
-def live(tmp_path, monkeypatch):
-    """The objects that exist."""
-    objects = []
+def without_a_run(world, monkeypatch):
+    world.put(SHOP, thing("Secret", "db", data={"password": "b2xk"}))
+    world.delete(SHOP)
 
     def checked(plan, _):
-        return SimpleNamespace(findings=judged(plan.deleted_objects, *objects), refusal=lambda: None)
+        return SimpleNamespace(findings=world.judged(Undeletable(), plan), refusal=lambda: None)
 
     def text(_, entries):
         return repair_plans.text("; ".join(f"undelete: {one.target}" for one in entries))
 
-    monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path))
     monkeypatch.setattr("runbook.discovery.undelete_plan.text", text)
     monkeypatch.setattr("runbook.restore.run.checked", checked)
     monkeypatch.setattr("runbook.restore.run.without_silent", lambda _, bound: bound)
     monkeypatch.setattr("runbook.restore.run._begin", lambda *_: pytest.fail("a run was started"))
-    monkeypatch.setattr(deleted_objects, "missing_files", lambda _: [])
-    monkeypatch.setattr(deleted_objects, "connect", lambda *_: io.StringIO())
-    monkeypatch.setattr(deleted_objects, "_keys", lambda *_: ([], b"key"))
-    monkeypatch.setattr(deleted_objects, "_ask", lambda *_: Result(1))
-    return objects
 
 
 def undelete(*words):
@@ -50,7 +44,7 @@ def undelete(*words):
 def test_a_typo_leads_to_the_nearest_name_and_to_a_question(tmp_path, monkeypatch):
     (path := tmp_path / "db").write_bytes(snapshot(keyspace([(2, b"/registry/namespaces/shop", b"{}")])))
     with path.open("rb") as file:
-        monkeypatch.setattr(Sources, "_before", lambda *_: (opened(file), 0))
+        monkeypatch.setattr(Sources, "_before", lambda *_: (History(opened(file), []), 0))
         done, result = undelete("ns/shpo", "ns/blog", "--yes")
     first = shlex.split(result["next"][0])
     assert (done.exit_code, first[1:4], "--yes" in first) == (3, ["undelete", "namespaces/shop", "ns/blog"], False)
@@ -58,25 +52,32 @@ def test_a_typo_leads_to_the_nearest_name_and_to_a_question(tmp_path, monkeypatc
     assert not list(tmp_path.glob("plans/*"))
 
 
-def test_an_object_that_exists_needs_no_run_and_no_copy(live, tmp_path, monkeypatch):
-    monkeypatch.setattr(deleted_objects, "_packed", lambda *_: packed(SHOP))
-    live.append(SHOP)
+@pytest.mark.parametrize(("password", "stays"), [("b2xk", False), ("bmV3", True)])
+def test_objects_that_exist_need_no_run_and_keep_the_copy_if_they_differ(world, tmp_path, password, stays):
+    world.put(thing("Namespace", "shop"), thing("Secret", "db", data={"password": password}))
     done, result = undelete("ns/shop", "--yes")
     assert (done.exit_code, result["event"], result["exit_code"]) == (0, "result", 0)
-    assert not list(tmp_path.glob("deleted/*"))
+    assert [str(copy) in done.stdout for copy in tmp_path.glob("deleted/*")] == ([True] if stays else [])
 
 
-def test_the_copy_of_an_earlier_attempt_outlives_objects_that_were_created_anew(live, tmp_path, monkeypatch):
-    monkeypatch.setattr(deleted_objects, "_packed", lambda *_: packed(SHOP))
+def test_extract_reads_the_copy_with_the_hosts_key(world, tmp_path):
     undelete("ns/shop")
-    live.append(SHOP)
-    done, _ = undelete("ns/shop", "--yes")
     (copy,) = tmp_path.glob("deleted/*")
-    assert (done.exit_code, str(copy) in done.stdout) == (0, True)
+    words = ["snapshot", "extract", str(copy), "secret/shop/db", "--show-secrets", "--output=json"]
+    assert json.loads(CliRunner().invoke(cli, words).stdout)["items"][0]["data"] == {"password": "b2xk"}
+    world.secret = b"another"
+    assert "undelete-copy" in CliRunner().invoke(cli, words).stdout
 
 
-def test_without_a_terminal_the_objects_are_saved_and_the_copy_is_named(tmp_path, monkeypatch):
-    monkeypatch.setattr(deleted_objects, "_packed", lambda *_: packed(SHOP))
+@pytest.mark.parametrize(("days", "files"), [(6.9, 2), (7.1, 0)])
+def test_any_command_removes_an_expired_copy(tmp_path, days, files):
+    undelete("ns/shop")
+    os.utime(*tmp_path.glob("deleted/*"), (0, time.time() - days * 86400))
+    CliRunner().invoke(cli, ["status"])
+    assert len(list(tmp_path.glob("*deleted/*"))) == files
+
+
+def test_without_a_terminal_the_objects_are_saved_and_the_copy_is_named(tmp_path):
     done, result = undelete("ns/shop")
     (copy,) = tmp_path.glob("deleted/*")
     assert (result["reference"], str(copy) in done.stderr) == ("no-terminal", True)

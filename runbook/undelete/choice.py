@@ -1,0 +1,54 @@
+"""Which deletion is meant, if an object was deleted more than once. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+
+from runbook.undelete.deletion import Deletion
+from runbook.undelete.kept_copy import KeptCopy, Record
+
+
+@dataclass(frozen=True)
+class Candidate:
+    """A deletion that has an entry's ``keys``. ``name``, ``created`` and ``volume`` are those of the first object.
+
+    ``created`` is by this machine's clock, and 0 if it is unknown.
+    """
+
+    deletion: Deletion
+    copy: KeptCopy
+    record: Record
+    keys: list[bytes]
+    name: str
+    created: float = 0
+    volume: str = ""
+
+    @property
+    def is_taken(self) -> bool:
+        """False if the deletion only has the object as a claim's volume."""
+        return self.deletion.objects[self.keys[0]].is_taken
+
+
+def distinct(candidates: Iterable[Candidate]) -> list[Candidate]:
+    """Return one for each life of the object, the newest first. Of two with one UID, the earlier has lost less."""
+    found = sorted(candidates, key=lambda one: one.deletion.about.revision)
+    found = [one for one in found if not one.deletion.about.source] or found[-1:]
+    found = [one for one in found if one.is_taken] or found[-1:]
+    lives: dict[str, Candidate] = {}
+    for one in found:
+        lives.setdefault(one.deletion.objects[one.keys[0]].uid or one.deletion.id, one)
+    return list(reversed(lives.values()))
+
+
+def meant(candidates: Sequence[Candidate]) -> Candidate:
+    """Return the deletion that somebody still waits to undo, or else the newest.
+
+    Whoever saves an object, finds a new one in its place and deletes that, wants the first. A rollback is a deletion
+    too, and never the one that is meant. But what was created after a rollback has had an accident of its own.
+    """
+    awaited = [one for one in candidates if one.record.chosen and one.name not in one.record.settled]
+    if not awaited:
+        return candidates[0]
+    last = max(awaited, key=lambda one: one.record.chosen)
+    return candidates[0] if 0 < last.record.undone < candidates[0].created else last

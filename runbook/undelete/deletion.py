@@ -1,0 +1,170 @@
+"""All that one deletion has taken, as etcd had it, and the volumes of its claims. Nothing is chosen or stripped yet.
+
+Its stored form is a line of JSON, followed by the values, each compressed by itself.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import json
+import zlib
+from collections.abc import Collection, Sequence
+from dataclasses import asdict, dataclass, field, fields
+from typing import NamedTuple
+
+from runbook.base import formats
+from runbook.base.errors import Refused
+from runbook.model.object_name import ObjectName
+from runbook.snapshots.format.object_names import RESTLESS, kind_of, matches
+from runbook.snapshots.objects.cleaning import at
+from runbook.snapshots.objects.decoding import Json
+from runbook.snapshots.objects.encryption import EncryptionKey
+from runbook.snapshots.objects.index import Index, Wanted, label
+from runbook.snapshots.objects.key_table import EntryLocation, KeyTable
+from runbook.snapshots.recovery.moment import LEASES, lease_time
+from runbook.undelete import selection
+from runbook.undelete.history import History
+from runbook.undelete.parcel import compact
+
+_COME_AND_GO = ("pods", "replicasets", "jobs", "endpoints", "endpointslices", "controllerrevisions")
+
+
+class Saved(NamedTuple):
+    """One object. A value that could not be read is as it was stored, so that a key can be supplied later."""
+
+    compressed: bytes
+    revision: int = 0
+    uid: str = ""
+    is_read: bool = True
+    is_taken: bool = True
+    """False for a volume that is only here because of its claim."""
+
+
+@dataclass
+class About:
+    """``revision`` is the last before the deletion, and ``written`` its time in seconds since 1970; 0 if unknown."""
+
+    roots: list[str]
+    revision: int = 0
+    written: int = 0
+    source: str = ""
+    target: str = ""
+    """The plan's entry, unless the objects are from etcd's own history."""
+    policies: dict[str, str] = field(default_factory=dict)
+    """The reclaim policy of each claim's volume."""
+    status_apart: dict[str, dict[str, bool]] = field(default_factory=dict)
+    """By custom kind and version: whether the status is a subresource."""
+    beside: dict[str, list[str]] = field(default_factory=dict)
+    """The objects that it lacks, by the reason."""
+    notes: list[Json] = field(default_factory=list)
+
+
+@dataclass(eq=False)
+class Deletion:
+    """``parcel`` is set if it was read from a copy of 0.4.0, which had only that."""
+
+    about: About
+    objects: dict[bytes, Saved] = field(default_factory=dict, repr=False)
+    parcel: bytes = field(default=b"", repr=False)
+
+    @property
+    def roots(self) -> list[bytes]:
+        """The keys with which it began."""
+        return [root.encode("latin-1") for root in self.about.roots]
+
+    @property
+    def id(self) -> str:
+        """The same for each command that finds this deletion."""
+        what = repr((self.about.source, [(key, self.objects[key].uid) for key in self.roots]))
+        return f"{self.about.revision}-{hashlib.sha256(what.encode()).hexdigest()[:8]}"
+
+    @property
+    def read_count(self) -> int:
+        """How many of its objects could be read."""
+        return sum(one.is_read for one in self.objects.values())
+
+    def has(self, name: ObjectName) -> bool:
+        """Return True if it has an object of that name."""
+        return any(matches(name, key) for key in self.objects)
+
+    def index(self, keys: Sequence[EncryptionKey] = (), name: str = "the saved copy") -> Index:
+        """Return all its objects."""
+        return _Index(name, self, Wanted(), keys)
+
+    def dumped(self) -> bytes:
+        """Return the stored form."""
+        rows = [[key.decode("latin-1"), len(one.compressed), *one[1:]] for key, one in self.objects.items()]
+        head = compact({formats.KEY: str(formats.DELETION), **asdict(self.about), "objects": rows})
+        return b"".join([head.encode(), b"\n", *(one.compressed for one in self.objects.values())])
+
+    @classmethod
+    def loaded(cls, stored: bytes, name: str) -> Deletion:
+        """Parse the stored form. Raises Refused if a later release has written it."""
+        offset = stored.index(b"\n") + 1
+        head = json.loads(stored[:offset])
+        if later := formats.DELETION.later(head[formats.KEY]):
+            raise Refused(f"{name} is {later}", reference="later-release")
+        found = cls(About(**{one.name: head[one.name] for one in fields(About) if one.name in head}))
+        for key, size, revision, uid, is_read, is_taken, *_ in head["objects"]:
+            found.objects[key.encode("latin-1")] = Saved(
+                stored[offset : offset + size], revision, uid, is_read, is_taken
+            )
+            offset += size
+        return found
+
+
+class _Index(Index):
+    def __init__(self, name: str, deletion: Deletion, wanted: Wanted, keys: Sequence[EncryptionKey]) -> None:
+        self.name, self.revision, self.wanted = name, deletion.about.revision, wanted
+        self._deletion, self._keys = deletion, keys
+        self.live = KeyTable((key, 0, 0, 0) for key in deletion.objects if wanted(key))
+
+    def of(self, wanted: Wanted) -> Index:
+        return _Index(self.name, self._deletion, wanted, self._keys)
+
+    def stored(self, key: bytes, place: EntryLocation | None = None) -> tuple[int, bytes]:
+        saved = self._deletion.objects[key]
+        return saved.revision, zlib.decompress(saved.compressed)
+
+
+def captured(index: Index, roots: Collection[bytes], read: selection.Read, history: History | None = None) -> Deletion:
+    """Return the deletion of these keys. ``index`` has all keys as they were before it. Raises Refused."""
+    chosen = selection.Selection(index, roots, read, history)
+    about = About([key.decode("latin-1") for key in sorted(roots)], index.revision, _last_written(index))
+    found = Deletion(about)
+    for key in sorted(chosen.keys):
+        found.objects[key], body = _saved(index, key, read)
+        name = at(body, ("spec", "volumeName")) if kind_of(key) == "persistentvolumeclaims" else None
+        if name and (volume := f"/registry/persistentvolumes/{name}".encode()) in index.live:
+            saved, body = _saved(index, volume, read)
+            found.objects[volume] = saved._replace(is_taken=volume in chosen.keys)
+            about.policies[name] = at(body, ("spec", "persistentVolumeReclaimPolicy")) or ""
+    for kind in {kind for kind in map(kind_of, chosen.keys) if "." in kind}:
+        versions = at(selection.readable(read, index, selection.definition_key(kind)), ("spec", "versions")) or ()
+        about.status_apart[kind] = {one["name"]: at(one, ("subresources", "status")) is not None for one in versions}
+    within = selection.content(chosen.keys)
+    gone = (key for key, _ in index.live.deletions() if within(key) and not key.startswith(RESTLESS))
+    earlier = {key for key in gone if kind_of(key) not in _COME_AND_GO}
+    for reason, keys in (("earlier", earlier), ("unsearched", chosen.unsearched), ("spared", chosen.spared)):
+        about.beside[reason] = sorted(map(label, keys))
+    return found
+
+
+def _saved(index: Index, key: bytes, read: selection.Read) -> tuple[Saved, Json]:
+    revision, stored = index.stored(key)
+    try:
+        found = read(index, key)
+    except Refused:
+        return Saved(zlib.compress(stored, 1), revision, is_read=False), {}
+    value = index.plain(key) if found.unknown else compact(found.body).encode()  # a later release may know the fields
+    return Saved(zlib.compress(value, 1), revision, str(found.body["metadata"].get("uid", ""))), found.body
+
+
+def _last_written(index: Index) -> int:
+    newest = 0
+    for key, place in index.live.items():
+        if key.startswith(LEASES):
+            with contextlib.suppress(Refused):
+                newest = max(newest, lease_time(key, index.plain(key, place)))
+    return newest

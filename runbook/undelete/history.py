@@ -1,0 +1,108 @@
+"""The deletions that etcd still remembers: when each began, what had caused it, and what has outlived it."""
+
+from __future__ import annotations
+
+import contextlib
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from functools import cached_property, partial
+from typing import NamedTuple
+
+from runbook.base.errors import Refused
+from runbook.model import kinds
+from runbook.model.plan import Recovery
+from runbook.model.recovery_url import BEFORE_DELETE
+from runbook.snapshots.format.bolt import Database
+from runbook.snapshots.format.object_names import RESTLESS, parts_of
+from runbook.snapshots.format.protobuf import terminating
+from runbook.snapshots.objects.decoding import Json, decode
+from runbook.snapshots.objects.encryption import EncryptionKey, decrypt
+from runbook.snapshots.objects.index import entries
+from runbook.snapshots.objects.key_table import EntryLocation
+from runbook.snapshots.recovery import moment
+from runbook.snapshots.recovery.account import RecoveryReport
+from runbook.snapshots.recovery.keyspace import Change, Keyspace
+from runbook.snapshots.wal.records import MOST
+
+
+class _Write(NamedTuple):
+    revision: int
+    place: EntryLocation | None
+    """None for a deletion."""
+
+
+class _Until(Keyspace):
+    """The changes up to a revision. A search for a moment needs no more, so no key is loaded."""
+
+    def __init__(self, database: Database, revision: int) -> None:
+        self.database, self.revision = database, revision
+
+    def newest_first(self) -> Iterator[Change]:
+        changes = (Change(name, stored) for name, stored, _, _ in self.database.newest_first(b"key", MOST))
+        return (change for change in changes if change.revision <= self.revision)
+
+
+class History:
+    """The writes of a verified database since its compaction. ``account`` gets the doubts about a moment."""
+
+    def __init__(self, database: Database, keys: Sequence[EncryptionKey]) -> None:
+        self.database, self._keys, self.account = database, keys, RecoveryReport()
+
+    def before(self, name: str, last: int = 0) -> int:
+        """Return the revision before an object's newest deletion up to ``last``; 0 if the database lacks that."""
+        window = moment.Window(max(1, self.database.compacted()), last or self.database.revision(), ())
+        how = Recovery(until=f"{BEFORE_DELETE}{name}", decrypt=partial(decrypt, keys=self._keys))
+        with contextlib.suppress(Refused):
+            return moment.find(_Until(self.database, window.last), window, how, self.account)[0]
+        return 0
+
+    def earlier(self, key: bytes, last: int) -> int:
+        """Like :meth:`before`, but quick for a key that was not deleted."""
+        writes = (one for one in self._writes.get(key, ()) if one.revision <= last)
+        if any(not one.place or terminating(self._value(key, one.place)) for one in writes):
+            return self.before(key.decode(errors="replace"), last)
+        return 0
+
+    def keys_of(self, reference: Json, namespace: str) -> list[bytes]:
+        """Return the written keys that a reference to an owner may mean. Only a built-in kind shows its plural."""
+        built_in, group = kinds.built_in(reference["kind"].lower()), reference["apiVersion"].rpartition("/")[0]
+        found = []
+        for key in (key for key in self._writes if key.endswith(f"/{reference['name']}".encode())):
+            kind, within, _ = parts_of(key)
+            if within in ("", namespace) and (kind == built_in or kind.endswith(f".{group}")):
+                found.append(key)
+        return found
+
+    def goes_after(self, key: bytes, revision: int) -> bool:
+        """Return True if a key is deleted after a revision, or marked for that."""
+        later = (one for one in self._writes.get(key, ()) if one.revision > revision)
+        return any(not one.place or terminating(self._value(key, one.place)) for one in later)
+
+    def last_owners(self, key: bytes, revision: int) -> list[Json] | None:
+        """Return the owners that an object had in the end; None if it has no readable change after the revision."""
+        last = None
+        for write in (one for one in reversed(self._writes.get(key, [])) if one.revision > revision):
+            if not write.place or terminating(value := self._value(key, write.place)):
+                break
+            last = value
+        with contextlib.suppress(Refused):
+            return list(decode(last).body["metadata"].get("ownerReferences") or ()) if last else None
+        return None
+
+    def _value(self, key: bytes, place: EntryLocation) -> bytes:
+        value = Change(b"", self.database.read(*place)).parsed().value
+        with contextlib.suppress(Refused):
+            return decrypt(key, value, self._keys)
+        return value
+
+    @cached_property
+    def _writes(self) -> dict[bytes, list[_Write]]:
+        """Newest first."""
+        found, first = defaultdict(list), self.database.compacted()
+        for key, name, offset, size in entries(self.database):
+            change = Change(name, b"")
+            if change.revision <= first:
+                break
+            if not key.startswith(RESTLESS):
+                found[key].append(_Write(change.revision, None if change.deletes else EntryLocation(offset, size)))
+        return found

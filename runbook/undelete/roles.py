@@ -1,0 +1,41 @@
+"""Who brings an object back. It is left to its controller only if that makes the same again. Pure."""
+
+from __future__ import annotations
+
+from runbook.snapshots.format.object_names import kind_of
+from runbook.snapshots.objects import controlled
+from runbook.snapshots.objects.decoding import Json
+from runbook.snapshots.objects.index import Index
+from runbook.undelete.item import JOB, POD, STATEFUL_SET, controller_of, kind_with_group
+
+CREATED, PART, OPERATED, EPHEMERAL = "", "part", "operated", "ephemeral"
+"""Beside these, a role is a reason of ``controlled``. A part is created only together with its controller."""
+_HISTORY = {"replicasets": ("Deployment.apps",), "controllerrevisions": (STATEFUL_SET, "DaemonSet.apps")}
+"""The former templates of a workload, which its controller cannot know."""
+_MADE_BY = {
+    "pods": ("ReplicaSet.apps", "ReplicationController", STATEFUL_SET, "DaemonSet.apps", JOB, "Node"),
+    "endpointslices": ("Service", "Endpoints"),
+    "resourceclaims": (POD,),
+}
+
+
+def role(key: bytes, body: Json, index: Index) -> str:
+    """Return the role of an object that nobody has named."""
+    kind, meta = kind_of(key), body["metadata"]
+    if controlled.is_finished(key, body):
+        return controlled.FINISHED
+    reason = controlled.why_left_out(key, body, index)
+    if reason != controlled.CONTROLLED or not (reference := controller_of(meta.get("ownerReferences"))):
+        return reason
+    controller = kind_with_group(reference)
+    if controller in _MADE_BY.get(kind, ()) or (controller == POD and "." in kind):
+        return controlled.CONTROLLED
+    if kind == "persistentvolumeclaims":
+        return EPHEMERAL
+    # Beside an object with a random name, an operator would create a second one. And it may start its pods in an order.
+    is_operator = controller.count(".") > 1 or controller == POD
+    if is_operator and kind != "namespaces" and (kind == "pods" or meta.get("generateName")):
+        return OPERATED
+    if meta.get("deletionTimestamp"):
+        return controlled.DYING
+    return PART if controller in _HISTORY.get(kind, ()) else CREATED

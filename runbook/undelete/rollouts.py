@@ -1,0 +1,176 @@
+"""Which pods a controller would not make the same again. These are created before it, and it adopts them.
+
+Sources, below Kubernetes' pkg/controller: statefulset (``updateStatefulSet``) and daemon (``rollingUpdate``).
+"""
+
+from __future__ import annotations
+
+import copy
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from runbook.snapshots.format.object_names import kind_of
+from runbook.snapshots.objects import controlled
+from runbook.snapshots.objects.cleaning import at
+from runbook.snapshots.objects.decoding import Json
+from runbook.undelete.item import available, controller_of
+
+WORKLOADS = ("statefulsets", "daemonsets", "replicasets", "controllers")
+KINDS = (*WORKLOADS, "pods", "controllerrevisions", "limitranges", "persistentvolumeclaims")
+_AFTER_ALL = "9999"
+_HASH = "controller-revision-hash"
+
+
+class _Pod(NamedTuple):
+    key: bytes
+    version: str
+    is_ready: bool
+    is_dying: bool
+    created: str
+    settings: frozenset[int]
+
+
+class Rollouts:
+    """``objects`` are a deletion's of :data:`KINDS`, in the order of their keys.
+
+    ``held`` has the pods to create. ``built`` has those that were absent for a moment, and would get a held-back
+    version. ``min_ready`` has the minReadySeconds of each DaemonSet with such pods, by its UID.
+    """
+
+    def __init__(self, objects: Iterable[tuple[bytes, Json]]) -> None:
+        self.held: set[bytes] = set()
+        self.built: dict[bytes, Json] = {}
+        self.min_ready: dict[str, int] = {}
+        self.at_odds: set[bytes] = set()
+        """The claims that a LimitRange refuses, and those LimitRanges."""
+        self._pods: dict[str, list[_Pod]] = defaultdict(list)
+        self._revisions: dict[str, list[Json]] = defaultdict(list)
+        self._limited: dict[str, str] = defaultdict(str)
+        self._oldest: dict[str, str] = {}
+        workloads, limit_ranges = [], []
+        sizes: dict[str, dict[bytes, float]] = defaultdict(dict)
+        for key, body in objects:
+            meta, kind = body["metadata"], kind_of(key)
+            owner, namespace = controller_of(meta.get("ownerReferences")).get("uid", ""), meta.get("namespace", "")
+            if kind == "pods" and not controlled.is_finished(key, body):
+                self._pods[owner].append(pod := _pod(key, body))
+                self._oldest[namespace] = min(pod.created, self._oldest.get(namespace, pod.created))
+            elif kind == "controllerrevisions":
+                self._revisions[owner].append(body)
+            elif kind == "limitranges":
+                self._limited[namespace] = max(self._limited[namespace], _limits_since(body))
+                limit_ranges.append((key, namespace, body))
+            elif kind == "persistentvolumeclaims":
+                sizes[namespace][key] = _bytes(at(body, ("spec", "resources", "requests", "storage")))
+            elif kind in WORKLOADS and meta.get("uid") and at(body, ("spec", "replicas")) != 0:
+                meta.pop("managedFields", None)
+                workloads.append((kind, body))
+        for key, namespace, body in limit_ranges:
+            if refused := {claim for claim, size in sizes[namespace].items() if _refuses(body, size)}:
+                self.at_odds |= {key, *refused}
+                if _limits_since(body):  # it comes too late to give new pods their defaults
+                    self._limited[namespace] = _AFTER_ALL
+        for kind, body in workloads:
+            self._judge(kind, body)
+
+    def is_later_than_a_pod(self, limit_range: Json) -> bool:
+        """Return True for a LimitRange that a pod did not have to pass."""
+        oldest = self._oldest.get(limit_range["metadata"].get("namespace", ""))
+        return bool(oldest and oldest < _limits_since(limit_range))
+
+    def _judge(self, kind: str, body: Json) -> None:
+        meta = body["metadata"]
+        pods = [pod for pod in self._pods[meta["uid"]] if kind == "statefulsets" or not pod.is_dying]
+        differs = any(pod.created < self._limited[meta.get("namespace", "")] for pod in pods)
+        if kind == "statefulsets":
+            newest = at(body, ("status", "updateRevision"))
+            differs |= bool(newest) and any(pod.version != newest for pod in pods)
+            # It creates no pod before the earlier ones are ready.
+            differs |= len({pod.is_ready for pod in pods if not pod.is_dying}) > 1
+            had = {pod.key for pod in pods}
+            self.built |= {key: pod for key, pod in self._below_partition(body) if key not in had}
+        elif kind == "daemonsets":
+            revision = max(self._revisions[meta["uid"]], key=lambda one: one.get("revision", 0), default={})
+            newest = at(revision, ("metadata", "labels", _HASH))
+            if newest and any(pod.version != newest for pod in pods):
+                differs, self.min_ready[meta["uid"]] = True, at(body, ("spec", "minReadySeconds")) or 0
+        elif not controller_of(meta.get("ownerReferences")):  # a new template of a bare ReplicaSet replaces no pod
+            wanted = _settings(at(body, ("spec", "template", "spec")))
+            differs |= any(not wanted <= pod.settings for pod in pods)
+        if differs:
+            self.held.update(pod.key for pod in pods)
+
+    def _below_partition(self, body: Json) -> Iterator[tuple[bytes, Json]]:
+        """Yield the held-back pods of a StatefulSet, as ``newVersionedStatefulSetPod`` builds them."""
+        meta, spec, current = body["metadata"], body.get("spec", {}), held_revision(body)
+        revision = next((one for one in self._revisions[meta["uid"]] if one["metadata"]["name"] == current), None)
+        if not (template := at(revision, ("data", "spec", "template"))):
+            return
+        start = at(spec, ("ordinals", "start")) or 0
+        count = min(spec.get("replicas", 1), at(spec, ("updateStrategy", "rollingUpdate", "partition")) or 0)
+        owner = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": meta["name"], "uid": meta["uid"]}
+        claims = [one["metadata"]["name"] for one in spec.get("volumeClaimTemplates") or ()]
+        for ordinal in range(start, start + count):
+            name, own, pod = f"{meta['name']}-{ordinal}", *copy.deepcopy((template["metadata"], template["spec"]))
+            own |= {"name": name, "namespace": meta["namespace"], "ownerReferences": [{**owner, "controller": True}]}
+            identity = {"statefulset.kubernetes.io/pod-name": name, "apps.kubernetes.io/pod-index": str(ordinal)}
+            own["labels"] |= {_HASH: current, **identity}
+            volumes = [{"name": one, "persistentVolumeClaim": {"claimName": f"{one}-{name}"}} for one in claims]
+            volumes += [one for one in pod.get("volumes") or () if one["name"] not in claims]
+            pod |= {"hostname": name, "subdomain": spec.get("serviceName", ""), "volumes": volumes}
+            key = f"/registry/pods/{meta['namespace']}/{name}".encode()
+            yield key, {"apiVersion": "v1", "kind": "Pod", "metadata": own, "spec": pod}
+
+
+def held_revision(stateful_set: Json) -> str:
+    """Return the revision from which the pods below a partition are built; "" if that is the newest."""
+    current, newest = (at(stateful_set, ("status", name)) for name in ("currentRevision", "updateRevision"))
+    return str(current) if current and current != newest else ""
+
+
+def _pod(key: bytes, body: Json) -> _Pod:
+    meta = body["metadata"]
+    return _Pod(
+        key,
+        version=at(meta, ("labels", _HASH)) or "",
+        is_ready=bool(available("Pod", body)),
+        is_dying=bool(meta.get("deletionTimestamp")),
+        created=meta.get("creationTimestamp") or "",
+        settings=_settings(body.get("spec")),
+    )
+
+
+def _settings(spec: Json | None) -> frozenset[int]:
+    """Return a hash of each thing that a pod runs with. Admission may add to those of its template."""
+    found = list(at(spec, ("volumes",)) or ())
+    for one in (*(at(spec, ("containers",)) or ()), *(at(spec, ("initContainers",)) or ())):
+        found += [[one.get(name) for name in ("name", "image", "command", "args")], *(one.get("env") or ())]
+    return frozenset(hash(repr(one)) for one in found)
+
+
+def _limits_since(limit_range: Json) -> str:
+    """Return the time of its last change; "" if it does not concern pods."""
+    if all(one.get("type") == "PersistentVolumeClaim" for one in at(limit_range, ("spec", "limits")) or ()):
+        return ""
+    meta = limit_range["metadata"]
+    times = [meta.get("creationTimestamp"), *(one.get("time") for one in meta.get("managedFields") or ())]
+    return max(str(one or "") for one in times)
+
+
+def _refuses(limit_range: Json, size: float) -> bool:
+    for one in at(limit_range, ("spec", "limits")) or ():
+        least, most = (_bytes(at(one, (bound, "storage"))) for bound in ("min", "max"))
+        if one.get("type") == "PersistentVolumeClaim" and (size < least or 0 < most < size):
+            return True
+    return False
+
+
+def _bytes(quantity: object) -> float:
+    """Return the value of one of Kubernetes' quantities; 0 if it is none."""
+    if not (found := re.fullmatch(r"(\d+(?:\.\d+)?(?:[eE][-+]?\d+)?)([mkKMGTPE]?)(i?)", str(quantity))):
+        return 0
+    number, prefix, binary = found.groups()
+    power = -1 if prefix == "m" else ["", *"KMGTPE"].index(prefix.upper())
+    return float(number) * (1024.0 if binary else 1000.0) ** power

@@ -1,0 +1,229 @@
+"""What is saved of a deletion, which deletion a command takes, and when its copy goes."""
+
+import shlex
+
+import pytest
+
+from runbook.base.errors import Refused
+from runbook.restore import deleted_copies
+from runbook.undelete.kept_copy import KeptCopy
+from runbook.view.report import undeletion
+from tests.unit.undelete.test_rules import BOOK, CLAIM, PLAN, SHOP, WEB, key, names, packed, thing, volume
+from tests.unit.undelete.world import now
+
+
+def secret(password, **meta):
+    return thing("Secret", "db", meta, data={"password": password})
+
+
+OLD, SETTINGS = secret("old"), thing("ConfigMap", "settings")
+
+
+@pytest.fixture
+def lost(world):
+    world.put(SHOP, OLD, SETTINGS)
+    world.delete(SHOP)
+    return world
+
+
+def password(world):
+    return world.live[key(OLD)]["data"]["password"]
+
+
+@pytest.mark.parametrize("compacts", [False, True])
+def test_the_saved_claim_wins_over_the_one_that_was_made_anew(world, compacts):
+    world.put(SHOP, volume(), CLAIM)
+    world.delete(CLAIM)
+    world.put(empty := thing("PersistentVolumeClaim", "data", spec={"volumeName": "empty"}))
+    assert "volumes-passed-over" in world.undelete("pvc/shop/data")
+    if compacts:
+        world.compact()
+    world.delete(empty)
+    both = world.undelete("pvc/data -n shop")["deleted-twice"]
+    assert world.live[key(CLAIM)]["spec"]["volumeName"] == "disk"
+    assert ("pv/disk" in both.saw, "pv/empty" in both.saw, len(KeptCopy.every())) == (True, True, 2)
+    assert [one.saw for one in undeletion.doubts(world.past)] == [both.saw]
+
+
+def test_of_two_deletions_both_are_saved_and_the_advice_takes_the_other(lost):
+    lost.put(thing("Namespace", "shop"), secret("new"))
+    lost.delete(SHOP)
+    lost.save("ns/shop")
+    lost.compact()
+    (other,) = lost.undelete("ns/shop")["deleted-twice"].data["copies"]
+    assert password(lost) == "new"
+    lost.rollback()
+    lost.undelete(f"ns/shop, from: {other}")
+    assert password(lost) == "old"
+
+
+def test_a_password_that_is_not_back_is_named_and_outlasts_finish(lost):
+    lost.save("ns/shop")
+    lost.put(thing("Namespace", "shop"), secret("new"))
+    lost.compact()
+    assert lost.undelete("ns/shop")["differing"].data["names"] == lost.not_back == ["secret/shop/db"]
+    (copy,) = KeptCopy.every()
+    assert shlex.split(lost.finish().splitlines()[-1]) == ["rm", str(copy.path)]
+    lost.delete(OLD)
+    lost.undelete("secret/shop/db")
+    lost.finish()
+    assert (password(lost), copy.path.exists()) == ("old", False)
+
+
+def test_an_object_that_differs_only_in_an_annotation_is_named(world):
+    world.put(SHOP, secret("a", annotations={"example.com/role": "admin"}))
+    world.delete(OLD)
+    world.put(secret("a"))
+    assert "differing" in world.save("secret/shop/db")
+
+
+def test_the_volume_is_saved_before_anybody_names_it(world):
+    world.put(SHOP, volume(), CLAIM)
+    world.delete(SHOP, volume())
+    assert "volumes-forgotten" in world.undelete("ns/shop")
+    world.finish()
+    world.compact()
+    world.undelete("ns/shop", "pv/disk")
+    world.finish()
+    assert (key(volume()) in world.live, KeptCopy.every()) == (True, [])
+
+
+def test_one_object_saves_its_whole_deletion_and_brings_only_itself(lost):
+    lost.put(thing("Namespace", "shop"))
+    lost.undelete("secret/shop/db")
+    assert key(SETTINGS) not in lost.live
+    assert "configmap/shop/settings" in lost.finish()
+    lost.compact()
+    lost.undelete("cm/shop/settings")
+    assert key(SETTINGS) in lost.live
+
+
+def test_a_dependent_saves_its_owner(world):
+    world.put(SHOP, BOOK, owned := thing("Secret", "db", owner=BOOK))
+    world.delete(BOOK, owned)
+    world.save("secret/shop/db")
+    world.compact()
+    world.save("book/shop/main")
+    assert names(world.plan.deleted_objects) == ["db", "main"]
+
+
+def test_a_typo_does_not_keep_the_other_names_from_being_saved(lost):
+    with pytest.raises(Refused):
+        lost.save("ns/blog", "ns/shop")
+    lost.compact()
+    lost.undelete("ns/shop")
+    assert password(lost) == "old"
+
+
+def test_what_cannot_be_read_is_saved_named_and_kept(world):
+    world.put(SHOP, SETTINGS, thing("Secret", "db", stored=b"k8s:enc:aescbc:v1:gone:x"))
+    world.delete(SHOP)
+    with pytest.raises(Refused):
+        world.save("ns/shop")
+    world.compact()
+    world.undelete("ns/shop, partial: true")
+    assert world.not_back == ["secrets/shop/db"]
+    assert not [one for one in world.findings if one.severity == "blocks"]
+    world.finish()
+    (copy,) = KeptCopy.every()
+    assert copy.required(b"key").index().stored(key(OLD))[1] == b"k8s:enc:aescbc:v1:gone:x"
+
+
+@pytest.mark.parametrize("compacts", [False, True])
+def test_after_a_rollback_the_first_copy_is_taken_again(lost, compacts):
+    lost.undelete("ns/shop")
+    lost.rollback()
+    lost.finish()
+    if compacts:
+        lost.compact()
+    lost.undelete("ns/shop")
+    lost.finish()
+    assert (password(lost), KeptCopy.every()) == ("old", [])
+
+
+@pytest.mark.parametrize(("created", "taken"), [(-60, "old"), (None, "old"), (1800, "new")])
+def test_only_what_was_created_after_a_rollback_wins_over_the_copy(lost, created, taken):
+    lost.undelete("ns/shop")
+    lost.rollback()
+    lost.put(thing("Namespace", "shop", {"creationTimestamp": created and now(created)}), secret("new"))
+    lost.delete(SHOP)
+    lost.undelete("ns/shop")
+    assert password(lost) == taken
+
+
+def test_a_second_accident_after_an_undelete_loses_no_change(lost):
+    lost.undelete("ns/shop")
+    lost.put({**lost.live[key(OLD)], "data": {"password": "rotated"}})
+    lost.delete(SHOP)
+    lost.undelete("ns/shop")
+    assert password(lost) == "rotated"
+
+
+@pytest.mark.parametrize(("meanwhile", "stays"), [("edit", False), ("delete", True), ("anew", True), ("down", True)])
+def test_finish_asks_the_cluster_before_it_removes_the_copy(lost, meanwhile, stays):
+    lost.undelete("ns/shop")
+    lost.put({**lost.live[key(OLD)], "data": {"password": "rotated"}})
+    if meanwhile in ("delete", "anew"):
+        lost.delete(OLD)
+    if meanwhile == "anew":
+        lost.put(secret("new"))
+    lost.answers = meanwhile != "down"
+    lost.finish()
+    assert bool(KeptCopy.every()) == stays
+
+
+def test_a_resumed_run_takes_the_deletion_that_was_agreed(lost):
+    lost.save("ns/shop")
+    agreed = deleted_copies.sources(lost.findings)
+    lost.put(thing("Namespace", "shop"))
+    lost.delete(SHOP)
+    lost.save("ns/shop", agreed=agreed)
+    assert "db" in names(lost.plan.deleted_objects)
+    agreed["ns/shop"].remove()
+    with pytest.raises(Refused) as refusal:
+        lost.save("ns/shop", agreed=agreed)
+    assert refusal.value.reference == "undelete-copy"
+
+
+def test_a_preview_saves_nothing(lost, tmp_path):
+    lost.save("ns/shop", keep=False)
+    assert not list(tmp_path.glob("*deleted/*"))
+
+
+def test_another_clusters_copy_is_not_taken(lost):
+    lost.save("ns/shop")
+    lost.compact()
+    lost.secret = b"another"
+    with pytest.raises(Refused):
+        lost.save("ns/shop")
+
+
+def test_a_copy_of_a_later_release_is_reported(lost):
+    KeptCopy.called("later").write(b'{"format": "runbook/deletion/v2"}\n', b"key")
+    with pytest.raises(Refused) as refusal:
+        lost.save("ns/shop")
+    assert refusal.value.reference == "later-release"
+
+
+@pytest.mark.parametrize("typed", ["namespace/shop", "ns/shop"])
+def test_a_copy_that_is_a_parcel_is_found_by_its_objects(world, typed):
+    world.put(SHOP, OLD, WEB)
+    world.delete(SHOP)
+    world.compact()
+    KeptCopy.of(PLAN).write(packed(SHOP, OLD, WEB), b"key")
+    world.undelete(typed)
+    world.finish()
+    assert (password(world), key(WEB) in world.live, KeptCopy.every()) == ("old", True, [])
+
+
+@pytest.mark.parametrize("is_foreign", [False, True])
+def test_a_backup_shows_its_age_and_whether_it_is_of_another_cluster(world, is_foreign):
+    lease = thing("Lease", "a", {"namespace": "kube-system"}, spec={"renewTime": "2026-04-09T14:00:00.000000Z"})
+    world.put(SHOP, lease)
+    world.backups["/backup.db"] = world.database()
+    world.delete(SHOP)
+    if is_foreign:
+        world.put(thing("Namespace", "kube-system"))
+    found = world.undelete("ns/shop, from: /backup.db")
+    assert "2026-04-09 14:00" in found["source"].saw
+    assert ("other-cluster" in found, bool(undeletion.doubts(world.past))) == (is_foreign, is_foreign)

@@ -1,0 +1,33 @@
+"""The last screen names what an undelete or a salvage has not brought back."""
+
+import pytest
+
+from runbook.guidance import explanation
+from runbook.model.finding import Finding, Severity
+from runbook.procedures.replay import replay
+from runbook.runs.run_state import RECOVERED
+from runbook.view.report import aftercare
+from tests.unit.guidance.test_next_steps import HEADER, line
+from tests.unit.guidance.test_repairs import at
+from tests.unit.view.test_dead_cluster import journalled
+
+
+@pytest.mark.parametrize("missing", [[], ["pod/shop/a"]])
+def test_an_undelete_is_verified_only_with_all_its_objects(missing):
+    *before, done, ended = at("undelete: ns/shop", "VerifyUndelete", "complete", "DONE").lines
+    found = journalled(Finding("UndeletedWork", "", Severity.WARNS, "pod/shop/a", data={"not_back": missing}))
+    past = replay([*before, found | {"step": "VerifyUndelete"}, done, ended])
+    assert ("verified" in explanation.meaning(past)) == (not missing)
+    assert ("pod/shop/a" in "".join(aftercare.essentials(past, None))) == bool(missing)
+
+
+def test_a_salvage_ends_with_its_placeholders_and_kubeadms_commands():
+    notes = [
+        {"id": "kubeadm", "saw": "cluster-info", "do": "", "data": {"tasks": [{"why": "", "command": "kubeadm init"}]}},
+        {"id": "placeholder", "saw": "nodes/m1", "do": "", "data": {}},
+    ]
+    found = journalled(Finding("WayBack", "", Severity.WARNS, "", data={"salvaged": True}))
+    ended = line("state", 2, to="unverified", **{"from": "verifying"})
+    past = replay([line("run", 0, **HEADER, **{RECOVERED: {"notes": notes}}), found, ended])
+    assert [one.strip() for one in aftercare.essentials(past, None)[-2:]] == ["cluster-info", "nodes/m1"]
+    assert aftercare.to_do(past, None)[0]["command"] == "kubeadm init"
