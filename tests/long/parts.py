@@ -86,6 +86,7 @@ DRAWS = {
         Draw("real/recoveries", ("survivor",)),
         Draw("real/recoveries", ("round_trip",)),
         Draw("real/undelete", ("a_namespace_is_undeleted",)),
+        Draw("real/undelete_seeds", most=2),
         Draw("real/repairs", ("expired",)),
         Draw(
             "real/outages/scenarios",
