@@ -235,8 +235,8 @@ def essentials(past: RunState, plan: Plan | None) -> list[str]:
         return [*_lost_history(past), *_not_back(past)]
     found = lost(past.lines, past)
     lines = _wrapped("You lost:", "; ".join(filter(None, (loss(found), _kept(past, plan)))))
-    for note in _salvage_notes(past, "kubeadm", "placeholder"):
-        lines += _wrapped("", printable(note["saw"]))
+    for missing in _salvage_notes(past, "kubeadm", "placeholder"):
+        lines += _wrapped("", printable(missing["saw"]))
     if found["list"] and not (past.back.number or found.get("salvaged")):
         note = "names the objects that are known" if found["why"] else "names every object"
         lines += Screen.current().commands([NextStep(f"cat {quote(found['list'])}", note)])
