@@ -26,7 +26,7 @@ from runbook.snapshots.selection import aged
 from runbook.undelete import choice, parcel, roles, selection, sight, volumes
 from runbook.undelete.choice import Candidate
 from runbook.undelete.deletion import Deletion
-from runbook.undelete.item import Item, digest, id_of, some
+from runbook.undelete.item import POD, Item, controller_of, digest, id_of, some
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.undelete.packing import UNREADABLE, Packing
 from runbook.undelete.parcel import Note
@@ -45,6 +45,7 @@ class Choosing:
     def __init__(self, sources: Sources, ask: sight.Ask, secret: bytes, *, keep: bool) -> None:
         self._sources, self._ask, self._secret, self._keep = sources, ask, secret, keep
         self._plan, self._read = sources.plan, sources.reader.object
+        self._later: list[Refused] = []
         self._told: set[KeptCopy] = set()
         self._contents: dict[Deletion, dict[str, str]] = {}
 
@@ -99,6 +100,9 @@ class Choosing:
         if meant.copy not in found:
             saw = f"{entry.target} is from the copy that an earlier command has saved, at {utc(meant.copy.saved)}"
             notes.append(Note("kept", saw, "if you mean a later deletion, name a backup that has it: --snapshot URL"))
+        if meant.deletion.parcel:
+            saw = "a copy of 0.4.0 lacks field managers and former templates, so all pods get the newest version"
+            notes.append(Note("old-copy", saw, "if a rollout was held back, decline, and name a backup"))
         return _Choice(entry, meant, [one for one in candidates if one is not meant], notes)
 
     def _found(self, entry: Undelete, kept: Mapping[KeptCopy, Deletion]) -> dict[KeptCopy, Deletion]:
@@ -106,8 +110,8 @@ class Choosing:
         try:
             deletions = self._sources.find(entry)
         except Refused as error:
-            if not kept and (closed := [copy.path for copy, one in self._kept.items() if not one]):
-                self._say(f"The host's key does not open these saved copies: {some(closed, 3)}")
+            if not kept and self._later and error.reference in COMPACTED:
+                raise self._later[0] from error
             if not kept or (entry.source and error.reference not in COMPACTED):
                 raise
             if error.reference not in COMPACTED:
@@ -210,7 +214,14 @@ class Choosing:
         """The copies that fit an entry; None for those that the secret does not open."""
         found = {}
         for copy in KeptCopy.every():
-            one = copy.opened(self._secret)
+            try:
+                one = copy.opened(self._secret)
+            except Refused as error:  # it must not keep another deletion from being saved
+                self._later.append(error)
+                self._say(f"warning: {error.message}, so it is not searched")
+                continue
+            if not one:
+                self._say(f"The host's key does not open {copy.path}, so it is not searched.")
             if not one or any(_fits(entry, copy, one, self._old) for entry in sight.entries(self._plan)):
                 found[copy] = one
         return found
@@ -236,11 +247,14 @@ def _fits(entry: Undelete, copy: KeptCopy, deletion: Deletion, old: KeptCopy) ->
 
 def _worth_keeping(deletion: Deletion, items: Sequence[Item]) -> Iterator[tuple[str, str]]:
     """Yield the name and a digest of each object that Kubernetes cannot make again."""
+    rolling = {item.uid for item in items if item.outdated}
     for item in items:
         if item.left_out == UNREADABLE:
             yield str(item.id), deletion.id
         elif item.left_out in ("", roles.OPERATED) and not item.part:
             yield str(item.id), digest([item.digests, item.annotations])
+        elif item.part and item.id.kind != POD and controller_of(item.owners)["uid"] in rolling:
+            yield str(item.id), ""  # its name has the hash of its template
         if item.volume in deletion.about.policies:
             yield str(volumes.volume_of(item)), ""
 

@@ -63,8 +63,10 @@ def count(plan: Plan, bound: RunInputs, past: RunState, hosts: Hosts) -> None:
         found = account.compared(seen, seen.items, ask, n)
         working = sight.parsed(sight.answer(ask(sight.look(n, Purpose.WORK))))
         verified = [one for one in findings if one.check == Undeleted.id()]
-        # A change to an object after it was verified is ordinary work.
-        back = {*found.back, *(_names(verified, "uids") - _names(verified, NOT_BACK)).intersection(found.own)}
+        # A change to an object after it was verified is ordinary work. But an operator may have replaced a password.
+        edited = [name for name in found.own if not name.startswith("secret/")]
+        back = {*found.back, *(_names(verified, "uids") - _names(verified, NOT_BACK)).intersection(edited)}
+        back |= {str(item.id) for item in working.items if item.part and working.lasting(item.id)}
         back |= {str(item.id) for item in working.expected} - {str(item.id) for item in account.not_made(working)}
         lacking = {*found.missing, *found.differing} - back
         for item, fate in volumes.fates(working):
@@ -84,6 +86,9 @@ def release(plan: Plan, past: RunState) -> Iterator[str]:
     for copy in (copies := _of_run(plan, findings)):
         with copy.recording() as record:
             record.runs = [run for run in record.runs if run != past.run]
+            if past.state in ENDED:  # the responder has accepted what exists, so its deletion is another accident
+                spaces = {name for name in _names(findings, NOT_BACK) if name.startswith("namespace/")}
+                record.settled = sorted({*record.settled, *_names(findings, "existing"), *spaces})
     yield from _tidied(copies, findings)
 
 

@@ -59,7 +59,7 @@ def secured(
             keys, secret = _keys(ask, n)
             if agreed == {} and (old := KeptCopy.of(plan).opened(secret)):
                 return replace(plan, deleted_objects=old.parcel)
-            with shared_copy.meanwhile(), contextlib.ExitStack() as held:
+            with shared_copy.meanwhile(plan), contextlib.ExitStack() as held:
                 choosing = Choosing(Sources(plan, keys, held, stream, Reader(ask, n)), ask, secret, keep=keep)
                 return replace(plan, deleted_objects=choosing.packed(agreed or {}))
     except Refused as error:

@@ -34,6 +34,7 @@ class Account:
 def compared(seen: Sight, items: Iterable[Item], ask: sight.Ask, n: Target) -> Account:
     """Read these objects page by page. Parts are their controllers' to change. Raises ParseError."""
     left, found = {item.id: item for item in items if not item.part}, Account()
+    replaced = {item.uid for item in seen.items if item.word in seen.created}
     lists: dict[tuple[str, str], set[str]] = defaultdict(set)
     for item in (item for item in left.values() if item.id.kind in seen.served):
         lists[item.id.kind, item.api_version].add(item.id.namespace)
@@ -49,8 +50,11 @@ def compared(seen: Sight, items: Iterable[Item], ask: sight.Ask, n: Target) -> A
                 found.unmanaged.append(str(item.id))
             owners = {(one["kind"], one["name"]) for one in body["metadata"].get("ownerReferences") or ()}
             is_detached = not is_own and any((one["kind"], one["name"]) not in owners for one in item.owners)
+            is_doomed = any(one["uid"] in replaced for one in body["metadata"].get("ownerReferences") or ())
             clean(resource.in_etcd, body)
-            if how := _difference(item, body, is_own=is_own) or ("owners" if is_detached else ""):
+            if is_doomed:
+                found.differing[str(item.id)] = "it points to its deleted owner, so Kubernetes may still delete it"
+            elif how := _difference(item, body, is_own=is_own) or ("owners" if is_detached else ""):
                 found.differing[str(item.id)] = how
                 found.own += [str(item.id)] if is_own else []
             else:

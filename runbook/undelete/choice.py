@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from runbook.undelete.deletion import Deletion
 from runbook.undelete.kept_copy import KeptCopy, Record
@@ -25,6 +25,11 @@ class Candidate:
     volume: str = ""
 
     @property
+    def is_awaited(self) -> bool:
+        """True if a command has meant to bring the object back from here, and has not."""
+        return bool(self.record.chosen) and self.name not in self.record.settled
+
+    @property
     def is_taken(self) -> bool:
         """False if the deletion only has the object as a claim's volume."""
         return self.deletion.objects[self.keys[0]].is_taken
@@ -33,12 +38,18 @@ class Candidate:
 def distinct(candidates: Iterable[Candidate]) -> list[Candidate]:
     """Return one for each life of the object, the newest first. Of two with one UID, the earlier has lost less."""
     found = sorted(candidates, key=lambda one: one.deletion.about.revision)
-    found = [one for one in found if not one.deletion.about.source] or found[-1:]
+    if own := [one for one in found if not one.deletion.about.source]:
+        found = [one for one in found if one in own or one.is_awaited]
+    else:
+        found = found[-1:]
     found = [one for one in found if one.is_taken] or found[-1:]
     lives: dict[str, Candidate] = {}
-    for one in found:
-        lives.setdefault(one.deletion.objects[one.keys[0]].uid or one.deletion.id, one)
-    return list(reversed(lives.values()))
+    # A backup is older than the deletion itself, and a copy of 0.4.0 has only a part of it.
+    for one in sorted(found, key=lambda one: bool(one.deletion.about.source or one.deletion.parcel)):
+        life = one.deletion.objects[one.keys[0]].uid or one.deletion.id
+        if not lives.setdefault(life, one).record.chosen and one.is_awaited:
+            lives[life] = replace(lives[life], record=one.record)
+    return sorted(lives.values(), key=lambda one: one.deletion.about.revision, reverse=True)
 
 
 def meant(candidates: Sequence[Candidate]) -> Candidate:
@@ -47,7 +58,7 @@ def meant(candidates: Sequence[Candidate]) -> Candidate:
     Whoever saves an object, finds a new one in its place and deletes that, wants the first. A rollback is a deletion
     too, and never the one that is meant. But what was created after a rollback has had an accident of its own.
     """
-    awaited = [one for one in candidates if one.record.chosen and one.name not in one.record.settled]
+    awaited = [one for one in candidates if one.is_awaited]
     if not awaited:
         return candidates[0]
     last = max(awaited, key=lambda one: one.record.chosen)

@@ -115,6 +115,9 @@ class Undeletable(Check, id="Undeletable"):
                 yield from self._existing(seen, compared)
             for saw, do in _impossible(seen, new, versions.out.split()):
                 yield self.warns("", saw, do) if sight.is_partial(plan) else self.blocks("", saw, f"{do}; {_PARTIAL}")
+            if sight.is_partial(plan) and any(item.outdated for item in new):
+                saw = "with --partial, a workload whose old pods are refused starts all of them in its newest version"
+                yield self.warns("", saw, "if that would harm its data, decline, and undelete it without --partial")
             kubeconfig = node.paths.kubeconfig
             warnings = (*_losses(seen, new), *_hindrances(seen, new, pods, kubeconfig), *_of_volumes(seen, kubeconfig))
             yield from (self.warns("", saw, do, {"about": about}) for about, saw, do in warnings)
@@ -204,6 +207,13 @@ def _losses(seen: Sight, new: Sequence[Item]) -> Warnings:
     if jobs := some((item.id for item in new if item.id.kind in (JOB, POD) and not item.part), 40):
         do = "if one must not, decline, and apply the others with `runbook snapshot extract`"
         yield "jobs", f"these had not finished, and start from the beginning: {jobs}", do
+    anew = (item for item in seen.items if item.outdated and (live := seen.lasting(item.id)) and live.uid != item.uid)
+    if lost := some(item.id for item in anew):
+        yield (
+            "rollouts-lost",
+            f"these were in a rollout and exist anew, so the run brings no former version back: {lost}",
+            OLD_ONE,
+        )
     if rolling := some(item.id for item in new if item.outdated):
         saw = f"these were in a rollout, and each pod comes back in the version that it had: {rolling}"
         yield "rollouts", saw, "a rollout goes on from there, unless it was paused, held back or stuck"

@@ -159,10 +159,12 @@ def test_a_second_accident_after_an_undelete_loses_no_change(lost):
     assert password(lost) == "rotated"
 
 
-@pytest.mark.parametrize(("meanwhile", "stays"), [("edit", False), ("delete", True), ("anew", True), ("down", True)])
+@pytest.mark.parametrize(
+    ("meanwhile", "stays"), [("edit", False), ("password", True), ("delete", True), ("anew", True), ("down", True)]
+)
 def test_finish_asks_the_cluster_before_it_removes_the_copy(lost, meanwhile, stays):
     lost.undelete("ns/shop")
-    lost.put({**lost.live[key(OLD)], "data": {"password": "rotated"}})
+    lost.put({**lost.live[key(OLD if meanwhile == "password" else SETTINGS)], "data": {"password": "rotated"}})
     if meanwhile in ("delete", "anew"):
         lost.delete(OLD)
     if meanwhile == "anew":
@@ -200,8 +202,9 @@ def test_another_clusters_copy_is_not_taken(lost):
 
 def test_a_copy_of_a_later_release_is_reported(lost):
     KeptCopy.called("later").write(b'{"format": "runbook/deletion/v2"}\n', b"key")
+    assert "create" in lost.save("ns/shop")
     with pytest.raises(Refused) as refusal:
-        lost.save("ns/shop")
+        lost.save("ns/blog")
     assert refusal.value.reference == "later-release"
 
 
@@ -227,3 +230,49 @@ def test_a_backup_shows_its_age_and_whether_it_is_of_another_cluster(world, is_f
     found = world.undelete("ns/shop, from: /backup.db")
     assert "2026-04-09 14:00" in found["source"].saw
     assert ("other-cluster" in found, bool(undeletion.doubts(world.past))) == (is_foreign, is_foreign)
+
+
+def test_a_dependent_that_the_garbage_collector_has_yet_to_delete_is_not_back(world):
+    world.put(SHOP, BOOK, thing("Secret", "db", owner=BOOK))
+    world.delete(BOOK)
+    world.undelete("book/shop/main")
+    world.finish()
+    assert (world.not_back, len(KeptCopy.every())) == (["secret/shop/db"], 1)
+
+
+@pytest.mark.parametrize("anew", [False, True])
+def test_a_held_back_version_keeps_the_copy_until_it_is_back(world, anew):
+    world.put(SHOP, {**WEB, "status": {"replicas": 1}}, old := thing("ReplicaSet", "old", owner=WEB))
+    world.delete(WEB, old)
+    if anew:
+        world.put(thing("Deployment", "web"))
+    assert ("rollouts-lost" in world.undelete("deploy/shop/web")) == anew
+    world.finish()
+    assert bool(KeptCopy.every()) == anew
+
+
+def test_what_was_saved_from_a_backup_wins_over_what_was_made_anew(world):
+    world.put(SHOP, OLD)
+    world.backups["/backup.db"] = world.database()
+    world.delete(OLD)
+    world.put(secret("new"))
+    world.compact()
+    world.save("ns/shop, from: /backup.db")
+    world.delete(OLD)
+    world.undelete("secret/shop/db")
+    assert password(world) == "old"
+
+
+def test_a_finished_run_does_not_capture_the_next_accident(lost):
+    lost.put(thing("Namespace", "shop"), secret("new"))
+    lost.undelete("ns/shop")
+    lost.finish()
+    lost.delete(SHOP)
+    lost.undelete("ns/shop")
+    assert password(lost) == "new"
+
+
+def test_the_deletion_itself_wins_over_a_parcel_of_it(lost):
+    KeptCopy.of(PLAN).write(packed(SHOP), b"key")
+    lost.undelete("namespace/shop")
+    assert password(lost) == "old"

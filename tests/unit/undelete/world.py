@@ -17,7 +17,7 @@ from runbook.model.step import Result, RunInputs
 from runbook.restore import deleted_copies, deleted_objects
 from runbook.restore.deleted_source import Sources
 from runbook.snapshots.recovery.rebuild import opened
-from runbook.undelete import parcel, sight
+from runbook.undelete import parcel, sight, work
 from runbook.undelete.history import History
 from runbook.undelete.item import id_of
 from tests.support import repair_plans
@@ -123,7 +123,10 @@ class World:
     def undelete(self, *entries):
         found = self.save(*entries)
         self.packed = self.plan.deleted_objects
-        self.created = {word: one for word, one in parcel.bodies(self.packed) if key(one) not in self.live}
+        seen = sight.parsed("\n".join(self._look("")))
+        seen.items = parcel.items(self.packed)
+        wanted = {item.word for item in work.to_create(seen)}
+        self.created = {word: one for word, one in parcel.bodies(self.packed) if word in wanted}
         for one in self.created.values():
             one["metadata"] |= {"uid": str(uuid.uuid4()), "creationTimestamp": now()}
             self.put(one)
