@@ -48,6 +48,9 @@ def settle(plan: Plan, past: RunState) -> None:
             elif past.state == "rolled-back" and changed(past):
                 record.owed = None if record.owed is None else sorted({*record.owed, *_names(findings, "uids")})
                 record.undone, record.settled = time.time(), sorted(set(record.settled) - done)
+                if copy == KeptCopy.of(plan):  # or else 0.4.0 would take the rollback's own deletion
+                    with contextlib.suppress(OSError):
+                        copy.path.with_suffix(".undone").touch()
 
 
 def count(plan: Plan, bound: RunInputs, past: RunState, hosts: Hosts) -> None:
