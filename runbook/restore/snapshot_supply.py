@@ -54,7 +54,6 @@ from runbook.snapshots.provenance import is_signed
 from runbook.snapshots.recovery.early_copy import COMPACTED
 from runbook.snapshots.sealing import Unsealable
 from runbook.snapshots.selection import Found, NoneFits, aged, find
-from runbook.snapshots.sidecar import base_of, is_name
 from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.registry import open_store
 from runbook.supervisors.kubeadm.stored import for_new_machines
@@ -329,19 +328,6 @@ def _from_store(
     raise SnapshotUnavailable("; ".join(saw), do, failures[0].next, failures[0].reference)
 
 
-def _with_its_shipped_log(
-    plan: RestorePlan, how: Recovery, held: contextlib.ExitStack, stream: TextIO | None
-) -> RestorePlan | None:
-    """Build a revision from a named snapshot and its own log. Return None if that needs the hosts' log."""
-    base = plan.snapshot.base
-    if not (base and base.store and how.until.isdecimal() and is_name(name := parse_reference(base.source).name)):
-        return None
-    with contextlib.suppress(SnapshotUnavailable, StoreTrouble):
-        if any(base_of(one.name) == name for one in _open(replace(plan, snapshot=base)).entries()):
-            return _from_store(plan, replace(base, name=name), how, held, stream)
-    return None
-
-
 def _built(
     plan: RestorePlan,
     how: Recovery,
@@ -457,8 +443,6 @@ def _fetched(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO | Non
     if source.recovery and not source.fetched:
         if source.base and source.recovery.from_store:
             return _from_store(plan, source.base, source.recovery, held, stream)
-        if shipped := _with_its_shipped_log(plan, source.recovery, held, stream):
-            return shipped
         try:
             return _built(plan, source.recovery, held, stream)
         except SnapshotUnavailable as error:

@@ -9,7 +9,7 @@ from runbook.snapshots.recovery.disks import Disk
 from runbook.survey.facts.etcd import OtherSource
 from runbook.survey.facts.snapshot import Source
 
-UNPLANNED = "its host has no settings of etcd, so no plan can read it there"
+UNPLANNED = "its host has no settings of etcd, so it must be fetched first"
 
 
 @dataclass(frozen=True)

@@ -248,9 +248,10 @@ class Answer:
         plan = f". Its plan is {best.way.plan}" if best.way and best.way.plan else ""
         yield from self._said("Newer:", f"{best.copy}: {best.copy.reason}{plan}")
         if best.way:
-            steps = _before_the_plan(best.way) if plan else best.way.steps
+            steps = _before_the_plan(best.way) if plan and not best.copy.unplanned_host else best.way.steps
             yield from self._commands(step for step in steps if step not in self.ways[0].steps)
-        plans = {one.copy.source: one.way.plan if one.way else "" for one in others}
+        # A plan that needs a fetch first is not named without that command.
+        plans = {one.copy.source: one.way.plan if one.way and not one.copy.unplanned_host else "" for one in others}
         yield from self._said("Newer:", listed(f"{url} (plan {file})" if file else url for url, file in plans.items()))
 
     def _option(self, label: str, what: str, way: Way) -> Iterator[str]:

@@ -29,8 +29,11 @@ class FromSnapshot(Restore):
         why = given if has_data else "no disk that was read has a database that can be trusted"
         remarks = []
         if c.snapshot.searched and c.snapshot.url:
-            remarks.append("the source is the newest good backup on the hosts")
-            found = f"the newest good backup on the hosts is {c.snapshot.url}"
+            best = "the newest good backup on the hosts"
+            if c.newer_than(c.snapshot.url):
+                best = "the best backup that triage may choose by itself"
+            remarks.append(f"the source is {best}")
+            found = f"{best} is {c.snapshot.url}"
             why = found if has_data else f"{why}; {found}"
         later = "it is the last resort"
         if unread := [m for m in c.members if m.data is Data.UNKNOWN]:

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from runbook.checks.preflight import disk_space, members
+from runbook.checks.preflight import disk_space, members, running_keys
 from runbook.checks.preflight.revision_bump import enough
 from runbook.model.check import Check
 from runbook.model.finding import Severity
@@ -241,13 +241,14 @@ def test_the_preview_knows_every_further_question() -> None:
             answers = [healthy(n, command) for command in check.asks(n)]
             changed = {manifest_files.read_all(n): Result(0, framed(found))}
             changed |= {members.members_listing(n): Result(124)} if check.id() == "Members" else {}
+            changed[running_keys.listing(n)] = Result(0, "plain\npage {}\n")
             answers = [changed.get(command, answer) for command, answer in zip(check.asks(n), answers, strict=True)]
             texts = [c.words()[2] for c in (*check.follow(n, answers), *check.follow_look(n, answers, ()))]
             assert texts
             assert texts == [c.words()[2] for c in check.may_follow(n)]
             followed.add(check.id())
     assert followed == {
-        *("Members", "Peers", "Encryption", "ApiServerManifest", "RestoreNeeded", "SnapshotsCluster"),
+        *("Members", "Peers", "Encryption", "ApiServerManifest", "RestoreNeeded", "SnapshotsCluster", "WhatIsLost"),
         *("Certificates", "NamedCertificates", "SameCertificates", "Chain", "ClientCertificate", "NewAddresses"),
     }
 

@@ -104,7 +104,8 @@ def test_the_examples_show_every_key() -> None:
             for item in node.value:
                 visit(item)
 
-    visit(yaml.compose((ROOT / "plans" / "ha.yaml").read_text()))
+    example = (ROOT / "plans" / "ha.yaml").read_text()
+    visit(yaml.compose(example.replace("# newerCopies:", "newerCopies:")))  # a copied plan must not claim such data
     assert {
         key for key, where, _ in every_key() if ".freshHosts" not in where and "readdress" not in where + key
     } <= seen

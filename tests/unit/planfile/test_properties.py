@@ -379,7 +379,7 @@ SAFE = {
     "variable-or-empty": r"([A-Za-z_][A-Za-z0-9_]*)?",
 }
 FREE = {"line", "title", "shell", "snapshot-url", "local-path", "local-path-or-empty", "store-url", "recipient"}
-FREE |= {"source-or-empty", "deleted-object"}
+FREE |= {"source-or-empty", "deleted-object", "time-or-empty"}
 GOOD = ["m1", "prod-eu1", "https://10.0.0.1:2380", "https://[fd00::1]:2380", "/var/lib/etcd", "root:root", "keep",
         "90s", "ops@b.internal:22", "clusterrole/a:b", "role/ns/x", "default/known", "fd00::1", "10.0.0.1", "x$RUN",
         "a" * 32,
