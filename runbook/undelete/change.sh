@@ -10,6 +10,7 @@ seconds() { cut -d . -f 1 /proc/uptime; }
 merge() { printf '%s\n' "$input" | "$@" -f - --type=merge --field-manager=runbook --patch "$argument"; }
 # One `kubectl patch` gives all its objects the same. So these are read, and written back if nobody has changed them.
 # `kubectl replace` would overwrite the last applied configuration.
+# shellcheck disable=SC2317,SC2329 # insist calls it
 manage() {
   {
     printf '%s\n' "$argument"
