@@ -19,6 +19,7 @@ from runbook.snapshots.opening import held_copy
 from runbook.snapshots.selection import find
 from runbook.snapshots.stores.base import AlreadyThere, NotThere, Store, StoreTrouble
 from tests.stores.conftest import Site
+from tests.support import cluster_data
 from tests.support.cron_backups import at_revision
 from tests.support.golden_errors import raises_golden
 
@@ -124,13 +125,13 @@ def test_a_version_changes_with_the_content(site: Site) -> None:
 def test_the_newest_good_backup_of_another_tool(site: Site) -> None:
     site.foreign("etcd-2026-04-10.db.gz", gzip.compress(at_revision(2000))[:-50])
     site.foreign("etcd-2026-04-09_02:00:01/snapshot.db", at_revision(1000))
-    site.foreign("staging/etcd-2026-04-11.db", at_revision(3000))
+    site.foreign("staging/etcd-2026-04-11.db", at_revision(3000, cluster_data.real(cluster_data.OTHER_UID)))
     store = site.open()
     found = find(store, Reference(store.url, latest="verified"), datetime.now(UTC))
     held_copy.release_all()
     assert (found.name, len(found.chosen.reading.skipped(found.chosen.ranking))) == (
         "etcd-2026-04-09_02:00:01/snapshot.db",
-        1,
+        2,
     )
 
 
