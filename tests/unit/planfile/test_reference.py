@@ -72,6 +72,9 @@ def test_every_key_is_there_once(kind: str) -> None:
     assert all(key.meaning and key.form for key in keys(kind))
 
 
+NEWER = "spec.snapshot.newerCopies[]"
+
+
 def loaded(tmp_path: Path, kind: str, key: str = "", value: object = None, within: str = "") -> object:
     """The plan as the program has it, with one more key. It has the section that this key, or ``within``, needs."""
     plan: Any = {"apiVersion": "runbook/v1", "kind": kind, "metadata": {"name": "prod"}, "spec": SPECS[kind]}
@@ -81,6 +84,8 @@ def loaded(tmp_path: Path, kind: str, key: str = "", value: object = None, withi
     if FRESH in (within or key):
         plan["spec"]["snapshot"] = {"from": "s3://bucket/prod?latest=verified"}
         plan["spec"]["restore"] = {"freshHosts": {"endpoint": "a:1", "oldEndpoint": "a:1", "files": ["/etc/x"]}}
+    if NEWER in key + within:
+        plan["spec"]["snapshot"] = {**plan["spec"]["snapshot"], "newerCopies": [{"source": "host://m1/etcd.db"}]}
     if key:
         at = plan
         *parents, last = key.replace("[]", ".0").split(".")
@@ -106,7 +111,8 @@ def test_the_defaults_are_those_of_the_program(kind: str, tmp_path: Path) -> Non
     plain = loaded(tmp_path, kind)
 
     def without(key: Key) -> object:
-        return loaded(tmp_path, kind, within=key.path) if API_HOST in key.path or FRESH in key.path else plain
+        has_parent = any(parent in key.path for parent in (API_HOST, FRESH, NEWER))
+        return loaded(tmp_path, kind, within=key.path) if has_parent else plain
 
     def default(key: Key) -> object:
         return DESCRIBED[key.path] if key.path in DESCRIBED else key.part["default"]

@@ -12,6 +12,7 @@ import pytest
 from runbook.snapshots.copies.copy import Copy
 from runbook.snapshots.copies.in_store import Shelf
 from runbook.snapshots.copies.reading import Reading
+from runbook.snapshots.opening import held_copy
 from runbook.snapshots.stores.base import StoreTrouble
 from runbook.snapshots.stores.files import Files
 from runbook.survey import saved
@@ -67,6 +68,7 @@ def downloads(monkeypatch):
 
 
 def triage(home, *hosts, **more):
+    held_copy.release_all()  # each triage is a process of its own, and a test rewrites files within a second
     c = with_copies(cluster("wiped", survivor=""), home, hosts or [host(home / "m1")], **more)
     return replay(facts_of(c), Path("facts.json"))
 
