@@ -15,8 +15,8 @@ from runbook.lab.fill import etcd_of
 from runbook.model.step import RunInputs, Target
 from runbook.planfile.load import load
 from runbook.procedures.etcd.proof import same_data_everywhere
-from runbook.snapshots.format.integrity import inspect_source
 from runbook.snapshots.opening import flaws
+from runbook.snapshots.opening.opener import open_snapshot
 from tests.faults.conftest import Fresh
 from tests.faults.kit import Row, reaches
 from tests.lab.conftest import eventually
@@ -262,7 +262,7 @@ def test_authentication_in_the_snapshot(row: Row) -> None:
     row.lab.wait_healthy(120)
     row.write_plan(timeouts={"quorum": "40s"})
     said = row.runbook("run", row.plan, "--yes", code=4)
-    facts = inspect_source(load(row.plan).snapshot)
+    facts = open_snapshot(load(row.plan).snapshot, flaws.Use.IDENTIFY).facts
     assert facts.asks_for_a_login
     assert list(flaws.of_file(facts))[-1].found in said.stdout + said.stderr, "told before anything is touched"
     assert "auth disable" in said.stderr, said.stderr
