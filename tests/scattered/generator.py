@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import gzip
 import os
+import zlib
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
@@ -28,11 +29,20 @@ SCRIPTS = (
 )
 BY_HAND = ("etcd-before-upgrade.db", "snapshot-latest.db", "etcd-old.bak", "etcd-2099-01-01.db", "snap-2019-03-01.db")
 PACKERS = {"": bytes, ".gz": lambda data: gzip.compress(data, 1), ".tar": lambda data: tar({"etcd.db": data})}
-DAMAGE = {
-    "cut": lambda data: data[: len(data) // 3],
-    "zero": lambda _: b"",
-    "flipped": lambda data: data[: len(data) // 3] + bytes([data[len(data) // 3] ^ 1]) + data[len(data) // 3 + 1 :],
-}
+
+
+def flipped(data: bytes) -> bytes:
+    """Flip a bit that counts. In a gzip file, some only make it copy the same bytes from another place."""
+    for at in range(len(data) // 3, len(data)):
+        changed = data[:at] + bytes([data[at] ^ 1]) + data[at + 1 :]
+        try:
+            gzip.decompress(changed)
+        except (gzip.BadGzipFile, EOFError, zlib.error):
+            return changed
+    raise ValueError("no bit of this file counts")
+
+
+DAMAGE = {"cut": lambda data: data[: len(data) // 3], "zero": lambda _: b"", "flipped": flipped}
 
 
 @dataclass(frozen=True)
