@@ -15,7 +15,7 @@ from runbook.runs.journal import Line
 from tests.faults.triage.damage import do, takes_writes
 from tests.faults.triage.kit import Responder
 from tests.lab.addresses import move
-from tests.lab.moments import RESUMED, ROLLED_BACK, Moment, Moments
+from tests.lab.moments import RESUMED, ROLLED_BACK, SEEDED, Moment, Moments
 from tests.lab.repairkit import LEFT, furnished, members, on, plan, restore_alone, writing
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
@@ -148,6 +148,8 @@ def test_rolled_back_after_each_command(desk: Responder, name: str, part: int | 
             before = members(desk), on(desk, "m3", FILES)
             desk.forget_runs()
             found = killed_at_a_new_moment(desk, ("run", plan(desk, *case.first, case.entry), "--yes"), seen)
+            while part == SEEDED and not seen.is_over:  # one run takes all the drawn kills
+                found = killed_at_a_new_moment(desk, ("resume",), seen, len(desk.lines()))
             undone = desk.runbook("rollback", "--output", "json", code=None)
             if name == "readdress":
                 undone = with_the_old_address(desk, found, undone)

@@ -63,8 +63,10 @@ DRAWS = {
         Draw("lab/test_wal_etcd", ("every_acknowledged_write_is_in_the_snapshot",), most=1),
     ),
     "kills": (
-        Draw("lab/test_layouts", SEEDED, mixed=True),
-        Draw("lab/test_repair_sweep", SEEDED, mixed=True),
+        Draw("lab/test_layouts", ("a_restore_and_its_rollback*seeded",), mixed=True),
+        Draw("lab/test_layouts", ("a_restore_is_rolled_back*seeded",), most=1, mixed=True),
+        Draw("lab/test_repair_sweep", ("rolled_back*seeded",), mixed=True),
+        Draw("lab/test_repair_sweep", ("resumed*seeded",), most=2, mixed=True),
         Draw("lab/test_undelete", SEEDED, mixed=True),
     ),
     "faults": (
