@@ -100,13 +100,15 @@ class Choosing:
         if meant.copy not in found:
             saw = f"{entry.target} is from the copy that an earlier command has saved, at {utc(meant.copy.saved)}"
             notes.append(Note("kept", saw, "if you mean a later deletion, name a backup that has it: --snapshot URL"))
+        if meant.deletion.about.late:
+            notes.append(_meanwhile(meant))
         if meant.deletion.parcel:
             saw = "a copy of 0.4.0 lacks field managers and former templates, so all pods get the newest version"
             notes.append(Note("old-copy", saw, "if a rollout was held back, decline, and name a backup"))
         return _Choice(entry, meant, [one for one in candidates if one is not meant], notes)
 
     def _found(self, entry: Undelete, kept: Mapping[KeptCopy, Deletion]) -> dict[KeptCopy, Deletion]:
-        """Ask the source. A copy of the same deletion wins, unless more can be read now."""
+        """Ask the source. A copy of the same deletion wins, unless there is more now."""
         try:
             deletions = self._sources.find(entry)
         except Refused as error:
@@ -121,7 +123,7 @@ class Choosing:
         for one in deletions:
             same = (copy for copy, old in kept.items() if old.id == one.id)
             copy = next(same, KeptCopy.called(f"{self._plan.name}-{one.id}"))
-            found[copy] = kept[copy] if copy in kept and kept[copy].read_count >= one.read_count else one
+            found[copy] = kept[copy] if copy in kept and not one.has_more_than(kept[copy]) else one
         return found
 
     def _candidate(self, entry: Undelete, copy: KeptCopy, deletion: Deletion) -> Candidate:
@@ -187,7 +189,7 @@ class Choosing:
         self._told.add(one.copy)
         only = "warning: only this process has the deleted objects"
         kept = self._kept.get(one.copy) or one.copy.opened(self._secret)
-        if kept and kept.read_count >= one.deletion.read_count:
+        if kept and not one.deletion.has_more_than(kept):
             self._say(f"An earlier command has saved the deleted objects, encrypted, in\n  {one.copy.path}")
         elif not self._secret:
             self._say(f"{only}, because the host has no key to encrypt a copy with")
@@ -196,6 +198,10 @@ class Choosing:
                 with one.copy.recording() as record:
                     one.copy.write(one.deletion.dumped(), self._secret)
                     record.plan, record.owed = str(self._plan.file.absolute()), None
+                if one.deletion.aside:
+                    with one.copy.aside.recording() as record:
+                        one.copy.aside.write(one.deletion.aside.dumped(), self._secret)
+                        record.plan, record.owed = str(self._plan.file.absolute()), None
             except OSError as error:
                 self._say(f"{only}: {one.copy.path}: {error.strerror}")
                 return
@@ -236,6 +242,8 @@ class Choosing:
 def _fits(entry: Undelete, copy: KeptCopy, deletion: Deletion, old: KeptCopy) -> bool:
     """An entry with a source takes only what came from that. So does a copy of another cluster's objects."""
     about, name = deletion.about, parse_object(entry.target)
+    if about.is_aside:
+        return False
     if (about.source, about.target) == (entry.source, entry.target):
         return True
     if copy == old:
@@ -243,6 +251,18 @@ def _fits(entry: Undelete, copy: KeptCopy, deletion: Deletion, old: KeptCopy) ->
     is_foreign = any(note["id"] == parcel.OTHER_CLUSTER for note in about.notes)
     is_source = about.source == entry.source or not (entry.source or is_foreign)
     return is_source and name.single and deletion.has(name)
+
+
+def _meanwhile(meant: Candidate) -> Note:
+    names, aside = sorted(set(meant.deletion.about.late)), meant.copy.aside.path
+    saw = (
+        f"these were written while the deletion was under way: {some(names)}; Secrets, ConfigMaps and claims are "
+        "taken as they were when they first went, and workloads and the rest as they were before the deletion"
+    )
+    if not aside.exists():
+        return Note(parcel.MEANWHILE, saw, "check them afterwards", names)
+    do = f"if one had another state that you want, delete it, and undelete it with --snapshot {shlex.quote(str(aside))}"
+    return Note(parcel.MEANWHILE, saw, do, names, [str(aside)])
 
 
 def _worth_keeping(deletion: Deletion, items: Sequence[Item]) -> Iterator[tuple[str, str]]:

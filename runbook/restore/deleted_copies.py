@@ -123,7 +123,9 @@ def _tidied(copies: Collection[KeptCopy], findings: Sequence[Finding]) -> Iterat
                 yield "The saved copy of the deletion was removed, because all its objects are back."
                 continue
             why = "its objects are not known to be back"
-            if copy not in copies:
+            if any(copy == one.aside for one in copies):
+                why = "it has other states of what was written during the deletion"
+            elif copy not in copies:
                 why = "it is of another deletion"
             elif record.owed:
                 why = f"these are not back: {printable(some(record.owed, 6))}"

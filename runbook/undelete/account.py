@@ -35,6 +35,7 @@ def compared(seen: Sight, items: Iterable[Item], ask: sight.Ask, n: Target) -> A
     """Read these objects page by page. Parts are their controllers' to change. Raises ParseError."""
     left, found = {item.id: item for item in items if not item.part}, Account()
     replaced = {item.uid for item in seen.items if item.word in seen.created}
+    owner_uids: dict[str, set[str]] = {}
     lists: dict[tuple[str, str], set[str]] = defaultdict(set)
     for item in (item for item in left.values() if item.id.kind in seen.served):
         lists[item.id.kind, item.api_version].add(item.id.namespace)
@@ -50,15 +51,18 @@ def compared(seen: Sight, items: Iterable[Item], ask: sight.Ask, n: Target) -> A
                 found.unmanaged.append(str(item.id))
             owners = {(one["kind"], one["name"]) for one in body["metadata"].get("ownerReferences") or ()}
             is_detached = not is_own and any((one["kind"], one["name"]) not in owners for one in item.owners)
-            is_doomed = any(one["uid"] in replaced for one in body["metadata"].get("ownerReferences") or ())
+            owner_uids[str(item.id)] = {one["uid"] for one in body["metadata"].get("ownerReferences") or ()}
+            if body["metadata"].get("uid", "") != item.uid:
+                replaced.add(item.uid)
             clean(resource.in_etcd, body)
-            if is_doomed:
-                found.differing[str(item.id)] = "it points to its deleted owner, so Kubernetes may still delete it"
-            elif how := _difference(item, body, is_own=is_own) or ("owners" if is_detached else ""):
+            if how := _difference(item, body, is_own=is_own) or ("owners" if is_detached else ""):
                 found.differing[str(item.id)] = how
                 found.own += [str(item.id)] if is_own else []
             else:
                 found.back.append(str(item.id))
+    for name in (name for name, uids in owner_uids.items() if uids & replaced):
+        found.differing[name] = "it points to its deleted owner, so Kubernetes may still delete it"
+    found.back = [name for name in found.back if name not in found.differing]
     found.missing = [str(one) for one in left]
     return found
 

@@ -43,6 +43,9 @@ def distinct(candidates: Iterable[Candidate]) -> list[Candidate]:
     else:
         found = found[-1:]
     found = [one for one in found if one.is_taken] or found[-1:]
+    # An object that has outlived one deletion has the same UID in the next.
+    over = [one for one in found if one.name in one.record.settled]
+    found = [*(one for one in found if one not in over), *reversed(over)]
     lives: dict[str, Candidate] = {}
     # A backup is older than the deletion itself, and a copy of 0.4.0 has only a part of it.
     for one in sorted(found, key=lambda one: bool(one.deletion.about.source or one.deletion.parcel)):

@@ -1,6 +1,7 @@
 # Creates objects wave by wave, and never overwrites one. Each new UID is appended to the file `created`.
 # Arguments: the run's directory, the list of work, the seconds for which a failure is tried again, and kubectl.
 # A line of the list has a wave, an object's word and its form. A wave that ends with ? may leave objects behind.
+# Further words in the line are objects without which this one is not created.
 # The waves `ready` and `bound` create nothing: they have pods or claims to wait for, each with further seconds.
 
 cd "$1" || exit
@@ -42,7 +43,10 @@ send() {
 missing() {
   awk -F '\t' -v wave="$wave" -v list="$list" '
     FILENAME != list { there[$1]; next }
-    $1 == wave && !($2 in there) { print $2 "\t" $3 }' created present "$list"
+    $1 == wave && !($2 in there) {
+      for (at = 4; at <= NF; at++) if (!($at in there)) next
+      print $2 "\t" $3
+    }' created present "$list"
 }
 # Prints this run's objects that still need the request with this tag.
 without() {

@@ -23,11 +23,15 @@ from runbook.snapshots.objects.encryption import EncryptionKey
 from runbook.snapshots.objects.index import Index, Wanted, label
 from runbook.snapshots.objects.key_table import EntryLocation, KeyTable
 from runbook.snapshots.recovery.moment import LEASES, lease_time
-from runbook.undelete import selection
+from runbook.undelete import late_writes, selection
 from runbook.undelete.history import History
+from runbook.undelete.item import annotations_digest, digests
+from runbook.undelete.late_writes import COME_AND_GO, Later
 from runbook.undelete.parcel import compact
 
-_COME_AND_GO = ("pods", "replicasets", "jobs", "endpoints", "endpointslices", "controllerrevisions")
+_CLAIMS = "persistentvolumeclaims"
+_LAST_COUNTS = ("secrets", "configmaps", _CLAIMS, "namespaces")
+"""A late write to any other kind may be an operator's teardown, such as a StatefulSet without replicas."""
 
 
 class Saved(NamedTuple):
@@ -58,6 +62,11 @@ class About:
     beside: dict[str, list[str]] = field(default_factory=dict)
     """The objects that it lacks, by the reason."""
     notes: list[Json] = field(default_factory=list)
+    late: list[str] = field(default_factory=list)
+    last_write: int = 0
+    """The objects that were written after ``revision``, and the revision of the last such write."""
+    is_aside: bool = False
+    """It has the other states of such objects, and is a source only for whoever names it."""
 
 
 @dataclass(eq=False)
@@ -67,6 +76,8 @@ class Deletion:
     about: About
     objects: dict[bytes, Saved] = field(default_factory=dict, repr=False)
     parcel: bytes = field(default=b"", repr=False)
+    aside: Deletion | None = field(default=None, repr=False)
+    """It gets a copy of its own, so a deletion that was loaded has none."""
 
     @property
     def roots(self) -> list[bytes]:
@@ -83,6 +94,10 @@ class Deletion:
     def read_count(self) -> int:
         """How many of its objects could be read."""
         return sum(one.is_read for one in self.objects.values())
+
+    def has_more_than(self, other: Deletion) -> bool:
+        """Return True if more could be read than for another copy of this deletion, or more was written since."""
+        return (self.read_count, self.about.last_write) > (other.read_count, other.about.last_write)
 
     def has(self, name: ObjectName) -> bool:
         """Return True if it has an object of that name."""
@@ -134,21 +149,56 @@ def captured(index: Index, roots: Collection[bytes], read: selection.Read, histo
     about = About([key.decode("latin-1") for key in sorted(roots)], index.revision, _last_written(index))
     found = Deletion(about)
     for key in sorted(chosen.keys):
-        found.objects[key], body = _saved(index, key, read)
-        name = at(body, ("spec", "volumeName")) if kind_of(key) == "persistentvolumeclaims" else None
-        if name and (volume := f"/registry/persistentvolumes/{name}".encode()) in index.live:
-            saved, body = _saved(index, volume, read)
-            found.objects[volume] = saved._replace(is_taken=volume in chosen.keys)
-            about.policies[name] = at(body, ("spec", "persistentVolumeReclaimPolicy")) or ""
-    for kind in {kind for kind in map(kind_of, chosen.keys) if "." in kind}:
+        _add(found, index, key, read)
+    if history:
+        for revision, key in late_writes.of(chosen, index, read, history):
+            _add_late(found, index, Later(index, history, revision), key, read)
+    every = [*found.objects, *(found.aside.objects if found.aside else ())]
+    for kind in {kind for kind in map(kind_of, every) if "." in kind}:
         versions = at(selection.readable(read, index, selection.definition_key(kind)), ("spec", "versions")) or ()
         about.status_apart[kind] = {one["name"]: at(one, ("subresources", "status")) is not None for one in versions}
     within = selection.content(chosen.keys)
     gone = (key for key, _ in index.live.deletions() if within(key) and not key.startswith(RESTLESS))
-    earlier = {key for key in gone if kind_of(key) not in _COME_AND_GO}
+    earlier = {key for key in gone if kind_of(key) not in COME_AND_GO}
     for reason, keys in (("earlier", earlier), ("unsearched", chosen.unsearched), ("spared", chosen.spared)):
         about.beside[reason] = sorted(map(label, keys))
     return found
+
+
+def _add(deletion: Deletion, index: Index, key: bytes, read: selection.Read) -> None:
+    deletion.objects[key], body = _saved(index, key, read)
+    if kind_of(key) != _CLAIMS or not (name := at(body, ("spec", "volumeName"))):
+        return
+    volume = f"/registry/persistentvolumes/{name}".encode()
+    if volume in index.live or (isinstance(index, Later) and index.place(volume)):
+        saved, body = _saved(index, volume, read)
+        deletion.objects.setdefault(volume, saved._replace(is_taken=False))
+        deletion.about.policies[name] = at(body, ("spec", "persistentVolumeReclaimPolicy")) or ""
+
+
+def _add_late(deletion: Deletion, index: Index, later: Later, key: bytes, read: selection.Read) -> None:
+    """One state of the object is to come back, and the other is set aside. One that was made anew may be empty."""
+    about, first, (last, body) = deletion.about, deletion.objects.get(key), _saved(later, key, read)
+    if at(body, ("metadata", "deletionTimestamp")):  # with KMS, the history does not show a mark
+        return
+    if first and body and _content(body) == _content(selection.readable(read, index, key)):
+        return
+    about.late.append(label(key))
+    about.last_write = later.revision
+    counts = kind_of(key) in _LAST_COUNTS and last.is_read and (not first or first.uid == last.uid)
+    if counts:
+        _add(deletion, later, key, read)
+    if counts and (not first or key not in index.live):
+        return
+    if not deletion.aside:
+        deletion.aside = Deletion(About([], about.revision, status_apart=about.status_apart, is_aside=True))
+    if key not in deletion.aside.objects:
+        deletion.aside.about.roots.append(key.decode("latin-1"))
+    _add(deletion.aside, index if counts else later, key, read)
+
+
+def _content(body: Json) -> tuple[dict[str, str], str]:
+    return digests({**body, "status": None}), annotations_digest(body)
 
 
 def _saved(index: Index, key: bytes, read: selection.Read) -> tuple[Saved, Json]:

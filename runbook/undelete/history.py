@@ -89,6 +89,28 @@ class History:
             return list(decode(last).body["metadata"].get("ownerReferences") or ()) if last else None
         return None
 
+    def written(self) -> Iterator[bytes]:
+        """Yield each key that was written or deleted."""
+        return iter(self._writes)
+
+    def lasts(self, key: bytes, revision: int) -> Iterator[int]:
+        """Yield, for each object that had this key after a revision, that of its last write without a mark."""
+        is_last = True
+        for write in (one for one in self._writes.get(key, ()) if one.revision > revision):
+            if not write.place:
+                is_last = True
+            elif is_last and not terminating(self._value(key, write.place)):
+                is_last = False
+                yield write.revision
+
+    def is_removed(self, key: bytes, after: int, before: int) -> bool:
+        """Return True if a key is removed between two revisions."""
+        return any(not one.place and after < one.revision < before for one in self._writes.get(key, ()))
+
+    def place(self, key: bytes, revision: int) -> EntryLocation | None:
+        """Return where the last value is that was written up to a revision, if there is one since the compaction."""
+        return next((one.place for one in self._writes.get(key, ()) if one.place and one.revision <= revision), None)
+
     def _value(self, key: bytes, place: EntryLocation) -> bytes:
         value = Change(b"", self.database.read(*place)).parsed().value
         with contextlib.suppress(Refused):

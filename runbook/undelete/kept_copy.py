@@ -82,6 +82,11 @@ class KeptCopy:
         return cls.called(f"{plan.name}-{hashlib.sha256(what.encode()).hexdigest()[:12]}")
 
     @property
+    def aside(self) -> KeptCopy:
+        """The copy with the other states of what was written during this deletion."""
+        return self.called(f"{self.path.stem}-meanwhile")
+
+    @property
     def saved(self) -> datetime:
         """When it was written. Raises OSError."""
         return datetime.fromtimestamp(self.path.stat().st_mtime, UTC)

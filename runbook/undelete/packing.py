@@ -86,6 +86,10 @@ class Packing:
         chosen = self._chosen(deletion, index, roots)
         of_pods = (key for key in chosen if kind_of(key) in rollouts.KINDS)
         pods = rollouts.Rollouts((key, selection.readable(self._read, index, key)) for key in of_pods)
+        bodies = ((key, selection.readable(self._read, index, key)) for key in roots if named)
+        half_gone = {label(key) for key, body in bodies if body["metadata"].get("deletionTimestamp")}
+        self._noted["half-gone"] |= half_gone
+        wanted = (roles.CREATED, roles.PART, *([controlled.DYING] if half_gone else []))
         items = []
         for key in chosen:
             asked = named and key in roots
@@ -96,7 +100,7 @@ class Packing:
                 self._noted[controlled.TRANSIENT].add(label(key))
             elif not (body := self._body(index, key)):
                 items.append(self._expect(key, Item(Id(*parts_of(key)), "v1", Wave.DATA), UNREADABLE))
-            elif (role := self._role(index, key, body, pods, asked=asked)) in (roles.CREATED, roles.PART):
+            elif (role := self._role(index, key, body, pods, asked=asked)) in wanted:
                 items.append(self._pack(deletion.about, key, body, pods, part=role == roles.PART))
             else:
                 self._noted[role].add(label(key))
@@ -128,10 +132,7 @@ class Packing:
 
     def _role(self, index: Index, key: bytes, body: Json, pods: rollouts.Rollouts, *, asked: bool) -> str:
         if not asked:
-            role = roles.PART if key in pods.held else roles.role(key, body, index)
-            return roles.CREATED if role == controlled.DYING and self._noted["half-gone"] else role
-        if body["metadata"].get("deletionTimestamp"):
-            self._noted["half-gone"].add(label(key))
+            return roles.PART if key in pods.held else roles.role(key, body, index)
         return controlled.FINISHED if controlled.is_finished(key, body) else roles.CREATED
 
     def _expect(self, key: bytes, item: Item, why: str) -> Item:

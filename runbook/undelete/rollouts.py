@@ -82,7 +82,7 @@ class Rollouts:
 
     def _judge(self, kind: str, body: Json) -> None:
         meta = body["metadata"]
-        pods = [pod for pod in self._pods[meta["uid"]] if kind == "statefulsets" or not pod.is_dying]
+        pods = [pod for pod in self._pods[meta["uid"]] if not pod.is_dying or _is_replaced(kind, body, pod)]
         differs = any(pod.created < self._limited[meta.get("namespace", "")] for pod in pods)
         if kind == "statefulsets":
             newest = at(body, ("status", "updateRevision"))
@@ -128,6 +128,13 @@ def held_revision(stateful_set: Json) -> str:
     """Return the revision from which the pods below a partition are built; "" if that is the newest."""
     current, newest = (at(stateful_set, ("status", name)) for name in ("currentRevision", "updateRevision"))
     return str(current) if current and current != newest else ""
+
+
+def _is_replaced(kind: str, workload: Json, pod: _Pod) -> bool:
+    """Return True if a terminating pod would have come again under its name, and was not scaled away."""
+    spec, ordinal = workload.get("spec", {}), pod.key.rpartition(b"-")[2]
+    start = at(spec, ("ordinals", "start")) or 0
+    return kind == "statefulsets" and ordinal.isdigit() and start <= int(ordinal) < start + spec.get("replicas", 1)
 
 
 def _pod(key: bytes, body: Json) -> _Pod:

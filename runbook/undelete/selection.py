@@ -28,6 +28,22 @@ def definition_key(kind: str) -> bytes:
     return f"/registry/apiextensions.k8s.io/customresourcedefinitions/{kind}".encode()
 
 
+def containers(key: bytes) -> tuple[bytes, bytes]:
+    """Return the keys that an object's namespace and its definition would have."""
+    kind, namespace, _ = parts_of(key)
+    return f"/registry/namespaces/{namespace}".encode(), definition_key(kind)
+
+
+def uid_ends(uids: Collection[str]) -> set[bytes]:
+    """Return UIDs as :func:`mentions` takes them."""
+    return {uid.encode()[8:] for uid in uids}
+
+
+def mentions(value: bytes, ends: set[bytes]) -> bool:
+    """Return True if a value has one of these UIDs anywhere."""
+    return not ends.isdisjoint(_UID.findall(value))
+
+
 def readable(read: Read, index: Index, key: bytes) -> Json:
     """Return an object; one without fields if it does not exist or cannot be read."""
     if key in index.live:
@@ -55,7 +71,7 @@ class Selection:
         self.keys: set[bytes] = set()
         self.unsearched: set[bytes] = set()
         self.spared: set[bytes] = set()
-        self._uids: set[str] = set()
+        self.uids: set[str] = set()
         new = set(roots)
         while new:
             new.update(filter(content(new), index.live))
@@ -70,8 +86,8 @@ class Selection:
 
     def _dependents(self, owners: Collection[bytes]) -> Iterator[bytes]:
         uids = {str(readable(self._read, self._index, key)["metadata"].get("uid")) for key in owners}
-        self._uids |= uids
-        for key in self._suspects(owners, {uid.encode()[8:] for uid in uids}):
+        self.uids |= uids
+        for key in self._suspects(owners, uid_ends(uids)):
             try:
                 references = self._read(self._index, key).body["metadata"].get("ownerReferences") or []
             except Refused:
@@ -93,7 +109,7 @@ class Selection:
             if b"" not in namespaces and namespace_of(key) not in namespaces:
                 continue
             try:
-                is_suspect = not ends.isdisjoint(_UID.findall(self._index.plain(key, place)))
+                is_suspect = mentions(self._index.plain(key, place), ends)
             except Refused:  # with KMS, the API server would have to list every Secret for each deleted namespace
                 is_suspect = not seldom_own or self._goes(key)
             if is_suspect and kind_of(key) != "other":
@@ -107,20 +123,19 @@ class Selection:
         if not self._history:
             return False
         last = self._history.last_owners(key, self._index.revision)
-        if last is not None and self._uids.isdisjoint(one["uid"] for one in last):
+        if last is not None and self.uids.isdisjoint(one["uid"] for one in last):
             return True
         namespace = parts_of(key)[1]
-        others = (self._history.keys_of(one, namespace) for one in references if one["uid"] not in self._uids)
+        others = (self._history.keys_of(one, namespace) for one in references if one["uid"] not in self.uids)
         stays = any(not any(self._goes(one) or one not in self._index.live for one in keys) for keys in others)
         return stays and not self._goes(key)
 
 
 def origin(index: Index, key: bytes, read: Read, history: History) -> tuple[Index, bytes]:
     """Return the object whose deletion has led to that of a key, and the index from before. It may be the key."""
-    kind, namespace, _ = parts_of(key)
+    _, namespace, _ = parts_of(key)
     meta = readable(read, index, key)["metadata"]
-    containers = (f"/registry/namespaces/{namespace}".encode(), definition_key(kind))
-    dying = [one for one in containers if readable(read, index, one)["metadata"].get("deletionTimestamp")]
+    dying = [one for one in containers(key) if readable(read, index, one)["metadata"].get("deletionTimestamp")]
     causes = dict.fromkeys(dying, "")
     for reference in meta.get("ownerReferences") or ():
         causes |= dict.fromkeys(history.keys_of(reference, namespace), reference["uid"])

@@ -127,10 +127,14 @@ def to_create(seen: Sight) -> list[Item]:
 def creating(seen: Sight, *, partial: bool) -> str:
     """Return the list for ``create.sh``. It has this run's objects too, whose status may be missing.
 
-    Custom resources and bare pods get a second turn, because their webhook may be among the workloads.
+    Custom resources and bare pods get a second turn, because their webhook may be among the workloads. A workload in
+    a rollout needs its parts, or it would start the newest version on the data of a former one.
     """
     empty = {item.id for item, fate in volumes.fates(seen) if fate is Fate.DELETED}
     lines, items = [], to_create(seen)
+    parts: dict[str, list[str]] = defaultdict(list)
+    for item in (item for item in items if item.part and partial):
+        parts[controller_of(item.owners)["uid"]].append(item.word)
     turns = [*Wave]
     turns[Wave.DAEMONS.place : Wave.DAEMONS.place] = Wave.CUSTOM, Wave.PODS
     for turn, wave in enumerate(turns):
@@ -141,7 +145,8 @@ def creating(seen: Sight, *, partial: bool) -> str:
             lines += [f"bound\t{item.word}\t0\n" for item in items if item.over_limit and item.volume]
         for item in (item for item in items if item.wave == wave):
             form = Form.NEW_VOLUME if item.id in empty else Form.EXACT
-            lines.append(f"wave{turn}{'?' if may_fail else ''}\t{item.word}\t{form}\n")
+            needs = parts[item.uid] if item.outdated or item.current_revision else []
+            lines.append("\t".join((f"wave{turn}{'?' if may_fail else ''}", item.word, form, *needs)) + "\n")
     return "".join(lines)
 
 
@@ -172,13 +177,27 @@ def owner_ids(item: Item, reference: Json) -> list[Id]:
 
 
 def linking(seen: Sight) -> Iterator[Change]:
-    """Yield the changes that point this run's objects to their owners. An old UID would get them deleted."""
+    """Yield the changes that point the objects to their owners. An old UID would get them deleted."""
     alike: dict[str, list[Live]] = defaultdict(list)
     for item in (item for item in seen.items if not (item.part and item.id.kind == POD)):  # it may go at any time
         if (own := seen.own(item)) and (more := list(_unlinked(seen, item, own))):
             alike[compact([*own.owners, *more])].append(own)
+        elif (survivor := seen.lasting(item.id)) and survivor.uid == item.uid:
+            yield from _rescuing(seen, item, survivor)
     for owners, objects in alike.items():
         yield from patches(objects, {"metadata": {"ownerReferences": json.loads(owners)}})
+
+
+def _rescuing(seen: Sight, item: Item, survivor: Live) -> Iterator[Change]:
+    """The garbage collector has not reached it yet. With the UID, the API server refuses to patch a successor."""
+    new = {
+        reference["uid"]: owner.uid
+        for reference in item.owners
+        for owner in filter(None, map(seen.lasting, owner_ids(item, reference)))
+    }
+    owners = [{**one, "uid": new.get(one["uid"], one["uid"])} for one in survivor.owners]
+    if owners != survivor.owners:
+        yield _patch([survivor], {"metadata": {"uid": survivor.uid, "ownerReferences": owners}})
 
 
 def reminding(seen: Sight) -> Iterator[Change]:

@@ -148,6 +148,18 @@ def test_a_finalizer_and_a_webhook_are_named_and_the_run_outlasts_a_compaction(d
     assert ledger.state() == before
 
 
+def test_a_password_that_was_rotated_while_a_finalizer_held_its_owner(desk: Responder, ledger: Ledger) -> None:
+    main = f"{ledger.books}/main"
+    ledger.patch(main, {"metadata": {"finalizers": ["example.com/hold"]}})
+    ledger("delete", main, "--wait=false")
+    ledger.patch("secret/password", {"data": {"rotated": "bmV3"}})
+    ledger.patch(main, {"metadata": {"finalizers": None}})
+    eventually("gone", lambda: not (ledger.get("secret/password") or ledger.get(f"{ledger.books}/part")), 120)
+    undelete(desk, main, "-n", ledger.name)
+    assert ledger.get("secret/password")["data"]["rotated"] == "bmV3"
+    assert found(desk)["meanwhile"]["data"]["names"] == [f"secrets/{ledger.name}/password"]
+
+
 def test_the_bundle_has_the_keys_that_the_host_has_lost(desk: Responder, monkeypatch: pytest.MonkeyPatch) -> None:
     keeper, secret = Keeper(desk.lab, desk.home), Ledger(partial(kubectl, desk.lab), "default")
     secret("create", "secret", "generic", "old", "--from-literal=a=b")

@@ -115,9 +115,10 @@ class Undeletable(Check, id="Undeletable"):
                 yield from self._existing(seen, compared)
             for saw, do in _impossible(seen, new, versions.out.split()):
                 yield self.warns("", saw, do) if sight.is_partial(plan) else self.blocks("", saw, f"{do}; {_PARTIAL}")
-            if sight.is_partial(plan) and any(item.outdated for item in new):
-                saw = "with --partial, a workload whose old pods are refused starts all of them in its newest version"
-                yield self.warns("", saw, "if that would harm its data, decline, and undelete it without --partial")
+            rolling = some(item.id for item in new if item.outdated or item.current_revision)
+            if rolling and sight.is_partial(plan):
+                saw = f"with --partial, each of these is left out if its old pods or revisions are refused: {rolling}"
+                yield self.warns("", saw, "if the result names one, remove the cause, and undelete it again")
             kubeconfig = node.paths.kubeconfig
             warnings = (*_losses(seen, new), *_hindrances(seen, new, pods, kubeconfig), *_of_volumes(seen, kubeconfig))
             yield from (self.warns("", saw, do, {"about": about}) for about, saw, do in warnings)
@@ -130,7 +131,7 @@ class Undeletable(Check, id="Undeletable"):
                 "", f"{plural(len(new), 'object')} to create: {kinds}", {"about": "create", "kinds": dict(counts)}
             )
         else:
-            patches = [*work.retaining(seen), *work.freeing(seen), *work.completing(seen)]
+            patches = [*work.retaining(seen), *work.freeing(seen), *work.completing(seen), *work.linking(seen)]
             do = "to set one back that exists, use `runbook snapshot extract`"
             yield self.warns("", "there is no object to create", do, {} if patches else NO_WORK)
         for note in parcel.notes(plan.deleted_objects):

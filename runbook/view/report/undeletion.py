@@ -5,10 +5,11 @@ from __future__ import annotations
 from runbook.checks.undelete.afterwards import NOT_BACK
 from runbook.model.finding import Finding
 from runbook.runs.run_state import RunState
-from runbook.undelete.parcel import OTHER_CLUSTER, TWICE
+from runbook.undelete.parcel import MEANWHILE, OTHER_CLUSTER, TWICE
 from runbook.view.report.newest_findings import newest
 
 ENDED = ("complete", "unverified")
+_DOUBTS = (OTHER_CLUSTER, TWICE, MEANWHILE)
 
 
 def findings_of(past: RunState) -> list[Finding]:
@@ -24,4 +25,4 @@ def shortfalls(past: RunState) -> list[Finding]:
 def doubts(past: RunState) -> list[Finding]:
     """Return the warnings that the objects may be the wrong ones. With ``--yes``, nobody has read them."""
     found = findings_of(past) if past.state in ENDED else []
-    return list({one.saw: one for one in found if one.do and one.data.get("about") in (OTHER_CLUSTER, TWICE)}.values())
+    return list({one.saw: one for one in found if one.do and one.data.get("about") in _DOUBTS}.values())

@@ -276,3 +276,15 @@ def test_the_deletion_itself_wins_over_a_parcel_of_it(lost):
     KeptCopy.of(PLAN).write(packed(SHOP), b"key")
     lost.undelete("namespace/shop")
     assert password(lost) == "old"
+
+
+def test_what_has_outlived_one_deletion_returns_from_the_next(world):
+    world.put(SHOP, OLD, SETTINGS)
+    world.writes.append((len(world.writes) + 2, key(SHOP), None))  # directly in etcd, so its content stays
+    del world.live[key(SHOP)]
+    world.undelete("ns/shop")
+    world.put({**OLD, "data": {"password": "rotated"}})
+    world.compact()
+    world.delete(OLD)
+    world.undelete("secret/shop/db")
+    assert password(world) == "rotated"

@@ -8,7 +8,10 @@ import subprocess
 
 import pytest
 
-from runbook.undelete import sight
+from runbook.undelete import parcel, sight
+from runbook.undelete.work import creating
+from tests.unit.undelete.test_rules import SHOP, WEB, names, packed, seen
+from tests.unit.undelete.test_what_returns import held_back
 
 CORE, APPS = "namespaces ns v1 false Namespace", "deployments deploy apps/v1 true Deployment"
 
@@ -80,3 +83,18 @@ def test_objects_of_many_shapes_get_their_managers_from_one_kubectl(tmp_path):
     fake = f'cd {tmp_path}; cat >"$0"; [ "$0" != get ] || cat live'
     assert run(sight.CHANGE, work, "sh", "-c", fake).returncode == 0
     assert (tmp_path / "replace").read_text() == "".join(shown(*pair).split("\t")[2] for pair in old.items())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("refused", "left_out"), [("nothing", set()), ("db-0", {"db-0", "db"})])
+def test_a_partial_run_starts_no_workload_without_its_held_back_pods(tmp_path, refused, left_out):
+    made = packed(SHOP, WEB, *held_back())
+    (tmp_path / "objects.gz").write_bytes(made)
+    (tmp_path / "list").write_text(creating(seen(made), partial=True))
+    answers = (f"{word}\tuid\t{parcel.compact(body)}\n" for word, body in parcel.bodies(made) if refused not in word)
+    (tmp_path / "answers").write_text("".join(answers))
+    fake = '[ "$0" != create ] || grep -F -f - answers | cut -f 1,2'
+    clock = 'sleep() { :; }; cut() { [ "$5" != /proc/uptime ] || { seq 9 >>t; wc -l <t; return; }; command cut "$@"; }'
+    assert run(clock + sight.CREATE, tmp_path, "list", "0", "sh", "-c", fake).returncode == 0
+    created = {word.rpartition("/")[2] for word in (tmp_path / "created").read_text().split()}
+    assert set(names(made)) - created == left_out

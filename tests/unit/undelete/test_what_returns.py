@@ -223,3 +223,36 @@ def test_a_limit_range_that_a_claim_exceeds_waits_for_its_binding(bound, size, r
 def test_a_job_that_had_the_labels_of_its_pods_gets_them_from_the_api_server_again(own, sent):
     spec = {"template": {"metadata": {"labels": {"app": "a", "controller-uid": "1"}}}}
     assert body_of(packed(thing("Job", "a", {"labels": own}, spec=spec)), "a")["metadata"].get("labels") == sent
+
+
+@pytest.mark.parametrize(("start", "created"), [(0, ["db-0", "db-1", "db"]), (1, ["db-0", "db-1", "db-2", "db"])])
+def test_a_pod_that_was_scaled_away_does_not_return(start, created):
+    db = thing("StatefulSet", "db", spec={"replicas": 2, "ordinals": {"start": start}})
+    assert order(packed(db, pod("db-0", db), pod("db-1", db, status={}), dying(pod("db-2", db)))) == created
+
+
+def test_a_half_gone_entry_revives_only_its_own_terminating_objects(world):
+    blog, unwanted = thing("Namespace", "blog"), thing("Secret", "unwanted", {"namespace": "blog"})
+    world.put(SHOP, dying(BOOK), dying(thing("Secret", "db", owner=BOOK)), blog, dying(unwanted))
+    world.backups["/backup.db"] = world.database()
+    world.save("book/shop/main, from: /backup.db", "ns/blog, from: /backup.db")
+    assert set(names(world.plan.deleted_objects)) == {"main", "db", "blog"}
+
+
+def test_a_dependent_that_the_garbage_collector_has_not_reached_gets_the_new_owner():
+    secret, new = thing("Secret", "db", owner=BOOK), thing("Book", "main")
+    made = packed(BOOK, secret)
+    linked = thing("Secret", "db", {"uid": secret["metadata"]["uid"]}, new)
+    wanted = {name: linked["metadata"][name] for name in ("uid", "ownerReferences")}
+    assert patches(work.linking(seen(made, secret, own=[new]))) == [{"metadata": wanted}]
+    orphaned = thing("Secret", "db", {"uid": secret["metadata"]["uid"]})
+    for other in (linked, orphaned, dying(secret), thing("Secret", "db", owner=BOOK)):
+        assert not patches(work.linking(seen(made, other, own=[new])))
+    assert not patches(work.linking(seen(made, secret, BOOK)))
+
+
+def test_a_dependent_is_doomed_too_if_somebody_else_has_made_its_owner_anew(world):
+    world.put(SHOP, BOOK, thing("Secret", "db", owner=BOOK))
+    world.delete(BOOK)
+    world.put(thing("Book", "main"))
+    assert world.save("book/shop/main")["differing"].data["names"] == ["secret/shop/db"]

@@ -185,9 +185,9 @@ class CreateWorkloads(CreateBase, id="CreateWorkloads"):
 
 
 class LinkOwners(_Patching, id="LinkOwners"):
-    """Point the objects that this run has created to the new UIDs of their owners."""
+    """Point this run's objects, and dependents that Kubernetes has yet to delete, to the new UIDs of their owners."""
 
-    label, changes_short = "Point the objects to their owners", "the new objects"
+    label, changes_short = "Point the objects to their owners", "their ownerReferences"
     after = "the new objects point to their owners"
     purpose, patches = Purpose.OWNERS, work.linking
 

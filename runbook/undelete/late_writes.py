@@ -1,0 +1,76 @@
+"""What was written after a deletion began, and went with it. A finalizer may hold an owner for minutes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from runbook.base.errors import Refused
+from runbook.snapshots.format.object_names import kind_of
+from runbook.snapshots.objects.decoding import Json
+from runbook.snapshots.objects.index import Index
+from runbook.snapshots.objects.key_table import EntryLocation
+from runbook.undelete import selection
+from runbook.undelete.history import History
+
+COME_AND_GO = ("pods", "replicasets", "jobs", "endpoints", "endpointslices", "controllerrevisions")
+
+
+class LateWrite(NamedTuple):
+    """The last write of an object before its own deletion."""
+
+    revision: int
+    key: bytes
+
+
+class Later(Index):
+    """Reads values as of a later revision, without another pass over the database. ``live`` stays that of ``index``."""
+
+    def __init__(self, index: Index, history: History, revision: int) -> None:
+        vars(self).update(vars(index))
+        self.revision, self._history = revision, history
+
+    def place(self, key: bytes) -> EntryLocation | None:
+        """Return where the newest value of a key is."""
+        return self._history.place(key, self.revision) or self.live.place(key)
+
+    def stored(self, key: bytes, place: EntryLocation | None = None) -> tuple[int, bytes]:
+        """Return the revision and the value of that write. Raises Refused."""
+        return super().stored(key, place or self.place(key))
+
+
+def of(chosen: selection.Selection, index: Index, read: selection.Read, history: History) -> list[LateWrite]:
+    """Return the late writes to the chosen objects, and to their new content and dependents, the oldest first."""
+    keys = (key for key in history.written() if kind_of(key) not in (*COME_AND_GO, "other"))
+    left = {LateWrite(at, key) for key in keys if key not in chosen.spared for at in history.lasts(key, index.revision)}
+    since, uids = dict.fromkeys(chosen.keys, index.revision), set(chosen.uids)
+
+    def is_within(write: LateWrite) -> bool:
+        """A namespace of the same name may have been made anew since."""
+        above = (key for key in (write.key, *selection.containers(write.key)) if key in since)
+        return any(not history.is_removed(key, since[key], write.revision) for key in above)
+
+    def metadata(write: LateWrite) -> Json:
+        try:
+            return dict(read(Later(index, history, write.revision), write.key).body["metadata"])
+        except Refused:
+            return {}
+
+    def owned() -> Iterator[LateWrite]:
+        ends = selection.uid_ends(uids)
+        for write in left:
+            try:
+                is_suspect = selection.mentions(Later(index, history, write.revision).plain(write.key), ends)
+            except Refused:
+                is_suspect = history.goes_after(write.key, write.revision)
+            if is_suspect and any(one["uid"] in uids for one in metadata(write).get("ownerReferences") or ()):
+                yield write
+
+    found: list[LateWrite] = []
+    while new := {*filter(is_within, left), *owned()}:
+        left -= new
+        found += new
+        for write in sorted(new):
+            since.setdefault(write.key, write.revision)
+            uids.add(str(metadata(write).get("uid")))
+    return sorted(found)

@@ -1,0 +1,81 @@
+"""A finalizer holds an owner, and what belongs to it is still written."""
+
+import pytest
+
+from runbook.undelete.kept_copy import KeptCopy
+from runbook.view.report import undeletion
+from tests.unit.undelete.test_rules import BOOK, CLAIM, SHOP, dying, key, names, thing, volume
+
+OLD = thing("Secret", "db", owner=BOOK, data={"password": "old"})
+ROTATED = {**OLD, "data": {"password": "rotated"}}
+DB = thing("StatefulSet", "db", owner=BOOK, spec={"replicas": 3})
+
+
+@pytest.fixture
+def held(world):
+    world.put(SHOP, BOOK, OLD, DB, dying(BOOK))
+    return world
+
+
+def aside(found, body):
+    (file,) = found["meanwhile"].data["copies"]
+    return KeptCopy.called(file).required(b"key").index().object(key(body)).body
+
+
+@pytest.mark.parametrize("typed", ["book/shop/main", "secret/shop/db"])
+def test_the_last_password_returns_and_the_advice_takes_the_former(held, typed):
+    held.put(ROTATED)
+    held.delete(BOOK, OLD, DB)
+    held.save(typed)
+    held.compact()
+    note = held.undelete(typed)["meanwhile"]
+    assert (held.live[key(OLD)]["data"], note.data["names"]) == (ROTATED["data"], ["secrets/shop/db"])
+    assert [one.saw for one in undeletion.doubts(held.past)] == [note.saw]
+    (file,) = note.data["copies"]
+    assert file in held.finish()
+    held.delete(OLD)
+    held.undelete(f"secret/shop/db, from: {file}")
+    assert held.live[key(OLD)]["data"] == OLD["data"]
+
+
+def test_a_second_command_saves_what_was_written_since_the_first(held):
+    held.save("book/shop/main")
+    held.put(ROTATED)
+    held.delete(BOOK, OLD, DB)
+    held.save("book/shop/main")
+    held.compact()
+    held.undelete("book/shop/main")
+    assert held.live[key(OLD)]["data"] == ROTATED["data"]
+
+
+def test_an_operators_teardown_is_saved_and_does_not_return(held):
+    held.put({**DB, "spec": {"replicas": 0}}, last := thing("Book", "last", owner=BOOK))
+    held.delete(BOOK, OLD, DB, last)
+    found = held.undelete("book/shop/main")
+    assert (held.live[key(DB)]["spec"], key(last) in held.live) == (DB["spec"], False)
+    assert (aside(found, DB)["spec"], aside(found, last)["kind"]) == ({"replicas": 0}, "Book")
+
+
+def test_a_secret_that_was_made_anew_does_not_replace_the_first(held):
+    held.delete(OLD)
+    held.put(thing("Secret", "db", owner=BOOK, data={"password": "new"}))
+    held.delete(BOOK, OLD, DB)
+    found = held.undelete("book/shop/main")
+    assert (held.live[key(OLD)]["data"], aside(found, OLD)["data"]) == (OLD["data"], {"password": "new"})
+
+
+def test_a_new_claim_returns_with_its_volume_but_nothing_of_the_next_namespace(world):
+    team = thing("Tenant", "team")
+    world.put(team, thing("Namespace", "shop", owner=team), dying(team), volume(), CLAIM)
+    world.delete(team, SHOP, volume())
+    world.put(SHOP, thing("Secret", "next"))
+    assert world.save("tenant/team")["meanwhile"].data["names"] == ["persistentvolumeclaims/shop/data"]
+    world.compact()
+    world.save("tenant/team", "pv/disk")
+    assert set(names(world.plan.deleted_objects)) == {"team", "shop", "data", "disk"}
+
+
+def test_a_status_a_mark_and_a_strangers_write_are_not_named(held):
+    held.put({**DB, "status": {"replicas": 1}}, dying(OLD), thing("Secret", "theirs"), thing("Pod", "a", owner=DB))
+    held.delete(BOOK, OLD, DB)
+    assert ("meanwhile" in held.save("book/shop/main"), len(KeptCopy.every())) == (False, 1)
