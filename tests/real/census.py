@@ -7,29 +7,18 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator
 
-from tests.real.api import Api, Json, is_ready
+from tests.real.api import Json, is_ready
+from tests.real.quick_api import QuickApi
 from tests.real.tenants import GROUP
 
-RESTLESS = (
-    "events",
-    "events.events.k8s.io",
-    "leases.coordination.k8s.io",
-    "nodes",
-    "certificatesigningrequests.certificates.k8s.io",
-)
+RESTLESS = ("events", "leases", "nodes", "certificatesigningrequests")
 _UID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _OF_CLUSTER = ("kube-controller-manager", "kube-scheduler", "kubelet", "kube-apiserver")
 
 
-def kinds(api: Api) -> str:
-    return ",".join(
-        one for one in api.kubectl("api-resources", "--verbs=list,delete", "-oname").split() if one not in RESTLESS
-    )
-
-
-def census(api: Api, listed: str) -> dict[str, list[Json]]:
+def census(api: QuickApi) -> dict[str, list[Json]]:
     """By KIND/NAMESPACE/NAME. Those with a random name share its first part. A UID becomes the name of its object."""
-    objects = json.loads(api.kubectl("get", listed, "-A", "-ojson", "--show-managed-fields"))["items"]
+    objects = api.everything(but=RESTLESS)
     names, found = {one["metadata"]["uid"]: _name(one) for one in objects}, defaultdict(list)
     for one in objects:
         name, text = _name(one), json.dumps(_lasting(one), sort_keys=True)
@@ -80,4 +69,4 @@ def differences(before: object, after: object, path: str = "") -> Iterator[str]:
         for name in {**before, **after}:
             yield from differences(before.get(name), after.get(name), f"{path} {name}".strip())
     elif before != after:
-        yield f"{path} was {before!s:.200}, and is {after!s:.200}"
+        yield f"{path} was {before!s:.1500}, and is {after!s:.1500}"

@@ -7,8 +7,9 @@ import json
 import random
 from dataclasses import dataclass, field
 
-from tests.real.api import Api, Json, is_ready, pod_spec
+from tests.real.api import Json, is_ready, pod_spec
 from tests.real.judge import eventually
+from tests.real.quick_api import QuickApi
 
 GROUP = "seeds.example.com"
 BROKEN = "broken"
@@ -53,7 +54,7 @@ class Workload:
 class Tenant:
     """A Tenant owns the namespace, which owns a ClusterRole. An App owns an App, a Secret, and some workloads."""
 
-    def __init__(self, api: Api, name: str, chance: random.Random, turn: int) -> None:
+    def __init__(self, api: QuickApi, name: str, chance: random.Random, turn: int) -> None:
         """``turn`` picks one workload, so that consecutive seeds have all of them."""
         self.api, self.name, self.chance = api, name, chance
         self.volumes: list[Json] = []
@@ -63,6 +64,16 @@ class Tenant:
 
     def __call__(self, *words: str, input: str | None = None) -> str:
         return self.api.kubectl(f"--namespace={self.name}", *words, input=input)
+
+    def has(self, typed: str) -> bool:
+        return self.api.exists(self.name, typed)
+
+    def items(self, resource: str) -> list[Json]:
+        return self.api.items(f"/api/v1/namespaces/{self.name}/{resource}") or []
+
+    def left(self, *typed: str) -> str:
+        """Those of these objects that exist, and all pods."""
+        return " ".join([*filter(self.has, typed), *(one["metadata"]["name"] for one in self.items("pods"))])
 
     def thing(self, kind: str, name: str, owner: Json | None = None, **fields: object) -> Json:
         version, _, kind = kind.rpartition("/")
@@ -95,7 +106,7 @@ class Tenant:
             *self.volumes,
         )
         self.apply(self.service(80, 6060), server_side=True)
-        self("wait", "--for=create", "sa/default", "--timeout=60s")
+        eventually("pods can be created", lambda: "" if self.has("serviceaccount/default") else "no ServiceAccount")
         for one in self.workloads:
             self.apply(
                 owned(
@@ -118,14 +129,13 @@ class Tenant:
         wanted = sorted((app, one, one != BROKEN) for app, own in zip(apps, versions, strict=True) for one in own)
 
         def wrong() -> str:
-            pods = self.api.items(f"/api/v1/namespaces/{self.name}/pods")
             has = [
                 (one["metadata"]["labels"]["app"], one["spec"]["containers"][0]["env"][0]["value"], is_ready(one))
-                for one in pods
+                for one in self.items("pods")
             ]
             return "" if sorted(has) == wanted else f"{has} instead of {wanted}"
 
-        eventually("the pods run", wrong, every=1.5)
+        eventually("the pods run", wrong)
 
     def room(self, app: str, count: int) -> Json:
         """Add volumes, and return the claim for one of them."""

@@ -2,42 +2,89 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from runbook.lab import Lab
+from runbook.lab.errors import LabError
 from tests import seeds
 from tests.real import members
-from tests.real.api import Api, unique
-from tests.real.census import census, differences, kinds
-from tests.real.desk import RealDesk
+from tests.real.api import Json, unique
+from tests.real.census import census, differences
+from tests.real.desk import RUN, RealDesk
 from tests.real.judge import eventually
 from tests.real.lab import NAME
-from tests.real.tenants import GROUP, Tenant, definition
+from tests.real.quick_api import QuickApi
+from tests.real.tenants import Tenant, definition
 
 pytestmark = pytest.mark.real
+Census = dict[str, list[Json]]
+TENANT = re.compile(r"seed\d+-[0-9a-f]{6}")
 
 
 @pytest.fixture(scope="module")
-def listed() -> str:
-    """All kinds of the cluster, with the tenants' own."""
-    api = Api(Lab(NAME))
-    api.apply(definition("Tenant", "Cluster"), definition("App", "Namespaced"))
-    api.kubectl("wait", "--for=condition=Established", f"crd/tenants.{GROUP}", f"crd/apps.{GROUP}")
-    return kinds(api)
+def api() -> Iterator[QuickApi]:
+    """It knows all kinds of the cluster, with the tenants' own."""
+    with contextlib.closing(QuickApi(Lab(NAME))) as made:
+        made.apply(definition("Tenant", "Cluster"), definition("App", "Namespaced"))
+
+        def unserved() -> str:
+            made.discover()
+            return " ".join({"tenants", "apps"} - {one["name"] for _, one in made.kinds})
+
+        eventually("the definitions are served", unserved)
+        yield made
 
 
 @pytest.fixture
-def desk(tmp_path: Path) -> Iterator[RealDesk]:
-    """Any cluster that is up will do."""
-    made = RealDesk(Lab(NAME), tmp_path)
-    yield made
-    if made.lab.exec("m1", ["test", "-e", "/var/lib/etcd-runbook.lock"]).returncode == 0:
-        made.runbook("rollback", "--give-up", "--yes", code=None)
-    made.api.delete("tenants,namespaces,pv", "--selector=seed")
+def desk(api: QuickApi, tmp_path: Path) -> Iterator[RealDesk]:
+    """Any cluster that is up will do. Nobody waits for the end of a tenant."""
+    made = RealDesk(api.lab, tmp_path)
+    try:
+        yield made
+        if made.lab.exec("m1", ["test", "-e", f"{RUN}.lock"]).returncode == 0:
+            made.runbook("rollback", "--give-up", "--yes", code=None)
+    finally:
+        for run in tmp_path.glob("state/runs/*"):  # a run that cannot even be given up must not stop the next seed
+            release = f'! grep -q -s -F -e "$0" {RUN}.lock || rm {RUN}.lock'
+            made.lab.exec("m1", ["sh", "-c", release, run.name])
+        api.delete("tenants,namespaces,pv,clusterroles", "--selector=seed")
+
+
+def without(objects: Census, tenants: set[str]) -> Census:
+    return {name: one for name, one in objects.items() if tenants.isdisjoint(TENANT.findall(f"{name} {one}"))}
+
+
+def at_rest(tenant: Tenant) -> tuple[Census, set[str]]:
+    """The census once it has stopped changing. It lacks the former tenants that are not gone yet, which come second."""
+    taken: list[Census] = [{}]
+    former: set[str] = set()
+
+    def changing() -> str:
+        whole = census(tenant.api)
+        former.update(set(TENANT.findall(str(whole))) - {tenant.name})
+        taken.append(now := without(whole, former))
+        dying = [name for name, (one, *_) in now.items() if one["kind"] == "Namespace" and one["deletionTimestamp"]]
+        return "\n".join([*dying, *differences(*taken[-2:])])
+
+    eventually("the cluster is at rest", changing, every=1)
+    return taken[-1], former
+
+
+def diagnose(desk: RealDesk, tenant: Tenant) -> None:
+    """Print and store what the end of the tenant takes away."""
+    print(f"RUNBOOK_SEED={seeds.SEED}; the journals, before.json and after.json are in {desk.home}")
+    for run in desk.home.glob("state/runs/*"):
+        print(desk.lab.exec("m1", ["sh", "-c", f'grep -H . {RUN}/"$0"/*refusals', run.name]).stdout)
+    with contextlib.suppress(LabError):
+        (desk.home / "after.json").write_text(json.dumps(census(tenant.api), indent=1))
+        print(tenant.api.get(f"/api/v1/namespaces/{tenant.name}").get("status"))
+        print(tenant("get", "all,controllerrevisions,pvc,pv,events"))
 
 
 def deletion(tenant: Tenant) -> list[str]:
@@ -49,35 +96,37 @@ def deletion(tenant: Tenant) -> list[str]:
             [*(one.name for one in tenant.workloads), "app/main", "service/door"],
         ]
     )
-    tenant("delete", *names, "--wait=false", f"--cascade={tenant.chance.choice(['background', 'foreground'])}")
-
-    def left() -> str:
-        named = tenant("get", *names, "secret/db", "-oname", "--ignore-not-found")
-        whole = "" if names[1:] else tenant("get", f"namespace/{tenant.name}", "-oname", "--ignore-not-found")
-        return named or whole or tenant("get", "pods", "-oname")
-
-    eventually("the deletion is over", left, every=2)
+    cascade = tenant.chance.choice(["background", "foreground"])
+    print(f"the deletion is in the {cascade}")
+    tenant("delete", *names, "--wait=false", f"--cascade={cascade}")
+    going = [*names, "secret/db", *([] if names[1:] else [f"namespace/{tenant.name}"])]
+    eventually("the deletion is over", lambda: tenant.left(*going))
     return names
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_seeded_undelete(desk: RealDesk, listed: str, seed: int) -> None:
-    lab, chance = desk.lab, seeds.chance(f"undelete {seed}")
-    tenant = Tenant(desk.api, unique(f"seed{seed}"), chance, seed)
-    tenant.build()
-    others = ("get", "namespaces,pv,clusterroles", f"--selector=seed,seed!={tenant.name}", "-oname")
-    eventually("the former tenants are gone", lambda: tenant(*others), every=2)
-    dying = ("get", "namespaces", "--field-selector=status.phase=Terminating", "-oname")
-    eventually("no other deletion is under way", lambda: tenant(*dying), every=2)
-    before = census(desk.api, listed)
+def test_seeded_undelete(desk: RealDesk, api: QuickApi, seed: int) -> None:
+    tenant = Tenant(api, unique(f"seed{seed}"), seeds.chance(f"undelete {seed}"), seed)
+    print(f"{tenant.name} has {[one.name for one in tenant.workloads]}")
+    with contextlib.ExitStack() as on_failure:
+        on_failure.callback(diagnose, desk, tenant)
+        tenant.build()
+        delete_and_undelete(desk, tenant)
+        on_failure.pop_all()
+
+
+def delete_and_undelete(desk: RealDesk, tenant: Tenant) -> None:
+    lab, chance = desk.lab, tenant.chance
+    before, former = at_rest(tenant)
+    (desk.home / "before.json").write_text(json.dumps(before, indent=1))
     names = deletion(tenant)
     command = ("undelete", *names, "-n", tenant.name, "--host", f"root@{lab.nodes[0].ip}", *desk.hosts()[-4:])
     between = chance.choice(["", "", "compaction", "anew", "anew compaction", "rollback compaction", "rollback"])
-    print(f"seed {seed}: {[one.name for one in tenant.workloads]}; deleted {names}; {between}")
+    print(f"deleted {names}; in between: {between or 'nothing'}")
     if "rollback" in between:
         desk.runbook(*command, "--yes")
         desk.runbook("rollback", "--yes")
-        eventually("its pods are gone", lambda: tenant("get", "pods", "-oname"), every=2)
+        eventually("its pods are gone", tenant.left)
     elif "compaction" in between:
         desk.runbook(*command, code=2)
     if "anew" in between:
@@ -104,9 +153,10 @@ def test_seeded_undelete(desk: RealDesk, listed: str, seed: int) -> None:
         del before[name.replace("s/", "/", 1)][0]["annotations"]["kubectl.kubernetes.io/last-applied-configuration"]
 
     def unnamed() -> str:
-        return "\n".join(one for one in differences(before, census(desk.api, listed)) if one.split()[0] not in named)
+        after = without(census(tenant.api), former)
+        return "\n".join(one for one in differences(before, after) if one.split()[0] not in named)
 
-    eventually("the cluster is as it was", unnamed, within=8, every=4)
+    eventually("the cluster is as it was", unnamed, within=8, every=1)
     assert [one["port"] for one in tenant.apply(tenant.service(80), server_side=True)["spec"]["ports"]] == [80]
     desk.runbook("finish", desk.lines()[0]["run"], "--yes")
     copies = list(desk.home.glob("state/deleted/*"))
