@@ -10,6 +10,7 @@ if [ -d "$1" ]; then
     [ "$(public_key "$(certificate_in "$old")")" = "$(public_key "$(certificate_in "$real")")" ] || continue
     mkdir -p -- "$1.back${real%/*}"
     touch -- "$1.back$real"
+    sync -d -- "$1.back${real%/*}"
     cp -a -- "$old" "$real.part"
     sync -d -- "$real.part"
     mv -T -- "$real.part" "$real"
@@ -17,3 +18,4 @@ if [ -d "$1" ]; then
   done
 fi
 rm -f -- "$2"
+[ ! -d "${2%/*}" ] || sync -d -- "${2%/*}"

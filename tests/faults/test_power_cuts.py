@@ -10,6 +10,7 @@ import fcntl
 import hashlib
 import itertools
 import os
+import re
 import signal
 import subprocess
 from pathlib import Path
@@ -17,6 +18,8 @@ from pathlib import Path
 import pytest
 
 import runbook
+from runbook.cluster.repair_files import UNRENEW
+from runbook.procedures.etcd.repair.scripts import REISSUE, RENEW
 from runbook.supervisors.systemd import scripts as systemd
 from tests.faults.loop_disk import MKFS, LoopDisk, Loss, NotOurs, cut_power, with_own_mounts
 
@@ -44,6 +47,11 @@ ETCDUTL = """mkdir -p /proc/self/fd/7/data/member/snap /proc/self/fd/8/data
 echo new > /proc/self/fd/7/data/member/snap/db; echo new > /proc/self/fd/8/data/0.wal"""
 VARYING = ("lock", "swapped")
 """Files with a time or an inode number."""
+PEM = re.compile(rb"-----BEGIN ([A-Z ]+)-----\n[\w+/=\n]+-----END \1-----\n")
+PKI = """mkdir -p etc/pki/etcd
+request() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "$@" 2> /dev/null; }
+(cd etc/pki/etcd; request -subj /CN=ca -days 900 -keyout ca.key -out ca.crt
+request -subj /CN=m1 -days 1 -CA ca.crt -CAkey ca.key -keyout peer.key -out peer.crt)"""
 
 
 def script(*names):
@@ -56,6 +64,7 @@ class Host:
         self.disks = [LoopDisk(home / name, kind) for name in ("etc", "var", "data", "wal")]
         self.manifests, self.data, self.wal = home / "etc/manifests", home / "data/etcd", home / "wal/wal"
         self.run = home / "var/runs/r"
+        self.first_pems = set()
         (home / "bin").mkdir()
         for name, text in (("sync", SYNC), ("systemctl", SYSTEMCTL)):
             (home / "bin" / name).write_text(text)
@@ -73,6 +82,8 @@ class Host:
                 continue
             seen, content = path.lstat(), path.read_bytes() if path.is_file() else None
             content = content.endswith(b"\n") if path.name in VARYING else content
+            if path.suffix in (".crt", ".key") and content not in self.first_pems:
+                content = PEM.sub(rb"a new \1", content)  # each attempt makes another
             found[str(path.relative_to(self.home))] = oct(seen.st_mode), seen.st_uid, seen.st_gid, content
         return found
 
@@ -254,6 +265,45 @@ def certificates(h):
     h.has("old", file)
 
 
+def renewal_and_reissue(h):
+    h.prepare(PKI)
+    pki, kept, work = h.home / "etc/pki/etcd", h.run / "old", h.run / "work"
+    peer, ca = pki / "peer.crt", pki / "ca.crt"
+    h.first_pems, first = {file.read_bytes() for file in pki.iterdir()}, peer.read_bytes()
+    h.step(RENEW, pki, pki.parent, h.home / "etc", kept, h.run / "kubelet")
+    assert Path(f"{kept}{peer}").read_bytes() == first != peer.read_bytes()
+    h.prepare("touch var/runs/r/renewed")
+    h.step(UNRENEW, kept, h.run / "renewed")
+    assert peer.read_bytes() == first
+
+    def order():
+        work.mkdir(exist_ok=True)
+        rows = [f"pair\t{file}\t{ca}\t{pki}/ca.key\t/CN=m1\tserverAuth\n" for file in (peer, pki / "server.crt")]
+        (work / "orders").write_text("".join([f"authority\t{ca}\t{ca}\n", *rows]))
+
+    h.step(REISSUE, work, h.run / "replaced", ca, first=order)
+    assert Path(f"{h.run}/replaced{peer}").read_bytes() == first != peer.read_bytes()
+
+
+def other_manifests(h):
+    saved = h.run / "manifests"
+    h.prepare("echo former > data/etcd.yaml; cp -a etc/manifests var/runs/r; echo mended > etc/manifests/etcd.yaml")
+    h.step(script("supervisors/kubeadm/reverting/stage"), h.manifests, h.run, "stacked", h.home / "data", "etcd")
+    h.has("former", h.run / "former/etcd.yaml")
+    checked, second = hashlib.sha256(b"mended\n").hexdigest(), saved / "etcd.yaml.2"  # a repetition adds a copy
+    h.step(script(f"{PODS}/scripts/accept"), h.manifests, saved, checked, "etcd.yaml", scratch=[second])
+    h.has("mended", saved / "etcd.yaml")
+    h.has("pod", saved / "etcd.yaml.1")
+
+
+def kept_snapshots(h):
+    h.step(script(f"{REPAIR}/keep_history"), h.run / "history.db", h.data / "member/snap/db", "false")
+    h.prepare("touch var/runs/r/served")
+    etcdctl = ("sh", "-c", 'echo old > "$0"')
+    h.step(script(f"{RESTORE}/keep_discarded"), h.run / "served", h.run / "discarded.db", *etcdctl)
+    h.has("old", h.run / "history.db", h.run / "discarded.db")
+
+
 STORIES = (
     restore_and_rollback,
     new_directory,
@@ -263,6 +313,9 @@ STORIES = (
     manifests,
     edits,
     certificates,
+    renewal_and_reissue,
+    other_manifests,
+    kept_snapshots,
 )
 
 

@@ -6,7 +6,7 @@
 set -eu
 umask 077
 work=$1 old=$2 of_etcd=$3
-trap 'rm -rf -- "$work"' EXIT
+trap 'rm -rf -- "$work"; sync -d -- "${work%/*}"' EXIT
 fail() { echo "$1" >&2; exit 1; }
 rm -rf -- "$work/new" "$work/made"
 while IFS=$(printf '\t') read -r kind file ca signs subject usages names; do
@@ -42,10 +42,11 @@ while IFS= read -r file; do
     touch -- "$old.absent$real"
     sync -d -- "$old.absent${real%/*}"
   fi
-  [ "$file" != "$of_etcd" ] || touch -- "$old.trust"
+  [ "$file" != "$of_etcd" ] || { touch -- "$old.trust"; sync -d -- "${old%/*}"; }
   replace_file "$real" < "$work/new$file"
   if [ -e "$old.absent$real" ]; then
     chown --reference="${real%/*}" -- "$real"
     case $file in *.crt) chmod 644 -- "$real" ;; esac
+    sync -- "$real"
   fi
 done < "$work/made"
