@@ -13,6 +13,6 @@ chmod 755 "$copy" # some tests run the program as another user
 git clone --quiet --no-checkout . "$copy"
 cd "$copy"
 git checkout --quiet --detach "$commit"
-unset MAKEFLAGS PYTHONPATH RESULTS
+unset MAKEFLAGS PYTHONPATH RESULTS RUNBOOK_RECORD RUNBOOK_TEST_HOSTS RUNBOOK_EXAMPLES
 make --silent setup
 PATH=$copy/.venv/bin:$PATH "$@"

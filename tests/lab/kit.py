@@ -47,8 +47,8 @@ def mentions(text: str, *facts: str) -> bool:
 
 
 def enlarged(lab: Lab) -> Lab:
-    """As in production, make each database so large that triage only skims it."""
-    lab.fill(objects=0, mb=math.ceil(SMALL / len(lab.nodes) / 2**20))
+    """As in production, make each database so large that triage only skims it, even on a lone survivor."""
+    lab.fill(objects=0, mb=math.ceil(SMALL / 2**20))
     return lab
 
 

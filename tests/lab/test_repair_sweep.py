@@ -148,7 +148,8 @@ def test_rolled_back_after_each_command(desk: Responder, name: str, part: int | 
             before = members(desk), on(desk, "m3", FILES)
             desk.forget_runs()
             found = killed_at_a_new_moment(desk, ("run", plan(desk, *case.first, case.entry), "--yes"), seen)
-            while part == SEEDED and not seen.is_over:  # one run takes all the drawn kills
+            # The first drawn command can usually be undone. The later ones share a run, which is resumed between them.
+            while part == SEEDED and len(seen.tried) > 1 and not seen.is_over:
                 found = killed_at_a_new_moment(desk, ("resume",), seen, len(desk.lines()))
             undone = desk.runbook("rollback", "--output", "json", code=None)
             if name == "readdress":

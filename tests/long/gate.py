@@ -16,16 +16,17 @@ from tests.long.cases import ROOT, Case, by_file, collect
 from tests.long.sitting import Sitting
 
 
-def _make(targets: Sequence[str]) -> bool:
+def _make(targets: Sequence[str], seed: int) -> bool:
     """Whether these targets end well. As in CI, a skipped test fails."""
     argv = ["make", "--no-print-directory", *targets]
-    return subprocess.run(argv, cwd=ROOT, env={**os.environ, "CI": "true"}, check=False).returncode == 0
+    env = {**os.environ, "CI": "true", "RUNBOOK_SEED": str(seed)}
+    return subprocess.run(argv, cwd=ROOT, env=env, check=False).returncode == 0
 
 
 def run_part(name: str, cases: Sequence[Case], sitting: Sitting) -> list[str]:
     """Return what has failed or has not run."""
     if name in parts.TARGETS:
-        return [] if _make([parts.TARGETS[name]]) else [f"make {parts.TARGETS[name]}"]
+        return [] if _make([parts.TARGETS[name]], sitting.seed) else [f"make {parts.TARGETS[name]}"]
     sitting.run(by_file(cases))
     return [str(case) for case in cases if case not in sitting.passed]
 
@@ -34,11 +35,13 @@ def _rows(results: Path) -> list[dict]:
     return [json.loads(line) for line in results.read_text().splitlines()] if results.exists() else []
 
 
-def failed_before(results: Path, name: str, seed: int, cases: Sequence[Case]) -> list[Case]:
-    """Return the cases that the part's last run with this seed has not passed. Raises LookupError."""
+def still_open(results: Path, name: str, seed: int, cases: Sequence[Case]) -> list[Case] | None:
+    """Return the cases that have not passed with this seed, or None if the part has passed. Raises LookupError."""
     rows = [row for row in _rows(results) if (row["part"], row["seed"]) == (name, seed)]
-    if not rows or not rows[-1]["failed"]:
-        raise LookupError(f"{results} has no open failure of {name} with seed {seed}")
+    if rows and not rows[-1]["failed"]:
+        return None
+    if not rows or name in parts.TARGETS:
+        return list(cases)
     failed = set(rows[-1]["failed"])
     if gone := failed - set(map(str, cases)):
         raise LookupError(f"run all of {name}, because it has no such test: {', '.join(sorted(gone))}")
@@ -46,11 +49,12 @@ def failed_before(results: Path, name: str, seed: int, cases: Sequence[Case]) ->
 
 
 def summary(results: Path, commit: str) -> list[str]:
-    """Return a line for each part, with its last result on this commit."""
-    last = {row["part"]: row for row in _rows(results) if row["commit"] == commit}
+    """Return a line for each part, with its last result on this commit. Another seed's pass hides no failure."""
+    by_seed = {(row["part"], row["seed"]): row for row in _rows(results) if row["commit"] == commit}
+    last = {row["part"]: row for row in sorted(by_seed.values(), key=lambda row: bool(row["failed"]))}
     lines = []
     for name in parts.NAMES:
-        line = f"{name:8} has not run"
+        line = f"{name:8} has not run on this commit"
         if row := last.get(name):
             line = f"{name:8} {row['result']} in {row['seconds'] / 60:.1f} minutes"
             if row.get("only"):
@@ -78,14 +82,17 @@ def main() -> int:
     chosen = {name: parts.chosen(name, cases, asked.seed) for name in asked.parts}
     if asked.failed:
         try:
-            chosen = {name: failed_before(asked.results, name, asked.seed, tests) for name, tests in chosen.items()}
+            left = {name: still_open(asked.results, name, asked.seed, tests) for name, tests in chosen.items()}
         except LookupError as error:
             parser.error(str(error))
+        chosen = {name: tests for name, tests in left.items() if tests is not None}
+        if not chosen:
+            parser.error(f"nothing is left to repeat: these parts have passed with seed {asked.seed}")
     if asked.list:
         for name, tests in chosen.items():
             print(f"{name}:", *(tests or [f"make {parts.TARGETS[name]}"]), sep="\n  ")
         return 0
-    if not _make(["setup", *(target for name in chosen for target in parts.NEEDS.get(name, ()))]):
+    if not _make(["setup", *(target for name in chosen for target in parts.NEEDS.get(name, ()))], asked.seed):
         return 1
     asked.results.parent.mkdir(parents=True, exist_ok=True)
     code = 0

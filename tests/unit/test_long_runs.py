@@ -44,20 +44,20 @@ def test_the_soak_draws_each_test_once_and_gives_each_file_a_turn():
 def test_the_gate_reports_only_the_last_results_of_its_commit(tmp_path):
     passed = {"part": "sweep", "commit": "new", "seed": 7, "result": "passed", "seconds": 60, "failed": []}
     rows = [passed, {**passed, "result": "failed", "failed": ["one"]}, {**passed, "part": "real", "commit": "old"}]
+    rows.append({**passed, "seed": 8})
     (tmp_path / "results").write_text("\n".join(map(json.dumps, rows)))
     lines = dict(line.split(maxsplit=1) for line in gate.summary(tmp_path / "results", "new"))
     assert lines["sweep"].endswith("make release-gate PARTS=sweep SEED=7")
-    assert lines["real"] == "has not run"
+    assert lines["real"] == "has not run on this commit"
 
 
 def test_a_repeat_has_the_last_failures_of_its_seed_and_forgets_none(tmp_path):
     file, cases = tmp_path / "results", [Case("one"), Case("two", etcd="3.7")]
     runs = [(7, ["one", "two@etcd-3.7"]), (7, ["two@etcd-3.7"]), (8, []), (9, ["one", "renamed"])]
     file.write_text("\n".join(json.dumps({"part": "labs", "seed": seed, "failed": failed}) for seed, failed in runs))
-    assert gate.failed_before(file, "labs", 7, cases) == cases[1:]
-    for seed in (8, 9, 10):
-        with pytest.raises(LookupError):
-            gate.failed_before(file, "labs", seed, cases)
+    assert [gate.still_open(file, "labs", seed, cases) for seed in (7, 8, 10)] == [cases[1:], None, cases]
+    with pytest.raises(LookupError):
+        gate.still_open(file, "labs", 9, cases)
 
 
 @pytest.mark.parametrize(("skips_the_last", "kills"), [(False, 3), (True, 1)])
