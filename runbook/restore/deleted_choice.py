@@ -37,6 +37,8 @@ class _Choice(NamedTuple):
     meant: Candidate
     others: list[Candidate]
     notes: list[Note]
+    is_kept: bool
+    """Only the copy of an earlier command has the deletion."""
 
 
 class Choosing:
@@ -46,11 +48,35 @@ class Choosing:
         self._sources, self._ask, self._secret, self._keep = sources, ask, secret, keep
         self._plan, self._read = sources.plan, sources.reader.object
         self._later: list[Refused] = []
-        self._told: set[KeptCopy] = set()
+        self._tried: set[KeptCopy] = set()
+        self._saved: list[Candidate] = []
+        self._saved_earlier: list[Candidate] = []
         self._contents: dict[Deletion, dict[str, str]] = {}
 
     def packed(self, agreed: Mapping[str, KeptCopy]) -> bytes:
         """Return the parcel. One wrong name does not keep the other entries from being saved. Raises Refused."""
+        try:
+            choices = self._choices(agreed)
+        finally:
+            self._show_copies()
+        packing = Packing(self._read, self._sources.keys, partial=sight.is_partial(self._plan))
+        asked: dict[KeptCopy, list[Item]] = defaultdict(list)
+        packing.foresee((one.meant.deletion, one.meant.keys) for one in choices)
+        # An earlier state has lost less.
+        for entry, meant, *_ in sorted(choices, key=lambda one: one.meant.deletion.about.revision):
+            asked[meant.copy] += packing.add(meant.deletion, meant.keys, named=parse_object(entry.target).single)
+        for copy, meant in {one.meant.copy: one.meant for one in choices if self._keep}.items():
+            self._owe(meant, asked[copy], packing.packer.items.values())
+        notes = list({note.saw: note for one in choices for note in one.notes}.values())
+        if kept := [one for one in choices if one.is_kept]:
+            notes.append(_from_copies(kept))
+        first = choices[0].meant.deletion
+        # A copy of 0.4.0 lacks some links between its objects, so its own command takes all of them.
+        if first.parcel and all(one.meant.copy == self._old for one in choices):
+            return parcel.with_notes(first.parcel, (note for note in notes if vars(note) not in first.about.notes))
+        return parcel.with_notes(packing.packed(), notes)
+
+    def _choices(self, agreed: Mapping[str, KeptCopy]) -> list[_Choice]:
         choices, refusals = [], []
         for entry in sight.entries(self._plan):
             try:
@@ -58,23 +84,11 @@ class Choosing:
             except Refused as error:
                 refusals.append(error)
         chosen = {one.meant.deletion for one in choices}
-        for entry, meant, others, more in choices:
-            more.extend(self._other(entry, meant, one, chosen) for one in others)
+        for one in choices:
+            one.notes.extend(self._other(one.entry, one.meant, other, chosen) for other in one.others)
         if refusals:
             raise refusals[0]
-        packing = Packing(self._read, self._sources.keys, partial=sight.is_partial(self._plan))
-        asked: dict[KeptCopy, list[Item]] = defaultdict(list)
-        # An earlier state has lost less.
-        for entry, meant, *_ in sorted(choices, key=lambda one: one.meant.deletion.about.revision):
-            asked[meant.copy] += packing.add(meant.deletion, meant.keys, named=parse_object(entry.target).single)
-        for copy, meant in {one.meant.copy: one.meant for one in choices if self._keep}.items():
-            self._owe(meant, asked[copy], packing.packer.items.values())
-        notes = {note.saw: note for one in choices for note in one.notes}.values()
-        first = choices[0].meant.deletion
-        # A copy of 0.4.0 lacks some links between its objects, so its own command takes all of them.
-        if first.parcel and all(one.meant.copy == self._old for one in choices):
-            return parcel.with_notes(first.parcel, (note for note in notes if vars(note) not in first.about.notes))
-        return parcel.with_notes(packing.packed(), notes)
+        return choices
 
     def _choose(self, entry: Undelete, agreed: KeptCopy | None) -> _Choice:
         named = agreed if agreed and agreed.path.exists() else KeptCopy.named_by(entry.source)
@@ -97,15 +111,13 @@ class Choosing:
             with meant.copy.recording() as record:
                 record.plan, record.chosen, record.undone = str(self._plan.file.absolute()), time.time(), 0
         notes = [self._source(entry, meant), *(Note(**note) for note in meant.deletion.about.notes)]
-        if meant.copy not in found:
-            saw = f"{entry.target} is from the copy that an earlier command has saved, at {utc(meant.copy.saved)}"
-            notes.append(Note("kept", saw, "if you mean a later deletion, name a backup that has it: --snapshot URL"))
         if meant.deletion.about.late:
             notes.append(_meanwhile(meant))
         if meant.deletion.parcel:
             saw = "a copy of 0.4.0 lacks field managers and former templates, so all pods get the newest version"
             notes.append(Note("old-copy", saw, "if a rollout was held back, decline, and name a backup"))
-        return _Choice(entry, meant, [one for one in candidates if one is not meant], notes)
+        others = [one for one in candidates if one is not meant]
+        return _Choice(entry, meant, others, notes, is_kept=meant.copy not in found)
 
     def _found(self, entry: Undelete, kept: Mapping[KeptCopy, Deletion]) -> dict[KeptCopy, Deletion]:
         """Ask the source. A copy of the same deletion wins, unless there is more now."""
@@ -179,18 +191,20 @@ class Choosing:
             if record.owed is None and not is_all:
                 record.owed = list(self._content(meant.deletion))
             record.owed = sorted({*(record.owed or ()), *asked})
+            if not meant.deletion.parcel:  # that may bring more than was asked for
+                record.holds = sorted({*(record.holds or ()), *record.owed})
             foreign = {str(item.id) for item in packed if item.uid not in uids}
             record.shadowed = sorted(foreign.intersection(record.owed) - asked.keys())
             record.settled = [name for name in record.settled if name not in asked]
 
     def _save(self, one: Candidate) -> None:
-        if not self._keep or one.copy in self._told:
+        if not self._keep or one.copy in self._tried:
             return
-        self._told.add(one.copy)
+        self._tried.add(one.copy)
         only = "warning: only this process has the deleted objects"
         kept = self._kept.get(one.copy) or one.copy.opened(self._secret)
         if kept and not one.deletion.has_more_than(kept):
-            self._say(f"An earlier command has saved the deleted objects, encrypted, in\n  {one.copy.path}")
+            self._saved_earlier.append(one)
         elif not self._secret:
             self._say(f"{only}, because the host has no key to encrypt a copy with")
         else:
@@ -205,8 +219,14 @@ class Choosing:
             except OSError as error:
                 self._say(f"{only}: {one.copy.path}: {error.strerror}")
                 return
-            what = some(map(label, one.deletion.roots), 2)
-            self._say(f"The deletion of {what} is saved for {DELETIONS_DAYS} days, encrypted, in\n  {one.copy.path}")
+            self._saved.append(one)
+
+    def _show_copies(self) -> None:
+        if self._saved_earlier:
+            self._say(f"An earlier command has saved the deleted objects, encrypted, in{_paths(self._saved_earlier)}")
+        if self._saved:
+            what = some((label(root) for one in self._saved for root in one.deletion.roots), 2)
+            self._say(f"The deletion of {what} is saved for {DELETIONS_DAYS} days, encrypted, in{_paths(self._saved)}")
 
     def _say(self, text: str) -> None:
         print(text, file=self._sources.stream)
@@ -251,6 +271,18 @@ def _fits(entry: Undelete, copy: KeptCopy, deletion: Deletion, old: KeptCopy) ->
     is_foreign = any(note["id"] == parcel.OTHER_CLUSTER for note in about.notes)
     is_source = about.source == entry.source or not (entry.source or is_foreign)
     return is_source and name.single and deletion.has(name)
+
+
+def _paths(saved: Iterable[Candidate]) -> str:
+    return "".join(f"\n  {one.copy.path}" for one in saved)
+
+
+def _from_copies(choices: Sequence[_Choice]) -> Note:
+    names, oldest = [one.entry.target for one in choices], utc(min(one.meant.copy.saved for one in choices))
+    saw = f"{names[0]} is from the copy that an earlier command has saved, at {oldest}"
+    if len(names) > 1:
+        saw = f"these are from copies that were saved earlier, the oldest at {oldest}: {some(names)}"
+    return Note("kept", saw, "if you mean a later deletion, name a backup that has it: --snapshot URL", names)
 
 
 def _meanwhile(meant: Candidate) -> Note:

@@ -46,7 +46,7 @@ def settle(plan: Plan, past: RunState) -> None:
             if past.state in ENDED:
                 record.settled = sorted({*record.settled, *done})
             elif past.state == "rolled-back" and changed(past):
-                record.owed = None if record.owed is None else sorted({*record.owed, *_names(findings, "uids")})
+                record.owe(_names(findings, "uids"))
                 record.undone, record.settled = time.time(), sorted(set(record.settled) - done)
                 if copy == KeptCopy.of(plan):  # or else 0.4.0 would take the rollback's own deletion
                     with contextlib.suppress(OSError):
@@ -110,17 +110,19 @@ def _note_back(copies: Iterable[KeptCopy], back: set[str], lacking: set[str]) ->
     for copy in copies:
         with copy.recording() as record:
             if record.owed is not None:
-                record.owed = sorted((set(record.owed) - (back - set(record.shadowed))) | lacking)
+                record.owed = sorted(set(record.owed) - (back - set(record.shadowed)))
+            record.owe(lacking)
 
 
 def _tidied(copies: Collection[KeptCopy], findings: Sequence[Finding]) -> Iterator[str]:
     others = {KeptCopy.called(file) for file in _names(findings, "copies")}
+    removed = 0
     for copy in sorted((one for one in {*copies, *others} if one.path.exists()), key=lambda one: one.path):
         record = copy.record()
         try:
             if copy in copies and record.owed == [] and not record.runs:
                 copy.remove()
-                yield "The saved copy of the deletion was removed, because all its objects are back."
+                removed += 1
                 continue
             why = "its objects are not known to be back"
             if any(copy == one.aside for one in copies):
@@ -135,6 +137,10 @@ def _tidied(copies: Collection[KeptCopy], findings: Sequence[Finding]) -> Iterat
             yield f"An encrypted copy stays until {utc(copy.expires)}, because {why}. To delete it now:\n  {remove}"
         except OSError as error:
             yield f"The copy {copy.path} could not be removed: {error.strerror}."
+    if removed == 1:
+        yield "The saved copy of a deletion was removed, because all its objects are back."
+    elif removed:
+        yield f"The saved copies of {removed} deletions were removed, because all their objects are back."
 
 
 def _of_run(plan: Plan, findings: Sequence[Finding]) -> set[KeptCopy]:

@@ -1,5 +1,5 @@
 # Patches or deletes objects. A line of the list is `delete`, a path and the options; or a verb, a merge patch and its
-# objects. For `manage`, UIDs and their field managers take the place of the patch.
+# objects. For `manage`, UIDs and their field managers take the place of the patch. `sweep` deletes after the rest.
 # Arguments: the list, and kubectl with its flags.
 
 list=$1
@@ -29,20 +29,33 @@ insist() {
     sleep 2
   done
 }
-limit=
-for lane in 0 1 2 3; do
-  { awk -v lane="$lane" 'NR % 4 == lane' "$list" || : >"$list.unread"; } | while IFS=$tab read -r verb argument input; do
-    case $verb in
-      patch) merge "$@" patch ;;
-      insist) insist merge "$@" patch ;;
-      manage) insist manage "$@" ;;
-      # A controller that has read the object before the first patch writes its own status over it.
-      status) merge "$@" patch --subresource=status && sleep 1 && merge "$@" patch --subresource=status ;;
-      delete) printf '%s\n' "$input" | "$@" delete --raw "$argument" -f - ;;
-    esac >/dev/null 2>>"$list.refusals" || : >"$list.failed"
-  done &
-done
-wait
+# The garbage collector may be faster.
+delete() {
+  said=$(printf '%s\n' "$input" | "$@" delete --raw "$argument" -f - 2>&1) && return
+  case $said in *'Error from server (NotFound)'*) return 0 ;; esac
+  printf '%s\n' "$said" >&2
+  return 1
+}
+in_lanes() {
+  for lane in 0 1 2 3; do
+    { awk -v lane="$lane" -v sweeps="$sweeps" '($1 == "sweep") == sweeps && NR % 4 == lane' "$list" || : >"$list.unread"; } |
+      while IFS=$tab read -r verb argument input; do
+        case $verb in
+          patch) merge "$@" patch ;;
+          insist) insist merge "$@" patch ;;
+          manage) insist manage "$@" ;;
+          # A controller that has read the object before the first patch writes its own status over it.
+          status) merge "$@" patch --subresource=status && sleep 1 && merge "$@" patch --subresource=status ;;
+          delete | sweep) delete "$@" ;;
+        esac >/dev/null 2>>"$list.refusals" || : >"$list.failed"
+      done &
+  done
+  wait
+}
+limit='' sweeps=0
+in_lanes "$@"
+sweeps=1
+[ -e "$list.failed" ] || [ -e "$list.unread" ] || in_lanes "$@"
 [ ! -e "$list.unread" ] || exit 1
 [ -e "$list.failed" ] || exit 0
 echo "the API server has refused a request; its reasons are in $list.refusals on this host" >&2

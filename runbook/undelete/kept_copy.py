@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import json
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import asdict, dataclass, field, fields
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -50,6 +50,14 @@ class Record:
     """For these, the plan has taken another deletion's object of the same name."""
     runs: list[str] = field(default_factory=list)
     """The runs whose rollback would need it again."""
+    holds: list[str] | None = None
+    """All that it has ever owed. None: unknown, so it may have any object of its run."""
+
+    def owe(self, names: Iterable[str]) -> None:
+        """Note that these are not back, as far as this copy has them. A run may have several copies."""
+        if self.owed is not None:
+            own = set(names) if self.holds is None else set(names).intersection(self.holds)
+            self.owed = sorted(own.union(self.owed))
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import copy
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from runbook.base.errors import Refused
 from runbook.snapshots.format.object_names import RESTLESS, kind_of, namespace_of, parts_of
@@ -76,6 +76,16 @@ class Packing:
         self.packer, self._read, self._encryption_keys, self._partial = Packer(), read, keys, partial
         self._packed: dict[bytes, Item] = {}
         self._noted: dict[str, set[str]] = defaultdict(set)
+        self._limited: dict[bytes, Index] = {}
+
+    def foresee(self, entries: Iterable[tuple[Deletion, Collection[bytes]]]) -> None:
+        """Take note of all that will be added: one entry's LimitRange may refuse the claims and pods of another."""
+        every = list(entries)
+        if len(every) > 1 and any(kind_of(key) == "limitranges" for one, _ in every for key in one.objects):
+            for deletion, roots in every:
+                index = deletion.index(self._encryption_keys)
+                keys = (key for key in self._chosen(deletion, index, roots) if kind_of(key) in rollouts.LIMITED)
+                self._limited |= dict.fromkeys(keys, index)
 
     def add(self, deletion: Deletion, roots: Collection[bytes], *, named: bool) -> list[Item]:
         """Add these keys and what belongs to them, and return those items. Raises Refused.
@@ -84,8 +94,8 @@ class Packing:
         """
         index = deletion.index(self._encryption_keys)
         chosen = self._chosen(deletion, index, roots)
-        of_pods = (key for key in chosen if kind_of(key) in rollouts.KINDS)
-        pods = rollouts.Rollouts((key, selection.readable(self._read, index, key)) for key in of_pods)
+        of_pods = self._limited | {key: index for key in chosen if kind_of(key) in rollouts.KINDS}
+        pods = rollouts.Rollouts((key, selection.readable(self._read, source, key)) for key, source in of_pods.items())
         bodies = ((key, selection.readable(self._read, index, key)) for key in roots if named)
         half_gone = {label(key) for key, body in bodies if body["metadata"].get("deletionTimestamp")}
         self._noted["half-gone"] |= half_gone

@@ -18,7 +18,8 @@ from runbook.snapshots.objects.decoding import Json
 from runbook.undelete.item import available, controller_of
 
 WORKLOADS = ("statefulsets", "daemonsets", "replicasets", "controllers")
-KINDS = (*WORKLOADS, "pods", "controllerrevisions", "limitranges", "persistentvolumeclaims")
+LIMITED = ("limitranges", "pods", "persistentvolumeclaims")
+KINDS = (*WORKLOADS, *LIMITED, "controllerrevisions")
 _AFTER_ALL = "9999"
 _HASH = "controller-revision-hash"
 
@@ -33,7 +34,7 @@ class _Pod(NamedTuple):
 
 
 class Rollouts:
-    """``objects`` are a deletion's of :data:`KINDS`, in the order of their keys.
+    """``objects`` are a deletion's of :data:`KINDS`.
 
     ``held`` has the pods to create. ``built`` has those that were absent for a moment, and would get a held-back
     version. ``min_ready`` has the minReadySeconds of each DaemonSet with such pods, by its UID.

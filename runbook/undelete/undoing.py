@@ -47,7 +47,7 @@ def deleting(seen: Sight) -> Iterator[Change]:
     """Yield the deletions, each only for its UID. Raises ParseError if there is an objection."""
     if why := objection(seen):
         raise ParseError(why)
-    below = _below(seen)
+    below, parts = _below(seen), {item.id for item in seen.items if item.part}
     going = {
         one.uid
         for own in remaining(seen)
@@ -61,8 +61,9 @@ def deleting(seen: Sight) -> Iterator[Change]:
             "propagationPolicy": "Background",
             "preconditions": {"uid": one.uid},
         }
+        verb = "sweep" if one.id in parts else "delete"  # a controller would replace a part with the newest version
         yield Change(
-            one.id, f"delete\t{seen.served[one.id.kind].path(one.id.namespace, one.id.name)}\t{compact(options)}\n"
+            one.id, f"{verb}\t{seen.served[one.id.kind].path(one.id.namespace, one.id.name)}\t{compact(options)}\n"
         )
 
 

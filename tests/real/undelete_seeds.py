@@ -89,11 +89,12 @@ def diagnose(desk: RealDesk, tenant: Tenant) -> None:
 
 def deletion(tenant: Tenant) -> list[str]:
     """Delete something, and return its names."""
+    limits = filter(tenant.has, ["limitrange/later"])  # if it stayed, nobody could create the claims again
     names = tenant.chance.choice(
         [
             [f"namespace/{tenant.name}"],
             [f"tenant/{tenant.name}"],
-            [*(one.name for one in tenant.workloads), "app/main", "service/door"],
+            [*(one.name for one in tenant.workloads), "app/main", "service/door", *limits],
         ]
     )
     cascade = tenant.chance.choice(["background", "foreground"])

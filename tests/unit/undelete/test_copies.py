@@ -6,9 +6,11 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.restore import deleted_copies
+from runbook.snapshots.objects.order import Wave
+from runbook.undelete import parcel
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.view.report import undeletion
-from tests.unit.undelete.test_rules import BOOK, CLAIM, PLAN, SHOP, WEB, key, names, packed, thing, volume
+from tests.unit.undelete.test_rules import BOOK, CLAIM, PLAN, SHOP, WEB, dying, key, names, packed, thing, volume
 from tests.unit.undelete.world import now
 
 
@@ -288,3 +290,50 @@ def test_what_has_outlived_one_deletion_returns_from_the_next(world):
     world.delete(OLD)
     world.undelete("secret/shop/db")
     assert password(world) == "rotated"
+
+
+SEVERAL = ("deploy/shop/web", "book/shop/main", "cm/shop/settings")
+
+
+@pytest.fixture
+def several(world):
+    """One kubectl has deleted three names. The second owns the first, which was not gone yet."""
+    web, owned = thing("Deployment", "web", owner=BOOK), {**thing("Secret", "db", owner=BOOK), "data": OLD["data"]}
+    world.put(SHOP, BOOK, web, owned, SETTINGS, dying(web))
+    world.delete(BOOK, SETTINGS, web, owned)
+    return world
+
+
+@pytest.mark.parametrize("compacts", [False, True])
+def test_after_a_rollback_no_copy_waits_for_the_objects_of_another(several, compacts):
+    several.undelete(*SEVERAL)
+    several.rollback()
+    if compacts:
+        several.compact()
+    several.undelete(*SEVERAL)
+    assert (len(several.finish().splitlines()), KeptCopy.every()) == (1, [])
+
+
+def test_only_the_copy_that_has_a_lost_object_stays_for_it(several):
+    several.put(secret("new"))
+    several.undelete(*SEVERAL)
+    several.finish()
+    assert [key(OLD) in copy.required(b"key").objects for copy in KeptCopy.every()] == [True]
+
+
+def test_several_copies_share_each_sentence(several):
+    for _ in ("new", "kept"):
+        several.save(*SEVERAL)
+        assert several.screen.getvalue().splitlines()[1:] == [f"  {copy.path}" for copy in KeptCopy.every()]
+        several.compact()
+    assert [one.data["names"] for one in several.findings if one.data.get("about") == "kept"] == [list(SEVERAL)]
+
+
+def test_a_limit_waits_for_a_claim_that_was_named_beside_it(world):
+    claim = thing("PersistentVolumeClaim", "data", spec={"resources": {"requests": {"storage": "1Gi"}}})
+    limit = thing("LimitRange", "max", spec={"limits": [{"type": "PersistentVolumeClaim", "max": {"storage": "1Mi"}}]})
+    world.put(SHOP, claim, limit)
+    world.delete(claim, limit)
+    world.save("pvc/shop/data", "limitrange/shop/max")
+    first, second = parcel.items(world.plan.deleted_objects)
+    assert (first.over_limit, second.wave) == (True, Wave.CLAIM_LIMITS)

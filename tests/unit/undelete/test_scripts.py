@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from runbook.undelete import parcel, sight
+from runbook.undelete import parcel, sight, undoing
 from runbook.undelete.work import creating
 from tests.unit.undelete.test_rules import SHOP, WEB, names, packed, seen
 from tests.unit.undelete.test_what_returns import held_back
@@ -98,3 +98,20 @@ def test_a_partial_run_starts_no_workload_without_its_held_back_pods(tmp_path, r
     assert run(clock + sight.CREATE, tmp_path, "list", "0", "sh", "-c", fake).returncode == 0
     created = {word.rpartition("/")[2] for word in (tmp_path / "created").read_text().split()}
     assert set(names(made)) - created == left_out
+
+
+@pytest.mark.parametrize(("reason", "code"), [("NotFound", 0), ("Conflict", 1), ("Forbidden", 1)])
+def test_an_object_that_the_garbage_collector_has_taken_is_no_refusal(tmp_path, reason, code):
+    (work := tmp_path / "list").write_text("delete\t/path\t{}\n")
+    assert run(sight.CHANGE, work, "sh", "-c", f'echo "Error from server ({reason}): a" >&2; exit 1').returncode == code
+    assert (reason in (tmp_path / "list.refusals").read_text()) == bool(code)
+
+
+def test_the_undo_takes_no_held_back_pod_from_a_controller_that_would_replace_it(tmp_path):
+    objects = held_back()
+    changes = undoing.deleting(seen(packed(SHOP, *objects), own=objects))
+    (work := tmp_path / "list").write_text("".join(one.line for one in changes))
+    fake = f'case $2 in */db) sleep 0.1 ;; esac; echo "${{2##*/}}" >>{tmp_path}/order'
+    assert run(sight.CHANGE, work, "sh", "-c", fake).returncode == 0
+    order = (tmp_path / "order").read_text().split()
+    assert order.index("db") < order.index("db-0")

@@ -116,7 +116,8 @@ class World:
     def save(self, *entries, **how):
         """Go as far as the prompt. Return its findings, by what they are about."""
         plan = repair_plans.plan("; ".join(f"undelete: {one}" for one in entries))
-        self.plan = deleted_objects.secured(plan, "", io.StringIO(), **how)
+        self.screen = io.StringIO()
+        self.plan = deleted_objects.secured(plan, "", self.screen, **how)
         self.findings = self.judged(Undeletable(), self.plan)
         return {one.data.get("about"): one for one in self.findings}
 

@@ -159,7 +159,7 @@ class CreateBase(RepairStep, id="CreateBase"):
         return _seen(n, Purpose.UNDO, "deleting this run's objects harms nothing else", undoing.objection)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return _change(n, Purpose.UNDO, undoing.deleting, optional=True)  # the garbage collector may be faster
+        return _change(n, Purpose.UNDO, undoing.deleting, optional=True)  # `undone` judges the outcome
 
     def undone(self, n: Target) -> Probe:
         def objection(seen: Sight) -> str:
