@@ -93,7 +93,7 @@ def reset(lab: Lab, host: Host, *, leaves: bool = True) -> None:
 def expire(lab: Lab, host: Host) -> None:
     """Sign kubeadm's certificates again, valid until yesterday. Open connections outlast that, so the pods end."""
     places = ("/etc/kubernetes/pki/etcd", "/etc/kubernetes/pki", "/etc/kubernetes", "/root/valid", "/root/kubelet")
-    lab.exec(host.name, ["sh", "-c", EXPIRE, "expire", *places], check=True)
+    lab.exec(host.name, ["sh", "-c", EXPIRE, "expire", *places], timeout=600, check=True)
     lab.exec(host.name, ["sh", "-c", KILL.replace("^etcd$", "^(etcd|kube-apiserver)$")], check=True)
 
 
