@@ -20,6 +20,7 @@ from functools import partial
 from runbook.base.clock import Clock
 from runbook.base.text import duration, listed, plural
 from runbook.base.untrusted import brief
+from runbook.checks.surveyed import Surveyed
 from runbook.model.check import Check, CheckList
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
@@ -28,6 +29,7 @@ from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.timeouts import HOPELESS, TIMED_OUT, longer, timed_out
 from runbook.model.transport import Hosts
 from runbook.model.workers import UNFIT, further
+from runbook.survey.facts import Facts
 
 POLL, LONGEST_POLL = 0.5, 5.0
 """Seconds between two attempts of checks that may still pass. The pause grows, to spare a struggling cluster."""
@@ -63,12 +65,14 @@ def inspect(
     targets: Sequence[Target],
     clock: Clock,
     tell: Callable[[str], None] = lambda _: None,
+    known: Facts | None = None,
 ) -> list[Finding]:
     """Return all findings of the checks for these hosts, in table order, including ok.
 
     A blocking check is repeated until it passes or its time is over. If it has any time, it is repeated at least once:
     the first pass also waits for all other checks, and for the snapshot to be read.
     ``tell`` is called with a progress message before each round. A worker blocks only in the final checks.
+    The first pass collects only the facts that are not ``known``.
     """
     asked = [c for c in checks if c.applies(plan)]
     unasked = further(plan)
@@ -76,7 +80,7 @@ def inspect(
     start = clock.monotonic()
     try:
         new_pass = partial(_Pass, hosts, plan, bound, targets)
-        found = new_pass(tell=tell).run(asked)
+        found = new_pass(tell=tell, known=known).run(asked)
         elapsed = 0.0
         while True:
             again = [c for c in asked if _pending(found[c.id()], elapsed) and elapsed < c.within(plan)]
@@ -152,6 +156,7 @@ class _Pass:
     tell: Callable[[str], None] = lambda _: None
     repeats: bool = False
     """True for checks that have not passed yet."""
+    known: Facts | None = None
 
     def run(self, checks: Sequence[Check]) -> dict[str, list[Finding]]:
         """Return the findings by check ID. If another run has locked a host, the later rounds are skipped.
@@ -243,7 +248,8 @@ class _Pass:
     def _judge(self, check: Check, answers: dict[str, tuple[Result, ...]]) -> list[Finding]:
         most = FINDINGS + len(self.plan.workers)
         try:
-            answers[LOCAL] += tuple(check.examine(self.plan, self.bound, answers, self.hosts))
+            examine = partial(check.examine, known=self.known) if isinstance(check, Surveyed) else check.examine
+            answers[LOCAL] += tuple(examine(self.plan, self.bound, answers, self.hosts))
             found = list(itertools.islice(check.judge(self.plan, self.bound, answers), most + 1))
         except Exception as error:  # a check that cannot judge must not pass
             return [_failed(check, error)]

@@ -43,12 +43,17 @@ class Surveyed(Check):
         needed = [one for one in self.collectors if self.asks(n) and one.is_needed(visit)]
         return [command for one in needed for command in (*next(one.collect(visit)).values(), *one.may_ask(n))]
 
-    def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[Result]:
+    def examine(
+        self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts, known: Facts | None = None
+    ) -> Sequence[Result]:
         """Collect the facts."""
         visits = [
             Visit(Target(plan, bound, node), config_of(plan, node, config))
             for node, (config,) in heard(answers, plan.nodes)
         ]
+        had = [known and known.host(visit.target.name) for visit in visits]
+        if all(host and getattr(host, one.field) for host in had for one in self.collectors):
+            return [Result(0, json.dumps(to_plain(Facts(tuple(filter(None, had))))))]
         return [Result(0, json.dumps(to_plain(collect(hosts, visits, self.collectors))))]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
