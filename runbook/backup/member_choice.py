@@ -17,7 +17,7 @@ from runbook.backup.etcd_tools import offered
 from runbook.base import untrusted
 from runbook.base.errors import HostLocked, NextStep, Refused
 from runbook.checks.host_configs import config_of, read_config
-from runbook.checks.preflight import client_access, etcd_tools, host_locks, workspace
+from runbook.checks.preflight import client_access, etcd_tools, workspace
 from runbook.cluster import clients as kube
 from runbook.cluster import etcd, kubeadm_certificates, tools
 from runbook.cluster.etcd import EndpointStatus
@@ -31,6 +31,7 @@ from runbook.model.transport import LOCK, Hosts
 from runbook.survey.causes.certificates import EXPIRED, EXPIRES_SOON
 from runbook.survey.certificate_flaws import flaws
 from runbook.survey.collectors import certificates
+from runbook.survey.discovering.setup import READ_LOCK
 from runbook.survey.facts.certificates import ETCD_CA, ETCD_CLIENT, Credential
 
 HEALTHY = 12.0
@@ -151,7 +152,7 @@ def _questions(n: Target) -> Sequence[Command]:
     wait = min(n.plan.timeouts.command, HEALTHY)
     paths = n.node.paths
     return [
-        script(host_locks.READ, LOCK, paths.workspace),
+        script(READ_LOCK, LOCK, paths.workspace),
         read_config(n),
         certificates.question(_files(n.node)),
         kube.etcdctl(n, "endpoint", "status", "-w", "json", timeout=wait, early=True),

@@ -17,6 +17,7 @@ from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.survey.collecting import Collector, Visit, collect
 from runbook.survey.facts import Facts
+from runbook.survey.saved_keys import FORMS
 
 
 class Surveyed(Check):
@@ -53,8 +54,8 @@ class Surveyed(Check):
         ]
         had = [known and known.host(visit.target.name) for visit in visits]
         if all(host and getattr(host, one.field) for host in had for one in self.collectors):
-            return [Result(0, json.dumps(to_plain(Facts(tuple(filter(None, had))))))]
-        return [Result(0, json.dumps(to_plain(collect(hosts, visits, self.collectors))))]
+            return [Result(0, json.dumps(to_plain(Facts(tuple(filter(None, had))), forms=FORMS)))]
+        return [Result(0, json.dumps(to_plain(collect(hosts, visits, self.collectors), forms=FORMS)))]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Yield the findings, and a warning for whatever could not be looked at."""

@@ -57,4 +57,4 @@ def diagnose(
 def _of_hosts(asked: Request) -> Subject:
     click.echo("Looking at the hosts as triage does.", err=True)
     facts, _, seen = survey(asked, Options(since=time.time() - 2 * 3600, despite_locks=True), str)
-    return of_hosts(facts, {s.word: s.silent for s in seen if s.silent})
+    return of_hosts(facts, {s.name: s.silent for s in seen if s.silent})

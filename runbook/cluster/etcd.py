@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from runbook.base.untrusted import ParseError, Untrusted, brief, from_json
+from runbook.model.step import Result
 
 
 @dataclass(frozen=True)
@@ -220,3 +221,11 @@ def cluster_id(ids: Iterable[int]) -> int:
 
 def _first8(data: bytes) -> int:
     return int.from_bytes(hashlib.sha1(data, usedforsecurity=False).digest()[:8], "big")
+
+
+def statuses(result: Result) -> tuple[EndpointStatus, ...]:
+    """Return the endpoints that answered; none if the output cannot be read."""
+    try:
+        return endpoint_status(result.out) if result.out.strip() else ()
+    except ParseError:
+        return ()

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from runbook.model.plan import ApiServer, Paths
 
@@ -154,6 +154,17 @@ class MemberConfig(ServiceConfig):
             if equals:
                 found.setdefault(name.strip(" \t\r\n'\""), []).append(url.strip(" \t\r\n'\""))
         return {name: tuple(urls) for name, urls in found.items()}
+
+    def with_paths(self, usual: Paths) -> Paths:
+        """Return the paths that it names, and the usual ones for the others."""
+        return replace(
+            usual,
+            data_dir=self.data_dir or usual.data_dir,
+            wal_dir=self.wal_dir or "",
+            etcd_ca=self.file("trusted-ca-file") or usual.etcd_ca,
+            etcd_cert=self.file("cert-file") or usual.etcd_cert,
+            etcd_key=self.file("key-file") or usual.etcd_key,
+        )
 
     def is_client_pair(self, paths: Paths) -> bool:
         """Return True if the plan's certificate and key are a client's: both differ from etcd's own."""

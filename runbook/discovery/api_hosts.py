@@ -8,58 +8,61 @@ from dataclasses import replace
 from runbook.base.errors import NextStep, Refused
 from runbook.base.text import listed
 from runbook.discovery.draft import Draft, StoredNodes, kube_nodes, members_of
-from runbook.discovery.observations import HostSurvey, host_of
 from runbook.discovery.output_file import NO_PLAN
-from runbook.model.network_address import host_key
+from runbook.model.network_address import host_key, host_of
 from runbook.model.plan import ApiServer, Node
+from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import Source
 
 Again = Callable[[Sequence[str]], str]
 """Returns the same command with these further hosts."""
 
 
-def among(seen: Sequence[HostSurvey]) -> list[HostSurvey]:
+def among(seen: Sequence[HostFacts]) -> list[HostFacts]:
     """Return the hosts whose API server uses an external etcd.
 
     An API server may list other control planes. That is no external etcd, even if its own host has lost its etcd.yaml.
     """
-    ours = {name for s in seen if s.api and not s.runs_as.etcd_unit for name in s.called}
+    ours = {name for s in seen if s.setup.api and not s.setup.unit for name in s.called}
     return [s for s in seen if s.api_only and not ours & {host_of(url) for url in s.foreign}]
 
 
-def is_external(seen: Sequence[HostSurvey]) -> bool:
+def is_external(seen: Sequence[HostFacts]) -> bool:
     """Return True if the hosts show an external etcd. A control plane without its files may look like one."""
-    alone = any(s.etcd_only and "etcd.yaml" in s.looked.files for s in seen)
-    apart = any(s.etcd_only and s.runs_as.etcd_unit for s in seen)
-    return bool(among(seen)) or apart or (alone and not any(s.member and s.api for s in seen))
+    alone = any(s.setup.etcd_only and "etcd.yaml" in s.setup.manifests for s in seen)
+    apart = any(s.setup.etcd_only and s.setup.unit for s in seen)
+    return bool(among(seen)) or apart or (alone and not any(s.setup.member and s.setup.api for s in seen))
 
 
-def lacks_one(seen: Sequence[HostSurvey], stored: StoredNodes) -> bool:
+def lacks_one(seen: Sequence[HostFacts], stored: StoredNodes) -> bool:
     """Return True if etcd is a unit, and the Nodes show that a member which did not answer is no control plane."""
-    units = [s for s in seen if s.runs_as.etcd_unit]
+    units = [s for s in seen if s.setup.unit]
     places = {place for name, called in known(seen, stored).items() if called != {name} for place in called}
     if not units or not all(places & s.called for s in units):  # then the Nodes do not know the members' hosts
         return False
     return any(not places & {host_of(url) for url in one.peer_urls} for one in members_of(units, Source()))
 
 
-def _without_manifest(seen: Sequence[HostSurvey], stored: StoredNodes) -> list[HostSurvey]:
+def _without_manifest(seen: Sequence[HostFacts], stored: StoredNodes) -> list[HostFacts]:
     """Return the hosts that answered, and that the cluster knows as an API server's, but which have none.
 
     If no host has one, nothing may list the Nodes. Then kubeadm's own files show a control plane.
     """
     places = {place for called in known(seen, stored).values() for place in called}
-    if not places and not any(s.api for s in seen):
-        places = {place for s in seen if s.has_files_of_control_plane for place in s.called}
-    return [s for s in seen if not (s.silent or s.api or (s.member and not s.runs_as.etcd_unit)) and places & s.called]
+    if not places and not any(s.setup.api for s in seen):
+        by_kubeadm = (s for s in seen if s.setup.kubeconfig.startswith("/etc/kubernetes/") and not s.setup.standalone)
+        places = {place for s in by_kubeadm for place in s.called}
+    return [
+        s for s in seen if not (s.silent or s.setup.api or (s.setup.member and not s.setup.unit)) and places & s.called
+    ]
 
 
-def known(seen: Sequence[HostSurvey], stored: StoredNodes) -> dict[str, set[str]]:
+def known(seen: Sequence[HostFacts], stored: StoredNodes) -> dict[str, set[str]]:
     """Return each API server that the cluster names, by its Node or else its address, with all that it is called."""
     live = [node for node in kube_nodes(seen) if node.control_plane]
     nodes = live or [node for found in stored.found.values() for node in found if node.control_plane]
     found = {node.name: {node.name, *map(host_key, node.addresses)} for node in nodes}
-    for address in (host_key(address) for s in seen for address in s.api_addresses):
+    for address in (host_key(address) for s in seen for address in s.roster.api_addresses):
         if not any(address in places for places in found.values()):
             found[address] = {address}
     return found
@@ -69,13 +72,13 @@ def _address(name: str, places: set[str]) -> str:
     return min(places - {name}, default=name)
 
 
-def refuse_half(seen: Sequence[HostSurvey], stored: StoredNodes, again: Again, *, restores: bool) -> None:
+def refuse_half(seen: Sequence[HostFacts], stored: StoredNodes, again: Again, *, restores: bool) -> None:
     """Raise Refused unless the hosts are those of etcd and, for a restore, of at least one API server too."""
-    apis, members = among(seen), [s for s in seen if s.member]
-    servers = "; ".join(f"{s.word}: kube-apiserver has --etcd-servers={','.join(s.etcd_servers)}" for s in apis)
+    apis, members = among(seen), [s for s in seen if s.setup.member]
+    servers = "; ".join(f"{s.name}: kube-apiserver has --etcd-servers={','.join(s.setup.etcd_servers)}" for s in apis)
     said = f"etcd is external, not a static pod on the control planes: {servers}"
-    both = [s for s in members if s.api]
-    if stacked := [f"{s.word} ({s.looked.words.get('stray', 'etcd.yaml')})" for s in both if not s.runs_as.etcd_unit]:
+    both = [s for s in members if s.setup.api]
+    if stacked := [f"{s.name} ({s.setup.config.moved_to or 'etcd.yaml'})" for s in both if not s.setup.unit]:
         means = f"etcd and the API server share a host on {listed(stacked)}; runbook cannot restore a mix of both"
         step = NextStep(
             "etcdutl snapshot restore --help", "restore etcd on its own hosts, with all API servers stopped"
@@ -88,7 +91,7 @@ def refuse_half(seen: Sequence[HostSurvey], stored: StoredNodes, again: Again, *
     elif restores and not (apis or both or _without_manifest(seen, stored)):
         typed = {name for s in seen for name in s.called}
         hosts = [_address(name, places) for name, places in known(seen, stored).items() if not places & typed]
-        said = f"etcd is external: there is no API server on {listed(s.word for s in members)}"
+        said = f"etcd is external: there is no API server on {listed(s.name for s in members)}"
         means = "a plan needs the hosts of the API servers that use this etcd, and none of them has answered"
         step = NextStep(again(hosts or ["HOST"]), "with the hosts of all API servers")
     else:
@@ -97,35 +100,41 @@ def refuse_half(seen: Sequence[HostSurvey], stored: StoredNodes, again: Again, *
 
 
 def add(
-    draft: Draft, seen: Sequence[HostSurvey], resolved: Mapping[str, Iterable[str]], stored: StoredNodes
-) -> list[HostSurvey]:
+    draft: Draft, seen: Sequence[HostFacts], resolved: Mapping[str, Iterable[str]], stored: StoredNodes
+) -> list[HostFacts]:
     """Add the API hosts, also silent ones that the cluster knows. Return the surveys of all other hosts."""
     left, lost, rest = known(seen, stored), _without_manifest(seen, stored), []
-    units = [s for s in seen if s.runs_as.etcd_unit]
+    units = [s for s in seen if s.setup.unit]
     members = {host_of(url) for one in members_of(units, Source()) for url in (*one.peer_urls, *one.client_urls)}
     for s in seen:
-        called = {*s.called, *resolved.get(s.word, ()), host_key(s.api.flag("advertise-address")) if s.api else ""}
+        called = {
+            *s.called,
+            *resolved.get(s.name, ()),
+            host_key(s.setup.api.flag("advertise-address")) if s.setup.api else "",
+        }
         names = [name for name, places in left.items() if places & called]
-        beside = bool(s.runs_as.etcd_unit or (s.silent and called & members))
+        beside = bool(s.setup.unit or (s.silent and called & members))
         if beside:
             rest.append(s)
-        if s not in (*among(seen), *lost) and not (s.silent and names) and not (beside and s.api):
+        if s not in (*among(seen), *lost) and not (s.silent and names) and not (beside and s.setup.api):
             rest += [s] * (not beside)
             continue
-        name = next(iter(names), s.hostname.lower() or s.word)
+        name = next(iter(names), s.hostname.lower() or s.name)
         left = {other: places for other, places in left.items() if other not in names}
-        node = Node(name, s.place.host, (), (), s.place.ssh, s.paths, s.api_server)
+        node = Node(name, s.place.host, (), (), s.place.ssh, s.setup.paths, s.setup.api_server)
         draft.api_hosts.append(node)
         if s.silent and beside:
             pass  # it is reported as a member, and a run can leave it out
         elif s.silent:
             must = "a restore must stop its API server: start the host, or remove this entry if it is gone for good"
-            draft.warn(f"node {name}", f"{name} ({s.word}) did not answer: {s.silent}; {must}")
+            draft.warn(f"node {name}", f"{name} ({s.name}) did not answer: {s.silent}; {must}")
         elif s in lost:
             draft.warn(
-                "manifests", f"{s.paths.manifests} has no kube-apiserver.yaml: move the manifests back first", name
+                "manifests",
+                f"{s.setup.paths.manifests} has no kube-apiserver.yaml: move the manifests back first",
+                name,
             )
-        elif "kubeconfig" not in s.looked.words:
+        elif not s.setup.kubeconfig:
             draft.warn("kubeconfig", "no admin.conf was found that root can read, but a restore needs one", name)
     for name, places in left.items():
         draft.missing.append(place := _address(name, places))
@@ -134,7 +143,7 @@ def add(
     return rest
 
 
-def name_other_members(draft: Draft, seen: Sequence[HostSurvey]) -> None:
+def name_other_members(draft: Draft, seen: Sequence[HostFacts]) -> None:
     """Warn of etcd servers that only an API server names."""
     named = {host_of(url) for node in draft.nodes for url in node.client_urls} | set(draft.missing)
     named |= {name for s in seen for name in s.called}

@@ -8,10 +8,10 @@ from typing import Any
 
 from runbook.discovery import plan_writer
 from runbook.discovery.draft import Draft
-from runbook.discovery.observations import HostSurvey
 from runbook.discovery.protection import Protection
 from runbook.planfile.schema import BACKUP
 from runbook.planfile.writer import Noted, document
+from runbook.survey.facts import HostFacts
 
 STORE = "file:///var/backups/etcd"
 """Placeholder: ``snapshot save`` could use it, but a store on the responder's machine is rarely what is wanted."""
@@ -20,10 +20,10 @@ BUNDLE = "true also stores the CAs, so that new machines can replace lost ones"
 
 
 def render(
-    draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime, name: str, protection: Protection | None
+    draft: Draft, seen: Sequence[HostFacts], version: str, at: datetime, name: str, protection: Protection | None
 ) -> str:
     """Return the plan's text. ``version`` is the program's, ``name`` that of the file, quoted for a shell."""
-    images = {s.member.image for s in seen if s.member}
+    images = {s.setup.member.image for s in seen if s.setup.member}
     spec = {
         **(_complete(protection, draft, seen) if protection else _to_edit(seen)),
         "schedule": {
@@ -46,12 +46,12 @@ def render(
     )
 
 
-def is_stacked(seen: Sequence[HostSurvey]) -> bool:
+def is_stacked(seen: Sequence[HostFacts]) -> bool:
     """Return True for kubeadm's stacked etcd, which bundles and the CronJob need."""
-    return not any(s.has_unstacked_etcd for s in seen)
+    return not any(s.setup.etcd_only or s.setup.unit for s in seen)
 
 
-def left_out(protection: Protection, draft: Draft, seen: Sequence[HostSurvey]) -> dict[str, str]:
+def left_out(protection: Protection, draft: Draft, seen: Sequence[HostFacts]) -> dict[str, str]:
     """Return why this setup cannot have a part, by the part's key in the plan."""
     why = {}
     if not is_stacked(seen):
@@ -65,7 +65,7 @@ def left_out(protection: Protection, draft: Draft, seen: Sequence[HostSurvey]) -
     return why
 
 
-def _complete(protection: Protection, draft: Draft, seen: Sequence[HostSurvey]) -> dict[str, Any]:
+def _complete(protection: Protection, draft: Draft, seen: Sequence[HostFacts]) -> dict[str, Any]:
     store = protection.store
     spec = {
         "store": {"url": store.url, **plan_writer.reaching(store)},
@@ -79,7 +79,7 @@ def _complete(protection: Protection, draft: Draft, seen: Sequence[HostSurvey]) 
     return {key: value for key, value in spec.items() if key not in left_out(protection, draft, seen)}
 
 
-def _to_edit(seen: Sequence[HostSurvey]) -> dict[str, Any]:
+def _to_edit(seen: Sequence[HostFacts]) -> dict[str, Any]:
     return {
         "store": {
             "url": Noted(
@@ -98,7 +98,7 @@ def _to_edit(seen: Sequence[HostSurvey]) -> dict[str, Any]:
     }
 
 
-def _head(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime, name: str) -> Iterator[str]:
+def _head(draft: Draft, seen: Sequence[HostFacts], version: str, at: datetime, name: str) -> Iterator[str]:
     yield from plan_writer.origin(BACKUP, "Takes snapshots of etcd", seen, version, at)
     yield from ("", f"  runbook snapshot save {name}", f"  runbook snapshot schedule {name} --systemd -o units", "")
     yield from (f"WARNING: {text}" for text in draft.warnings)

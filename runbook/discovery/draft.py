@@ -13,24 +13,26 @@ from runbook.base.errors import NextStep
 from runbook.base.text import listed, printable
 from runbook.cluster import kubernetes
 from runbook.cluster.address_edits import Change
-from runbook.discovery.observations import HostSurvey, host_of
 from runbook.hosts.commands import ssh_command
-from runbook.model.network_address import is_loopback, url_address
+from runbook.model.network_address import host_of, is_loopback, url_address
 from runbook.model.plan import (
     ApiServer,
     FreshHosts,
     Move,
     Node,
     Paths,
+    Plan,
     RunsAs,
     Ssh,
     StoreLocation,
     Worker,
     default_client_urls,
+    with_services,
 )
 from runbook.model.services import SYSTEMD
 from runbook.planfile.locations import etcd_url
 from runbook.planfile.locations import host as host_fault
+from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import Source
 from runbook.survey.moved_hosts import MovedHost
 from runbook.view.preview.quoting import grouped
@@ -81,6 +83,14 @@ class Draft:
     said: dict[str, dict[str, list[str]]] = field(default_factory=dict)
     loud: dict[tuple[str, str], None] = field(default_factory=dict)
 
+    def plan(self) -> Plan:
+        """Return its hosts as a plan has them once it is read: with known_hosts as an absolute path."""
+        nodes = (
+            replace(node, ssh=replace(node.ssh, known_hosts_file=node.ssh.known_hosts_file.expanduser()))
+            for node in with_services(self.nodes, self.api_hosts)
+        )
+        return Plan(self.name, tuple(nodes), workers=tuple(self.workers), runs_as=self.runs_as)
+
     def move(self, moved: Sequence[MovedHost]) -> None:
         """Give these hosts their new addresses."""
         for at, node in enumerate(self.nodes):
@@ -128,7 +138,7 @@ class Known:
     learner: bool = False
 
 
-def run_command(draft: Draft, seen: Sequence[HostSurvey], file: str) -> str:
+def run_command(draft: Draft, seen: Sequence[HostFacts], file: str) -> str:
     """Return the command that runs the plan, without the silent hosts if a run can continue without them."""
     spare = _spare(draft, seen)
     if not spare and {s.place.host for s in seen if s.silent} & {n.host for n in draft.nodes}:
@@ -136,12 +146,12 @@ def run_command(draft: Draft, seen: Sequence[HostSurvey], file: str) -> str:
     return NextStep(f"runbook run {file}{_without(spare)}", f"if {listed(spare)} stays down" if spare else "")
 
 
-def preview_command(draft: Draft, seen: Sequence[HostSurvey], file: str) -> str:
+def preview_command(draft: Draft, seen: Sequence[HostFacts], file: str) -> str:
     """Return the command that checks the plan, without the same hosts: a check of a dead host cannot pass."""
     return f"runbook preview --check {file}{_without(_spare(draft, seen))}"
 
 
-def _spare(draft: Draft, seen: Sequence[HostSurvey]) -> list[str]:
+def _spare(draft: Draft, seen: Sequence[HostFacts]) -> list[str]:
     """Return the nodes that did not answer, if they are a minority."""
     silent = {s.place.host for s in seen if s.silent}
     dead = [n.name for n in draft.nodes if n.host in silent]
@@ -152,16 +162,16 @@ def _without(names: Sequence[str]) -> str:
     return "".join(f" --without {name}" for name in names)
 
 
-def members_of(seen: Sequence[HostSurvey], source: Source) -> list[Known]:
+def members_of(seen: Sequence[HostFacts], source: Source) -> list[Known]:
     """Return every known member once: from running members; else from etcd.yaml, dead members' data, the snapshot."""
-    living = {e.member_id for s in seen for e in (*s.statuses, *s.everyone)}
+    living = {e.member_id for s in seen for e in (*s.statuses, *s.roster.everyone)}
     by_id: dict[int, Known] = {}
     for s in seen:
-        for m in s.members.members if s.members else ():
-            by = f"known from {s.name}'s member list"
+        for m in s.roster.members:
+            by = f"known from {s.setup.name}'s member list"
             by_id.setdefault(m.id, Known(m.name, m.peer_urls, m.client_urls, by, m.id in living, m.is_learner))
     found = list(by_id.values())
-    own = [Known(s.name, s.peer_urls) for s in seen if s.member]
+    own = [Known(s.setup.name, s.setup.peer_urls) for s in seen if s.setup.member]
     if found and all(_held(k, found) for k in own):
         return found
     for known in (*own, *_remembered(seen, source)):  # the lists may lack a member that started a new cluster alone
@@ -170,40 +180,42 @@ def members_of(seen: Sequence[HostSurvey], source: Source) -> list[Known]:
     return found
 
 
-def _remembered(seen: Sequence[HostSurvey], source: Source) -> Iterator[Known]:
+def _remembered(seen: Sequence[HostFacts], source: Source) -> Iterator[Known]:
     """Yield members that files name. Each may have been removed since, or may have joined after the others."""
     for s in seen:
-        for w in s.written:
-            yield Known(w.name, w.peer_urls, w.client_urls, f"known from the data of {s.name}")
+        for w in s.roster.written:
+            yield Known(w.name, w.peer_urls, w.client_urls, f"known from the data of {s.setup.name}")
     for w in source.members:
         yield Known(w.name, w.peer_urls, w.client_urls, "known from the snapshot")
     for s in seen:
-        file = s.runs_as.etcd_unit or "etcd.yaml"
-        for name, urls in s.initial_cluster.items():
-            yield Known(name, urls, (), f"known from {s.name}'s {file}, as of the time when {s.name} joined")
+        file = s.setup.unit or "etcd.yaml"
+        for name, urls in s.setup.initial_cluster.items():
+            yield Known(
+                name, urls, (), f"known from {s.setup.name}'s {file}, as of the time when {s.setup.name} joined"
+            )
 
 
-def kube_nodes(seen: Sequence[HostSurvey]) -> list[kubernetes.KubeNode]:
+def kube_nodes(seen: Sequence[HostFacts]) -> list[kubernetes.KubeNode]:
     """Return the nodes that the first answering API server knows."""
-    return list(next((s.nodes for s in seen if s.nodes), ()))
+    return list(next((s.registered.nodes for s in seen if s.registered.nodes), ()))
 
 
-def add_nodes(draft: Draft, seen: Sequence[HostSurvey], resolved: Mapping[str, Iterable[str]]) -> None:
+def add_nodes(draft: Draft, seen: Sequence[HostFacts], resolved: Mapping[str, Iterable[str]]) -> None:
     """Add every member: first those of hosts that answered, then those of silent hosts, as far as the others know them.
 
     ``resolved``: the addresses of silent hosts, by host name.
     """
     for s in seen:
-        if s.member:
-            urls = s.client_urls or s.peer_urls
-            own = replace(s.place, name=s.name, peer_urls=s.peer_urls, client_urls=urls, paths=s.paths)
-            draft.nodes.append(replace(own, api_server=s.api_server))
+        if s.setup.member:
+            urls = s.setup.client_urls or s.setup.peer_urls
+            own = replace(s.node, name=s.setup.name, peer_urls=s.setup.peer_urls, client_urls=urls, paths=s.setup.paths)
+            draft.nodes.append(replace(own, api_server=s.setup.api_server))
     members = members_of(seen, draft.source)
     silent = [s for s in seen if s.silent]
     left = [m for m in members if not _held(m, draft.nodes)]
     others = [m for m in _remembered(seen, draft.source) if not _held(m, [*draft.nodes, *members])]
     for s in list(silent):
-        places = {s.word, s.place.host, *resolved.get(s.word, ())}
+        places = {s.name, s.place.host, *resolved.get(s.name, ())}
         match = next((m for m in [*left, *others] if m.name and places & _places(m, seen)), None)
         worker = next((n for n in kube_nodes(seen) if places & {n.name, *n.addresses} and not n.control_plane), None)
         if match:
@@ -211,20 +223,20 @@ def add_nodes(draft: Draft, seen: Sequence[HostSurvey], resolved: Mapping[str, I
             left = [m for m in left if m is not match]
             silent.remove(s)
         elif worker:
-            draft.warn("workers", f"--host {s.word}, the worker {worker.name}, did not answer: {s.silent}")
+            draft.warn("workers", f"--host {s.name}, the worker {worker.name}, did not answer: {s.silent}")
             silent.remove(s)
     if len(silent) == 1 and len(left) == 1 and _may_be(silent[0], left[0], resolved):
         guess = f"; runbook assumes that this host is {left[0].name}, because no other is left: please check"
         _absent(draft, silent[0], left[0], guess)
         silent, left = [], []
     for s in silent:
-        why = f"--host {s.word} is not in this plan: {s.silent}; no other host knows which member runs there"
+        why = f"--host {s.name} is not in this plan: {s.silent}; no other host knows which member runs there"
         draft.warn("nodes", f"{why}. Start the host and run init again, or add it to spec.nodes")
     for m in left:
         _stranger(draft, m)
     names = {n.name for n in draft.nodes}
     hosts = {host_of(u) for n in draft.nodes for u in n.peer_urls} | {n.host for n in draft.nodes}
-    hosts |= {name for s in seen if s.runs_as.etcd_unit for name in s.called}
+    hosts |= {name for s in seen if s.setup.unit for name in s.called}
     missing = {m.name for m in left}
     for node in kube_nodes(seen):
         if node.control_plane and not {node.name, *node.addresses} & (names | hosts | missing):
@@ -237,7 +249,7 @@ def add_nodes(draft: Draft, seen: Sequence[HostSurvey], resolved: Mapping[str, I
         draft.warn("nodes", f"learners become voting members in a restore: {listed(learners)}")
 
 
-def _places(member: Known, seen: Sequence[HostSurvey]) -> set[str]:
+def _places(member: Known, seen: Sequence[HostFacts]) -> set[str]:
     """Return a member's possible addresses: the hosts of its URLs, and the API's names and addresses of that node."""
     hosts = {host_of(u) for u in (*member.peer_urls, *member.client_urls)}
     nodes = (n for n in kube_nodes(seen) if n.name == member.name or hosts & set(n.addresses))
@@ -248,18 +260,18 @@ def _held(member: Known, nodes: Iterable[Node | Known]) -> bool:
     return any(n.name == member.name or set(n.peer_urls) & set(member.peer_urls) for n in nodes)
 
 
-def _may_be(s: HostSurvey, member: Known, resolved: Mapping[str, Iterable[str]]) -> bool:
+def _may_be(s: HostFacts, member: Known, resolved: Mapping[str, Iterable[str]]) -> bool:
     """Whether a silent host may be the only member left. A name that does not resolve is more likely a typo."""
-    return bool(member.name and not member.living and tuple(resolved.get(s.word, ())))
+    return bool(member.name and not member.living and tuple(resolved.get(s.name, ())))
 
 
-def _absent(draft: Draft, s: HostSurvey, member: Known, but: str) -> None:
+def _absent(draft: Draft, s: HostFacts, member: Known, but: str) -> None:
     """Add a silent host, based on the others' information about it."""
     good = all(not etcd_url(u) for u in member.peer_urls)
     client = member.client_urls or (default_client_urls(member.peer_urls) if good else ())
-    draft.nodes.append(replace(s.place, name=member.name, peer_urls=member.peer_urls, client_urls=client))
+    draft.nodes.append(replace(s.node, name=member.name, peer_urls=member.peer_urls, client_urls=client))
     lives = ", although its etcd answers" if member.living else ""
-    draft.warn(f"node {member.name}", f"{member.name} ({s.word}) did not answer{lives}: {s.silent}{but}")
+    draft.warn(f"node {member.name}", f"{member.name} ({s.name}) did not answer{lives}: {s.silent}{but}")
     draft.note(
         f"node {member.name}",
         f"name and URLs: {member.by}; paths and ports: assumed to be the same as on the other hosts",
@@ -288,8 +300,8 @@ def _stranger(draft: Draft, m: Known) -> None:
 
 def add_workers(
     draft: Draft,
-    seen: Sequence[HostSurvey],
-    given: Sequence[HostSurvey],
+    seen: Sequence[HostFacts],
+    given: Sequence[HostFacts],
     known: Mapping[str, bool],
     stored: StoredNodes,
 ) -> None:
@@ -301,14 +313,16 @@ def add_workers(
         draft.workers.append(Worker(s.place.host, s.place.ssh))
         draft.warn(
             "workers",
-            f"--host {s.word} is not a control plane ({no_control_plane(s)}), so this plan lists it as a worker",
+            f"--host {s.name} is not a control plane ({no_control_plane(s)}), so this plan lists it as a worker",
         )
-    lists = [("", s.nodes) for s in seen] + [(f"; known from {at}", one) for at, one in reversed(stored.found.items())]
+    lists = [("", s.registered.nodes) for s in seen] + [
+        (f"; known from {at}", one) for at, one in reversed(stored.found.items())
+    ]
     nodes: dict[str, tuple[kubernetes.KubeNode, str]] = {}
     for by, found in lists:  # the newest first; a control plane that registers again has lost its label
         nodes |= {node.name: (node, by) for node in found if node.name not in nodes or node.control_plane}
     if not nodes:
-        reasons = grouped((s.name or s.word, s.api_said) for s in seen if s.api_said)
+        reasons = grouped((s.setup.name or s.name, s.registered.said) for s in seen if s.registered.said)
         why = "; ".join(f"{listed(names)}: {reason}" for names, reason in reasons) or "no host could ask one"
         draft.note("workers", f"unknown: no API server answered ({why})")
         draft.note("workers", "the restore works without workers; add them to remove their phantom pods sooner")
@@ -316,7 +330,7 @@ def add_workers(
         why = "; ".join(map(printable, stored.failures))
         draft.warn("workers", f"the workers could not be read from the data ({why}): add them to spec.workers")
     mine = {n.name for n in draft.nodes} | {n.host for n in draft.nodes}
-    mine |= {host_of(u) for n in draft.nodes for u in n.peer_urls} | {s.looked.words.get("hostname", "") for s in given}
+    mine |= {host_of(u) for n in draft.nodes for u in n.peer_urls} | {s.hostname for s in given}
     mine |= {s.place.host for s in given} | {place for n in draft.api_hosts for place in (n.name, n.host)}
     for node, by in nodes.values():
         if not node.control_plane and not {node.name, *node.addresses} & mine:
@@ -328,9 +342,9 @@ def add_workers(
             draft.note(f"worker {host}", f"{node.name}, {node.internal or 'no InternalIP'}{by}{strange}")
 
 
-def no_control_plane(s: HostSurvey) -> str:
+def no_control_plane(s: HostFacts) -> str:
     """Return why a host that answered is no control plane."""
-    return f"no etcd.yaml and no kube-apiserver.yaml in {s.paths.manifests}"
+    return f"no etcd.yaml and no kube-apiserver.yaml in {s.setup.paths.manifests}"
 
 
 PUT_BACK = 'test -d "$0" && cp -a "$1" "$2" && sync -d "$2" && mv -T "$2" "$3"'
@@ -338,19 +352,21 @@ PUT_BACK = 'test -d "$0" && cp -a "$1" "$2" && sync -d "$2" && mv -T "$2" "$3"'
 start an empty cluster."""
 
 
-def _put_aside(draft: Draft, s: HostSurvey) -> None:
+def _put_aside(draft: Draft, s: HostFacts) -> None:
     """Warn of a misplaced etcd.yaml, with the command that puts it back if that is safe."""
-    stray, place = s.looked.words.get("stray", ""), f"{s.paths.manifests}/etcd.yaml"
+    stray, place = s.setup.config.moved_to, f"{s.setup.paths.manifests}/etcd.yaml"
     text = f"{place} is missing; this plan has the values from {stray}"
-    if s.paths.data_dir in s.disk and s.disk[s.paths.data_dir] is None:
-        text += f"; do not move that file back: without data in {s.paths.data_dir}, etcd may start an empty cluster"
-        draft.warn("manifests", text, s.name)
+    if s.data.lacks(s.setup.paths.data_dir):
+        text += (
+            f"; do not move that file back: without data in {s.setup.paths.data_dir}, etcd may start an empty cluster"
+        )
+        draft.warn("manifests", text, s.setup.name)
         return
-    draft.warn("manifests", f"{text}; move that file back first", s.name)
-    if not s.holder:  # a run that has locked the host knows where it moved the file
-        wal = s.paths.wal_dir or f"{s.paths.data_dir}/member/wal"
-        part = f"{s.paths.manifests}/.etcd.yaml.part"
-        draft.put_back.append(ssh_command(s.place, "sh", "-c", PUT_BACK, wal, stray, part, place))
+    draft.warn("manifests", f"{text}; move that file back first", s.setup.name)
+    if not s.setup.holder:  # a run that has locked the host knows where it moved the file
+        wal = s.setup.paths.wal_dir or f"{s.setup.paths.data_dir}/member/wal"
+        part = f"{s.setup.paths.manifests}/.etcd.yaml.part"
+        draft.put_back.append(ssh_command(s.node, "sh", "-c", PUT_BACK, wal, stray, part, place))
 
 
 def _api_like(other: Node, node: Node) -> ApiServer:
@@ -367,9 +383,9 @@ def common_login(nodes: Sequence[Node]) -> Ssh:
     return Counter(logins).most_common(1)[0][0]
 
 
-def common(draft: Draft, seen: Sequence[HostSurvey]) -> None:
+def common(draft: Draft, seen: Sequence[HostFacts]) -> None:
     """Move the settings that most hosts share to spec.ssh and spec.paths; assume them for nodes that did not answer."""
-    heard = {s.name: s for s in seen if s.member}
+    heard = {s.setup.name: s for s in seen if s.setup.member}
     draft.ssh = common_login(draft.nodes)
     draft.paths = Counter(n.paths for n in draft.nodes if n.name in heard).most_common(1)[0][0]
     like = next(n for n in draft.nodes if n.name in heard)
@@ -377,25 +393,28 @@ def common(draft: Draft, seen: Sequence[HostSurvey]) -> None:
         n if n.name in heard else replace(n, paths=draft.paths, api_server=_api_like(like, n)) for n in draft.nodes
     ]
     for s in heard.values():
-        words = s.looked.words
-        if s.runs_as.control_plane == SYSTEMD:
+        if s.setup.runs_as.control_plane == SYSTEMD:
             pass  # the host needs no static pods
-        elif "config" not in words:
-            draft.note("manifests", "kubeadm's default, because the kubelet's config.yaml is not readable", s.name)
-        if "etcd.yaml" not in s.looked.files and not s.runs_as.etcd_unit:
+        elif not s.setup.kubelet_config:
+            draft.note(
+                "manifests", "kubeadm's default, because the kubelet's config.yaml is not readable", s.setup.name
+            )
+        if "etcd.yaml" not in s.setup.manifests and not s.setup.unit:
             _put_aside(draft, s)
-        if not (words.get("kubeconfig") or s.etcd_only):
+        if not (s.setup.kubeconfig or s.setup.etcd_only):
             draft.warn(
                 "kubeconfig",
                 "no admin.conf was found that root can read, but the checks after the restore need one",
-                s.name,
+                s.setup.name,
             )
         for key, inside in (
-            ("dataDir", s.member.data_dir if s.member else ""),
-            ("walDir", s.member.wal_dir if s.member else ""),
+            ("dataDir", s.setup.member.data_dir if s.setup.member else ""),
+            ("walDir", s.setup.member.wal_dir if s.setup.member else ""),
         ):
             if inside is None:
                 text = f"etcd's {key} is not on a hostPath volume: its data is lost with the container"
-                draft.warn(key, text, s.name)
-        if s.paths.data_dir in s.disk and s.disk[s.paths.data_dir] is None:
-            draft.warn("dataDir", f"{s.paths.data_dir} does not exist: there is no old data to keep", s.name)
+                draft.warn(key, text, s.setup.name)
+        if s.data.lacks(s.setup.paths.data_dir):
+            draft.warn(
+                "dataDir", f"{s.setup.paths.data_dir} does not exist: there is no old data to keep", s.setup.name
+            )

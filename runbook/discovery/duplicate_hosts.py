@@ -12,23 +12,24 @@ from itertools import combinations
 from runbook.base.errors import UsageError
 from runbook.base.text import listed
 from runbook.discovery.draft import Draft
-from runbook.discovery.observations import HostSurvey
 from runbook.discovery.output_file import NOTHING
+from runbook.survey.facts import HostFacts
 
 
-def one_machine(a: HostSurvey, b: HostSurvey) -> bool:
+def one_machine(a: HostFacts, b: HostFacts) -> bool:
     """Whether both hosts answered, and no answer distinguishes them."""
-    if a.silent or b.silent or (a.name, a.hostname) != (b.name, b.hostname):
+    if a.silent or b.silent or (a.setup.name, a.hostname) != (b.setup.name, b.hostname):
         return False
-    if a.boot and b.boot and a.boot != b.boot:
+    if a.setup.boot and b.setup.boot and a.setup.boot != b.setup.boot:
         return False
-    known = [(own, other) for own, other in ((a.addresses, b.addresses), (a.host_keys, b.host_keys)) if own and other]
+    pairs = (({*a.addresses}, {*b.addresses}), (a.setup.host_keys, b.setup.host_keys))
+    known = [(own, other) for own, other in pairs if own and other]
     if any(not own & other for own, other in known):
         return False
-    return bool(known) or bool(a.boot and b.boot)
+    return bool(known) or bool(a.setup.boot and b.setup.boot)
 
 
-def refuse_twins(seen: Sequence[HostSurvey], words: Mapping[str, str], again: Callable[[Sequence[str]], str]) -> None:
+def refuse_twins(seen: Sequence[HostFacts], words: Mapping[str, str], again: Callable[[Sequence[str]], str]) -> None:
     """Raises UsageError if two hosts on the command line are one machine: a plan never omits a host silently.
 
     ``words``: the argument typed for each host, by the host's name; ``again`` returns the same command with other
@@ -37,7 +38,7 @@ def refuse_twins(seen: Sequence[HostSurvey], words: Mapping[str, str], again: Ca
     for a, b in combinations(seen, 2):
         if one_machine(a, b):
             why = f"the host name is {a.hostname} on both, and no boot ID, address or SSH host key tells them apart"
-            raise twice(words[a.word], words[b.word], why, list(words.values()), again)
+            raise twice(words[a.name], words[b.name], why, list(words.values()), again)
 
 
 def twice(first: str, second: str, why: str, words: Sequence[str], again: Callable[[Sequence[str]], str]) -> UsageError:
@@ -55,13 +56,13 @@ def twice(first: str, second: str, why: str, words: Sequence[str], again: Callab
     )
 
 
-def mind_clones(draft: Draft, seen: Sequence[HostSurvey]) -> None:
+def mind_clones(draft: Draft, seen: Sequence[HostFacts]) -> None:
     """Warn of machines that share an identifier that should be unique."""
     heard = [s for s in seen if not s.silent]
-    for ids in _shared((s.word, [s.machine_id]) for s in heard):
+    for ids in _shared((s.name, [s.setup.machine_id]) for s in heard):
         text = "these hosts have the same /etc/machine-id; kubeadm requires unique ones"
         draft.warn("nodes", f"{listed(ids)}: {text}")
-    for ids in _shared((s.word, s.host_keys) for s in heard):
+    for ids in _shared((s.name, s.setup.host_keys) for s in heard):
         text = (
             "these hosts have the same SSH host key, so each can impersonate the other; create new keys (ssh-keygen -A)"
         )

@@ -7,22 +7,22 @@ from collections.abc import Iterator, Sequence
 from runbook.base import invocation
 from runbook.base.errors import Again, NextStep, Refused
 from runbook.base.text import listed, printable
-from runbook.discovery.observations import HostSurvey
 from runbook.discovery.output_file import NO_PLAN
 from runbook.hosts import this_machine
 from runbook.hosts.commands import ssh_command
 from runbook.model.trouble import CONSOLE, MEANINGS, Cause, is_failed_login, nobody_read
+from runbook.survey.facts import HostFacts
 from runbook.survey.facts.etcd import Advice
 from runbook.view.preview.quoting import grouped
 
 NEW_MACHINES = "`runbook init --fresh-hosts` restores on new machines"
 
 
-def lacks_users_keys(s: HostSurvey) -> bool:
+def lacks_users_keys(s: HostFacts) -> bool:
     """Return True if the login has failed with root's ~/.ssh, which sudo has put in the place of the user's."""
-    if not (s.trouble and invocation.sudo_user()) or s.place.ssh.identity_file:
+    if not (s.setup.trouble and invocation.sudo_user()) or s.place.ssh.identity_file:
         return False
-    return s.trouble.cause in (Cause.LOGIN_REFUSED, Cause.KEY_UNKNOWN)
+    return s.setup.trouble.cause in (Cause.LOGIN_REFUSED, Cause.KEY_UNKNOWN)
 
 
 def as_user(command: str) -> NextStep:
@@ -30,25 +30,28 @@ def as_user(command: str) -> NextStep:
     return NextStep(invocation.without_sudo(command), f"as {invocation.sudo_user()}, without sudo: uses your SSH keys")
 
 
-def advice(s: HostSurvey) -> Advice | None:
+def advice(s: HostFacts) -> Advice | None:
     """Return what to do about a failed login; None if the host was read, or is silent."""
-    if not ((trouble := s.trouble) and is_failed_login(trouble)):
+    if not ((trouble := s.setup.trouble) and is_failed_login(trouble)):
         return None
     id_, says = trouble.cause.reference, printable(trouble.text)
     if lacks_users_keys(s):
         return Advice(id_, says, "leave out sudo, under which SSH has root's keys; runbook calls sudo itself")
     if trouble.cause is Cause.LOGIN_REFUSED:
         remedy = "name the right user with --host USER@HOST, or the right key with --identity-file"
-        return Advice(id_, says, remedy, ssh_command(s.place, "true"), "tries the same login")
+        return Advice(id_, says, remedy, ssh_command(s.node, "true"), "tries the same login")
     if trouble.cause is Cause.KEY_UNKNOWN:
         return Advice(id_, says, "run triage on a terminal, which shows each host's fingerprint, and asks")
     return Advice(id_, s.silent, MEANINGS[trouble.cause][1])
 
 
-def refusal(seen: Sequence[HostSurvey], again: str) -> Refused:
+def refusal(seen: Sequence[HostFacts], again: str) -> Refused:
     """Return the error. ``again`` is the command that was typed."""
-    headline, cause = nobody_read(s.trouble for s in seen)
-    said = ((s.word, printable(s.trouble.text) if s.trouble and s.trouble.compare else s.silent) for s in seen)
+    headline, cause = nobody_read(s.setup.trouble for s in seen)
+    said = (
+        (s.name, printable(s.setup.trouble.text) if s.setup.trouble and s.setup.trouble.compare else s.silent)
+        for s in seen
+    )
     message = "\n  ".join([f"{headline}:", *(f"{listed(words)}: {why}" for words, why in grouped(said))])
     if cause is None:
         return Refused(
@@ -56,19 +59,19 @@ def refusal(seen: Sequence[HostSurvey], again: str) -> Refused:
             reference="no-host-answers",
             true=NO_PLAN,
             means=f"at least one control plane must answer; if all disks are gone for good, {NEW_MACHINES}",
-            next=tuple(ssh_command(s.place, "true") for s in seen[:1]),
+            next=tuple(ssh_command(s.node, "true") for s in seen[:1]),
         )
     means = "this says nothing about etcd or its data"
     if this_machine.is_control_plane() and not any(s.place.ssh.is_local for s in seen):
         means += "; for this machine itself, use --local instead of --host"
-    steps = _steps([s for s in seen if s.trouble and s.trouble.cause is cause], cause, again)
+    steps = _steps([s for s in seen if s.setup.trouble and s.setup.trouble.cause is cause], cause, again)
     return Refused(message, reference=cause.reference, true=NO_PLAN, means=means, next=tuple(dict.fromkeys(steps)))
 
 
-def _steps(seen: Sequence[HostSurvey], cause: Cause, again: str) -> Iterator[NextStep]:
+def _steps(seen: Sequence[HostFacts], cause: Cause, again: str) -> Iterator[NextStep]:
     if any(map(lacks_users_keys, seen)):
         yield as_user(again)
-    untrusted = [s.trouble for s in seen if s.trouble and s.trouble.compare]
+    untrusted = [s.setup.trouble for s in seen if s.setup.trouble and s.setup.trouble.compare]
     if cause is Cause.KEY_UNKNOWN:
         yield Again(again, "on a terminal, this shows each fingerprint, and asks")
     if untrusted:

@@ -16,9 +16,8 @@ from runbook.cluster.kubernetes import KubeNode
 from runbook.discovery import draft as drafting
 from runbook.discovery import settings, worker_logins
 from runbook.discovery.draft import Draft, StoredNodes, common_login
-from runbook.discovery.observations import HostSurvey, host_of
 from runbook.discovery.output_file import NO_PLAN
-from runbook.model.network_address import url_address
+from runbook.model.network_address import host_of, url_address
 from runbook.model.plan import ApiServer, FreshHosts
 from runbook.planfile.builder import snapshot_of
 from runbook.snapshots.download import UNAVAILABLE, backup_of, located
@@ -32,6 +31,7 @@ from runbook.snapshots.sealing import Locked
 from runbook.supervisors.kubeadm import control_plane, needs
 from runbook.supervisors.kubeadm.control_plane import ControlPlane
 from runbook.supervisors.kubeadm.stored import for_new_machines
+from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import Source
 
 
@@ -92,13 +92,13 @@ def _keys_for(name: str) -> Sequence[Any]:
     return keys
 
 
-def draft(backup: Backup, seen: Sequence[HostSurvey], source: Source, again: str) -> Draft:
+def draft(backup: Backup, seen: Sequence[HostFacts], source: Source, again: str) -> Draft:
     """Return the content of the plan. Raises Refused unless all hosts are new machines that answer."""
     _refuse(backup, seen, again)
     plane, made = backup.plane, Draft(source=source, name=backup.cluster)
     for s in seen:
         address, *others = _addresses(s, plane)
-        node = plane.on(replace(s.place, name=s.hostname.lower()), address)
+        node = plane.on(replace(s.node, name=s.hostname.lower()), address)
         made.nodes.append(node)
         if others:
             which = f"the host also has {listed(others)}: check that the cluster should use {address}"
@@ -125,11 +125,11 @@ def draft(backup: Backup, seen: Sequence[HostSurvey], source: Source, again: str
     return made
 
 
-def _refuse(backup: Backup, seen: Sequence[HostSurvey], again: str) -> None:
+def _refuse(backup: Backup, seen: Sequence[HostFacts], again: str) -> None:
     names = Counter(s.hostname.lower() for s in seen)
     for s in seen:
         why = s.silent
-        if not why and (s.member or s.api or s.looked.files):
+        if not why and (s.setup.member or s.setup.api or s.setup.manifests):
             why = "it has a control plane or static pods; for a cluster whose hosts still exist, type `runbook triage`"
         elif not why and not _addresses(s, backup.plane):
             why = f"it has no address of the same family as the old {backup.plane.address}"
@@ -137,7 +137,7 @@ def _refuse(backup: Backup, seen: Sequence[HostSurvey], again: str) -> None:
             why = f"another host has the name {s.hostname} too, and each Node needs its own"
         if why:
             raise Refused(
-                f"{s.word} cannot be used as a new machine: {why}",
+                f"{s.name} cannot be used as a new machine: {why}",
                 reference="host-not-fresh",
                 true=NO_PLAN,
                 means="every host must answer, and have nothing of a cluster",
@@ -145,10 +145,10 @@ def _refuse(backup: Backup, seen: Sequence[HostSurvey], again: str) -> None:
             )
 
 
-def _addresses(s: HostSurvey, plane: ControlPlane) -> list[str]:
+def _addresses(s: HostFacts, plane: ControlPlane) -> list[str]:
     """Return the typed address if the host has it, and else all that it has in the cluster's family."""
     family = getattr(url_address(plane.address), "version", 0)
-    own = [one for text in s.looked.many.get("address", ()) if (one := url_address(text)) and one.version == family]
+    own = [one for text in s.addresses if (one := url_address(text)) and one.version == family]
     return [str(one) for one in [one for one in own if one == url_address(s.place.host)] or own]
 
 

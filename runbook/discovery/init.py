@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import shlex
 import socket
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
@@ -20,16 +20,15 @@ from runbook import __version__
 from runbook.base.errors import NextStep, Refused, RunbookError, UsageError, command
 from runbook.base.text import visible
 from runbook.cluster.tools import in_directory
-from runbook.discovery import backup_writer, fresh_hosts, plan_names, worker_logins
+from runbook.discovery import backup_writer, fresh_hosts, plan_names, plan_writer, surveying, worker_logins
 from runbook.discovery.draft import StoredNodes, preview_command, run_command
 from runbook.discovery.duplicate_hosts import refuse_twins, twice
-from runbook.discovery.host_problems import with_problems
-from runbook.discovery.observations import missed_backups, survey
 from runbook.discovery.output_file import NO_PLAN, NOTHING
 from runbook.discovery.plan_writer import render
 from runbook.discovery.protection import Protection
 from runbook.discovery.snapshot_argument import Named, listing, named, settled, source, unusable
 from runbook.discovery.stored_nodes import NodeReader
+from runbook.discovery.surveying import missed_backups
 from runbook.discovery.validation import judge
 from runbook.hosts import new_keys
 from runbook.hosts.address import Address
@@ -40,7 +39,7 @@ from runbook.hosts.login import Unreachable
 from runbook.hosts.parallel import connect
 from runbook.hosts.settings import look_up
 from runbook.model.login_options import LoginOptions, as_options, host_options
-from runbook.model.plan import Plan, Ssh, StoreLocation, with_services
+from runbook.model.plan import Plan, Ssh, StoreLocation
 from runbook.model.recovery_url import is_salvage
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import Claim
@@ -51,12 +50,14 @@ from runbook.planfile.locations import jump as jump_fault
 from runbook.planfile.sources import url_of
 from runbook.snapshots.copying import shared_copy
 from runbook.snapshots.stores import bucket
+from runbook.survey.collecting import Collector
+from runbook.survey.discovering import data
 from runbook.survey.moved_hosts import MovedHost
 
 if TYPE_CHECKING:
     from runbook.discovery.draft import Draft
-    from runbook.discovery.observations import HostSurvey
     from runbook.model.plan import Node, Ssh
+    from runbook.survey.facts import HostFacts
     from runbook.survey.facts.snapshot import Source
 
 
@@ -158,6 +159,7 @@ class Request:
     fresh_hosts: bool = False
     protection: Protection | None = None
     name: str = ""
+    for_plans: surveying.ForPlans = field(default_factory=surveying.ForPlans, compare=False)
     node_reader: NodeReader = field(default_factory=NodeReader, compare=False)
 
     def typed(self) -> str:
@@ -202,7 +204,7 @@ def _for_fresh_hosts(asked: Request) -> Made:
     return _read_back(draft, seen, asked)
 
 
-def ask_hosts(asked: Request) -> tuple[tuple[HostSurvey, ...], Source]:
+def ask_hosts(asked: Request) -> tuple[tuple[HostFacts, ...], Source]:
     """Return the answers of the hosts, and what is known about the snapshot. Raises UsageError and Refused."""
 
     def again(url: str) -> str:
@@ -234,13 +236,14 @@ def ask_hosts(asked: Request) -> tuple[tuple[HostSurvey, ...], Source]:
     hosts = connect([Target(plan, RunInputs(run="init"), p) for p in places], Claim(0))
     try:
         with new_keys.asking():
-            seen = survey(hosts, places, (wanted.node, wanted.path))
+            seen = surveying.survey(hosts, places)
+        seen = surveying.added(hosts, seen, *_needed(asked, wanted))
         if (asked.verb, asked.kind) == ("init", "restore"):
-            seen = with_problems(hosts, seen)
+            seen = surveying.with_fitness(hosts, seen)
     finally:
         hosts.close()
     refuse_twins(seen, {place.name: word for word, place in typed.items()}, asked.to)
-    answering = (replace(s.place, name=s.name or s.place.name, paths=s.paths) for s in seen if not s.silent)
+    answering = (replace(s.node, name=s.setup.name or s.place.name, paths=s.setup.paths) for s in seen if not s.silent)
     shared_copy.take_keys_from(Plan("init", tuple(answering)))
     try:
         return seen, refused or settled(wanted.on_its_node(local.result(), seen, again), seen, for_triage=for_triage)
@@ -253,14 +256,36 @@ def ask_hosts(asked: Request) -> tuple[tuple[HostSurvey, ...], Source]:
         raise
 
 
-def plan_from(asked: Request, seen: Sequence[HostSurvey], found: Source) -> Made:
+def _needed(asked: Request, wanted: Named) -> Iterator[Collector]:
+    """Triage asks for the rest once it has a restore to plan."""
+    if asked.verb != "triage":
+        yield from surveying.FOR_A_PLAN
+    if wanted.url or wanted.node or asked.kind != "restore":
+        yield data.AUTHORITIES
+    if wanted.node and wanted.path:
+        yield data.named_file(wanted.node, wanted.path)
+    if asked.verb != "triage":
+        yield data.BACKUPS
+
+
+def hosts_from(asked: Request, seen: Sequence[HostFacts], found: Source) -> Draft:
+    """Return a draft that is good for looking at the hosts, and for repairs. Raises Refused and HostLocked."""
+    again = partial(_with_hosts, asked, seen[0].place.ssh.user)
+    draft = judge(seen, found, _resolved(seen), upload=asked.tools, again=again)
+    plan_names.of_restore(draft, asked.name)
+    if not planfile.has_valid_hosts(plan_writer.hosts(draft, ())):
+        _read_back(draft, seen, asked)  # it says what is wrong
+    return draft
+
+
+def plan_from(asked: Request, seen: Sequence[HostFacts], found: Source) -> Made:
     """Judge the answers, write the plan, and parse it again. Raises Refused and HostLocked."""
     has_workers = (asked.verb, asked.kind) == ("init", "restore")
     stored = asked.node_reader.read(seen, found.url) if has_workers else StoredNodes()
     logins, again = worker_logins.known(seen, stored), partial(_with_hosts, asked, seen[0].place.ssh.user)
     draft = judge(seen, found, _resolved(seen), logins, stored, asked.tools, again, restores=asked.kind == "restore")
     draft.workers = worker_logins.configured(draft.workers, seen, asked.hosts)
-    for problem in (problem for s in seen for problem in s.problems):
+    for problem in surveying.lasting_problems(seen):
         draft.warn("top", f"{problem.evidence}; a restore does not cure that: {problem.remedy}")
     draft.move(asked.moved)
     draft.start_kubelet = asked.start_kubelet
@@ -278,14 +303,13 @@ def plan_from(asked: Request, seen: Sequence[HostSurvey], found: Source) -> Made
     return _read_back(draft, seen, asked)
 
 
-def _mind_snapshot(draft: Draft, found: Source, seen: Sequence[HostSurvey]) -> None:
+def _mind_snapshot(draft: Draft, found: Source, seen: Sequence[HostFacts]) -> None:
     """Warn of problems with the snapshot, or of a missing one."""
     if found.damage:
         draft.warn("snapshot", found.damage)
     elif not found.url:
-        lying = ((b.at, f"host://{s.name}{b.path}") for s in seen if s.name for b in s.files.backups()[:1])
-        newest = max(lying, default=(0, ""))[1]
-        perhaps = f"; the newest file found on the hosts is {newest}" if newest else ""
+        newest = surveying.newest_backups(seen)
+        perhaps = f"; the newest file found on the hosts is {newest[0]}" if newest else ""
         todo = "no --snapshot was given: replace the placeholder in spec.snapshot.from"
         draft.warn("no snapshot", f"{todo}{perhaps}; `runbook triage` shows whether a disk has newer data")
         for warning in missed_backups(seen):
@@ -312,7 +336,7 @@ def _invalid(error: planfile.PlanErrors, again: str) -> Refused:
     )
 
 
-def _backup(draft: Draft, seen: Sequence[HostSurvey], asked: Request) -> Made:
+def _backup(draft: Draft, seen: Sequence[HostFacts], asked: Request) -> Made:
     """Render a backup plan and parse it like ``snapshot save``. Raises Refused if it is invalid."""
     file, again = asked.out or Path("backup.yaml"), _complete(draft, asked)
     name = shlex.quote(str(file))
@@ -338,7 +362,7 @@ def _backup(draft: Draft, seen: Sequence[HostSurvey], asked: Request) -> Made:
     return Made(text, yaml.safe_load(text), draft, _with_missing(draft, again, next_), warnings)
 
 
-def _read_back(draft: Draft, seen: Sequence[HostSurvey], asked: Request) -> Made:
+def _read_back(draft: Draft, seen: Sequence[HostFacts], asked: Request) -> Made:
     """Render the plan and parse it like ``run``. Raises Refused if it is invalid: a host reported impossible values."""
     name, again = shlex.quote(str(asked.out or "plan.yaml")), _complete(draft, asked)
     draft.store = bucket.as_configured(StoreLocation(draft.source.url.partition("?")[0]))
@@ -347,7 +371,7 @@ def _read_back(draft: Draft, seen: Sequence[HostSurvey], asked: Request) -> Made
         plan, problems = planfile.read(text.encode(), asked.out or Path("plan.yaml"))
     except planfile.PlanErrors as error:
         raise _invalid(error, again) from error
-    if plan.nodes != tuple(map(_expanded, with_services(draft.nodes, draft.api_hosts))):
+    if plan.nodes != draft.plan().nodes:
         raise RunbookError(
             "the written plan does not match the hosts' answers: this is a bug in runbook; please report it",
             reference="internal-error",
@@ -368,11 +392,6 @@ def _with_missing(draft: Draft, again: str, steps: Sequence[NextStep]) -> tuple[
     if draft.lacks_living:
         return (NextStep(again, adds), *steps)
     return (*steps, *[NextStep(again, f"{adds}, unless they are gone for good")] * bool(draft.missing))
-
-
-def _expanded(node: Node) -> Node:
-    """Return the node as a plan has it once it is read: with ``~/.ssh/known_hosts``, the default, as absolute path."""
-    return replace(node, ssh=replace(node.ssh, known_hosts_file=node.ssh.known_hosts_file.expanduser()))
 
 
 def _places(words: Sequence[str], ssh: Ssh, again: Callable[[Sequence[str]], str]) -> dict[str, Node]:
@@ -430,9 +449,9 @@ def _ported(place: Node) -> Node:
     return place if place.ssh.port else replace(place, ssh=as_configured(place.host, place.ssh, keep_user=True))
 
 
-def _resolved(seen: Sequence[HostSurvey]) -> dict[str, set[str]]:
+def _resolved(seen: Sequence[HostFacts]) -> dict[str, set[str]]:
     """Resolve the addresses of silent hosts on this machine, with a time limit in case DNS is down."""
-    found: dict[str, set[str]] = {s.word: set() for s in seen if s.silent}
+    found: dict[str, set[str]] = {s.name: set() for s in seen if s.silent}
 
     def ask(word: str, place: Node) -> None:
         try:
@@ -442,7 +461,7 @@ def _resolved(seen: Sequence[HostSurvey]) -> dict[str, set[str]]:
         except (OSError, UnicodeError, Unreachable):
             return
 
-    threads = [Thread(target=ask, args=(s.word, s.place), daemon=True) for s in seen if s.silent]
+    threads = [Thread(target=ask, args=(s.name, s.node), daemon=True) for s in seen if s.silent]
     for thread in threads:
         thread.start()
     for thread in threads:

@@ -10,9 +10,10 @@ from pathlib import Path
 
 from runbook.base.errors import RunbookError
 from runbook.discovery.draft import Draft
-from runbook.discovery.observations import HostSurvey, fingerprints_of
+from runbook.discovery.surveying import fingerprints_of
 from runbook.planfile.load import load_backup
 from runbook.snapshots import cluster_names
+from runbook.survey.facts import HostFacts
 
 
 def of_restore(draft: Draft, given: str) -> None:
@@ -26,7 +27,7 @@ def of_restore(draft: Draft, given: str) -> None:
         draft.warn("name", f"this name selects among the store's clusters, but the hosts' snapshots are named {stored}")
 
 
-def of_backup(draft: Draft, given: str, seen: Sequence[HostSurvey], out: Path | None) -> None:
+def of_backup(draft: Draft, given: str, seen: Sequence[HostFacts], out: Path | None) -> None:
     """Snapshots, units and metrics are named after the plan, so two clusters must not get the same name."""
     if given:
         _rename(draft, given, "from --name")

@@ -9,7 +9,6 @@ from typing import Any
 
 from runbook.base.text import size
 from runbook.discovery.draft import Draft, preview_command, run_command
-from runbook.discovery.observations import NO_TOOL, HostSurvey
 from runbook.discovery.settings import etcd_version
 from runbook.model.durations import format_duration
 from runbook.model.plan import ApiServer, FreshHosts, NewerCopy, Node, StoreLocation, Worker
@@ -18,6 +17,8 @@ from runbook.planfile.builder import FIELDS
 from runbook.planfile.formats import line
 from runbook.planfile.schema import RESTORE, path_of
 from runbook.planfile.writer import MODELINE, Noted, document, one_line
+from runbook.survey.discovering.cluster import NO_TOOL
+from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import Source
 
 KEYS = {field: key for key, field in FIELDS.items()}
@@ -27,7 +28,7 @@ PLACEHOLDER = "name-the-snapshot-here.db"
 """Placeholder for a missing snapshot: ``validate`` accepts it, ``run`` reports that the file does not exist."""
 
 
-def render(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime, again: str) -> str:
+def render(draft: Draft, seen: Sequence[HostFacts], version: str, at: datetime, again: str) -> str:
     """Return the plan's text. ``version`` is the program's, ``again`` the name that the file will have."""
     notes = draft.notes
     endpoints = (s.kubeadm.get("controlPlaneEndpoint", "") for s in seen)
@@ -39,17 +40,7 @@ def render(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime,
             "bumpRevision": Noted(draft.bump, notes("bump")),
             "markCompacted": True,
         },
-        "nodes": nodes(draft, seen),
-        "workers": Noted(
-            workers(draft),
-            notes("workers"),
-            "their kubelets are restarted after the restore" if draft.workers else "",
-        ),
-        "ssh": ssh(draft),
-        "etcd": etcd(draft),
-        "controlPlane": control_plane(draft, seen),
-        "tools": tools(draft),
-        "paths": paths(draft),
+        **hosts(draft, seen),
         "restore": {
             "owner": Noted(draft.owner, notes("owner")),
             **({"startKubelet": True} if draft.start_kubelet else {}),
@@ -82,6 +73,23 @@ def render(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime,
     )
 
 
+def hosts(draft: Draft, seen: Sequence[HostFacts]) -> dict[str, Any]:
+    """Return the keys of ``spec`` that describe the hosts."""
+    return {
+        "nodes": nodes(draft, seen),
+        "workers": Noted(
+            workers(draft),
+            draft.notes("workers"),
+            "their kubelets are restarted after the restore" if draft.workers else "",
+        ),
+        "ssh": ssh(draft),
+        "etcd": etcd(draft),
+        "controlPlane": control_plane(draft, seen),
+        "tools": tools(draft),
+        "paths": paths(draft),
+    }
+
+
 def _fresh_hosts(draft: Draft, how: FreshHosts) -> dict[str, Any]:
     return {
         "endpoint": Noted(how.endpoint, draft.notes("endpoint")),
@@ -93,7 +101,7 @@ def _fresh_hosts(draft: Draft, how: FreshHosts) -> dict[str, Any]:
     }
 
 
-def nodes(draft: Draft, seen: Sequence[HostSurvey]) -> Noted:
+def nodes(draft: Draft, seen: Sequence[HostFacts]) -> Noted:
     """Return ``spec.nodes``."""
     return Noted([_node(draft, node, seen) for node in draft.nodes], draft.notes("nodes"))
 
@@ -109,7 +117,7 @@ def etcd(draft: Draft) -> Noted:
     return Noted({"runsAs": draft.runs_as.etcd, **({"unit": unit} if unit else {})}, draft.notes("etcd"))
 
 
-def control_plane(draft: Draft, seen: Sequence[HostSurvey]) -> dict[str, Any]:
+def control_plane(draft: Draft, seen: Sequence[HostFacts]) -> dict[str, Any]:
     """Return ``spec.controlPlane``."""
     hosts = [_node(draft, node, seen) for node in draft.api_hosts]
     apart = {"hosts": Noted(hosts, draft.notes("api hosts"))} if hosts else {}
@@ -148,33 +156,36 @@ def paths(draft: Draft) -> dict[str, Any]:
     return {key: Noted(value, draft.notes(key)) for key, value in _settings(draft.paths).items()}
 
 
-def origin(kind: str, does: str, seen: Sequence[HostSurvey], version: str, at: datetime) -> Iterator[str]:
+def origin(kind: str, does: str, seen: Sequence[HostFacts], version: str, at: datetime) -> Iterator[str]:
     """Yield the first comments of a plan: its schema for editors, what it does, and the hosts that it is made from."""
     yield f"{MODELINE}{path_of(kind).as_uri()}"
     yield f"{does}. Written by `runbook init` {version}, {at:%Y-%m-%d %H:%M} UTC, from these hosts:"
     for s in seen:
-        yield f"- {s.place.ssh.user}@{s.word}: {_said(s)}"
+        yield f"- {s.place.ssh.user}@{s.name}: {_said(s)}"
     yield "All values are from these hosts, unless a comment says otherwise. Review them, then:"
 
 
-def _head(draft: Draft, seen: Sequence[HostSurvey], version: str, at: datetime, again: str) -> Iterator[str]:
+def _head(draft: Draft, seen: Sequence[HostFacts], version: str, at: datetime, again: str) -> Iterator[str]:
     yield from origin(RESTORE, "Restores etcd", seen, version, at)
     yield from ("", f"  {preview_command(draft, seen, again)}", f"  {run_command(draft, seen, again)}", "")
     yield from (f"WARNING: {text}" for text in draft.warnings)
 
 
-def _said(s: HostSurvey) -> str:
+def _said(s: HostFacts) -> str:
     """Describe one host in a line."""
     if s.silent:
         return f"did not answer: {s.silent}"
-    api = "API server answers" if s.nodes else f"API server does not answer ({s.api_said})"
-    api += f", Kubernetes {s.api.version if s.api and s.api.version else 'unknown'}"
-    if not s.member:
+    api = "API server answers" if s.registered.nodes else f"API server does not answer ({s.registered.said})"
+    api += f", Kubernetes {s.setup.api.version if s.setup.api and s.setup.api.version else 'unknown'}"
+    if not s.setup.member:
         return api if s.api_only else "no control plane"
-    tag = s.member.version or "no tag"
-    how = "could not be asked" if s.etcd_said == NO_TOOL else "does not answer"
-    etcd = f"etcd {etcd_version(s)} answers" if s.statuses else f"etcd {how} ({s.etcd_said})"
-    return f"{s.name}; {etcd}, {s.member.unit or f'image {tag}'}" + ("" if s.etcd_only else f"; {api}")
+    tag = s.setup.member.version or "no tag"
+    said = s.member.said if s.member else "the host stopped answering"
+    how = "could not be asked" if said == NO_TOOL else "does not answer"
+    etcd = f"etcd {etcd_version(s)} answers" if s.statuses else f"etcd {how} ({said})"
+    return f"{s.setup.name}; {etcd}, {s.setup.member.unit or f'image {tag}'}" + (
+        "" if s.setup.etcd_only else f"; {api}"
+    )
 
 
 def reaching(store: StoreLocation | None) -> dict[str, str]:
@@ -184,7 +195,7 @@ def reaching(store: StoreLocation | None) -> dict[str, str]:
 
 
 def _snapshot(
-    source: Source, store: StoreLocation | None, seen: Sequence[HostSurvey], notes: Sequence[str]
+    source: Source, store: StoreLocation | None, seen: Sequence[HostFacts], notes: Sequence[str]
 ) -> dict[str, Any]:
     above = list(source.hints)
     if not source.url:
@@ -193,10 +204,11 @@ def _snapshot(
             "machine), host://NODE/path (on that node's disk), or a store's URL",
             *above,
             *(
-                f"seen: host://{s.name}{b.path}, {size(b.size)}, {datetime.fromtimestamp(b.at, UTC):%Y-%m-%d %H:%M} UTC"
+                f"seen: host://{s.label}{b.path}, {size(b.size)}, "
+                f"{datetime.fromtimestamp(b.at, UTC):%Y-%m-%d %H:%M} UTC"
                 for s in seen
-                for b in s.files.backups()[:3]
-                if s.name
+                for b in s.backups.backups()[:3]
+                if s.setup.name
             ),
         ]
     unknown = (
@@ -227,10 +239,12 @@ def _newer_copies(copies: Sequence[NewerCopy]) -> Noted:
     return Noted(entries, [f"these have writes that this restore loses{more}"])
 
 
-def _node(draft: Draft, node: Node, seen: Sequence[HostSurvey]) -> Noted:
+def _node(draft: Draft, node: Node, seen: Sequence[HostFacts]) -> Noted:
     own = {"ssh": _differing(node.ssh, draft.ssh), "paths": _differing(node.paths, draft.paths)}
     own["apiServer"] = _differing(node.api_server, ApiServer())
-    host = next((s for s in seen if node.name in (s.word, s.name) or (s.api_only and s.place.host == node.host)), None)
+    host = next(
+        (s for s in seen if node.name in (s.name, s.setup.name) or (s.api_only and s.place.host == node.host)), None
+    )
     value = {
         "name": node.name,
         "host": node.host,
@@ -240,10 +254,10 @@ def _node(draft: Draft, node: Node, seen: Sequence[HostSurvey]) -> Noted:
     return Noted(value, [*draft.notes(f"node {node.name}"), *_flags(host)])
 
 
-def _flags(host: HostSurvey | None) -> Iterator[str]:
+def _flags(host: HostFacts | None) -> Iterator[str]:
     """Yield the API server's flags that matter to a restore."""
     for flag in ("etcd-servers", "encryption-provider-config"):
-        value = host.api.flag(flag) if host and host.api else ""
+        value = host.setup.api.flag(flag) if host and host.setup.api else ""
         if value and (flag != "etcd-servers" or value != "https://127.0.0.1:2379"):
             yield f"kube-apiserver --{flag}={value}"
 

@@ -13,7 +13,7 @@ from runbook.checks.preflight.revision_bump import beyond, enough
 from runbook.cluster import etcd, etcd_versions
 from runbook.cluster.tools import ETCD_TOOLS, found, in_directory
 from runbook.discovery.draft import Draft
-from runbook.discovery.observations import HostSurvey
+from runbook.survey.facts import HostFacts
 
 MARGIN = 500_000_000
 """The minimum distance between a default bump and the last known revision: days of writes between plan and outage."""
@@ -23,10 +23,10 @@ KUBEADM_CERTS = "kube-system/kubeadm-certs"
 """kubeadm deletes this Secret two hours after ``kubeadm init --upload-certs``."""
 
 
-def owner(draft: Draft, seen: Sequence[HostSurvey]) -> None:
+def owner(draft: Draft, seen: Sequence[HostFacts]) -> None:
     """Set the owner of the restored data: the old data's owner, or the one in the manifests if there is no old data."""
-    asked = {s.name: (s.member.user, s.member.group) for s in seen if s.member}
-    disk = {s.name: s.disk.get(s.paths.data_dir) for s in seen if s.member}
+    asked = {s.setup.name: (s.setup.member.user, s.setup.member.group) for s in seen if s.setup.member}
+    disk = {s.setup.name: s.data.stats.get(s.setup.paths.data_dir) for s in seen if s.setup.member}
     for name, (user, group) in asked.items():
         on = disk[name]
         if user == 0 and draft.runs_as.etcd_unit:
@@ -49,13 +49,13 @@ def owner(draft: Draft, seen: Sequence[HostSurvey]) -> None:
     draft.note("owner", f"owner of the old data: {owners or 'unknown, because no host reported its data directory'}")
 
 
-def bump(draft: Draft, seen: Sequence[HostSurvey]) -> None:
+def bump(draft: Draft, seen: Sequence[HostFacts]) -> None:
     """Keep the default bump, or increase it if the last known revision requires that."""
-    revisions = [e.revision for s in seen for e in (*s.statuses, *s.everyone)] + [
-        s.api_revision for s in seen if s.nodes
+    revisions = [e.revision for s in seen for e in (*s.statuses, *s.roster.everyone)] + [
+        s.registered.revision for s in seen if s.registered.nodes
     ]
     living = max(revisions, default=None)
-    dead = max((s.dead for s in seen if s.dead is not None), default=None)
+    dead = max((s.data.revision for s in seen if s.data.revision is not None), default=None)
     last = max((r for r in (living, dead) if r is not None), default=None)
     snapshot = draft.source.revision
     if last is None or last < (snapshot or 0):
@@ -70,12 +70,12 @@ def bump(draft: Draft, seen: Sequence[HostSurvey]) -> None:
     draft.note("bump", f"{seen_as} revision {last}; {what} is higher")
 
 
-def tools(draft: Draft, seen: Sequence[HostSurvey]) -> None:
+def tools(draft: Draft, seen: Sequence[HostFacts]) -> None:
     """Set the tools' paths if they are the same on all hosts, and warn of every program that a restore would lack."""
-    heard = [s for s in seen if s.member]
+    heard = [s for s in seen if s.setup.member]
     for tool in ETCD_TOOLS:
-        paths = dict.fromkeys(path for s in heard if (path := s.tool(tool)))
-        if len(paths) == 1 and all(s.tool(tool) for s in heard):
+        paths = dict.fromkeys(path for s in heard if (path := s.setup.tools.get(tool, "")))
+        if len(paths) == 1 and all(s.setup.tools.get(tool, "") for s in heard):
             draft.tools[tool] = next(iter(paths))
         elif len(paths) > 1:
             draft.warn(
@@ -84,61 +84,64 @@ def tools(draft: Draft, seen: Sequence[HostSurvey]) -> None:
             )
     uploads = in_directory(Path(draft.upload)) if draft.upload else ()
     for s in (s for s in heard if s.inventory):
-        machine = s.looked.words.get("machine", "")
+        machine = s.setup.architecture
         if is_too_old(s):
-            draft.warn("tools", etcd_versions.too_old(etcd_version(s)), s.name)
+            draft.warn("tools", etcd_versions.too_old(etcd_version(s)), s.setup.name)
             continue
         if lack := lacks(s.inventory, uploads, _version(s), machine, has_image=not draft.runs_as.etcd_unit):
-            draft.warn("upload", str(lack), s.name)
+            draft.warn("upload", str(lack), s.setup.name)
         etcdutl, server = found(s.inventory[-1]).get("etcdutl"), etcd_version(s)
         if etcdutl and etcdutl.version and "etcdutl" not in uploads:
             origin = "" if etcdutl.origin == "host" else ", from etcd's image"
-            draft.note("tools", f"etcdutl {etcdutl.version}{origin}", s.name)
+            draft.note("tools", f"etcdutl {etcdutl.version}{origin}", s.setup.name)
             if server and etcdutl.version.split(".")[:2] != server.split(".")[:2]:
                 do = "upload tools of etcd's version (spec.tools.upload)"
-                do += ", or remove the paths in spec.tools to use those of etcd's image" * ("/" in s.tool("etcdutl"))
-                draft.warn("tools", f"etcdutl is {etcdutl.version}, but etcd is {server}: {do}", s.name)
+                do += ", or remove the paths in spec.tools to use those of etcd's image" * (
+                    "/" in s.setup.tools.get("etcdutl", "")
+                )
+                draft.warn("tools", f"etcdutl is {etcdutl.version}, but etcd is {server}: {do}", s.setup.name)
 
 
-def is_too_old(s: HostSurvey) -> bool:
+def is_too_old(s: HostFacts) -> bool:
     """Return True if the host's etcd must be upgraded before a restore."""
     return bool((version := _version(s)) and version < etcd_versions.OLDEST)
 
 
-def _version(s: HostSurvey) -> etcd_versions.Version | None:
+def _version(s: HostFacts) -> etcd_versions.Version | None:
     try:
         return etcd.version(f"etcd version: {etcd_version(s)}")
     except ParseError:
         return None
 
 
-def etcd_version(s: HostSurvey) -> str:
+def etcd_version(s: HostFacts) -> str:
     """Return the version that the member reports, or else the image's tag."""
     living = next((e.version for e in s.statuses if e.version), "")
-    return living or (s.member.version.partition("-")[0] if s.member else "")
+    return living or (s.setup.member.version.partition("-")[0] if s.setup.member else "")
 
 
-def certificate(draft: Draft, seen: Sequence[HostSurvey]) -> None:
+def certificate(draft: Draft, seen: Sequence[HostFacts]) -> None:
     """Warn if etcd refuses its own certificate from a client, and also if it accepts no other."""
     for s in seen:
-        if s.client.pair:
-            text = f"etcd rejects its own certificate from clients ({s.client.why})"
-            draft.warn("etcdCert", f"{text}; this plan uses a client certificate instead", s.name)
-        elif s.client.why:
-            text = f"etcd rejects {s.paths.etcd_cert} from clients ({s.client.why}), and no other certificate was"
-            draft.warn("etcdCert", f"{text} found that etcd accepts: set spec.paths.etcdCert and etcdKey", s.name)
+        if s.setup.has_other_pair:
+            text = f"etcd rejects its own certificate from clients ({s.setup.rejection})"
+            draft.warn("etcdCert", f"{text}; this plan uses a client certificate instead", s.setup.name)
+        elif s.setup.rejection:
+            text = f"etcd rejects {s.setup.paths.etcd_cert} from clients ({s.setup.rejection})"
+            text += ", and no other certificate was found that etcd accepts"
+            draft.warn("etcdCert", f"{text}: set spec.paths.etcdCert and etcdKey", s.setup.name)
 
 
-def verify(draft: Draft, seen: Sequence[HostSurvey]) -> None:
+def verify(draft: Draft, seen: Sequence[HostFacts]) -> None:
     """Choose objects to verify in the restored cluster. They must be in the snapshot, or the check fails."""
-    modes = [s.api.flag("authorization-mode") for s in seen if s.api]
+    modes = [s.setup.api.flag("authorization-mode") for s in seen if s.setup.api]
     if any("RBAC" in mode.split(",") for mode in modes):
         draft.rbac = ["clusterrole/cluster-admin"]
     else:
         draft.note("rbac", "no API server with RBAC in --authorization-mode was found")
     secrets = {name: revision for s in seen for name, revision in s.secrets.items()}
     if not (oldest := oldest_secret(secrets)):
-        why = "no lasting Secret was found" if any(s.members for s in seen) else "no etcd could list the Secrets"
+        why = "no lasting Secret was found" if any(s.roster.members for s in seen) else "no etcd could list the Secrets"
         draft.note("secrets", f"{why}; add one that is in the snapshot, as namespace/name")
         return
     if draft.source.revision is not None and secrets[oldest] <= draft.source.revision:

@@ -16,8 +16,7 @@ from runbook.base.errors import NextStep, Refused, RunbookError, UsageError
 from runbook.base.packing import READABLE
 from runbook.cluster.member_database import Written, written
 from runbook.discovery import stored_snapshot
-from runbook.discovery.observations import HostSurvey, missed_backups
-from runbook.discovery.questions import Stat
+from runbook.discovery.surveying import missed_backups, newest_backups
 from runbook.hosts.commands import ssh_command
 from runbook.model.recovery_url import with_fixed_times
 from runbook.model.snapshot_url import LATEST, OBJECTS, PACKED, is_reference, is_store
@@ -27,6 +26,8 @@ from runbook.snapshots.format.bolt import Database, NotBolt
 from runbook.snapshots.format.file_kind import unpacking
 from runbook.snapshots.opening.flaws import Use
 from runbook.snapshots.opening.opener import open_snapshot
+from runbook.survey.facts import HostFacts
+from runbook.survey.facts.discovered import Stat
 from runbook.survey.facts.snapshot import Source
 
 MOST = 100
@@ -55,7 +56,7 @@ class Named:
     is_bare: bool = field(default=False, compare=False)
     """Whether it was typed without an option. A store then means all of its data, with the shipped log."""
 
-    def on_its_node(self, found: Source, seen: Sequence[HostSurvey], again: Callable[[str], str]) -> Source:
+    def on_its_node(self, found: Source, seen: Sequence[HostFacts], again: Callable[[str], str]) -> Source:
         """Resolve a snapshot on a host's disk by member name. Raises UsageError if the node or its file does not exist.
 
         If no host answers, the member names are unknown. That is not the argument's fault, so it is not refused.
@@ -64,19 +65,19 @@ class Named:
         if not self.node or all(s.silent for s in seen):
             return found
         rest = self.url.removeprefix(f"host://{self.node}") or self.path
-        there = next((s for s in seen if self.node in (s.word, s.name, s.place.host)), None)
+        there = next((s for s in seen if self.node in (s.name, s.setup.name, s.place.host)), None)
         there = there or next((s for s in seen if s.is_called(self.node)), None)
         if there is None:
-            names = ", ".join(s.name or s.word for s in seen if not s.silent)
-            silent = ", ".join(s.word for s in seen if s.silent)
-            urls = [(s, f"host://{s.name or s.word}{rest}") for s in seen if not s.silent]
+            names = ", ".join(s.setup.name or s.name for s in seen if not s.silent)
+            silent = ", ".join(s.name for s in seen if s.silent)
+            urls = [(s, f"host://{s.setup.name or s.name}{rest}") for s in seen if not s.silent]
             raise UsageError(
                 f"--snapshot host://{self.node}{rest}: {self.node} is not one of the hosts ({names})"
                 f"{f'; these did not answer, so their names are unknown: {silent}' if silent else ''}",
                 reference="snapshot-node-unknown",
                 true="no host is changed, and no plan was written",
                 means="after host://, write the member's name, or the host as given with --host",
-                next=tuple(NextStep(again(url), f"if it is on {s.name or s.word}") for s, url in urls),
+                next=tuple(NextStep(again(url), f"if it is on {s.setup.name or s.name}") for s, url in urls),
             )
         if there.api_only:
             raise UsageError(
@@ -86,34 +87,32 @@ class Named:
                 means="a plan can take its snapshot from a member's host, but not from an API server's",
                 next=(NextStep(again("FILE"), "after you have copied the snapshot to this machine"),),
             )
-        name = there.name or self.node
+        name = there.setup.name or self.node
         if url := self._through_store(there, f"host://{name}{rest}"):
             return stored_snapshot.looked_up(url, seen, with_log=self.is_bare)
         self._lies_there(there, name, seen, again)
         self._is_one(there, name, again)
         # `etcdutl snapshot status` does not compare the checksum, and hashing a large file would take too long here
         damage = f"the checksum of {self.path} on {name} is not verified yet: run `runbook preview --check`"
-        if there.snapshot is None:
+        if there.named_file.revision is None:
             damage += "; the revision is unknown, because reading it needs etcdutl on the host"
-        return Source(f"host://{name}{self.path}", revision=there.snapshot, damage=damage, unread=True)
+        return Source(f"host://{name}{self.path}", revision=there.named_file.revision, damage=damage, unread=True)
 
-    def _through_store(self, there: HostSurvey, url: str) -> str:
+    def _through_store(self, there: HostFacts, url: str) -> str:
         """Return the URL for a directory or a packed file, whatever its name; "" for a plain file."""
         if self.url:
             return f"{url.rstrip('/')}?{LATEST}" if url.endswith("/") else url
-        if (stat := there.disk.get(self.path)) and stat.kind == "directory" and not snapshot_url(f"{url}/"):
+        if (stat := there.named_file.stats.get(self.path)) and stat.kind == "directory" and not snapshot_url(f"{url}/"):
             return f"{url}?{LATEST}"
         place, _, name = url.rpartition("/")
-        return url_of(place, name) if there.odd and there.odd.packed in READABLE else ""
+        return url_of(place, name) if (odd := there.named_file.other_kind) and odd.packed in READABLE else ""
 
-    def _lies_there(
-        self, there: HostSurvey, name: str, seen: Sequence[HostSurvey], again: Callable[[str], str]
-    ) -> None:
+    def _lies_there(self, there: HostFacts, name: str, seen: Sequence[HostFacts], again: Callable[[str], str]) -> None:
         """Raises UsageError if the host reports that the file does not exist; a missing answer is ignored."""
-        stat = there.disk.get(self.path)
-        if self.path not in there.disk or (stat and stat.kind == "regular file"):
+        stat = there.named_file.stats.get(self.path)
+        if self.path not in there.named_file.stats or (stat and stat.kind == "regular file"):
             return
-        others = [f"host://{s.name}{b.path}" for s in seen if s.name for b in s.files.backups()][:3]
+        others = newest_backups(seen)
         candidates = (
             f"possible snapshots on the hosts: {', '.join(others)}"
             if others
@@ -129,30 +128,28 @@ class Named:
             next=(look, *(NextStep(again(url), "if this is the right one") for url in others)),
         )
 
-    def _is_one(self, there: HostSurvey, name: str, again: Callable[[str], str]) -> None:
+    def _is_one(self, there: HostFacts, name: str, again: Callable[[str], str]) -> None:
         """Raises Refused if the file is not a snapshot, as for a local file; suggests how to unpack a packed one."""
-        if there.odd is None:
+        if (odd := there.named_file.other_kind) is None:
             return
         next_ = [
             NextStep(ssh_command(there.place, "ls", "-l", os.path.dirname(self.path)), "look for another snapshot")
         ]
-        if there.odd.packed:
-            command, unpacked = unpacking(self.path, there.odd.packed)
+        if odd.packed:
+            command, unpacked = unpacking(self.path, odd.packed)
             url = f"host://{name}{unpacked}" if unpacked else f"host://{name}{os.path.dirname(self.path)}/FILE"
             then = NextStep(again(url), "" if unpacked else "replace FILE with the name of the unpacked file")
             next_ = [NextStep(ssh_command(there.place, *command)), then] if command else [then]
         raise Refused(
-            f"--snapshot host://{self.node}{self.path}: {there.odd.found}. {there.odd.do}",
+            f"--snapshot host://{self.node}{self.path}: {odd.found}. {odd.do}",
             reference="snapshot-invalid",
             true="no host is changed, and no plan was written",
-            means="the backup may be good, but must be unpacked first"
-            if there.odd.packed
-            else "the file is not a snapshot",
+            means="the backup may be good, but must be unpacked first" if odd.packed else "the file is not a snapshot",
             next=tuple(next_),
         )
 
 
-def settled(found: Source, seen: Sequence[HostSurvey], *, for_triage: bool) -> Source:
+def settled(found: Source, seen: Sequence[HostFacts], *, for_triage: bool) -> Source:
     """Read another tool's backup. Triage copies none before it needs one. Raises Refused."""
     if found.shared:  # the store was asked before the hosts had answered
         found = stored_snapshot.looked_up(

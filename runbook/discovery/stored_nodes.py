@@ -17,10 +17,9 @@ from pathlib import Path
 from runbook.base.errors import RunbookError
 from runbook.base.text import duration
 from runbook.base.waits import WAITS
-from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.kubernetes import KubeNode
 from runbook.discovery.draft import StoredNodes
-from runbook.discovery.observations import HostSurvey, target
+from runbook.discovery.surveying import target
 from runbook.hosts.upload import SourceTrouble
 from runbook.model.recovery_url import FRESHEST
 from runbook.planfile.builder import snapshot_of
@@ -30,6 +29,7 @@ from runbook.snapshots.format.reader import beside
 from runbook.snapshots.objects.nodes import nodes_in
 from runbook.snapshots.opening import held_copy
 from runbook.snapshots.recovery.disks import HostDisk
+from runbook.survey.facts import HostFacts, etcd_prefix
 
 _Nodes = tuple[KubeNode, ...]
 _Read = Callable[[], _Nodes]
@@ -42,7 +42,7 @@ class NodeReader:
 
     _begun: dict[str, Future[_Nodes]] = field(default_factory=dict)
 
-    def read(self, seen: Sequence[HostSurvey], url: str) -> StoredNodes:
+    def read(self, seen: Sequence[HostFacts], url: str) -> StoredNodes:
         """Return the Nodes of the snapshot if it is a local file, and the newest other Nodes if no API server has them.
 
         The members' data comes before a snapshot elsewhere: it also has the workers that joined later.
@@ -66,7 +66,7 @@ class NodeReader:
         local, remote = _source(seen, url)
         for place, read in local:
             take(place, read)
-        if not any(_of_a_cluster(s.nodes) for s in seen):
+        if not any(_of_a_cluster(s.registered.nodes) for s in seen):
             for place, read in (*_members(seen), *remote):
                 if time.monotonic() >= deadline or _of_a_cluster(take(place, read)):
                     break
@@ -78,32 +78,34 @@ def _of_a_cluster(nodes: _Nodes) -> bool:
     return any(node.control_plane for node in nodes)
 
 
-def _members(seen: Sequence[HostSurvey]) -> Iterator[tuple[str, _Read]]:
+def _members(seen: Sequence[HostFacts]) -> Iterator[tuple[str, _Read]]:
     """Yield the members' databases, the newest first."""
-    for s in sorted(seen, key=lambda s: -max([s.dead or 0, *(status.revision for status in s.statuses)])):
-        path = f"{s.paths.data_dir}/member/snap/db"
-        if (stat := s.disk.get(path)) and stat.kind == "regular file":
-            yield f"the data of {s.name}", partial(_on_host, s, path)
+    for s in sorted(seen, key=lambda s: -max([s.data.revision or 0, *(status.revision for status in s.statuses)])):
+        path = f"{s.setup.paths.data_dir}/member/snap/db"
+        if (stat := s.data.stats.get(path)) and stat.kind == "regular file":
+            yield f"the data of {s.setup.name}", partial(_on_host, s, etcd_prefix(seen), path)
 
 
-def _source(seen: Sequence[HostSurvey], url: str) -> tuple[list[tuple[str, _Read]], list[tuple[str, _Read]]]:
+def _source(seen: Sequence[HostFacts], url: str) -> tuple[list[tuple[str, _Read]], list[tuple[str, _Read]]]:
     """Return the file behind a plan's URL: as a list of local files, or as a list of files elsewhere."""
-    prefix = next((s.prefix for s in seen if s.api), ETCD_PREFIX)
+    prefix = etcd_prefix(seen)
     source = snapshot_of({"from": url}, Path.cwd()) if url else None
     if source and source.recovery and source.recovery.directory:
         path = Path(source.recovery.directory, "member/snap/db")
         return [(str(path), partial(_local, path, prefix))], []
     if source and source.recovery and (directory := source.recovery.member_dir):
-        hosts = [s for s in seen if s.name and source.recovery.member in (s.name, FRESHEST)]
-        return [], [(f"{directory} on {s.name}", partial(_on_host, s, f"{directory}/snap/db")) for s in hosts]
+        hosts = [s for s in seen if s.setup.name and source.recovery.member in (s.setup.name, FRESHEST)]
+        return [], [
+            (f"{directory} on {s.setup.name}", partial(_on_host, s, prefix, f"{directory}/snap/db")) for s in hosts
+        ]
     source = source.base if source and source.recovery else source
     if source is None:
         return [], []
     if source.store or held_copy.named(source.source):
         return [], [(source.source, partial(_in_store, source.source, prefix))]
     if source.node:
-        hosts = [s for s in seen if s.name == source.node]
-        return [], [(source.source, partial(_on_host, s, str(source.path))) for s in hosts]
+        hosts = [s for s in seen if s.setup.name == source.node]
+        return [], [(source.source, partial(_on_host, s, prefix, str(source.path))) for s in hosts]
     return [(str(source.path), partial(_local, source.path, prefix))], []
 
 
@@ -112,10 +114,10 @@ def _local(path: Path, prefix: str) -> _Nodes:
         return nodes_in(file, prefix)
 
 
-def _on_host(s: HostSurvey, path: str) -> _Nodes:
-    with scratch.room(0) as file, contextlib.closing(HostDisk(target(s, 1))) as disk:
-        disk.download_keys(path, f"{s.prefix}/minions/", file)
-        return nodes_in(file, s.prefix)
+def _on_host(s: HostFacts, prefix: str, path: str) -> _Nodes:
+    with scratch.room(0) as file, contextlib.closing(HostDisk(target(s))) as disk:
+        disk.download_keys(path, f"{prefix}/minions/", file)
+        return nodes_in(file, prefix)
 
 
 def _in_store(url: str, prefix: str) -> _Nodes:

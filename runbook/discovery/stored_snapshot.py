@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from runbook.base.errors import Refused
 from runbook.cluster.identity import EMPTY, NOT_KUBERNETES
 from runbook.cluster.member_database import Written
-from runbook.discovery.observations import HostSurvey, fingerprints_of
+from runbook.discovery.surveying import fingerprints_of
 from runbook.model.plan import Plan, StoreLocation
 from runbook.model.recovery_url import parse_recovery, snapshot_part
 from runbook.model.snapshot_url import Reference, is_reference, parse_reference
@@ -28,6 +28,7 @@ from runbook.snapshots.sidecar import Sidecar
 from runbook.snapshots.stores.base import NO_DIRECTORY, Store, StoreTrouble
 from runbook.snapshots.stores.host import HostFiles
 from runbook.snapshots.stores.registry import open_store
+from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import Source, StoreState
 
 STORE_TIMEOUT = 20.0
@@ -35,9 +36,9 @@ STORE_TIMEOUT = 20.0
 
 
 @contextlib.contextmanager
-def store_at(url: str, seen: Sequence[HostSurvey]) -> Iterator[Store]:
+def store_at(url: str, seen: Sequence[HostFacts]) -> Iterator[Store]:
     """Yield a store, with this machine's credentials or the login of a member's host. Raises StoreTrouble."""
-    nodes = tuple(replace(s.place, name=s.label, paths=s.paths) for s in seen if not s.silent)
+    nodes = tuple(replace(s.node, name=s.label, paths=s.setup.paths) for s in seen if not s.silent)
     store = open_store(StoreLocation(url), Plan("init", nodes) if nodes else None)
     store.plan = ""
     with contextlib.closing(store) if isinstance(store, HostFiles) else contextlib.nullcontext():
@@ -50,14 +51,14 @@ def reference_of(url: str) -> Reference:
     return parse_reference(url) if is_reference(url) else Reference(place, name)
 
 
-def looked_up(url: str, seen: Sequence[HostSurvey] = (), *, with_log: bool = False) -> Source:
+def looked_up(url: str, seen: Sequence[HostFacts] = (), *, with_log: bool = False) -> Source:
     """Read the store's list and sidecars, but no snapshot. ``with_log``: a store's URL includes any shipped log."""
     found = _looked_up(url, seen, with_log)
     option = "latest" if with_log else url.partition("?")[2]
     return replace(found, store=found.store and replace(found.store, option=option))
 
 
-def _looked_up(url: str, seen: Sequence[HostSurvey], with_log: bool) -> Source:
+def _looked_up(url: str, seen: Sequence[HostFacts], with_log: bool) -> Source:
     how = parse_recovery(url)
     if how and not how.from_store:
         return Source(url)
@@ -81,7 +82,7 @@ def _looked_up(url: str, seen: Sequence[HostSurvey], with_log: bool) -> Source:
         return Source(url, damage=f"{url} was not checked: {why}", store=state, absent=is_gone)
 
 
-def _of_hosts(url: str, store: Store, reference: Reference, seen: Sequence[HostSurvey], with_log: bool) -> Source:
+def _of_hosts(url: str, store: Store, reference: Reference, seen: Sequence[HostFacts], with_log: bool) -> Source:
     """In a store that clusters share, look only at the snapshots with the hosts' CAs."""
     listed = catalogue.read(store, datetime.now(UTC))
     name = cluster_names.of_hosts(listed.items, fingerprints_of(seen))
@@ -160,7 +161,7 @@ def of_sidecar(url: str, sidecar: Sidecar, *, is_latest: bool = False) -> Source
     )
 
 
-def read(source: Source, seen: Sequence[HostSurvey]) -> Source:
+def read(source: Source, seen: Sequence[HostFacts]) -> Source:
     """Read the backup that an ``unread`` source means now. Raises Refused if it is unusable."""
     reference = reference_of(source.url)
     try:

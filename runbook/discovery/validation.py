@@ -9,23 +9,24 @@ from runbook.base.errors import HostLocked, NextStep, Refused
 from runbook.base.text import listed
 from runbook.checks import k3s_restore
 from runbook.cluster import distributions, k3s_server
-from runbook.discovery import api_hosts, failed_logins, settings, units
+from runbook.discovery import api_hosts, failed_logins, settings
 from runbook.discovery import draft as drafting
 from runbook.discovery.draft import UNLISTED, Draft, StoredNodes, no_control_plane
 from runbook.discovery.duplicate_hosts import mind_clones
 from runbook.discovery.failed_logins import NEW_MACHINES
-from runbook.discovery.observations import NO_TOOL, HostSurvey, host_of
 from runbook.discovery.output_file import NO_PLAN
 from runbook.guidance.foreign_lock import MEANS
 from runbook.hosts.commands import ssh_command
 from runbook.model.command_lines import adoption
 from runbook.model.host_lock import described
-from runbook.model.network_address import loops_back
+from runbook.model.network_address import host_of, loops_back
 from runbook.model.plan import RunsAs
 from runbook.model.services import STATIC_POD, SYSTEMD
 from runbook.planfile.formats import plan_name
 from runbook.planfile.locations import etcd_url
-from runbook.supervisors.static_pods.manifest_files import not_running
+from runbook.survey.discovering import units
+from runbook.survey.discovering.cluster import NO_TOOL
+from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import Source
 from runbook.view.preview.quoting import grouped
 
@@ -33,7 +34,7 @@ SERVICES = {"etcd": "etcd as a service of the host", "k3s": "k3s", "rke2-server"
 
 
 def judge(
-    seen: Sequence[HostSurvey],
+    seen: Sequence[HostFacts],
     source: Source,
     resolved: Mapping[str, Iterable[str]] | None = None,
     known: Mapping[str, bool] | None = None,
@@ -49,23 +50,23 @@ def judge(
     ``upload``: the directory with tools for the hosts. Only a plan that ``restores`` needs the API servers' hosts.
     """
     made, stored, others = Draft(source=source, upload=upload, restores=restores), stored or StoredNodes(), seen
-    _locked([s for s in seen if s.holder and _in_outage(s)], "that run has stopped the services there")
+    _locked([s for s in seen if s.setup.holder and _in_outage(s)], "that run has stopped the services there")
     if api_hosts.is_external(seen) or api_hosts.lacks_one(seen, stored):
         apis = api_hosts.among(seen)
         others = [s for s in seen if s not in apis]
-        bare = [s for s in others if not (s.silent or s.member)]
-        if any(s.holder for s in bare):
+        bare = [s for s in others if not (s.silent or s.setup.member)]
+        if any(s.setup.holder for s in bare):
             _nothing(bare, ())
         _unusable_units([s for s in seen if not s.silent])
-        if not any(s.member for s in seen) and any(map(_others, bare)):
+        if not any(s.setup.member for s in seen) and any(map(_others, bare)):
             _refuse(others, again)
         api_hosts.refuse_half(seen, stored, again, restores=restores)
         others = api_hosts.add(made, seen, resolved or {}, stored) if restores else others
     _refuse(others, again)
-    given = [s for s in others if not s.silent and not s.member]
+    given = [s for s in others if not s.silent and not s.setup.member]
     for s in seen:
-        if s.holder:
-            made.warn("top", f"another run has locked {s.word}: {described(s.holder)}; {MEANS}")
+        if s.setup.holder:
+            made.warn("top", f"another run has locked {s.name}: {described(s.setup.holder)}; {MEANS}")
     _supervisors(made, seen)
     mind_clones(made, seen)
     drafting.add_nodes(made, others, resolved or {})
@@ -84,10 +85,10 @@ def judge(
     return made
 
 
-def _supervisors(made: Draft, seen: Sequence[HostSurvey]) -> None:
+def _supervisors(made: Draft, seen: Sequence[HostFacts]) -> None:
     """Set the supervisors, and name any other etcd beside a member. Raises Refused if the hosts differ."""
-    etcds = {s.word: s.member.unit for s in seen if s.member}
-    apis = {s.word: s.api.unit for s in seen if s.api}
+    etcds = {s.name: s.setup.member.unit for s in seen if s.setup.member}
+    apis = {s.name: s.setup.api.unit for s in seen if s.setup.api}
     unit, as_units = next(iter(etcds.values())), any(apis.values())
     if len(set(etcds.values())) > 1 or len(set(apis.values())) > 1 or (as_units and not unit):
         found = (("etcd", etcds), ("the API server", apis))
@@ -101,52 +102,53 @@ def _supervisors(made: Draft, seen: Sequence[HostSurvey]) -> None:
             next=("check that all hosts belong to one cluster, and that none has lost a manifest",),
         )
     made.runs_as = RunsAs(SYSTEMD if unit else STATIC_POD, SYSTEMD if as_units else STATIC_POD, unit)
-    for s in (s for s in seen if s.runs_as.etcd_unit):
-        for other in (one for one in units.members(s.looked.units) if one.unit != unit):
-            made.note("etcd", f"{other.unit} is another etcd, such as one for events; runbook leaves it alone", s.name)
+    for s in (s for s in seen if s.setup.unit):
+        for other in (one for one in units.members(s.setup.units) if one.unit != unit):
+            made.note(
+                "etcd", f"{other.unit} is another etcd, such as one for events; runbook leaves it alone", s.setup.name
+            )
 
 
-def _refuse(seen: Sequence[HostSurvey], again: api_hosts.Again) -> None:
+def _refuse(seen: Sequence[HostFacts], again: api_hosts.Again) -> None:
     heard = [s for s in seen if not s.silent]
     if not heard:
         raise failed_logins.refusal(seen, again(()))
     _unreadable(heard)
     _unusable_units(heard)
-    headless = [s for s in heard if s.api and not s.member]
-    if headless or not any(s.member for s in heard):
+    headless = [s for s in heard if s.setup.api and not s.setup.member]
+    if headless or not any(s.setup.member for s in heard):
         _k3s(seen)
         _nothing(heard, headless)
-    _unreachable([s for s in heard if s.member])
+    _unreachable([s for s in heard if s.setup.member])
     names: dict[str, str] = {}
     for s in heard:
-        if s.member and (other := names.setdefault(s.name, s.word)) != s.word:
+        if s.setup.member and (other := names.setdefault(s.setup.name, s.name)) != s.name:
             raise Refused(
-                f"{other} and {s.word} are two machines, but both {_file(s)} files have --name={s.name}",
+                f"{other} and {s.name} are two machines, but both {_file(s)} files have --name={s.setup.name}",
                 reference="member-name-twice",
                 true=NO_PLAN,
                 means="one machine may be a copy or a replacement of the other; only one of them can be this member",
                 next=(
                     NextStep(
                         "runbook init --host HOST --host HOST",
-                        f"all control planes, but only one of {other} and {s.word}",
+                        f"all control planes, but only one of {other} and {s.name}",
                     ),
                 ),
             )
 
 
-def _unreadable(heard: Sequence[HostSurvey]) -> None:
+def _unreadable(heard: Sequence[HostFacts]) -> None:
     """Refuse an etcd.yaml that does not clearly state what the plan needs."""
-    unclear: list[tuple[HostSurvey, str]] = []
+    unclear: list[tuple[HostFacts, str]] = []
     for s in heard:
-        file = s.looked.files.get("etcd.yaml")
-        if s.member:
-            unclear += [(s, why) for why in s.member.unclear]
-        elif file and file.pod:
-            unclear.append((s, not_running(file.pod, "etcd")))
+        if s.setup.member:
+            unclear += [(s, why) for why in s.setup.member.unclear]
+        elif s.setup.not_etcd:
+            unclear.append((s, s.setup.not_etcd))
     if unclear:
         edit, name = _edit(unclear[0][0]), _file(unclear[0][0])
         raise Refused(
-            f"{name} is ambiguous: " + "; ".join(f"{s.word}: {why}" for s, why in unclear),
+            f"{name} is ambiguous: " + "; ".join(f"{s.name}: {why}" for s, why in unclear),
             reference="etcd-manifest-unreadable",
             true=NO_PLAN,
             means=f"runbook reads a member's name, URLs and directories from its {name} and its configuration file",
@@ -154,15 +156,17 @@ def _unreadable(heard: Sequence[HostSurvey]) -> None:
         )
 
 
-def _unusable_units(heard: Sequence[HostSurvey]) -> None:
+def _unusable_units(heard: Sequence[HostFacts]) -> None:
     """Refuse hosts on which a unit seems to run etcd, but not in a way that runbook can stop and read."""
-    urls = [url for s in heard for url in (*s.etcd_servers, *chain(*s.initial_cluster.values()))]
+    urls = [url for s in heard for url in (*s.setup.etcd_servers, *chain(*s.setup.initial_cluster.values()))]
     named = {host_of(url) for url in urls}
-    suspects = [s for s in heard if not (s.member or s.api_only) and (s.api or not named or named & s.called)]
-    found = [(s, *one) for s in suspects for one in units.obstacles(s.looked.units).items()]
+    suspects = [
+        s for s in heard if not (s.setup.member or s.api_only) and (s.setup.api or not named or named & s.called)
+    ]
+    found = [(s, *one) for s in suspects for one in units.obstacles(s.setup.units).items()]
     if found:
         raise Refused(
-            "etcd's systemd service cannot be used: " + "; ".join(f"{s.word}: {why}" for s, _, why in found),
+            "etcd's systemd service cannot be used: " + "; ".join(f"{s.name}: {why}" for s, _, why in found),
             reference="etcd-unit-unusable",
             true=NO_PLAN,
             means="runbook knows etcd as the process of a systemd service, and reads its settings from the unit files",
@@ -170,31 +174,31 @@ def _unusable_units(heard: Sequence[HostSurvey]) -> None:
         )
 
 
-def _edit(s: HostSurvey) -> str:
-    if s.member and s.member.unit:
-        return ssh_command(s.place, "systemctl", "cat", s.member.unit)
-    return ssh_command(s.place, "vi", f"{s.paths.manifests}/etcd.yaml")
+def _edit(s: HostFacts) -> str:
+    if s.setup.member and s.setup.member.unit:
+        return ssh_command(s.node, "systemctl", "cat", s.setup.member.unit)
+    return ssh_command(s.node, "vi", f"{s.setup.paths.manifests}/etcd.yaml")
 
 
-def _file(s: HostSurvey) -> str:
-    return s.runs_as.etcd_unit or "etcd.yaml"
+def _file(s: HostFacts) -> str:
+    return s.setup.unit or "etcd.yaml"
 
 
-def _unreachable(members: Sequence[HostSurvey]) -> None:
+def _unreachable(members: Sequence[HostFacts]) -> None:
     """Refuse advertised addresses that lead every host to itself."""
-    wrong: list[tuple[HostSurvey, str]] = []
+    wrong: list[tuple[HostFacts, str]] = []
     for s in members:
         for flag in ("advertise-client-urls", "initial-advertise-peer-urls"):
-            it = s.member.settings.get(flag) if s.member else None
+            it = s.setup.member.settings.get(flag) if s.setup.member else None
             # A single member need not be reachable for others, but no plan can hold "every address" (0.0.0.0).
             bad = loops_back if len(members) > 1 else etcd_url
-            if it and s.member and any(bad(url) for url in s.member.urls(flag)):
+            if it and s.setup.member and any(bad(url) for url in s.setup.member.urls(flag)):
                 wrong.append((s, f"{it.by} is {it.value}"))
     if wrong:
         edit = _edit(wrong[0][0])
         raise Refused(
             "members advertise addresses that other hosts cannot reach: "
-            + "; ".join(f"{s.word}: {why}" for s, why in wrong),
+            + "; ".join(f"{s.name}: {why}" for s, why in wrong),
             reference="member-address-unreachable",
             true=NO_PLAN,
             means="after a restore, the members must reach each other at these addresses",
@@ -202,12 +206,12 @@ def _unreachable(members: Sequence[HostSurvey]) -> None:
         )
 
 
-def _k3s(seen: Sequence[HostSurvey]) -> None:
+def _k3s(seen: Sequence[HostFacts]) -> None:
     """Refuse the servers of k3s or RKE2, with the vendor's order for a restore."""
-    servers = [(s.place, it) for s in seen if (it := k3s_server.parsed(s.looked.many.get(k3s_server.WORD, ())))]
-    if not servers or any(s.member or s.api or s.holder for s in seen):
+    servers = [(s.node, it) for s in seen if (it := k3s_server.parsed(s.setup.rancher))]
+    if not servers or any(s.setup.member or s.setup.api or s.setup.holder for s in seen):
         return
-    order = k3s_restore.order(servers, [s.word for s in seen if s.silent])
+    order = k3s_restore.order(servers, [s.name for s in seen if s.silent])
     names = listed(dict.fromkeys(k3s_server.NAMES[server.kind] for _, server in servers))
     verify = NextStep("runbook snapshot verify FILE --token-file TOKEN", "only if you must restore: see above")
     raise Refused(
@@ -220,19 +224,19 @@ def _k3s(seen: Sequence[HostSurvey]) -> None:
     )
 
 
-def _in_outage(s: HostSurvey) -> bool:
+def _in_outage(s: HostFacts) -> bool:
     """Return True if a unit is held, or if the host of a unit is a control plane without its API server."""
-    parked = bool(s.runs_as.etcd_unit) and not s.api and "kubeconfig" in s.looked.words
-    return parked or any(one.is_held for one in s.looked.units.values())
+    parked = bool(s.setup.unit and s.setup.kubeconfig) and not s.setup.api
+    return parked or any(one.is_held for one in s.setup.units.values())
 
 
-def _locked(held: Sequence[HostSurvey], why: str) -> None:
+def _locked(held: Sequence[HostFacts], why: str) -> None:
     """Raise HostLocked if there are such hosts."""
     if held:
-        who = "; ".join(f"another run has locked {s.word}: {described(s.holder)}" for s in held if s.holder)
-        one = next((s for s in held if s.holder and s.holder.run), held[0])
-        run, workspace = (one.holder.run, one.holder.workspace) if one.holder else ("", "")
-        adopt = adoption(one.place, run, workspace)
+        who = "; ".join(f"another run has locked {s.name}: {described(s.setup.holder)}" for s in held if s.setup.holder)
+        one = next((s for s in held if s.setup.holder and s.setup.holder.run), held[0])
+        run, workspace = (one.setup.holder.run, one.setup.holder.workspace) if one.setup.holder else ("", "")
+        adopt = adoption(one.node, run, workspace)
         next_ = (f"runbook status {run}".strip(), NextStep(adopt, "only if the machine that started that run is lost"))
         raise HostLocked(
             f"{who}; {why}",
@@ -243,13 +247,14 @@ def _locked(held: Sequence[HostSurvey], why: str) -> None:
         )
 
 
-def _nothing(heard: Sequence[HostSurvey], headless: Sequence[HostSurvey]) -> None:
+def _nothing(heard: Sequence[HostFacts], headless: Sequence[HostFacts]) -> None:
     """Refuse control planes without an etcd.yaml, and report what they have instead."""
     _locked(
-        [s for s in heard if s.holder and not s.member], "no etcd.yaml was found there, and that run may have moved it"
+        [s for s in heard if s.setup.holder and not s.setup.member],
+        "no etcd.yaml was found there, and that run may have moved it",
     )
     kinds = dict.fromkeys(kind for s in heard for kind in _others(s))
-    instead = [f"{s.word}: {_instead(s)}" for s in (headless or heard)]
+    instead = [f"{s.name}: {_instead(s)}" for s in (headless or heard)]
     if kinds and not headless:
         names = listed(kinds)
         managed = next((other for other in distributions.OTHERS if other.provider and other.name in kinds), None)
@@ -270,77 +275,77 @@ def _nothing(heard: Sequence[HostSurvey], headless: Sequence[HostSurvey]) -> Non
     )
 
 
-def _others(s: HostSurvey) -> list[str]:
-    signs = [other.name for other in distributions.recognised(s.looked.many.get("sign", ()))]
-    services = [kind for name, kind in SERVICES.items() if s.looked.pairs.get(f"service {name}") == "active"]
+def _others(s: HostFacts) -> list[str]:
+    signs = [other.name for other in distributions.recognised(s.setup.signs)]
+    services = [kind for name, kind in SERVICES.items() if name in s.setup.active]
     return list(dict.fromkeys([*signs, *services]))
 
 
-def _instead(s: HostSurvey) -> str:
+def _instead(s: HostFacts) -> str:
     """Describe a host that has no usable etcd.yaml."""
-    file = s.looked.files.get("etcd.yaml")
-    if s.looked.unread:
-        return f"{s.paths.manifests} is not readable: {s.looked.unread}"
-    if file and file.pod:
-        return f"{s.paths.manifests}/etcd.yaml {not_running(file.pod, 'etcd')}"
-    if file:
-        return f"{s.paths.manifests}/etcd.yaml: {file.why}"
-    if s.api:
+    if s.setup.unusable:
+        return s.setup.unusable
+    if s.setup.api:
         kinds = listed(_others(s))
-        return f"{s.paths.manifests} has kube-apiserver.yaml, but no etcd.yaml{kinds and f'; signs of {kinds}'}"
-    odd = [f.name for f in s.looked.files.values() if f.pod and f.pod.runs("etcd")]
-    if odd:
-        return f"etcd runs from {listed(odd)}, not from kubeadm's etcd.yaml"
-    signs = listed(s.looked.many.get("sign", ()))
+        return f"{s.setup.paths.manifests} has kube-apiserver.yaml, but no etcd.yaml{kinds and f'; signs of {kinds}'}"
+    signs = listed(s.setup.signs)
     return f"{no_control_plane(s)}{f'; found {signs}' if signs else ''}; is this host a worker?"
 
 
-def _clusters(made: Draft, seen: Sequence[HostSurvey]) -> None:
+def _clusters(made: Draft, seen: Sequence[HostFacts]) -> None:
     """Warn of members that are in different clusters: after a partial restore, or a member that started a new one."""
     by_id: dict[int, list[str]] = {}
     for s in seen:
         for e in s.statuses:
-            by_id.setdefault(e.cluster_id, []).append(s.name)
+            by_id.setdefault(e.cluster_id, []).append(s.setup.name)
     if len(by_id) > 1:
         groups = "; ".join(f"{listed(names)} in {cluster:x}" for cluster, names in by_id.items())
         made.warn("nodes", f"the members are in different clusters: {groups}; find out why before you continue")
 
 
-def _lists(made: Draft, seen: Sequence[HostSurvey]) -> None:
+def _lists(made: Draft, seen: Sequence[HostFacts]) -> None:
     """Add notes on unanswered questions, and on URLs that differ between the cluster and etcd.yaml."""
-    asked = [s for s in seen if s.member]
+    asked = [s for s in seen if s.setup.member]
     members = {name for s in asked for name in s.called}
     if made.runs_as.etcd_unit:
         members |= {*made.missing, *(host_of(url) for node in made.nodes for url in node.client_urls)}
     for s in asked:
-        for text in s.member.dangers if s.member else ():
-            made.warn(f"node {s.name}", f"{_file(s)}: {text}; `run` refuses that", s.name)
-    if not any(s.members for s in asked):
-        reasons = grouped((s.name, s.members_said or s.etcd_said or "not asked") for s in asked)
+        for text in s.setup.member.dangers if s.setup.member else ():
+            made.warn(f"node {s.setup.name}", f"{_file(s)}: {text}; `run` refuses that", s.setup.name)
+    if not any(s.roster.members for s in asked):
+        reasons = grouped((s.setup.name, s.roster.said or (s.member and s.member.said) or "not asked") for s in asked)
         why = "; ".join(f"{listed(names)}: {reason}" for names, reason in reasons)
-        say = made.warn if any(s.etcd_said == NO_TOOL for s in asked) else made.note
+        say = made.warn if any(s.member and s.member.said == NO_TOOL for s in asked) else made.note
         say("nodes", f"no etcd could list the cluster's members ({why}): check that this plan has all of them")
-    listed_ = {m.name: set(m.peer_urls) for s in asked if s.members for m in s.members.members}
+    listed_ = {m.name: set(m.peer_urls) for s in asked for m in s.roster.members}
     for s in asked:
         if s.foreign:
-            text = f"kube-apiserver has --etcd-servers={','.join(s.etcd_servers)}, not only the host's own member"
+            text = f"kube-apiserver has --etcd-servers={','.join(s.setup.etcd_servers)}, not only the host's own member"
             if all(host_of(url) in members for url in s.foreign):
-                if not s.runs_as.etcd_unit:
-                    made.note(f"node {s.name}", text, s.name)
+                if not s.setup.unit:
+                    made.note(f"node {s.setup.name}", text, s.setup.name)
             else:
-                made.warn(f"node {s.name}", f"{text}; `runbook run` accepts only etcd servers of this cluster", s.name)
-        if listed_ and s.name not in listed_ and not any(set(s.peer_urls) & urls for urls in listed_.values()):
-            made.warn(f"node {s.name}", UNLISTED, s.name)
-        if s.name in listed_ and listed_[s.name] != set(s.peer_urls):
-            other = listed(sorted(listed_[s.name]))
-            text = f"peer URLs: the cluster has {other}, but {_file(s)} has {listed(s.peer_urls)}"
-            made.warn(f"node {s.name}", text, s.name)
+                made.warn(
+                    f"node {s.setup.name}",
+                    f"{text}; `runbook run` accepts only etcd servers of this cluster",
+                    s.setup.name,
+                )
+        if (
+            listed_
+            and s.setup.name not in listed_
+            and not any(set(s.setup.peer_urls) & urls for urls in listed_.values())
+        ):
+            made.warn(f"node {s.setup.name}", UNLISTED, s.setup.name)
+        if s.setup.name in listed_ and listed_[s.setup.name] != set(s.setup.peer_urls):
+            other = listed(sorted(listed_[s.setup.name]))
+            text = f"peer URLs: the cluster has {other}, but {_file(s)} has {listed(s.setup.peer_urls)}"
+            made.warn(f"node {s.setup.name}", text, s.setup.name)
 
 
-def _name(made: Draft, seen: Sequence[HostSurvey]) -> None:
+def _name(made: Draft, seen: Sequence[HostFacts]) -> None:
     """Use the cluster's name for the plan, if it is valid as a run's name."""
     names = [(s.kubeadm.get("clusterName", ""), "kubeadm's clusterName") for s in seen]
-    names += [(s.looked.words.get("cluster", ""), f"the cluster's name in {s.paths.kubeconfig}") for s in seen]
+    names += [(s.setup.cluster_name, f"the cluster's name in {s.setup.paths.kubeconfig}") for s in seen]
     for given, where in names:
         name = given.replace(".", "-")  # Kubespray's default is cluster.local
         if name and not plan_name(name):

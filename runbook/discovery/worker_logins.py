@@ -17,15 +17,15 @@ from runbook.model.plan import Ssh, Worker
 
 if TYPE_CHECKING:
     from runbook.discovery.draft import StoredNodes
-    from runbook.discovery.observations import HostSurvey
+    from runbook.survey.facts import HostFacts
 
 MOST = 100
 """Workers for which ``ssh`` is asked. Each question starts a process, and a cluster can have thousands."""
 
 
-def known(seen: Sequence[HostSurvey], stored: StoredNodes) -> dict[str, bool]:
+def known(seen: Sequence[HostFacts], stored: StoredNodes) -> dict[str, bool]:
     """Return which names and addresses of the workers SSH knows. A name with a ``HostName`` hides the address."""
-    lists = (*(s.nodes for s in seen), *stored.found.values())
+    lists = (*(s.registered.nodes for s in seen), *stored.found.values())
     workers = dict.fromkeys((n.name, n.internal) for nodes in lists for n in nodes if not n.control_plane)
     first = _hop(seen[0].place.host, seen[0].place.ssh) if seen and workers else None
     if first is None:
@@ -41,7 +41,7 @@ def known(seen: Sequence[HostSurvey], stored: StoredNodes) -> dict[str, bool]:
     return found
 
 
-def configured(workers: Sequence[Worker], seen: Sequence[HostSurvey], typed: Sequence[str]) -> list[Worker]:
+def configured(workers: Sequence[Worker], seen: Sequence[HostFacts], typed: Sequence[str]) -> list[Worker]:
     """Give the workers their own configured user and port. They have the control planes' otherwise."""
     named, keep_user = {s.place.host for s in seen}, any("@" in word for word in typed)
 

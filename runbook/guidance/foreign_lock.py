@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 
 from runbook.base import formats
 from runbook.base.errors import HostLocked, NextStep, RunbookError
-from runbook.checks.preflight.host_locks import READ
 from runbook.guidance import run_commands
 from runbook.hosts.commands import script, ssh_command
 from runbook.model.command_lines import adoption
@@ -19,6 +18,7 @@ from runbook.model.reason import Reason
 from runbook.model.transport import LOCK
 from runbook.procedures.replay import replay_run
 from runbook.runs import directory as runs
+from runbook.survey.discovering.setup import READ_LOCK
 
 if TYPE_CHECKING:
     from runbook.model.host_lock import Holder
@@ -34,7 +34,7 @@ MEANS = (
 
 def look(hosts: Hosts, nodes: Sequence[Target]) -> dict[str, Holder]:
     """Return the holders of these hosts' locks. Hosts that are not locked, or do not answer, are left out."""
-    answers = hosts.ask({n.name: [script(READ, LOCK, n.place.paths.workspace)] for n in nodes})
+    answers = hosts.ask({n.name: [script(READ_LOCK, LOCK, n.place.paths.workspace)] for n in nodes})
     found = {host: holder(result.out) for host, (result,) in answers.items() if result.ok}
     return {host: who for host, who in found.items() if who}
 

@@ -76,3 +76,11 @@ def is_at(url: str, host: str) -> bool:
     """Return True if the URL names this host."""
     address = host_and_port(url, 0)
     return address is not None and address[0] == host_key(host)
+
+
+def host_of(url: str) -> str:
+    """Return the host of a URL, "" if it has none."""
+    try:
+        return host_key(urlsplit(url if "//" in url else f"//{url}").hostname or "")
+    except ValueError:
+        return ""

@@ -21,8 +21,9 @@ from runbook.planfile.builder import build
 from runbook.planfile.kind import kind_of
 from runbook.planfile.pinned import pinned_differences
 from runbook.planfile.problems import PlanErrors, Problem, file_name, in_order, written
-from runbook.planfile.rules import View, errors, warnings
-from runbook.planfile.schema import BACKUP, DRILL, FLEET, REPAIR, RESTORE, faults
+from runbook.planfile.rules import View, errors, host_errors, warnings
+from runbook.planfile.schema import BACKUP, DRILL, FLEET, REPAIR, RESTORE, faults, validator
+from runbook.planfile.writer import without_notes
 from runbook.planfile.yaml_tree import MAX_BYTES, Fault, Spot, Unreadable, odd_spaces, parse, position
 
 __all__ = [
@@ -127,6 +128,15 @@ def read(
     wanted = (RESTORE, REPAIR) if repairs or base else (RESTORE,)
     values, hints = _checked(data, file, *wanted, started=base is not None)
     return build(values, file, data, (base or file.parent).absolute()), hints
+
+
+def has_valid_hosts(spec: dict[str, Any]) -> bool:
+    """Return True if a restore plan may have these values, which describe its hosts."""
+    values = {"spec": without_notes(spec)}
+    if any(len(error.absolute_path) > 1 for error in validator(RESTORE).iter_errors(values)):  # the rest is missing
+        return False
+    view = View(values, ())
+    return not [*host_errors(view), *layout.errors(view)]
 
 
 def _checked(

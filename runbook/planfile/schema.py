@@ -92,7 +92,7 @@ def _scalar(node: Scalar, types: tuple[str, ...]) -> str | int | bool | None:
 
 
 @cache
-def _validator(kind: str) -> Validator:
+def validator(kind: str) -> Validator:
     """Return the validator. jsonschema is imported here because only reading a plan needs it."""
     from jsonschema import Draft202012Validator, FormatChecker, validators
 
@@ -117,7 +117,7 @@ def _checked(fault: Any) -> Any:
 def faults(tree: Tree, kind: str = RESTORE) -> tuple[dict[str, Any], list[Fault]]:
     """Return the plan as JSON values, and everything that the schema of its kind does not allow."""
     data = plain(tree, schema(kind), kind)
-    errors = _validator(kind).iter_errors(data)
+    errors = validator(kind).iter_errors(data)
     return data, [fault for error in errors for fault in _converted(error, tuple(error.absolute_path), tree, kind)]
 
 

@@ -35,6 +35,15 @@ def document(value: Mapping[str, Any]) -> str:
     return "".join(f"{line}\n" for line in _block(value, ""))
 
 
+def without_notes(value: Any) -> Any:
+    """Return the values that a parser would find in the document."""
+    if isinstance(value, Noted):
+        return without_notes(value.value)
+    if isinstance(value, Mapping):
+        return {key: without_notes(item) for key, item in value.items()}
+    return [without_notes(item) for item in value] if isinstance(value, list | tuple) else value
+
+
 def scalar(value: object, quoted: bool = False) -> str:
     """Return a scalar for any place on a line. A text gets quotes if it needs them, or if they are asked for."""
     if isinstance(value, Scalar):

@@ -43,6 +43,8 @@ class Visit:
     target: Target
     config: HostConfig = field(default_factory=HostConfig)
     known: Facts = field(default_factory=Facts)
+    answered: dict[Command, Result] = field(default_factory=dict, compare=False)
+    """What the host has just said. Each answer stands in once for its question."""
 
     @property
     def own(self) -> HostFacts:
@@ -64,6 +66,8 @@ class Collector:
     is_needed: Callable[[Visit], bool] = lambda _: True
     may_ask: Callable[[Target], Sequence[Command]] = lambda _: ()
     """If a check runs it, the preview shows these for the questions after its first ones."""
+    if_lost: Callable[[Result], object] | None = None
+    """Returns the fact that a lost answer shows. Without it, the loss is a gap."""
 
 
 def collect(
@@ -96,6 +100,7 @@ class _Job:
 
     def __init__(self, collector: Collector, visit: Visit) -> None:
         self.collector, self.host = collector, visit.target.name
+        self.answered = visit.answered
         self.found: Any = None
         self.gap: NotChecked | None = None
         self.questions: Questions | None = None
@@ -111,7 +116,10 @@ class _Job:
         """Run the collector up to its next questions. A lost answer is no fact, so the collector never sees one."""
         self.questions = None
         if lost := [result for result in (answers or {}).values() if result.unknown]:
-            self._give_up(f"the host stopped answering: {lost[0].tail(1) or 'the connection was lost'}")
+            if self.collector.if_lost:
+                self.found = self.collector.if_lost(lost[0])
+            else:
+                self._give_up(f"the host stopped answering: {lost[0].tail(1) or 'the connection was lost'}")
             return
         try:
             self.questions = next(self._running) if answers is None else self._running.send(answers)
@@ -130,11 +138,14 @@ class _Job:
 def _ask(hosts: Hosts, jobs: Sequence[_Job]) -> None:
     """Make one round trip. A command that several collectors share runs once."""
     wanted: dict[str, list[Command]] = {}
+    results: dict[str, dict[Command, Result]] = {job.host: {} for job in jobs}
     for job in jobs:
         for command in (job.questions or {}).values():
-            if command not in wanted.setdefault(job.host, []):
+            if command in job.answered:
+                results[job.host][command] = job.answered.pop(command)
+            elif command not in results[job.host] and command not in wanted.setdefault(job.host, []):
                 wanted[job.host].append(command)
-    got = ask_whole(hosts.ask, wanted) if wanted else {}
-    results = {host: dict(zip(commands, got[host], strict=True)) for host, commands in wanted.items()}
+    for host, answers in (ask_whole(hosts.ask, wanted) if wanted else {}).items():
+        results[host].update(zip(wanted[host], answers, strict=True))
     for job in jobs:
         job.go_on({name: results[job.host][command] for name, command in (job.questions or {}).items()})

@@ -22,6 +22,8 @@ QUICK = 5.0
 PATIENT = QUICK * SECOND_CHANCE
 STARTING = 10.0
 """Seconds more, in which an overloaded host starts the client."""
+FINDING = 3.0
+"""Seconds more for finding a tool in etcd's image."""
 NOT_INSTALLED = (126, 127)
 
 
@@ -33,6 +35,11 @@ def side_by_side(command: Command) -> Command:
 def kubectl(n: Target, seconds: float, *words: str) -> Command:
     """Return a request to the host's own API server."""
     return side_by_side(clients.kubectl(n, *words, timeout=seconds))
+
+
+def etcdctl(n: Target, *words: str, timeout: float = QUICK, form: str = "json") -> Command:
+    """Return a request to the host's own member."""
+    return side_by_side(clients.etcdctl(n, *words, "-w", form, timeout=timeout, early=True))
 
 
 def curl(url: str, seconds: float, *options: str) -> Command:

@@ -29,7 +29,8 @@ from runbook.survey.facts import (
 FORMS: Forms = {
     Facts: Form("hosts not_checked etcd kubeadm_version line"),
     HostFacts: Form(
-        "place machine disks kubelet services logged certificates member api routes requests nodes usage former"
+        "place machine disks kubelet services logged certificates member api routes requests nodes usage former",
+        left_out="setup roster registered kubeadm data named_file secrets backups inventory",
     ),
     certificates.Certificates: Form("now files not_renewable"),
     certificates.Credential: Form(

@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.base.text import listed
-from runbook.base.untrusted import ParseError
 from runbook.checks.repair import newer_data
 from runbook.cluster import data_location, etcd
 from runbook.discovery.draft import Draft
-from runbook.discovery.observations import HostSurvey
 from runbook.model.plan import Plan
 from runbook.model.step import Target
 from runbook.model.transport import Hosts
@@ -20,9 +17,10 @@ from runbook.snapshots.recovery.disks import Disk, HostDisk, host_disks, in_para
 from runbook.survey import members as own_views
 from runbook.survey.cause import Cure
 from runbook.survey.collecting import Answers
+from runbook.survey.discovering.cluster import is_serving_voter
 from runbook.survey.etcd_process import process_of
-from runbook.survey.facts import Facts
-from runbook.survey.facts.etcd import Advice, Cluster, Data, History, Listed
+from runbook.survey.facts import Facts, HostFacts
+from runbook.survey.facts.etcd import Advice, Cluster, Data, History, Listed, Member
 from runbook.triage import (
     best_copy,
     depth,
@@ -47,10 +45,10 @@ class Visit:
 
     plan: Plan
     draft: Draft
-    seen: Sequence[HostSurvey]
+    seen: Sequence[HostFacts]
     hosts: Hosts
     nodes: Sequence[Target]
-    hosts_of: Mapping[str, HostSurvey]
+    hosts_of: Mapping[str, HostFacts]
     answers: Mapping[str, Answers]
     prefix: str
     since: float
@@ -63,7 +61,14 @@ class Visit:
     @property
     def places(self) -> dict[str, data_location.Location]:
         """Where each member's data really is."""
-        return {n: data_location.answered(self.answers[n]["location"], s.member) for n, s in self.hosts_of.items()}
+        return {
+            n: data_location.answered(self.answers[n]["location"], s.setup.member) for n, s in self.hosts_of.items()
+        }
+
+    @property
+    def lists(self) -> dict[str, tuple[etcd.Member, ...]]:
+        """The member list of each voter that has a quorum."""
+        return {host.name: host.roster.members for host in self.facts.hosts if is_serving_voter(host)}
 
     @property
     def configured(self) -> dict[str, bool]:
@@ -100,7 +105,7 @@ def _by_their_ends(c: Cluster, visit: Visit, disks: Sequence[HostDisk], large: C
     """Judge without copying the ``large`` disks. Return None as soon as the answer depends on their data."""
     if not depth.read_ends(c, disks, large, visit.configured):
         return None
-    depth.take_members(disks, {name: _member_list([answers]) for name, answers in visit.answers.items()})
+    depth.take_members(disks, {m.name: _member_list(visit, [m]) for m in c.members})
     if depth.is_in_doubt(_situation(c := _judged(c, visit, disks), visit)):
         return None
     if depth.is_in_doubt(_situation(c := _with_hashes(c, visit), visit)):
@@ -119,16 +124,16 @@ def _judged(unjudged: Cluster, visit: Visit, disks: Sequence[HostDisk]) -> Clust
         visit.tell("the objects on each side of the split brain")
         rivals = history_contents.compared(c, disks, visit.prefix)
         c = replace(c, rivals=tuple(replace(one, if_chosen=_if_chosen(c, one, visit)) for one in rivals))
-    live = _member_list([visit.answers[m.name] for m in c.members if m.data not in _APART])
+    live = _member_list(visit, [m for m in c.members if m.data not in _APART])
     return membership.completed(c, visit.plan, visit.draft, visit.seen, live, visit.facts)
 
 
 def _if_chosen(c: Cluster, history: History, visit: Visit) -> Cluster | None:
     """Return the cluster as this history sees it; None unless it has a quorum."""
-    serving = [m.name for m in c.members if m.serves and m.name in history.hosts]
-    if not (live := _member_list([visit.answers[name] for name in serving])):
+    serving = [m for m in c.members if m.serves and m.name in history.hosts]
+    if not (live := _member_list(visit, serving)):
         return None
-    unconfigured = any(visit.configured.get(name) is False for name in serving)
+    unconfigured = any(visit.configured.get(m.name) is False for m in serving)
     c = replace(taken_as_right(c, history.hosts), unconfigured=unconfigured)
     return _with_hashes(membership.completed(c, visit.plan, visit.draft, visit.seen, live, visit.facts), visit)
 
@@ -137,7 +142,7 @@ def _with_hashes(c: Cluster, visit: Visit) -> Cluster:
     visit.tell("the members' hashes")
     ours = [m.name for m in c.members if m.data not in _APART]
     alarms = own_views.alarms([host for host in visit.facts.hosts if host.name in ours])
-    c = etcd_hashes.by_revisions(c, visit.hosts, visit.nodes)
+    c = etcd_hashes.by_revisions(c, visit.hosts, visit.nodes, visit.facts)
     for_repair = depth.is_hashed_by_its_repair(_situation(c, visit))
     is_well = not (visit.deep or alarms) and decide(_situation(c, visit))[0].id is Cure.NOTHING
     c = etcd_hashes.compared(
@@ -188,11 +193,10 @@ def with_own_writes(c: Cluster, objection: Callable[[str, str], str]) -> Cluster
     return replace(c, members=tuple(members))
 
 
-def _member_list(answers: Sequence[Answers]) -> tuple[Listed, ...]:
-    for answer in (answer["members"] for answer in answers if "members" in answer):
-        with contextlib.suppress(ParseError):
-            return tuple(Listed(m.id, m.name, m.peer_urls, m.is_learner) for m in etcd.member_list(answer.out).members)
-    return ()
+def _member_list(visit: Visit, members: Sequence[Member]) -> tuple[Listed, ...]:
+    """Return the list of the first of these members that has a quorum."""
+    lists = (visit.lists.get(m.name) for m in members)
+    return tuple(Listed(m.id, m.name, m.peer_urls, m.is_learner) for m in next(filter(None, lists), ()))
 
 
 def _with_etcds_view(cluster: Cluster, alarms: set[tuple[int, str]]) -> Cluster:

@@ -17,14 +17,15 @@ from runbook.base.untrusted import ParseError, Untrusted, from_json
 from runbook.checks.preflight.members import statuses
 from runbook.cluster import divergence, etcd
 from runbook.cluster.membership import HASHING
-from runbook.discovery import questions
 from runbook.hosts.commands import script
 from runbook.model.services import ETCD
 from runbook.model.step import Command, Target
 from runbook.model.transport import Hosts
 from runbook.supervisors.registry import supervisor
+from runbook.survey.facts import Facts
 from runbook.survey.facts.etcd import Cluster, Member
 from runbook.survey.facts.gaps import NotChecked
+from runbook.survey.requests import etcdctl
 from runbook.triage import hashes
 
 KEPT = load(__file__, "kept_hashes", "triage.KEPT_HASHES")
@@ -35,7 +36,7 @@ FAILED = "hash-failed"
 """The fault of an unread member that gave no hash. A damaged page can do that."""
 
 
-def by_revisions(c: Cluster, hosts: Hosts, nodes: Sequence[Target]) -> Cluster:
+def by_revisions(c: Cluster, hosts: Hosts, nodes: Sequence[Target], facts: Facts) -> Cluster:
     """Compare the statuses of the members that serve, also of those without a login."""
     serving = [m for m in c.members if m.serves and not m.broken]
     if c.dispute or c.disputed or len(serving) < 2 or not c.sound:
@@ -43,14 +44,17 @@ def by_revisions(c: Cluster, hosts: Hosts, nodes: Sequence[Target]) -> Cluster:
     logins, asked = _logins(serving, nodes), defaultdict[str, list[Command]](list)
     for m in serving:
         n, elsewhere = _way_to(m, c, logins)
-        asked[n.name].append(questions.etcdctl(n, *elsewhere, "endpoint", "status"))
+        asked[n.name].append(etcdctl(n, *elsewhere, "endpoint", "status"))
 
     def ask() -> dict[str, etcd.EndpointStatus]:
         answers = (answer for own in hosts.ask(asked).values() for answer in own)
         by_id = {status.member_id: status for answer in answers for status in statuses(answer)}
         return {m.name: by_id[m.id] for m in serving if m.id in by_id}
 
-    return hashes.of_statuses(c, divergence.confirmed(ask(), ask))
+    by_id = {(host.name, status.member_id): status for host in facts.hosts for status in host.statuses}
+    known = {m.name: by_id[m.name, m.id] for m in serving if (m.name, m.id) in by_id}
+    has_all = len(divergence.of_statuses(known)) == len(serving)
+    return hashes.of_statuses(c, divergence.confirmed(known if has_all else ask(), ask))
 
 
 def compared(
@@ -123,7 +127,7 @@ def _with_fresh(c: Cluster, hosts: Hosts, logins: Mapping[str, Target], serving:
     answers: list[etcd.HashKV] = []
     for m in serving:
         n, elsewhere = _way_to(m, c, logins)
-        asked = questions.etcdctl(n, *elsewhere, "endpoint", "hashkv", f"--rev={revision}", timeout=HASHING)
+        asked = etcdctl(n, *elsewhere, "endpoint", "hashkv", f"--rev={revision}", timeout=HASHING)
         with contextlib.suppress(ParseError):
             answers += etcd.hashkv(hosts.ask({n.name: [asked]})[n.name][0].out)
         if not any(answer.member_id == m.id for answer in answers):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
@@ -10,11 +11,10 @@ from runbook.base.errors import HostLocked, Refused, RunbookError
 from runbook.base.references import references
 from runbook.base.text import listed, printable
 from runbook.cluster import data_location
-from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import setup_of
-from runbook.discovery import failed_logins, questions, units
+from runbook.discovery import failed_logins
 from runbook.discovery.draft import Draft
-from runbook.discovery.observations import HostSurvey, target
+from runbook.discovery.surveying import newest_backups, target
 from runbook.guidance import foreign_lock
 from runbook.guidance.measured_outage import SMALL
 from runbook.hosts.address import Address
@@ -22,14 +22,18 @@ from runbook.hosts.parallel import Fleet, connect
 from runbook.model.host_lock import described
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.services import CLIENTS, COMPONENTS, ETCD
-from runbook.model.step import SECOND_CHANCE, Command, RunInputs, Target
+from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import Claim, Hosts
 from runbook.survey import collecting
 from runbook.survey.analyzing import analyze
 from runbook.survey.collecting import Answers
-from runbook.survey.facts import Facts, NotChecked
+from runbook.survey.collectors.machine import MACHINE
+from runbook.survey.discovering import units
+from runbook.survey.discovering.cluster import LATE_ROSTER, is_serving_voter
+from runbook.survey.facts import Facts, HostFacts, NotChecked, etcd_prefix
 from runbook.survey.facts.etcd import Advice, Cluster, Member
 from runbook.survey.members import cluster_of
+from runbook.survey.requests import PATIENT, etcdctl
 from runbook.survey.subjects import analyzers, collectors
 from runbook.triage import depth, membership
 from runbook.triage.disk_reading import Visit, with_disks
@@ -37,6 +41,8 @@ from runbook.triage.search import Search
 
 Tell = Callable[[str], object]
 """Is called with what triage waits for."""
+STILL_TRUE = 15
+"""Seconds for which the first answers of a host spare a question. A prompt may have waited since."""
 
 
 @dataclass(frozen=True)
@@ -50,14 +56,14 @@ class Options:
     """Look at hosts that a run has locked, but not at their data."""
 
 
-def refuse_locked(seen: Sequence[HostSurvey]) -> None:
+def refuse_locked(seen: Sequence[HostFacts]) -> None:
     """Raise HostLocked for an unfinished run. What looks broken may be its work, and a repair would undo that work."""
-    locked = [(s, s.holder) for s in seen if s.holder]
+    locked = [(s, s.setup.holder) for s in seen if s.setup.holder]
     if locked:
         holder = locked[0][1]
         hosts = [s for s, other in locked if other.run == holder.run]
         raise HostLocked(
-            f"an unfinished run has locked {listed(s.name or s.word for s in hosts)}: {described(holder)}",
+            f"an unfinished run has locked {listed(s.setup.name or s.name for s in hosts)}: {described(holder)}",
             reference="run-locked",
             true="no host is changed, and no plan was written",
             means="that run may have stopped the cluster: resume it or roll it back before you repair anything",
@@ -65,44 +71,45 @@ def refuse_locked(seen: Sequence[HostSurvey]) -> None:
         )
 
 
-def examine(plan: Plan, draft: Draft, seen: Sequence[HostSurvey], options: Options, tell: Tell) -> Facts:
+def examine(draft: Draft, seen: Sequence[HostFacts], options: Options, tell: Tell) -> Facts:
     """Return the facts of the plan's hosts. Any other host that was named is looked at as a worker."""
+    plan = draft.plan()
     heard = membership.heard(plan, draft, seen)
     hosts_of = {node.name: s for node, s in heard.items()}
     apart = {node: s for node, s in membership.clients(plan, seen).items() if s not in heard.values()}
     visits = _visits(plan, heard | apart, seen)
     nodes = [visit.target for visit in visits if visit.target.place in heard]
-    prefix = next((s.prefix for s in seen if s.api), ETCD_PREFIX)
+    prefix = etcd_prefix(seen)
     with (
         contextlib.closing(connect([visit.target for visit in visits], Claim(0))) as hosts,
         contextlib.ExitStack() as held,
     ):
-        facts = collecting.collect(hosts, visits, collectors(), tell)
+        facts = _collected(hosts, visits, tell)
         configured = next((s.kubeadm.get("kubernetesVersion", "") for s in seen if s.kubeadm), "")
         facts = replace(facts, kubeadm_version=printable(configured).removeprefix("v"))
         cluster = cluster_of(facts, analyze(facts, analyzers()).problems)
-        lying = ((b.at, f"host://{s.name}{b.path}") for s in seen if s.member for b in s.files.backups())
         cluster = replace(
             cluster,
-            members=tuple(replace(m, has_database=_has_database(hosts_of[m.name], m.node)) for m in cluster.members),
+            members=tuple(replace(m, has_database=_has_database(facts.host(m.name))) for m in cluster.members),
             clients=(*cluster.clients, *(Member(node, why=s.silent) for node, s in apart.items() if s.silent)),
             silent_hosts=tuple(s.place.host for s in seen if s.silent),
             failed_logins=tuple((s.place.host, advice) for s in seen if (advice := failed_logins.advice(s))),
             snapshot=draft.source,
-            found=tuple(url for _, url in sorted(lying, reverse=True)[:3]),
             stacked=plan.is_stacked,
             setup=setup_of(plan),
         )
-        tell("etcd's member list")
+        tell("the places of the members' data")
         answers = _ask(
             hosts,
             {n.name: _of_member(n, m, prefix) for n, m in zip(nodes, cluster.members, strict=True)},
         )
-        search = Search(draft.source, seen, hosts, [one.target for one in visits], held)
+        search = Search(draft.source, seen, hosts, visits, facts, held)
         visit = Visit(plan, draft, seen, hosts, nodes, hosts_of, answers, prefix, options.since, tell, facts, search)
         visit = replace(visit, deep=options.deep, monitor=options.monitor)
         try:
             cluster = with_disks(replace(cluster, voters=0), visit)
+            if cluster.searched or cluster.deletions or not cluster.serves_its_data:
+                cluster = replace(cluster, found=newest_backups(search.with_backups))
             return replace(facts, etcd=cluster, line=0 if options.monitor else _line(facts, cluster, hosts, nodes))
         except OSError as error:
             failure = Refused(f"the answer depends on the members' data, but {error}", reference="no-room-in-tmpdir")
@@ -120,50 +127,61 @@ def _line(facts: Facts, cluster: Cluster, hosts: Fleet, nodes: Sequence[Target])
     return round(hosts.rate(remote[:1], 2 << 20) or 0)
 
 
-def examine_without_plan(seen: Sequence[HostSurvey], refusal: RunbookError, tell: Tell) -> Facts:
+def examine_without_plan(seen: Sequence[HostFacts], refusal: RunbookError, tell: Tell) -> Facts:
     """Return the facts of hosts whose settings make no plan, such as an only control plane with a broken etcd.yaml."""
-    names = [s.name or s.hostname.lower() for s in seen]
+    names = [s.setup.name or s.hostname.lower() for s in seen]
     nodes = {}
     for s, name in zip(seen, names, strict=True):
-        if s.member or s.api or s.has_etcd_manifest or "kubeconfig" in s.looked.words:
-            services = (ETCD,) if s.etcd_only else CLIENTS if s.api_only else COMPONENTS
-            if not (s.member or s.has_etcd_manifest) and units.has_unusable_member(s.looked.units, s.api):
+        if s.setup.member or s.setup.api or "etcd.yaml" in s.setup.manifests or s.setup.kubeconfig:
+            services = (ETCD,) if s.setup.etcd_only else CLIENTS if s.api_only else COMPONENTS
+            if not (s.setup.member or "etcd.yaml" in s.setup.manifests) and units.has_unusable_member(
+                s.setup.units, s.setup.api
+            ):
                 services = CLIENTS
-            node = replace(target(s, len(seen)).node, peer_urls=s.peer_urls, services=services)
-            nodes[replace(node, name=name if name and names.count(name) == 1 else s.word)] = s
-    visits = [_visit(Plan("triage", tuple(nodes), runs_as=s.runs_as), node, s) for node, s in nodes.items()]
+            node = replace(target(s, len(seen)).node, peer_urls=s.setup.peer_urls, services=services)
+            nodes[replace(node, name=name if name and names.count(name) == 1 else s.name)] = s
+    visits = [_visit(Plan("triage", tuple(nodes), runs_as=s.setup.runs_as), node, s) for node, s in nodes.items()]
     visits += _visits(Plan("triage", tuple(nodes)), {}, [s for s in seen if s not in nodes.values()])
     with contextlib.closing(connect([visit.target for visit in visits], Claim(0))) as hosts:
-        return _without_data(collecting.collect(hosts, visits, collectors(), tell), seen, refusal)
+        return _without_data(_collected(hosts, visits, tell), seen, refusal)
 
 
-def _without_data(facts: Facts, seen: Sequence[HostSurvey], refusal: RunbookError) -> Facts:
+def _without_data(facts: Facts, seen: Sequence[HostFacts], refusal: RunbookError) -> Facts:
     _, remedy = references()[refusal.reference]
     advice = Advice(refusal.reference, printable(refusal.message), remedy)
     if again := next((step for step in refusal.next if step.verb == "triage"), None):
         advice = replace(advice, command=again.command, does=again.note)
-    silent = (NotChecked("host", s.word, f"the host {s.word}: {s.silent}") for s in seen if s.silent)
+    silent = (NotChecked("host", s.name, f"the host {s.name}: {s.silent}") for s in seen if s.silent)
     return replace(facts, etcd=replace(cluster_of(facts), no_plan=advice), not_checked=(*facts.not_checked, *silent))
 
 
-def _visits(plan: Plan, nodes: Mapping[Node, HostSurvey], seen: Sequence[HostSurvey]) -> list[collecting.Visit]:
+def _visits(plan: Plan, nodes: Mapping[Node, HostFacts], seen: Sequence[HostFacts]) -> list[collecting.Visit]:
     others = {s.place.host: s for s in seen if s not in nodes.values() and not s.silent}
     workers = [(Worker(host, s.place.ssh), s) for host, s in others.items() if all(host != n.name for n in nodes)]
     return [*(_visit(plan, n, s) for n, s in nodes.items() if not s.silent), *(_visit(plan, w, s) for w, s in workers)]
 
 
-def _visit(plan: Plan, place: Node | Worker, seen: HostSurvey) -> collecting.Visit:
+def _visit(plan: Plan, place: Node | Worker, seen: HostFacts) -> collecting.Visit:
     """Return a visit that uses the host's own tools: triage uploads none."""
-    own = replace(plan, tools=target(seen, 1).plan.tools)
-    return collecting.Visit(Target(own, RunInputs(run="triage"), place), seen.looked.config)
+    n = Target(replace(plan, tools=target(seen).plan.tools), RunInputs(run="triage"), place)
+    known, answered = HostFacts(place, seen.machine, setup=seen.setup), {}
+    if time.monotonic() - seen.setup.read_at < STILL_TRUE:
+        answered = dict(seen.setup.answered)
+        if is_serving_voter(seen) and seen.roster.members:
+            known = replace(known, member=seen.member, roster=seen.roster)
+    return collecting.Visit(n, seen.setup.config, Facts((known,)), answered)
 
 
-def _has_database(seen: HostSurvey, node: Node) -> bool:
-    """Return False for a missing or empty file. If the host was not asked, a member is taken to have one."""
-    if (path := f"{node.paths.data_dir}/member/snap/db") not in seen.disk:
-        return bool(seen.member)
-    stat = seen.disk[path]
-    return stat is not None and stat.kind != "regular empty file"
+def _collected(hosts: Hosts, visits: Sequence[collecting.Visit], tell: Tell) -> Facts:
+    """Run all collectors, which begin with what each visit knows."""
+    machine = replace(MACHINE, is_needed=lambda visit: not visit.own.machine)
+    wanted = [machine, *(one for one in collectors() if one is not MACHINE), LATE_ROSTER]
+    return collecting.collect(hosts, visits, wanted, tell, Facts(tuple(visit.own for visit in visits)))
+
+
+def _has_database(host: HostFacts | None) -> bool:
+    """Return False for a missing or empty file. If the look has failed, a member is taken to have one."""
+    return bool(host and host.setup.member and (host.disks is None or host.disks.database))
 
 
 def _ask(hosts: Hosts, asked: Mapping[str, Mapping[str, Command]]) -> dict[str, Answers]:
@@ -172,10 +190,7 @@ def _ask(hosts: Hosts, asked: Mapping[str, Mapping[str, Command]]) -> dict[str, 
 
 
 def _of_member(n: Target, m: Member, prefix: str) -> dict[str, Command]:
-    patient = questions.QUICK * SECOND_CHANCE
     asked = {"location": data_location.question(n.node)}
     if m.answers:
-        asked["config"] = questions.etcdctl(n, *setup_of(n.plan).question(prefix), timeout=patient, form="simple")
-    if m.serves and not m.learner:
-        asked["members"] = questions.etcdctl(n, "member", "list", timeout=patient)
+        asked["config"] = etcdctl(n, *setup_of(n.plan).question(prefix), timeout=PATIENT, form="simple")
     return asked

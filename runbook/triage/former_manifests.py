@@ -20,7 +20,6 @@ from runbook.cluster.host_config import HostConfig
 from runbook.discovery import stored_snapshot
 from runbook.discovery.draft import Draft
 from runbook.discovery.init import Request
-from runbook.discovery.observations import CERTIFICATES, HostSurvey
 from runbook.hosts.parallel import connect
 from runbook.model.finding import Severity
 from runbook.model.plan import Node, Plan
@@ -55,7 +54,7 @@ _BUNDLES = 6
 class FormerManifests:
     """Holds the texts from a bundle between the search and the plan, because the facts must not have them."""
 
-    def __init__(self, asked: Request, seen: Sequence[HostSurvey], snapshot: str) -> None:
+    def __init__(self, asked: Request, seen: Sequence[HostFacts], snapshot: str) -> None:
         self._asked, self._seen, self._snapshot = asked, seen, snapshot
         self._texts: dict[FormerManifest, str] = {}
         self._unread: list[str] = []
@@ -170,8 +169,7 @@ def _described(node: Node, config: HostConfig) -> Node:
         node = replace(node, api_server=config.api.listens)
     if not (member := config.member):
         return node
-    files = {key: path for key, flag in CERTIFICATES.items() if (path := member.file(flag))}
-    paths = replace(node.paths, data_dir=member.data_dir or "", wal_dir=member.wal_dir or "", **files)
+    paths = member.with_paths(replace(node.paths, data_dir=""))
     return replace(node, name=member.name, peer_urls=member.peer_urls, client_urls=member.client_urls, paths=paths)
 
 

@@ -6,20 +6,19 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from runbook.discovery.draft import Draft, members_of
-from runbook.discovery.observations import HostSurvey, host_of
-from runbook.model.network_address import url_address
+from runbook.model.network_address import host_of, url_address
 from runbook.model.plan import Node, Plan, default_client_urls, usual_peer_url
 from runbook.planfile.locations import etcd_url
 from runbook.survey.etcd_process import process_of
-from runbook.survey.facts import Facts
+from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.etcd import NOT_NAMED, Cluster, Data, Listed, Member
 
 
-def heard(plan: Plan, draft: Draft, seen: Sequence[HostSurvey]) -> dict[Node, HostSurvey]:
+def heard(plan: Plan, draft: Draft, seen: Sequence[HostFacts]) -> dict[Node, HostFacts]:
     """Return the nodes whose hosts answer, also those that have lost their etcd.yaml. The others still know these."""
-    found = {node: s for node in plan.members for s in seen if s.member and s.name == node.name}
+    found = {node: s for node in plan.members for s in seen if s.setup.member and s.setup.name == node.name}
     registered = _registered(seen) if plan.is_stacked else {}
-    for s in (s for s in seen if not (s.member or s.silent)):
+    for s in (s for s in seen if not (s.setup.member or s.silent)):
         members = ((known.name, known.peer_urls, known.client_urls) for known in members_of(seen, draft.source))
         for name, peer_urls, client_urls in (
             *members,
@@ -33,25 +32,29 @@ def heard(plan: Plan, draft: Draft, seen: Sequence[HostSurvey]) -> dict[Node, Ho
     return found
 
 
-def clients(plan: Plan, seen: Sequence[HostSurvey]) -> dict[Node, HostSurvey]:
+def clients(plan: Plan, seen: Sequence[HostFacts]) -> dict[Node, HostFacts]:
     """Return the hosts that have an API server and no member, also the silent ones."""
     return {n: s for n in plan.api_only for s in seen if (s.place.host, s.place.ssh.port) == (n.host, n.ssh.port)}
 
 
-def lacks_nodes(seen: Sequence[HostSurvey]) -> bool:
+def lacks_nodes(seen: Sequence[HostFacts]) -> bool:
     """Return True if a host without etcd.yaml must be judged by the Nodes, and a live cluster has not listed them."""
     serves = any(status.leader for s in seen for status in s.statuses)
-    return serves and not any(s.nodes for s in seen) and any(not (s.member or s.silent or s.api_only) for s in seen)
+    return (
+        serves
+        and not any(s.registered.nodes for s in seen)
+        and any(not (s.setup.member or s.silent or s.api_only) for s in seen)
+    )
 
 
-def _registered(seen: Sequence[HostSurvey]) -> dict[str, str]:
+def _registered(seen: Sequence[HostFacts]) -> dict[str, str]:
     """Return kubeadm's peer URL for each control-plane Node. `kubeadm reset` removes the member, but not the Node."""
-    nodes = (node for s in seen for node in s.nodes if node.control_plane and url_address(node.internal))
+    nodes = (node for s in seen for node in s.registered.nodes if node.control_plane and url_address(node.internal))
     return {node.name: usual_peer_url(node.internal) for node in nodes}
 
 
 def completed(
-    cluster: Cluster, plan: Plan, draft: Draft, seen: Sequence[HostSurvey], live: Sequence[Listed], facts: Facts
+    cluster: Cluster, plan: Plan, draft: Draft, seen: Sequence[HostFacts], live: Sequence[Listed], facts: Facts
 ) -> Cluster:
     """Add the members whose hosts were not read, and drop former ones. ``live``: the list of an etcd with quorum."""
     roster = tuple(live) or cluster.roster
@@ -91,7 +94,7 @@ def _node(plan: Plan, name: str, peer_urls: tuple[str, ...], client_urls: tuple[
 
 
 def _unheard(
-    cluster: Cluster, plan: Plan, draft: Draft, seen: Sequence[HostSurvey], has_roster: bool
+    cluster: Cluster, plan: Plan, draft: Draft, seen: Sequence[HostFacts], has_roster: bool
 ) -> Iterator[Member]:
     """Yield the silent hosts. Without a member list, also whatever old manifests and the snapshot name."""
     read = {m.name for m in cluster.members}
@@ -102,7 +105,7 @@ def _unheard(
                 nodes.append(_node(plan, known.name, known.peer_urls, known.client_urls))
         if all(m.broken for m in cluster.members):  # an empty cluster knows no other member
             placed = {node.host for node in (*nodes, *plan.api_only)}
-            nodes += [s.place for s in seen if s.silent and s.place.host not in placed]
+            nodes += [s.node for s in seen if s.silent and s.place.host not in placed]
     reasons = {s.place.host: s.silent for s in seen}
     return (Member(node, why=reasons.get(node.host) or NOT_NAMED) for node in nodes)
 
@@ -114,10 +117,12 @@ def _entry(m: Member, roster: Sequence[Listed]) -> Listed | None:
     return next(by_id, None) or next(by_url, None) or next(by_name, None)
 
 
-def _listed(m: Member, entry: Listed, seen: Sequence[HostSurvey], cluster: Cluster, certain: bool) -> Member:
+def _listed(m: Member, entry: Listed, seen: Sequence[HostFacts], cluster: Cluster, certain: bool) -> Member:
     """The members that were read may see the etcd of a host without a login."""
     ours = {one.name for one in cluster.members if one.serves}
-    sighted = [e for s in seen if s.name in ours for e in s.everyone if e.member_id == entry.id and e.leader]
+    sighted = [
+        e for s in seen if s.setup.name in ours for e in s.roster.everyone if e.member_id == entry.id and e.leader
+    ]
     ran = entry.name or sighted or m.id == entry.id or not certain
     m = replace(m, id=entry.id, learner=entry.learner, started=bool(ran))
     if m.silent and sighted:

@@ -8,9 +8,8 @@ from dataclasses import replace
 from runbook.base.errors import NextStep, RunbookError
 from runbook.base.text import listed
 from runbook.discovery.init import Request, plan_from
-from runbook.discovery.observations import HostSurvey
 from runbook.model.network_address import host_and_port, is_own, url_address
-from runbook.survey.facts import Facts
+from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.certificates import ADMIN
 from runbook.survey.facts.snapshot import Source
 from runbook.survey.moved_hosts import MovedHost, moved_hosts
@@ -20,7 +19,7 @@ from runbook.triage.way import Way, by_hand
 from runbook.triage.ways.readdress import once_moved
 
 
-def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurvey]) -> Way:
+def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts]) -> Way:
     """Add the steps, and write the plan. No `runbook init` could write it, so it is written without ``-o`` too."""
     facts = writer.situation.facts
     moved = tuple(moved_hosts(facts))
@@ -30,7 +29,7 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurve
             writer = replace(writer, situation=once_moved(writer.situation), out=writer.out or own_directory())
             way = restores.with_plan(way, writer, asked, seen)
         else:
-            with_etcd = [s for s in seen if s.member or s.silent]
+            with_etcd = asked.for_plans.added_to([s for s in seen if s.setup.member or s.silent])
             draft = plan_from(replace(asked, verb="init", plans=None), with_etcd, Source()).draft
             # Workers that use a load balancer's address need no change, and so no login.
             if all(url_address(host) for host in _endpoints(facts)) and _endpoints(facts).isdisjoint(_own(moved)):

@@ -11,12 +11,13 @@ from runbook.base.text import columns, listed, printable
 from runbook.discovery import worker_logins
 from runbook.discovery.init import Request, ask_hosts
 from runbook.discovery.named_hosts import addresses_of
-from runbook.discovery.observations import HostSurvey, host_of
 from runbook.hosts import this_machine
 from runbook.hosts.host_argument import as_configured
 from runbook.model.login_options import destination
+from runbook.model.network_address import host_of
 from runbook.planfile.locations import host as host_fault
 from runbook.planfile.rules import MOST_NODES
+from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import Source
 from runbook.view.preview.quoting import grouped
 
@@ -41,24 +42,26 @@ class Lead:
         return f"{self.name} ({self.places[0]})" if self.name not in ("", self.places[0]) else self.places[0]
 
 
-def leads(seen: Sequence[HostSurvey], snapshot: Source) -> Iterator[Lead]:
+def leads(seen: Sequence[HostFacts], snapshot: Source) -> Iterator[Lead]:
     """Yield every mention of a control plane or a member, the best sources first."""
     for s in seen:
-        for m in s.members.members if s.members else ():
-            yield Lead(m.name, _hosts(*m.peer_urls, *m.client_urls), f"etcd's member list on {s.word}", True)
+        for m in s.roster.members:
+            yield Lead(m.name, _hosts(*m.peer_urls, *m.client_urls), f"etcd's member list on {s.name}", True)
     # A live list of several members outdates the files. A list of one may be that of a wiped host.
-    unlisted = () if any(s.members and len(s.members.members) > 1 for s in seen) else seen
+    unlisted = () if any(len(s.roster.members) > 1 for s in seen) else seen
     for s in unlisted:
         yield from (
-            Lead(n, _hosts(*urls), f"etcd's settings on {s.word}", True) for n, urls in s.initial_cluster.items()
+            Lead(n, _hosts(*urls), f"etcd's settings on {s.name}", True) for n, urls in s.setup.initial_cluster.items()
         )
-        yield from (Lead("", _hosts(url), f"--etcd-servers on {s.word}", True) for url in s.foreign)
+        yield from (Lead("", _hosts(url), f"--etcd-servers on {s.name}", True) for url in s.foreign)
     for s in seen:
-        for node in (node for node in s.nodes if node.control_plane):
-            yield Lead(node.name, (node.internal, *node.addresses), f"the Nodes on {s.word}")
-        yield from (Lead("", (address,), f"etcd's data on {s.word}") for address in s.api_addresses)
+        for node in (node for node in s.registered.nodes if node.control_plane):
+            yield Lead(node.name, (node.internal, *node.addresses), f"the Nodes on {s.name}")
+        yield from (Lead("", (address,), f"etcd's data on {s.name}") for address in s.roster.api_addresses)
     for s in unlisted:
-        yield from (Lead(w.name, _hosts(*w.peer_urls, *w.client_urls), f"etcd's data on {s.word}") for w in s.written)
+        yield from (
+            Lead(w.name, _hosts(*w.peer_urls, *w.client_urls), f"etcd's data on {s.name}") for w in s.roster.written
+        )
     if unlisted:
         yield from (Lead(w.name, _hosts(*w.peer_urls, *w.client_urls), "the snapshot") for w in snapshot.members)
 
@@ -75,10 +78,10 @@ class Finder:
         self._visited: list[Lead] = []
         self._left: list[Lead] = []
 
-    def ask_hosts(self, asked: Request) -> tuple[Request, tuple[HostSurvey, ...], Source]:
+    def ask_hosts(self, asked: Request) -> tuple[Request, tuple[HostFacts, ...], Source]:
         """Ask the named hosts and those that they lead to. Also return the request that names them all."""
         seen, snapshot = ask_hosts(asked)
-        while not any(s.holder for s in seen) and (wider := self.widened(asked, seen, leads(seen, snapshot))):
+        while not any(s.setup.holder for s in seen) and (wider := self.widened(asked, seen, leads(seen, snapshot))):
             try:
                 asked, (seen, snapshot) = wider, ask_hosts(wider)
             except UsageError:  # two addresses lead to one machine, as that of a load balancer does
@@ -88,7 +91,7 @@ class Finder:
                         asked, (seen, snapshot) = one_more, ask_hosts(one_more)
         return asked, seen, snapshot
 
-    def widened(self, asked: Request, seen: Sequence[HostSurvey], found: Iterable[Lead]) -> Request | None:
+    def widened(self, asked: Request, seen: Sequence[HostFacts], found: Iterable[Lead]) -> Request | None:
         """Return the request with the new hosts that may be visited; None if there are none."""
         heard = [(word, s) for word, s in zip(asked.hosts, seen, strict=True) if not s.silent]
         found = list(found)
@@ -110,9 +113,9 @@ class Finder:
             ssh = replace(ssh, identity_file=like.place.ssh.identity_file, jump=like.place.ssh.jump)
         return replace(asked, hosts=(*asked.hosts, *(words[lead] for lead in chosen)), ssh=ssh) if chosen else None
 
-    def _new(self, found: Sequence[Lead], seen: Sequence[HostSurvey]) -> list[Lead]:
+    def _new(self, found: Sequence[Lead], seen: Sequence[HostFacts]) -> list[Lead]:
         """Return each machine once, and none that was named or offered."""
-        known = {name for s in seen for name in (s.name, *s.called, *_hosts(*s.peer_urls))}
+        known = {name for s in seen for name in (s.setup.name, *s.called, *_hosts(*s.setup.peer_urls))}
         known |= {name for lead in (*self._visited, *self._left) for name in (lead.name, *lead.places)}
         known |= {address for s in seen if s.silent for address in addresses_of(s.place.host, s.place.ssh)}
         new = []
@@ -139,7 +142,7 @@ def _by_source(found: Sequence[Lead]) -> str:
     return "; ".join(f"{listed(hosts)}, known from {source}" for hosts, source in groups)
 
 
-def _same_login(lead: Lead, word: str, like: HostSurvey) -> str:
+def _same_login(lead: Lead, word: str, like: HostFacts) -> str:
     """Return the host as a word, with the login of the host that was named by ``word``.
 
     The SSH configuration or known_hosts may know the host only by its name. Another cluster may use the same name, so

@@ -19,7 +19,6 @@ from runbook.cluster.repair_files import RESET
 from runbook.discovery import settings
 from runbook.discovery.draft import preview_command, run_command
 from runbook.discovery.init import Request, plan_from
-from runbook.discovery.observations import HostSurvey
 from runbook.discovery.output_file import free_name, write
 from runbook.hosts.commands import ssh_command
 from runbook.model.plan import BY_TRIAGE
@@ -27,6 +26,7 @@ from runbook.snapshots.copies import search
 from runbook.snapshots.recovery import early_copy
 from runbook.snapshots.sidecar import is_name
 from runbook.survey.cause import Cure
+from runbook.survey.facts import HostFacts
 from runbook.survey.facts.etcd import Cluster, Data, names
 from runbook.survey.facts.snapshot import Source
 from runbook.triage.deletions import to_undo
@@ -37,7 +37,7 @@ from runbook.triage.way import Way, Work, by_hand
 from runbook.triage.ways import restoring
 
 
-def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurvey], stem: str = "") -> Way:
+def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts], stem: str = "") -> Way:
     """Add the steps, and write the plan under a free name.
 
     If the hosts must be prepared first, that repair is the way's ``plan``, because it is the one that can run now.
@@ -72,7 +72,7 @@ def _searched(cluster: Cluster) -> str:
     return f"{said}, and saw {f'only {saw}' if saw else 'nothing'}"
 
 
-def for_newer(one: Newer, writer: Writer, asked: Request, seen: Sequence[HostSurvey], stem: str) -> Newer:
+def for_newer(one: Newer, writer: Writer, asked: Request, seen: Sequence[HostFacts], stem: str) -> Newer:
     """Add the plan for a copy that no other way restores. From a host that no plan can have, a person fetches it."""
     if not one.way or one.way.steps:
         return one
@@ -93,7 +93,7 @@ def for_newer(one: Newer, writer: Writer, asked: Request, seen: Sequence[HostSur
     return replace(one, way=replace(way, steps=(fetch, *way.steps)))
 
 
-def _planned(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurvey], stem: str) -> Way:
+def _planned(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts], stem: str) -> Way:
     situation, cluster, out = writer.situation, writer.situation.cluster, writer.out
     # On the host itself, one command shall be enough: the plan is written, and `run` makes the preview's checks.
     at_once = not out and any(s.place.ssh.is_local for s in seen)
@@ -112,15 +112,17 @@ def _planned(way: Way, writer: Writer, asked: Request, seen: Sequence[HostSurvey
     apis = {m.node.host for m in cluster.clients}  # a restore must stop each of them
     pairs = zip(asked.hosts, seen, strict=True)
     kept = {word: s for word, s in pairs if not s.silent or s.place.host in awaited | apis}
-    kept = {word: s for word, s in kept.items() if not (s.runs_as.etcd_unit and s.place.host in gone)}
+    kept = {word: s for word, s in kept.items() if not (s.setup.unit and s.place.host in gone)}
     kept = {
-        word: s for word, s in kept.items() if s.member or s.place.host in apis or not (s.api or s.place.host in gone)
+        word: s
+        for word, s in kept.items()
+        if s.setup.member or s.place.host in apis or not (s.setup.api or s.place.host in gone)
     }
     file = (out or Path()) / f"{stem or way.id}.yaml"
     file = free_name(file) if os.path.lexists(file) else file
     init = replace(asked, verb="init", hosts=tuple(kept), snapshot=way.source, out=file, start_kubelet=starts)
     init = replace(init, after_a_restore=way.id is Cure.POINT and not cluster.serves_its_data)
-    there = list(kept.values())
+    there = asked.for_plans.added_to(list(kept.values()))
     source = restoring.source_of(cluster, way)
     made = plan_from(init, there, replace(source, hints=(BY_TRIAGE, *source.hints)))
 
@@ -200,9 +202,9 @@ def _shield_workers(s: Situation) -> Iterator[NextStep]:
         )
 
 
-def _upgrade(seen: Sequence[HostSurvey]) -> Iterator[NextStep]:
+def _upgrade(seen: Sequence[HostFacts]) -> Iterator[NextStep]:
     """Yield the steps for each member whose etcd the restore's checks would refuse."""
     for s in seen:
-        if s.member and settings.is_too_old(s):
+        if s.setup.member and settings.is_too_old(s):
             yield by_hand(f"{too_old(settings.etcd_version(s))}; upgrade one member at a time")
-            yield from old_etcd.upgrade(replace(s.place, name=s.name), s.member, s.looked.words.get("machine", ""))
+            yield from old_etcd.upgrade(replace(s.node, name=s.setup.name), s.setup.member, s.setup.architecture)

@@ -11,12 +11,10 @@ from runbook.base.errors import Again, HostLocked, NextStep, Refused, RunbookErr
 from runbook.cluster.tested_versions import untested
 from runbook.discovery import api_hosts, failed_logins
 from runbook.discovery.draft import Draft
-from runbook.discovery.init import Request, ask_hosts, plan_from
-from runbook.discovery.observations import HostSurvey
+from runbook.discovery.init import Request, ask_hosts, hosts_from
 from runbook.model.login_options import HostWord
-from runbook.planfile import load as planfile
 from runbook.survey.cause import Cure
-from runbook.survey.facts import Facts
+from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.etcd import Cluster
 from runbook.survey.facts.snapshot import Source
 from runbook.triage import membership, moves, restores, unnamed_hosts
@@ -111,15 +109,15 @@ def replay(facts: Facts, file: Path) -> Report:
     return Report(s, ways, tuple(warnings(s)), histories, str(file), tuple(newer(s.cluster, ways)))
 
 
-def survey(asked: Request, options: Options, tell: Tell) -> tuple[Facts, Draft, Sequence[HostSurvey]]:
+def survey(asked: Request, options: Options, tell: Tell) -> tuple[Facts, Draft, Sequence[HostFacts]]:
     """Return all facts, the draft of a plan, and the hosts' first answers. Raises Refused and HostLocked."""
     tell("the first answers of the hosts")
     return _examined(asked, *ask_hosts(asked), options, tell)
 
 
 def _examined(
-    asked: Request, seen: Sequence[HostSurvey], snapshot: Source, options: Options, tell: Tell
-) -> tuple[Facts, Draft, Sequence[HostSurvey]]:
+    asked: Request, seen: Sequence[HostFacts], snapshot: Source, options: Options, tell: Tell
+) -> tuple[Facts, Draft, Sequence[HostFacts]]:
     if membership.lacks_nodes(seen):  # one slow answer is no fault
         seen, snapshot = ask_hosts(asked)
     try:
@@ -128,36 +126,38 @@ def _examined(
         if not options.despite_locks:
             raise
         return examine_without_plan(seen, error, tell), Draft(ssh=seen[0].place.ssh.for_others()), seen
-    apart = (any(s.runs_as.etcd_unit for s in seen) or api_hosts.is_external(seen)) and not any(
-        s.member and s.api and not s.runs_as.etcd_unit for s in seen
+    apart = (any(s.setup.unit for s in seen) or api_hosts.is_external(seen)) and not any(
+        s.setup.member and s.setup.api and not s.setup.unit for s in seen
     )
     # A host that has lost its etcd.yaml is a finding here, and no reason to refuse the others.
-    planned = [s for s in seen if s.member or s.silent or (apart and (s.api_only or "kubeconfig" in s.looked.words))]
+    planned = [s for s in seen if s.setup.member or s.silent or (apart and (s.api_only or s.setup.kubeconfig))]
     try:
-        made = plan_from(asked, planned if any(s.member for s in seen) else seen, snapshot)
+        draft = hosts_from(asked, planned if any(s.setup.member for s in seen) else seen, snapshot)
     except Refused as error:
         if all(s.silent for s in seen) or error.reference == "distribution-unsupported":  # nothing can be read
             raise
         return examine_without_plan(seen, error, tell), Draft(ssh=seen[0].place.ssh.for_others()), seen
-    plan, _ = planfile.read(made.text.encode(), Path("plan.yaml"))
-    facts = examine(plan, made.draft, seen, options, tell)
+    facts = examine(draft, seen, options, tell)
     cluster = facts.etcd or Cluster()
-    return replace(facts, etcd=replace(cluster, notes=tuple(_notes(cluster, made.draft, seen)))), made.draft, seen
+    return replace(facts, etcd=replace(cluster, notes=tuple(_notes(cluster, draft, seen)))), draft, seen
 
 
-def _notes(cluster: Cluster, draft: Draft, seen: Sequence[HostSurvey]) -> Iterator[tuple[str, str]]:
+def _notes(cluster: Cluster, draft: Draft, seen: Sequence[HostFacts]) -> Iterator[tuple[str, str]]:
     """Yield the warnings that only the hosts' first answers show."""
     known = {m.node.host for m in (*cluster.members, *cluster.clients)}
-    workers = {name for s in seen for n in s.nodes if not n.control_plane for name in (n.name, *n.addresses)}
+    workers = {name for s in seen for n in s.registered.nodes if not n.control_plane for name in (n.name, *n.addresses)}
     strangers = [s for s in seen if s.place.host not in known and (s.silent or not workers & s.called)]
     for s in strangers:
         why = "it has no etcd that may start, and was examined as a worker; a repair plan with `add` would let it join"
-        yield "host-ignored", f"{s.word} is no known member: {s.silent or why}"
+        yield "host-ignored", f"{s.name} is no known member: {s.silent or why}"
     if membership.lacks_nodes(seen) and not all(s.silent for s in strangers):
         yield "nodes-unread", "no API server listed the Nodes, which show whether that host should join again"
     yield from (("api-host-missing", text) for text in draft.notes("api hosts"))
-    versions = [*(s.member.version for s in seen if s.member), *(e.version for s in seen for e in s.statuses)]
-    if newer := untested(kubernetes=(s.api.version for s in seen if s.api), etcd=versions):
+    versions = [
+        *(s.setup.member.version for s in seen if s.setup.member),
+        *(e.version for s in seen for e in s.statuses),
+    ]
+    if newer := untested(kubernetes=(s.setup.api.version for s in seen if s.setup.api), etcd=versions):
         yield "newer-versions", newer
     if damage := cluster.snapshot.damage:
         yield "snapshot-doubtful", damage
@@ -173,7 +173,7 @@ def _investigating(way: Way, writer: Writer, again: NextStep) -> Way:
     return replace(way, plan="", steps=(*way.steps, again))
 
 
-def _without_sudo(asked: Request, seen: Sequence[HostSurvey]) -> NextStep:
+def _without_sudo(asked: Request, seen: Sequence[HostFacts]) -> NextStep:
     """Return the next triage for the user who has typed sudo. It omits ``-o``, whose files are now root's."""
     hosts = list(asked.hosts)
     if any(s.place.ssh.is_local for s in seen):  # the other hosts have got this machine's user, which was root

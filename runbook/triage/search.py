@@ -11,8 +11,8 @@ from runbook.base.errors import Refused
 from runbook.checks.preflight.backups_cluster import ca_question
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.discovery import stored_snapshot
-from runbook.discovery.observations import HostSurvey, fingerprints_of, target
 from runbook.discovery.snapshot_argument import unusable
+from runbook.discovery.surveying import fingerprints_of, target
 from runbook.model.plan import Node
 from runbook.model.step import Target
 from runbook.model.transport import Hosts
@@ -20,6 +20,9 @@ from runbook.snapshots.copies import search
 from runbook.snapshots.foreign.belonging import Wanted
 from runbook.snapshots.recovery.disks import Disk, HostDisk
 from runbook.snapshots.stores.base import Store
+from runbook.survey.collecting import Visit, collect
+from runbook.survey.discovering.data import AUTHORITIES, BACKUPS
+from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.etcd import Cluster
 from runbook.survey.facts.snapshot import Source
 from runbook.triage import best_copy, disk_copies, given_snapshot, member_data
@@ -29,12 +32,13 @@ from runbook.triage.disk_copies import Aside
 
 @dataclass
 class Search:
-    """``visited`` are all hosts that ``hosts`` can ask, and ``held`` closes further connections."""
+    """``visits`` and ``facts`` are of all hosts that ``hosts`` can ask, and ``held`` closes further connections."""
 
     given: Source
-    seen: Sequence[HostSurvey]
+    seen: Sequence[HostFacts]
     hosts: Hosts
-    visited: Sequence[Target]
+    visits: Sequence[Visit]
+    facts: Facts
     held: contextlib.ExitStack
     _backups: Backups | None = None
 
@@ -83,9 +87,15 @@ class Search:
                     aside.append(Aside(disk, hit.path, host.withheld(hit), host.unplanned))
             yield aside
 
-    def _answering(self) -> list[tuple[Target, HostSurvey]]:
-        seen = {(s.place.host, s.place.ssh.port): s for s in self.seen if not s.silent}
-        return [(n, s) for n in self.visited if (s := seen.get((n.place.host, n.place.ssh.port)))]
+    @functools.cached_property
+    def with_backups(self) -> Sequence[HostFacts]:
+        """The hosts that answer, with their CAs and the files in the usual places for backups."""
+        return collect(self.hosts, self.visits, (AUTHORITIES, BACKUPS), known=self.facts).hosts
+
+    def _answering(self) -> list[tuple[Target, HostFacts]]:
+        typed = {(s.place.host, s.place.ssh.port): s.place for s in self.seen}
+        pairs = zip(self.visits, self.with_backups, strict=True)
+        return [(visit.target, replace(s, place=typed[s.place.host, s.place.ssh.port])) for visit, s in pairs]
 
     def _opened(self, c: Cluster, disks: Sequence[Disk]) -> Backups:
         # Only kubeadm's ConfigMap proves that a disk does not hold an empty cluster, which has a UID of its own.
@@ -93,7 +103,8 @@ class Search:
         uids = {disk.marks.readable_uid for disk in disks if disk.marks and disk.marks.set_up and by_kubeadm} - {""}
         if not self._backups or self._backups.wanted.uids != uids:
             hosts, cas = self._ask({m.name for m in c.members if m.bare})
-            wanted = Wanted([m.node for m in c.members], cas, uids, by_kubeadm, fingerprints_of(self.seen))
+            fingerprints = fingerprints_of(s for _, s in self._answering())
+            wanted = Wanted([m.node for m in c.members], cas, uids, by_kubeadm, fingerprints)
             self._backups = Backups(self._named_file(), hosts, functools.cache(self._store_at), wanted)
         return self._backups
 
@@ -101,15 +112,15 @@ class Search:
         """Return what each host has, and the CAs of the members' hosts."""
         asked = {}
         for n, s in self._answering():
-            workspaces = disk_copies.workspaces(replace(s.place, name=n.name))
-            asked[n.name] = [search.question("set_aside", s.paths, s.etcd_user, workspaces)]
-            if s.member and isinstance(n.place, Node):
+            workspaces = disk_copies.workspaces(replace(s.node, name=n.name))
+            asked[n.name] = [search.question("set_aside", s.setup.paths, s.setup.etcd_user, workspaces)]
+            if s.setup.member and isinstance(n.place, Node):
                 asked[n.name].append(ca_question(n))
         answers, hosts, cas = self.hosts.ask(asked), [], list[str]()
         for n, s in self._answering():
             data, *ca = answers[n.name]
-            unplanned = "" if ca and s.name not in bare else s.place.host
-            hosts.append(Host(s.label, s.files, search.Listing.of(data), unplanned))
+            unplanned = "" if ca and s.setup.name not in bare else s.place.host
+            hosts.append(Host(s.label, s.backups, search.Listing.of(data), unplanned))
             cas += [one.out for one in ca]
         return hosts, cas
 

@@ -8,19 +8,19 @@ from dataclasses import replace
 from runbook.base.text import listed
 from runbook.cluster.clients import peer_port
 from runbook.cluster.outside_members import Known, Outsider, Search, Source, named_on_host, outsiders, url_of
-from runbook.discovery.observations import HostSurvey
 from runbook.hosts.commands import ask
 from runbook.model.step import Target
 from runbook.model.transport import Hosts
 from runbook.planfile.locations import host as host_fault
 from runbook.snapshots.format.content import Content
 from runbook.snapshots.objects.members import named_in
+from runbook.survey.facts import HostFacts
 from runbook.survey.facts.etcd import NOT_NAMED, Cluster, Member, Unnamed
 from runbook.triage.other_hosts import Lead
 
 
 def find(
-    c: Cluster, hosts: Hosts, nodes: Sequence[Target], seen: Mapping[str, HostSurvey], snapshot: Content | None
+    c: Cluster, hosts: Hosts, nodes: Sequence[Target], seen: Mapping[str, HostFacts], snapshot: Content | None
 ) -> list[Outsider]:
     """Ask the addresses that the hosts' settings, their data and the snapshot name, and a wiped host's callers."""
     searches = {}
@@ -28,13 +28,13 @@ def find(
     callers = _callers(hosts, nodes) if is_wiped else []
     for n in nodes:
         s = seen[n.name]
-        known = list(named_on_host(s.looked.config, members=s.members.members if s.members else ()))
-        known += [Known(w.name, w.peer_urls, w.client_urls, "etcd's data", Source.DATA) for w in s.written]
+        known = list(named_on_host(s.setup.config, members=s.roster.members))
+        known += [Known(w.name, w.peer_urls, w.client_urls, "etcd's data", Source.DATA) for w in s.roster.written]
         known += named_in(snapshot, n.node) if snapshot else []
         if is_wiped and (c.empty_snapshot or not snapshot):
             known += _in_older_data(c)
         known += [caller for caller in callers if all(caller.hosts != one.hosts for one in known)]
-        searches[n.name] = Search(n, known, s.member)
+        searches[n.name] = Search(n, known, s.setup.member)
     asked = {name: questions for name, search in searches.items() if (questions := search.questions())}
     answers = hosts.ask(asked) if asked else {}
     own = {status.member_id for s in seen.values() for status in s.statuses}
@@ -60,7 +60,7 @@ def _callers(hosts: Hosts, nodes: Sequence[Target]) -> list[Known]:
     return found
 
 
-def added(c: Cluster, found: Sequence[Outsider], seen: Sequence[HostSurvey]) -> Cluster:
+def added(c: Cluster, found: Sequence[Outsider], seen: Sequence[HostFacts]) -> Cluster:
     """Add those that run. If no disk has a member list, the stopped ones count too, because they may have the data."""
     named = {address for s in seen for address in s.called}
     members, running = list(c.members), dict[str, Unnamed]()

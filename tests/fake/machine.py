@@ -14,7 +14,6 @@ import json
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from runbook.checks.preflight import host_locks
 from runbook.cluster import clients, tools
 from runbook.model.plan import Node
 from runbook.model.services import COMPONENTS
@@ -22,6 +21,7 @@ from runbook.procedures.etcd import scripts
 from runbook.snapshots.wal import remote_database, remote_reader
 from runbook.snapshots.wal.records import ADD_NODE
 from runbook.supervisors.static_pods import scripts as pod_scripts
+from runbook.survey.discovering.setup import READ_LOCK
 from tests.fake.files import TORN, Files, Program
 from tests.fake.shell import Shell, Step
 from tests.support.snapshot_file import keyspace
@@ -233,7 +233,7 @@ class FakeHost(Files):
             scripts.LEADER_LAST: self._pace,
             scripts.SNAPSHOT_REVISION: self._at_revision,
             scripts.REVISION_NOW: self._now,
-            host_locks.READ: self._who_holds_it,
+            READ_LOCK: self._who_holds_it,
             pod_scripts.LAST_WORDS: self._last_words,
             scripts.TAKE_SOURCE: self._take_source,
             scripts.UNTAKE: self._untake,

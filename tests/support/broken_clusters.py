@@ -8,13 +8,14 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from runbook.checks.preflight import data_directory, host_locks
+from runbook.checks.preflight import data_directory
 from runbook.cluster import certificate_files, outside_members
 from runbook.model.finding import Severity
 from runbook.model.plan import Snapshot
 from runbook.model.step import Result, Target
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey.collectors import disks
+from runbook.survey.discovering.setup import READ_LOCK
 from tests.support.healthy_cluster import (
     PLAN,
     Change,
@@ -102,7 +103,7 @@ def no_etcd() -> Change:
 
 
 def lock(text: str) -> Change:
-    return where(host_locks.READ, says(f"now 1000\nlife 958.5\nlock {text}\n"))
+    return where(READ_LOCK, says(f"now 1000\nlife 958.5\nlock {text}\n"))
 
 
 def room(text: str, on: str = "m2") -> Change:

@@ -3,23 +3,30 @@
 from __future__ import annotations
 
 import json
+import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
+from types import SimpleNamespace
 
-from runbook.checks.preflight import client_access, etcd_tools, host_locks
+from runbook.checks.preflight import client_access, etcd_tools
 from runbook.cluster import below_prefix, certificate_files, member_database, tools
-from runbook.discovery import questions as asks
+from runbook.discovery import surveying
 from runbook.discovery.draft import Draft
-from runbook.discovery.observations import HostSurvey, survey
 from runbook.discovery.plan_writer import render
 from runbook.discovery.validation import judge
-from runbook.model.plan import Node, Plan, Ssh
+from runbook.model.plan import Node, Paths, Plan, Ssh
 from runbook.model.step import Command, Result, Target
 from runbook.planfile import load as planfile
 from runbook.snapshots.copies.search import SEARCH
 from runbook.supervisors.static_pods import manifest_files
+from runbook.survey.collecting import Visit, collect
+from runbook.survey.collectors import machine
+from runbook.survey.discovering import data, setup
+from runbook.survey.discovering.setup import READ_LOCK
+from runbook.survey.facts import HostFacts
+from runbook.survey.facts.setup import HostSetup
 from runbook.survey.facts.snapshot import Source
 from tests.support.healthy_cluster import (
     BOUND,
@@ -118,7 +125,7 @@ class Machine:
         lines = [f"{word} {value}" for word, value in (words | self.words).items() if value != "-"]
         if "no tools" not in self.more:
             lines += [f"tool {t} {t}" for t in tools.ETCD_TOOLS]
-        return "\n".join([*lines, *self.more, "== manifests\n"])
+        return "\n".join([*lines, *self.more, "end\n"])
 
     def answer(self, command: Command) -> Result:
         words = plain(command)
@@ -126,6 +133,8 @@ class Machine:
             return Result(None, err="no answer within 10 s; check that the host is up")
         if self.says is not None:
             return Result(0, self.says)
+        if words[:3] == ("sh", "-c", machine.LOOK) and machine.LOOK.name not in self.surveyed:
+            return Result(0, f"now {int(time.time())}\n{self.look()}")
         if words[0] == "sh" and getattr(words[2], "name", "").startswith(_OF_THE_SURVEY):
             return Result(0, self.surveyed.get(words[2].name) or healthy(Target(PLAN, BOUND, NODES[0]), command).out)
         if words[:3] == ("sh", "-c", manifest_files.READ):
@@ -137,16 +146,15 @@ class Machine:
         return self._etcd(words)
 
     def _script(self, text: str, words: Sequence[str]) -> Result:
-        if text.startswith(asks.LOOK):
-            assert text.endswith(manifest_files.READ)
-            return Result(0, self.look() + framed(self.files))
-        if text == host_locks.READ:
+        if text == setup.LOOK:
+            return Result(0, self.look())
+        if text == READ_LOCK:
             return Result(0, self.lock)
-        if text == asks.STAT:
+        if text == data.STAT:
             db = [p.endswith("/snap/db") for p in words]
             told = ["-" if is_db and not self.db else self.stat for is_db in db]
             return Result(0, "".join(f"{self.lies.get(p, line)}\n" for p, line in zip(words, told, strict=True)))
-        if text == asks.KIND:
+        if text == data.KIND:
             return Result(0, f"{self.kind}\n")
         if text in (etcd_tools.MISSING, etcd_tools.OPTIONS):
             return Result(0, self.missing if text == etcd_tools.MISSING else "")
@@ -157,7 +165,7 @@ class Machine:
             return Result(0, self._handshakes(words[3::2]))
         if text == certificate_files.READ:
             return Result(0, self._files())
-        if text == asks.SECRETS:
+        if text == data.SECRET_NAMES:
             lines = [f"key /registry/secrets/{n}\nmade {r}\n" for n, r in self.secrets.items()]
             return Result(0, "".join(lines)) if self.etcd else Result(0)
         if text == member_database.NAMED:
@@ -234,20 +242,33 @@ def places(machines: Sequence[Machine]) -> list[Node]:
     return [Node(m.ip, m.ip, (), (), ssh=Ssh()) for m in machines]
 
 
-def seen_of(machines: Sequence[Machine], snapshot: tuple[str, str] = ("", "")) -> tuple[HostSurvey, ...]:
+def survey(hosts: Machines, nodes: Sequence[Node]) -> tuple[HostFacts, ...]:
+    return surveying.added(hosts, surveying.survey(hosts, nodes), *surveying.FOR_A_PLAN, data.BACKUPS)
+
+
+def setup_of(answer, paths: Paths | None = None) -> HostSetup:
+    """The first facts of a host that answers so."""
+    node = Node("cp1", "cp1", (), (), paths=paths or Paths())
+    hosts = Machines({node.name: SimpleNamespace(answer=answer)})
+    facts = collect(hosts, [Visit(Target(PLAN, BOUND, node))], (setup.SETUP, setup.UNITS))
+    assert not facts.not_checked
+    return facts.hosts[0].setup
+
+
+def seen_of(machines: Sequence[Machine]) -> tuple[HostFacts, ...]:
     hosts = Machines({m.ip: m for m in machines})
-    return survey(hosts, places(machines), snapshot)  # type: ignore[arg-type]
+    return survey(hosts, places(machines))
 
 
 def drafted(machines: Sequence[Machine], source: Source | None = None) -> Draft:
     seen = seen_of(machines)
-    return judge(seen, source or Source(), {s.word: {s.word} for s in seen if s.silent})
+    return judge(seen, source or Source(), {s.name: {s.name} for s in seen if s.silent})
 
 
 def written(machines: Sequence[Machine], source: Source | None = None) -> tuple[str, Plan]:
     """The plan's text, and what the loader makes of it."""
     seen = seen_of(machines)
-    draft = judge(seen, source or Source(), {s.word: {s.word} for s in seen if s.silent})
+    draft = judge(seen, source or Source(), {s.name: {s.name} for s in seen if s.silent})
     text = render(draft, seen, "0", AT, "plan.yaml")
     return text, planfile.read(text.encode(), Path("plan.yaml"))[0]
 

@@ -36,7 +36,6 @@ from runbook.checks.preflight import (
     distribution,
     encryption,
     etcd_tools,
-    host_locks,
     newest_data,
     ownership,
     peer_network,
@@ -81,6 +80,7 @@ from runbook.supervisors.static_pods.observer import probes
 from runbook.supervisors.systemd.scripts import STATE
 from runbook.survey import credentials
 from runbook.survey.collectors import disks, kubelet, machine
+from runbook.survey.discovering.setup import READ_LOCK
 from tests.support.check_lists import LISTS
 
 SAMPLES = Path(__file__).parent / "samples"
@@ -312,7 +312,7 @@ def healthy(n: Target, command: Command) -> Result:
 
 def _script(n: Target, text: str) -> str:
     silent = (
-        *(etcd_tools.MISSING, etcd_tools.OPTIONS, host_locks.READ, kubelets.OWNER, new_directory.CONTENT),
+        *(etcd_tools.MISSING, etcd_tools.OPTIONS, READ_LOCK, kubelets.OWNER, new_directory.CONTENT),
         *(
             api_servers.ADDRESSES,
             below_prefix.GET,

@@ -26,6 +26,7 @@ from pathlib import Path
 from runbook.base.plain_data import from_plain, to_plain
 from runbook.survey import saved
 from runbook.survey.facts import Facts
+from runbook.survey.saved_keys import FORMS
 from tests.support.healthy_facts import healthy
 
 DIRECTORY = Path(__file__).parents[1] / "unit" / "survey"
@@ -74,11 +75,11 @@ def facts_of(case):
     assert case.keys() <= KEYS
     recorded = case.get("recorded")
     base = _recorded(recorded) if recorded else healthy(case.get("control_planes", 3))
-    plain, hosts = to_plain(base), case.get("hosts", {})
+    plain, hosts = to_plain(base, forms=FORMS), case.get("hosts", {})
     members = {m.name: to_plain(m) for m in base.etcd.members}
     for name in (name for name in hosts if hosts[name] is None):
         members[name] = {"node": members[name]["node"], "id": members[name]["id"], "why": "no answer"}
-    plain["hosts"] = _changed({host.name: to_plain(host) for host in base.hosts}, hosts)
+    plain["hosts"] = _changed({host.name: to_plain(host, forms=FORMS) for host in base.hosts}, hosts)
     plain["etcd"] = merged(plain["etcd"], case.get("etcd", {}))
     plain["etcd"]["members"] = _changed(members, case.get("members", {}))
     unknown = []

@@ -29,7 +29,6 @@ READERS = {
     "diagnose/collect.py": "the mark that a script leaves where it cuts a log",
     "discovery/snapshot_argument.py": "stat",
     "discovery/stored_nodes.py": "stat",
-    "triage/examine.py": "stat",
     "hosts/fabric_login.py": "paramiko",
     "hosts/login.py": "ssh",
     "hosts/ssh_errors.py": "ssh",

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.base import formats
-from runbook.checks.scripts import shell
 from runbook.hosts.commands import is_node, script, ssh_command
 from runbook.model.check import Answers, Check, heard
 from runbook.model.command_lines import adoption
@@ -14,8 +13,7 @@ from runbook.model.host_lock import Holder, holder
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import LOCK
-
-READ = shell("read_lock", "locks.READ")
+from runbook.survey.discovering.setup import READ_LOCK
 
 
 class Locks(Check, id="Locks"):
@@ -27,7 +25,7 @@ class Locks(Check, id="Locks"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The lock at its fixed path, regardless of the other run's workspace."""
-        return [script(READ, LOCK, n.place.paths.workspace)] if is_node(n) else ()
+        return [script(READ_LOCK, LOCK, n.place.paths.workspace)] if is_node(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Two restores at the same time would undo each other."""

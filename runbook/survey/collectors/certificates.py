@@ -37,8 +37,9 @@ def authorities(node: Node) -> list[Credential]:
 
 def fingerprints(node: Node, found: Certificates) -> dict[str, str]:
     """Return the fingerprints of the readable CAs, by file below the PKI directory."""
-    cas = (file for file in found.files if file.kind is Kind.AUTHORITY and file.fingerprint)
-    return {file.path.removeprefix(f"{kubeadm_certificates.pki(node)}/"): file.fingerprint for file in cas}
+    read = {file.path: file.fingerprint for file in found.files if file.fingerprint}
+    pki = f"{kubeadm_certificates.pki(node)}/"
+    return {ca.path.removeprefix(pki): read[ca.path] for ca in authorities(node) if ca.path in read}
 
 
 def question(files: Sequence[Credential]) -> Command:

@@ -9,17 +9,16 @@ import statistics
 from dataclasses import replace
 
 from runbook.base.shell import load
-from runbook.base.untrusted import ParseError
-from runbook.cluster import clients, etcd
+from runbook.cluster import etcd
 from runbook.hosts.commands import ask, is_member, script
 from runbook.model.durations import parse_duration
 from runbook.model.network_address import host_and_port
 from runbook.model.services import ETCD
-from runbook.model.step import Command, Result, Target
+from runbook.model.step import Command, Result
 from runbook.survey import peers
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.facts.member import MemberState, Metrics
-from runbook.survey.requests import PATIENT, QUICK, curl, error_of, may_run, quorum_is_possible, side_by_side
+from runbook.survey.requests import PATIENT, QUICK, curl, error_of, etcdctl, may_run, quorum_is_possible, side_by_side
 
 METRICS = load(__file__, "etcd_metrics", "survey.METRICS")
 SLOW_SYNCS = load(__file__, "slow_syncs", "survey.SLOW_SYNCS")
@@ -37,7 +36,9 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
     if not runs and (other := _other_host_at_its_url(visit)):
         return MemberState(None, f"its client URL leads to {other}")
     heard = [node for node in n.plan.members if visit.known.host(node.name)]
-    asked = {"status": _status(n, QUICK)}
+    # A member that has just listed the others has a quorum, and is not asked again.
+    known = visit.own.member.status if runs and visit.own.member and visit.own.roster.members else None
+    asked = {} if known else {"status": etcdctl(n, "endpoint", "status")}
     if len(heard) > 1:
         asked["peers"] = peers.question(heard)
     if runs:
@@ -45,9 +46,9 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
     first = yield asked
 
     again = {}
-    status, before = _parsed(first["status"]), _numbers(first.get("metrics"))
+    status, before = known or _parsed(first["status"]), _numbers(first.get("metrics"))
     if runs and not (status and status.leader) and quorum_is_possible(visit):
-        again["status"] = _status(n, PATIENT)
+        again["status"] = etcdctl(n, "endpoint", "status", timeout=PATIENT)
     running = {host.name for host in visit.known.hosts if may_run(host, ETCD)}
     if any(one.error and one.member in running for one in peers.connections(heard, first.get("peers"))):
         again["peers"] = asked["peers"]
@@ -64,7 +65,7 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
     logged_sync = None
     if runs and (not metrics or (metrics.syncs_over_512ms and metrics.recent_sync is None)):
         logged_sync = yield from _logged_sync(visit)
-    status = _parsed(last["status"]) or status
+    status = _parsed(last.get("status")) or status
     quota = int(before.get("etcd_server_quota_backend_bytes", 0))
     configured = visit.config.member.quota if visit.config.member else None
     return MemberState(
@@ -98,15 +99,8 @@ def _other_host_at_its_url(visit: Visit) -> str:
     return owners[0] if owners and visit.own.machine and visit.target.name not in owners else ""
 
 
-def _status(n: Target, seconds: float) -> Command:
-    return side_by_side(clients.etcdctl(n, "endpoint", "status", "-w", "json", timeout=seconds, early=True))
-
-
-def _parsed(answer: Result) -> etcd.EndpointStatus | None:
-    try:
-        return next(iter(etcd.endpoint_status(answer.out)), None)
-    except ParseError:
-        return None
+def _parsed(answer: Result | None) -> etcd.EndpointStatus | None:
+    return next(iter(etcd.statuses(answer)), None) if answer else None
 
 
 def _metrics(visit: Visit) -> Command:

@@ -1,13 +1,20 @@
-"""What the collectors found, as frozen data that can be saved. No fact holds a secret."""
+"""What the collectors found, as frozen data that can be saved. No saved fact holds a secret."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
 
+from runbook.cluster.etcd import EndpointStatus
+from runbook.cluster.host_config import ETCD_PREFIX
+from runbook.model.network_address import host_key, host_of, is_loopback
 from runbook.model.plan import Node, Worker
 from runbook.model.services import API_SERVER, ETCD
+from runbook.model.step import Result
+from runbook.snapshots.copies.search import Listing
 from runbook.survey.facts.certificates import ADMIN, Certificates
 from runbook.survey.facts.client import ApiState, Requests, Routes
+from runbook.survey.facts.discovered import OnDisk, Registered, Roster
 from runbook.survey.facts.etcd import Cluster
 from runbook.survey.facts.gaps import NotChecked
 from runbook.survey.facts.kubelet import Kubelet
@@ -16,6 +23,7 @@ from runbook.survey.facts.manifests import Former
 from runbook.survey.facts.member import MemberState, Usage
 from runbook.survey.facts.nodes import Nodes, Pulse
 from runbook.survey.facts.services import Logged, Services
+from runbook.survey.facts.setup import HostSetup
 
 __all__ = ["Facts", "HostFacts", "NotChecked"]
 
@@ -45,10 +53,80 @@ class HostFacts:
     former: Former | None = None
     """Only triage searches for former manifests, and only where the other facts call for it."""
 
+    # What is found without a plan. These are empty if nobody has looked, and are never saved.
+    setup: HostSetup = field(default_factory=HostSetup, hash=False, repr=False)
+    roster: Roster = field(default_factory=Roster)
+    registered: Registered = field(default_factory=Registered)
+    kubeadm: Mapping[str, str] = field(default_factory=dict, hash=False)
+    data: OnDisk = field(default_factory=OnDisk, hash=False)
+    named_file: OnDisk = field(default_factory=OnDisk, hash=False)
+    secrets: Mapping[str, int] = field(default_factory=dict, hash=False)
+    """The names of some Secrets, with the revisions that created them."""
+    backups: Listing = field(default_factory=Listing, hash=False)
+    inventory: tuple[Result, ...] = ()
+
     @property
     def name(self) -> str:
-        """The host's name in the plan."""
+        """The host's name in the plan; without one, as it was typed."""
         return self.place.name
+
+    @property
+    def node(self) -> Node:
+        """Its place, unless it is known to be a worker."""
+        if not isinstance(self.place, Node):
+            raise TypeError(f"{self.name} is a worker")
+        return self.place
+
+    @property
+    def silent(self) -> str:
+        """Why a host of the command line could not be asked."""
+        return self.setup.silent
+
+    @property
+    def label(self) -> str:
+        """What stands for this host after ``host://``, also if it has no member."""
+        return self.setup.name or self.place.host
+
+    @property
+    def hostname(self) -> str:
+        """Its own host name, "" if that is unknown."""
+        return self.machine.hostname if self.machine else ""
+
+    @property
+    def addresses(self) -> tuple[str, ...]:
+        """Those of its addresses that other hosts may reach."""
+        return tuple(one for one in self.machine.addresses if not is_loopback(one)) if self.machine else ()
+
+    @property
+    def called(self) -> frozenset[str]:
+        """Every known name and address: its own, its member's, and the one on the command line."""
+        names = map(host_key, (self.hostname, self.place.host, *self.addresses))
+        return frozenset({*names, *map(host_of, self.setup.client_urls)} - {""})
+
+    def is_called(self, word: str) -> bool:
+        """Return True for its member's name, and for any name or address of the host."""
+        return word in (self.name, self.setup.name) or host_key(word) in {*self.called, self.hostname.partition(".")[0]}
+
+    @property
+    def foreign(self) -> tuple[str, ...]:
+        """The etcd servers of its API server, except this host's own member."""
+        own = {"127.0.0.1", "localhost", "::1", *self.called}
+        return tuple(url for url in self.setup.etcd_servers if host_of(url) not in own)
+
+    @property
+    def api_only(self) -> bool:
+        """Whether it has an API server and no member, and that server names only etcd servers on other hosts."""
+        return not self.setup.member and bool(self.foreign) and self.foreign == self.setup.etcd_servers
+
+    @property
+    def statuses(self) -> tuple[EndpointStatus, ...]:
+        """Its member's status, if that has answered."""
+        return (self.member.status,) if self.member and self.member.status else ()
+
+
+def etcd_prefix(hosts: Iterable[HostFacts]) -> str:
+    """Return the prefix of Kubernetes' objects in etcd."""
+    return next((host.setup.api.etcd_prefix for host in hosts if host.setup.api), ETCD_PREFIX)
 
 
 @dataclass(frozen=True)

@@ -25,7 +25,6 @@ from runbook.checks.preflight import (
     connectivity,
     data_directory,
     etcd_tools,
-    host_locks,
     snapshot_integrity,
     workspace,
 )
@@ -41,6 +40,7 @@ from runbook.model.step import Command, Result
 from runbook.snapshots.format import file_kind
 from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_file
 from runbook.supervisors.static_pods import manifest_files
+from runbook.survey.discovering.setup import READ_LOCK
 from tests.patience import patient
 from tests.support.golden import golden
 from tests.support.healthy_cluster import DB, NODES, PLAN, four, hash_json, status_json
@@ -307,9 +307,9 @@ def test_a_data_directory_and_what_is_left_in_it(tmp_path: Path) -> None:
 
 def test_a_lock_and_its_holders_last_sign_of_life(tmp_path: Path) -> None:
     lock, workspace = tmp_path / "lock", tmp_path / "work"
-    assert host_lock.holder(sh(host_locks.READ, lock, workspace).out) is None
+    assert host_lock.holder(sh(READ_LOCK, lock, workspace).out) is None
     lock.write_text(json.dumps({"run": "prod-20260401t000000z-ffff", "holder": "ada@desk", "since": "x"}) + "\n")
-    seen = host_lock.holder(sh(host_locks.READ, lock, workspace).out)
+    seen = host_lock.holder(sh(READ_LOCK, lock, workspace).out)
     assert seen
     assert (seen.run, seen.holder, seen.life, seen.ago) == ("prod-20260401t000000z-ffff", "ada@desk", "", None)
     commands = workspace / seen.run / "commands"
@@ -317,16 +317,16 @@ def test_a_lock_and_its_holders_last_sign_of_life(tmp_path: Path) -> None:
     (commands / "1.rc").write_text("0")
     for path, at in ((workspace / seen.run, 900), (commands, 950), (commands / "1.rc", 1000)):
         os.utime(path, (at, at))
-    seen = host_lock.holder(sh(host_locks.READ, lock, workspace).out)
+    seen = host_lock.holder(sh(READ_LOCK, lock, workspace).out)
     assert seen
     assert seen.life == "1970-01-01T00:16:40Z"
     lock.write_text(json.dumps({"run": seen.run, "holder": "ada@desk", "since": "x", "dir": f"{workspace}/{seen.run}"}))
-    elsewhere = host_lock.holder(sh(host_locks.READ, lock, "/var/lib/etcd-runbook").out)
+    elsewhere = host_lock.holder(sh(READ_LOCK, lock, "/var/lib/etcd-runbook").out)
     assert elsewhere
     assert (elsewhere.life, elsewhere.workspace) == ("1970-01-01T00:16:40Z", str(workspace))
     for odd in ("", "garbage", '{"run": "../../etc"}', '{"run": 3}', '{"run": "a", "dir": "/etc"}'):
         lock.write_text(odd)
-        seen = host_lock.holder(sh(host_locks.READ, lock, workspace).out)
+        seen = host_lock.holder(sh(READ_LOCK, lock, workspace).out)
         assert seen is not None
 
 

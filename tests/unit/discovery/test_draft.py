@@ -18,7 +18,6 @@ from runbook.cluster.etcd import member_ids
 from runbook.cluster.member_database import Written
 from runbook.discovery.draft import PUT_BACK
 from runbook.discovery.duplicate_hosts import one_machine
-from runbook.discovery.observations import survey
 from runbook.discovery.validation import judge
 from runbook.model.plan import ApiServer
 from runbook.model.step import Command, Result
@@ -34,6 +33,7 @@ from tests.support.discovered_hosts import (
     json_of,
     places,
     seen_of,
+    survey,
     written,
 )
 from tests.support.golden import golden
@@ -121,9 +121,8 @@ def test_what_is_asked_only_once_is_asked_of_one_host() -> None:
     machines = cluster()
     hosts = Machines({m.ip: m for m in machines})
     survey(hosts, places(machines))
-    assert len(hosts.rounds) == 3
-    last = [w for commands in hosts.rounds[2].values() for c in commands for w in c.words()]
-    assert last.count("get") == 2  # the names of Secrets, kubeadm's configuration
+    last = [w for asked in hosts.rounds for commands in asked.values() for c in commands for w in c.words()]
+    assert len([w for w in last if w.endswith(("/secrets/", "/kubeadm-config"))]) == 2
     assert not any(c.changes for round_ in hosts.rounds for commands in round_.values() for c in commands)
     assert max(c.timeout for round_ in hosts.rounds for commands in round_.values() for c in commands) <= 20
 
@@ -297,11 +296,13 @@ def test_an_api_server_elsewhere_is_asked_there_and_written_into_the_plan() -> N
     assert [n.api_server for n in written(machines)[1].nodes] == [ApiServer(ip, 8443) for ip in IPS.values()]
     hosts = Machines({m.ip: m for m in machines})
     survey(hosts, places(machines))
-    assert any("https://10.0.1.11:8443" in command.words() for command in hosts.rounds[1]["10.0.1.11"])
+    assert any(
+        "https://10.0.1.11:8443" in command.words() for asked in hosts.rounds for command in asked.get("10.0.1.11", ())
+    )
 
 
 def test_without_etcdctl_the_one_in_the_image_is_asked() -> None:
-    assert all(s.members and s.statuses for s in seen_of(cluster(**{n: {"more": ["no tools"]} for n in IPS})))
+    assert all(s.roster.members and s.statuses for s in seen_of(cluster(**{n: {"more": ["no tools"]} for n in IPS})))
     machines = cluster(**{n: {"more": ["no tools", "no container"]} for n in IPS})
     draft = drafted(machines)
     golden(*having("(m1, m2, m3: ", draft.warnings))

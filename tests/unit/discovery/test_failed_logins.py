@@ -9,14 +9,19 @@ from click.testing import CliRunner
 
 from runbook.cli.main import cli
 from runbook.discovery import failed_logins
-from runbook.discovery.observations import first
 from runbook.hosts.remote_command import unanswered
 from runbook.model.plan import Node
 from runbook.model.step import Result
 from runbook.model.trouble import Cause, Trouble
+from runbook.survey.facts import HostFacts
+from tests.support.discovered_hosts import setup_of
 
 DEAD = unanswered(Trouble("no route"))
 ANSWERS = (Cause.KEY_UNKNOWN, Cause.KEY_CHANGED, Cause.LOGIN_REFUSED, Cause.SUDO_REFUSED, Cause.SSH_UNAVAILABLE)
+
+
+def first(node, answer):
+    return HostFacts(node, setup=setup_of(lambda _: answer))
 
 
 @pytest.mark.parametrize(
@@ -28,7 +33,7 @@ ANSWERS = (Cause.KEY_UNKNOWN, Cause.KEY_CHANGED, Cause.LOGIN_REFUSED, Cause.SUDO
     ],
 )
 def test_new_machines_are_mentioned_only_if_all_are_silent(result, reference):
-    seen = [first(Node(name, name, (), ()), [one, one]) for name, one in (("a", DEAD), ("b", result))]
+    seen = [first(Node(name, name, (), ()), one) for name, one in (("a", DEAD), ("b", result))]
     error = failed_logins.refusal(seen, "runbook triage --host a --host b")
     assert error.reference == reference
     assert ("--fresh-hosts" in str(error)) == ("no host answered" in str(error)) == (result is DEAD)
@@ -41,8 +46,7 @@ def test_an_unknown_key_leads_to_the_command_as_it_was_typed(typed, tmp_path, mo
     unknown = 2 * [unanswered(Trouble("no entry", Cause.KEY_UNKNOWN))]
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("runbook.discovery.init.connect", lambda *_: io.StringIO())
-    monkeypatch.setattr("runbook.discovery.init.survey", lambda _, places, __: (first(places[0], unknown),))
-    monkeypatch.setattr("runbook.discovery.init.with_problems", lambda _, seen: seen)
+    monkeypatch.setattr("runbook.discovery.surveying.survey", lambda _, places: (first(places[0], unknown[0]),))
     typed += " --host cp1 --output json"
     error = json.loads(CliRunner().invoke(cli, shlex.split(typed)).stdout)
     assert (error["reference"], error["next"][0]) == ("host-key-unknown", f"runbook {typed}")

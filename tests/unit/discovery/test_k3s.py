@@ -13,7 +13,7 @@ import pytest
 from runbook.base.errors import Refused
 from runbook.checks.preflight import distribution
 from runbook.cluster import distributions, k3s_server
-from runbook.discovery import questions
+from runbook.survey.discovering import setup
 from tests.support.discovered_hosts import Machine, cluster, drafted
 from tests.support.golden import golden
 from tests.support.healthy_cluster import NODES, four
@@ -43,7 +43,7 @@ def asked(root: Path, files: Mapping[str, str], script: str, *words: str, option
 
 def look(root: Path, files: Mapping[str, str], options: str = "") -> list[str]:
     signs = "|".join(f"ROOT{sign}" for sign in distributions.SIGNS)
-    return asked(root, files, questions.LOOK, signs, "ROOT/etc/kubernetes/manifests", options=options)
+    return asked(root, files, setup.LOOK, signs, "ROOT/etc/kubernetes/manifests", options=options)
 
 
 def machine(root: Path, name: str, files: Mapping[str, str], options: str = "") -> Machine:

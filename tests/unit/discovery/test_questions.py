@@ -11,12 +11,14 @@ from pathlib import Path
 import pytest
 
 from runbook.cluster import distributions, member_database, mounts, tools
-from runbook.discovery import questions
-from runbook.discovery.questions import HostFiles, Stat
-from runbook.hosts.commands import script
+from runbook.model.plan import Paths
 from runbook.model.step import Result
 from runbook.snapshots.copies.search import SEARCH, Hit, Listing
 from runbook.supervisors.static_pods import manifest_files
+from runbook.survey.discovering import data, setup
+from runbook.survey.facts.discovered import Stat
+from runbook.survey.facts.setup import HostSetup
+from tests.support.discovered_hosts import Machine, seen_of, setup_of
 from tests.support.golden import golden
 from tests.support.healthy_cluster import DB, NODES, four
 from tests.support.local_copies import arguments
@@ -43,13 +45,15 @@ def sh(root: Path, text: str, *words: str) -> Result:
     return Result(done.returncode, done.stdout, done.stderr)
 
 
-def look(root: Path, signs: str = "") -> HostFiles:
-    def ask(asks):
-        return {"": [sh(root, c.argv[2], *c.argv[4:]) for c in asks[""]]}
+def look(root: Path, signs: str = "") -> HostSetup:
+    def answer(command):
+        text, _, *words = command.argv[2:]
+        if text != setup.LOOK:
+            return sh(root, text, *words) if text == manifest_files.READ else Result(0)
+        return sh(root, text.replace("$(id -u)", "0").replace("/run/systemd", f"{root}/run"), signs, *words[1:])
 
-    first = script(questions.LOOK + manifest_files.READ, signs, f"{root}/etc/kubernetes/manifests", "")
-    found = questions.looked(questions.ask_first(ask, {"": [first]})[""][0])
-    assert found
+    found = setup_of(answer, Paths(manifests=f"{root}/etc/kubernetes/manifests"))
+    assert not found.silent
     return found
 
 
@@ -58,11 +62,9 @@ def test_the_manifests_are_read_where_the_kubelet_is_told(host: Path) -> None:
     (host / "pods").mkdir()
     (host / "pods/etcd.yaml").write_text(ETCD)
     found = look(host)
-    assert found.words["manifests"] == f"{host}/pods"
-    assert found.words["config"] == f"{host}/var/lib/kubelet/config.yaml"
-    pod = found.files["etcd.yaml"].pod
-    assert pod
-    assert pod.flag("name") == "m1"
+    assert found.paths.manifests == f"{host}/pods"
+    assert found.kubelet_config == f"{host}/var/lib/kubelet/config.yaml"
+    assert found.name == "m1"
 
 
 @pytest.mark.slow
@@ -82,9 +84,9 @@ def test_every_form_of_the_kubelets_configuration_is_read(host: Path, text: str,
     (host / "proc/77/comm").write_text("kubelet\n")
     (host / "other.yaml").write_text(text.format(host / "pods"))
     (host / "proc/77/cmdline").write_text("/usr/bin/kubelet\0" + words.format(host / "other.yaml") + "\0--v=2\0")
-    assert look(host).words["manifests"] == f"{host}/pods"
+    assert look(host).paths.manifests == f"{host}/pods"
     (host / "proc/77/cmdline").write_text(f"/usr/bin/kubelet\0--pod-manifest-path\0{host}/more\0--v=2\0")
-    assert look(host).words["manifests"] == f"{host}/more"
+    assert look(host).paths.manifests == f"{host}/more"
 
 
 def test_the_unit_of_a_stopped_kubelet_names_its_configuration(host: Path) -> None:
@@ -92,7 +94,7 @@ def test_the_unit_of_a_stopped_kubelet_names_its_configuration(host: Path) -> No
     unit = f"ExecStart={{ path=/bin/kubelet ; argv[]=kubelet --config={host}/other.yaml ; }}"
     (host / "sbin/systemctl").write_text(f"#!/bin/sh\necho '{unit}'\n")
     (host / "sbin/systemctl").chmod(0o755)
-    assert look(host).words["manifests"] == f"{host}/pods"
+    assert look(host).paths.manifests == f"{host}/pods"
 
 
 def test_the_running_kubelets_own_words_come_first(host: Path) -> None:
@@ -101,17 +103,17 @@ def test_the_running_kubelets_own_words_come_first(host: Path) -> None:
     (host / "other.yaml").write_text(f"staticPodPath: {host}/pods/\n")
     (host / "proc/77/cmdline").write_text(f"/usr/bin/kubelet\0--config={host}/other.yaml\0--v=2\0")
     (host / "proc/9").mkdir()
-    assert look(host).words["manifests"] == f"{host}/pods"
+    assert look(host).paths.manifests == f"{host}/pods"
 
 
 @pytest.mark.slow
 def test_without_any_config_kubeadms_own_place_is_looked_at(host: Path) -> None:
     found = look(host)
-    assert found.words["manifests"] == f"{host}/etc/kubernetes/manifests"
-    assert "config" not in found.words
-    assert not found.files
+    assert found.paths.manifests == f"{host}/etc/kubernetes/manifests"
+    assert not found.kubelet_config
+    assert not found.manifests
     (host / "etc/kubernetes/manifests").rmdir()
-    assert look(host).unread
+    assert look(host).unusable
 
 
 @pytest.mark.usefixtures("kubectl")
@@ -119,67 +121,68 @@ def test_the_clusters_name_without_its_key(host: Path) -> None:
     text = "clusters:\n- cluster:\n    server: https://x:6443\n  name: eu-1\ncontexts:\n- context: {}\n"
     text += "  name: admin\nusers:\n- user:\n    client-key-data: S3CRETAA\n"
     (host / "etc/kubernetes/admin.conf").write_text(text)
-    result = sh(host, questions.LOOK + manifest_files.READ, "", str(host))
-    assert "S3CRET" not in result.out
-    found = questions.looked(result)
-    assert found
-    assert (found.words["cluster"], found.words["kubeconfig"]) == ("eu-1", f"{host}/etc/kubernetes/admin.conf")
+    assert "S3CRET" not in sh(host, setup.LOOK, "", str(host)).out
+    found = look(host)
+    assert (found.cluster_name, found.kubeconfig) == ("eu-1", f"{host}/etc/kubernetes/admin.conf")
 
 
 @pytest.mark.slow
 def test_manifests_that_somebody_put_aside_and_signs_of_others(host: Path) -> None:
-    assert look(host).stray is None
+    assert look(host).member is None
     (host / "tmp/saved").mkdir()
     (host / "tmp/saved/etcd.yaml").write_text(re.sub("path: (/.*)", rf'path: "{host}\1"', ETCD))
     (host / "var/lib/etcd").mkdir()
-    assert look(host).stray is None, "left over from before a `kubeadm reset`"
+    assert look(host).member is None, "left over from before a `kubeadm reset`"
     (host / "var/lib/etcd/db").touch()
     found = look(host, f"{host}/root|{host}/nothing")
-    assert found.words["stray"] == f"{host}/tmp/saved/etcd.yaml"
-    assert found.many["sign"] == (f"{host}/root",)
-    assert found.stray
-    assert found.stray.flag("name") == "m1"
+    assert found.config.moved_to == f"{host}/tmp/saved/etcd.yaml"
+    assert found.signs == (f"{host}/root",)
+    assert found.member
+    assert found.member.flag("name") == "m1"
     (host / "etc/kubernetes/manifests/etcd.yaml").write_text(ETCD)
-    assert "stray" not in look(host).words
+    assert not look(host).config.moved_to
 
 
-@pytest.mark.parametrize("out", ["", "garbage", "uid 0\n", "\x00\x01== manifests\n", "== manifests\n"])
+@pytest.mark.parametrize("out", ["", "garbage", "uid 0\n", "\x00\x01end\n", "end\n"])
 def test_what_is_no_answer(out: str) -> None:
-    assert questions.looked(Result(0, out)) is None
+    assert setup_of(lambda _: Result(0, out)).silent
 
 
 def test_a_manifest_put_aside_that_is_none() -> None:
     for text in ("é", "!!", base64.b64encode(b"kind: Pad").decode(), base64.b64encode(b"\xff").decode()):
-        found = questions.looked(Result(0, f"uid 0\nstray-text {text}\n== manifests\n"))
-        assert found
-        assert found.stray is None
+        found = seen_of([Machine("w1", words={"stray-text": text})])[0].setup
+        assert not found.silent
+        assert found.member is None
 
 
 def test_a_listing_that_was_cut_off_is_told() -> None:
-    found = questions.looked(Result(0, "uid 0\nuid 1\n== manifests\nfile Zm9v\x1b[31m !!\n"))
-    assert found
-    assert found.words["uid"] == "0"
-    assert found.unread
-    golden(found.unread.partition(": ")[0])  # the rest is Python's
-    assert "\x1b" not in found.unread
+    said = {setup.LOOK: "uid 0\nuid 1\nmanifests /m\nend\n", manifest_files.READ: "file Zm9v\x1b[31m !!\n"}
+    found = setup_of(lambda command: Result(0, said.get(command.argv[2], "")))
+    assert not found.silent
+    golden(found.unusable)
+
+
+def test_manifests_that_were_not_read_in_time_are_not_missing() -> None:
+    m1 = Machine("m1")
+    assert setup_of(lambda command: Result(124) if manifest_files.READ in command.argv else m1.answer(command)).silent
 
 
 def test_who_owns_what(tmp_path: Path) -> None:
     paths = (str(tmp_path), f"{tmp_path}/none", str(DB))
-    found = questions.stats(paths, sh(tmp_path, questions.STAT, *paths))
+    found = data.stats(paths, sh(tmp_path, data.STAT, *paths))
     own = tmp_path.stat()
     here, none, db = (found[p] for p in paths)
     assert here
     assert db
     assert none is None
     assert (here.uid, here.gid, here.kind) == (own.st_uid, own.st_gid, "directory")
-    assert (db.mode, db.size, db.kind) == ("600", DB.stat().st_size, "regular file")
+    assert (db.mode, db.kind) == ("600", "regular file")
 
 
 def test_lines_that_are_no_stat_are_left_out() -> None:
     result = Result(0, "0 0 700 r r 5 directory\nrubbish\n-\n")
-    assert questions.stats(("/a", "/b", "/c"), result) == {
-        "/a": Stat(0, 0, "700", "r", "r", 5, "directory"),
+    assert data.stats(("/a", "/b", "/c"), result) == {
+        "/a": Stat(0, 0, "700", "r:r", "directory"),
         "/c": None,
     }
 
@@ -300,12 +303,12 @@ def test_names_of_secrets(tmp_path: Path) -> None:
     (tmp_path / "printed").write_text(printed + '"More" : false\n"Count" : 7\n')
     etcdctl.write_text(f'#!/bin/sh\necho "$@" > {tmp_path}/words\ncat {tmp_path}/printed\n')
     etcdctl.chmod(0o755)
-    result = sh(tmp_path, questions.SECRETS, str(etcdctl), "get", "/registry/secrets/", "--prefix")
+    result = sh(tmp_path, data.SECRET_NAMES, str(etcdctl), "get", "/registry/secrets/", "--prefix")
     assert (tmp_path / "words").read_text() == "get /registry/secrets/ --prefix\n"
     assert "k8s" not in result.out
-    assert questions.secret_names(result, "/registry") == {"default/known": 30, "prod/encrypted": 36}
+    assert data.secret_names(result, "/registry") == {"default/known": 30, "prod/encrypted": 36}
     for bad in ("", "[]", "made 3x\n", "key a\n", "fades\n", "key a\nmade " + "9" * 5000):
-        assert questions.secret_names(Result(0, bad), "/registry") == {}
+        assert data.secret_names(Result(0, bad), "/registry") == {}
 
 
 def _any_etcdctl(path: Path) -> str:
@@ -369,15 +372,15 @@ def test_only_the_host_keys_that_sshd_uses_are_compared(host: Path) -> None:
     (host / "etc/ssh").mkdir()
     (host / "etc/ssh/ssh_host_rsa_key.pub").write_text("ssh-rsa FROM-THE-IMAGE root@image\n")
     (host / "etc/ssh/own key.pub").write_text("ssh-ed25519 OWN root@m1\n")
-    assert look(host).many["host-key"] == ("ssh-ed25519 OWN",)
+    assert look(host).host_keys == {"ssh-ed25519 OWN"}
     (host / "sbin/sshd").write_text("#!/bin/sh\nexit 255\n")
-    assert "host-key" not in look(host).many
+    assert not look(host).host_keys
 
 
 def test_the_cloud_configuration_of_kubeadm_on_azure_is_no_sign_of_aks(host: Path) -> None:
     (host / "etc/kubernetes/azure.json").touch()
     signs = "|".join(f"{host}{sign}" for sign in distributions.SIGNS)
-    assert "sign" not in look(host, signs).many
+    assert not look(host, signs).signs
     (host / "opt/azure/containers").mkdir(parents=True)
-    found = [sign.removeprefix(str(host)) for sign in look(host, signs).many["sign"]]
+    found = [sign.removeprefix(str(host)) for sign in look(host, signs).signs]
     assert [other.name for other in distributions.recognised(found)] == ["AKS"]

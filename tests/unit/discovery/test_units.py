@@ -9,12 +9,12 @@ import pytest
 
 from runbook.base.errors import HostLocked, Refused
 from runbook.cluster.host_config import HostConfig
-from runbook.discovery import units
 from runbook.model.plan import RunsAs
 from runbook.model.services import CLIENTS, COMPONENTS, ETCD
 from runbook.model.step import Command, Result
 from runbook.supervisors.systemd import scripts
 from runbook.supervisors.systemd.unit import units as units_in
+from runbook.survey.discovering import units
 from tests.support.discovered_hosts import IPS, Machine, drafted, edited, written
 from tests.support.golden import golden
 from tests.support.units import DEBIAN, PKI, FakeUnit, kubespray, with_flags

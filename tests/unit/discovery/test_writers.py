@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from runbook.discovery.observations import HostSurvey, missed_backups, third
+from runbook.discovery.surveying import missed_backups
 from runbook.hosts.remote_script import CLEAN
 from runbook.model.step import Result
 from runbook.snapshots.copies.in_store import Shelf
@@ -15,7 +15,7 @@ from runbook.snapshots.opening import held_copy
 from runbook.snapshots.selection import newest_good
 from runbook.snapshots.stores.files import Files
 from runbook.snapshots.stores.host import STRANGE_OWNER
-from tests.fake.sessions import plan
+from tests.support.discovered_hosts import Machine, seen_of
 from tests.support.local_copies import arguments
 from tests.unit.snapshots.test_foreign import GOOD
 
@@ -66,11 +66,10 @@ def search(root):
 )
 def test_the_file_its_folders_and_its_links_count(tmp_path, monkeypatch, change, blamed):
     prepare(tmp_path, change)
-    monkeypatch.setattr(HostSurvey, "name", "m1")
-    seen = third(HostSurvey(plan().nodes[0]), {"backups": search(tmp_path)})
-    assert [one.path for one in seen.files.backups()] == ([] if blamed else [f"{tmp_path}/{FILE}"])
+    (seen,) = seen_of([Machine("m1", backups=search(tmp_path).out)])
+    assert [one.path for one in seen.backups.backups()] == ([] if blamed else [f"{tmp_path}/{FILE}"])
     if blamed:
-        assert f"{blamed} " in seen.files.backups(exposed=True)[0].exposed
+        assert f"{blamed} " in seen.backups.backups(exposed=True)[0].exposed
         assert f"host://m1{tmp_path}/{FILE}" in missed_backups([seen])[0]
 
 

@@ -22,7 +22,6 @@ from runbook.base.untrusted import ParseError, Untrusted, brief, from_json, from
 from runbook.checks.preflight import running_keys
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd, key_listing, kubernetes
-from runbook.discovery import questions
 from runbook.hosts import remote_command
 from runbook.hosts.session import Frame
 from runbook.model.check import Check
@@ -35,6 +34,7 @@ from runbook.snapshots.opening import on_node
 from runbook.snapshots.sidecar import NoSidecar, Sidecar
 from runbook.supervisors import log_lines
 from runbook.supervisors.static_pods import container_logs, crictl, manifest_files, pod_manifest
+from runbook.survey.discovering.data import stats
 from tests.examples import examples
 from tests.fake.sessions import plan
 from tests.support.check_lists import all_checks
@@ -190,7 +190,7 @@ def test_an_exit_code_that_is_none_is_unknown() -> None:
 
 def test_numbers_of_hosts_are_read_without_a_traceback() -> None:
     for text in (NINES, "²", "٣", "-", "", "1" * 25):
-        assert questions.stats(("/x",), Result(0, f"{text} {text} 700 a b {text} dir")) == {}
+        assert stats(("/x",), Result(0, f"{text} {text} 700 a b {text} dir")) == {}
         assert Listing.of(Result(0, f"file {text} {text} /x")).every("file") == []
         assert list(key_listing.objects([f"pods {text} {text} x"])) == []
         assert running_keys.living(Result(0, f"plain\npage {text} {text} end\npods {text} {text} x")) is None

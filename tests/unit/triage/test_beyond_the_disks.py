@@ -10,10 +10,10 @@ import pytest
 from runbook.cluster import outside_members
 from runbook.cluster.identity import Identity
 from runbook.cluster.member_database import Written
-from runbook.discovery.observations import HostSurvey
 from runbook.model.step import Result, Target
 from runbook.snapshots.format.content import Content
 from runbook.survey.cause import Cure
+from runbook.survey.facts import HostFacts
 from runbook.survey.facts.etcd import Data, OtherSource
 from runbook.survey.facts.snapshot import Source
 from runbook.triage import given_snapshot, unnamed_hosts
@@ -30,7 +30,7 @@ def beside(state, **found):
     """Only m1 is named, and the snapshot has m2 too."""
     c = cluster(state, snapshot=SNAPSHOT, roster=())
     known = outside_members.Known("m2", ("https://cp2:2380",), (), "the snapshot", outside_members.Source.SNAPSHOT)
-    return unnamed_hosts.added(c, [outside_members.Outsider(known, **found)], [HostSurvey(c.members[0].node)])
+    return unnamed_hosts.added(c, [outside_members.Outsider(known, **found)], [HostFacts(c.members[0].node)])
 
 
 @pytest.mark.parametrize("state", ["empty", "wiped", "stopped"])
@@ -116,7 +116,7 @@ def alone(connections="", lists="", **facts):
     def ask(asked):
         return {"m1": [Result(0, connections if "ss" in one.argv else lists) for one in asked["m1"]]}
 
-    nodes, seen = [Target(replace(PLAN, nodes=(node,)), BOUND, node)], HostSurvey(node)
+    nodes, seen = [Target(replace(PLAN, nodes=(node,)), BOUND, node)], HostFacts(node)
     return unnamed_hosts.added(c, unnamed_hosts.find(c, SimpleNamespace(ask=ask), nodes, {"m1": seen}, None), [seen])
 
 

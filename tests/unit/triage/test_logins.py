@@ -10,18 +10,19 @@ import pytest
 from runbook.base import invocation
 from runbook.base.errors import UsageError
 from runbook.discovery import failed_logins
-from runbook.discovery.observations import HostSurvey
 from runbook.guidance import run_selection
 from runbook.model.trouble import Cause, Trouble
 from runbook.survey.cause import Cure
+from runbook.survey.facts import HostFacts
 from runbook.survey.facts.etcd import Advice, Data
+from runbook.survey.facts.setup import HostSetup
 from runbook.survey.facts.snapshot import Source
 from tests.unit.triage.sketches import changed, cluster, report
 from tests.unit.triage.test_report import check_report
 
 
 def unread(states, cause=Cause.LOGIN_REFUSED):
-    return [HostSurvey(m.node, silent="no", trouble=Trouble("no", cause)) for m in cluster(states).members if m.silent]
+    return [HostFacts(m.node, setup=HostSetup("no", Trouble("no", cause))) for m in cluster(states).members if m.silent]
 
 
 def triage(states, cause=Cause.LOGIN_REFUSED):

@@ -14,12 +14,14 @@ from runbook.cluster.divergence import Point
 from runbook.cluster.etcd import HashKV
 from runbook.cluster.kubernetes import KubeNode
 from runbook.discovery.draft import Draft
-from runbook.discovery.observations import HostSurvey
 from runbook.model.plan import Plan
 from runbook.model.step import Result
 from runbook.snapshots.recovery.fingerprint import Fingerprint
 from runbook.survey.cause import Cure
+from runbook.survey.facts import HostFacts
+from runbook.survey.facts.discovered import Registered
 from runbook.survey.facts.etcd import Data, Listed
+from runbook.survey.facts.member import MemberState
 from runbook.triage import hashes, membership
 from runbook.triage.disk_reading import _with_etcds_view
 from tests.support.local_copies import listing
@@ -119,11 +121,13 @@ def test_the_hashes_overrule_an_alarm_that_blames_a_member_of_the_majority() -> 
 
 def test_a_host_without_manifests_is_not_dismissed_because_the_nodes_came_late() -> None:
     status = {"header": {"cluster_id": 1, "member_id": 1}, "leader": 1}
-    serving = HostSurvey(NODE, statuses=statuses(Result(0, json.dumps([{"Endpoint": "cp1", "Status": status}]))))
-    listed = replace(serving, nodes=(KubeNode("m1", True, "", True, ()),))
-    assert membership.lacks_nodes([serving, HostSurvey(NODE)])
-    assert not membership.lacks_nodes([listed, HostSurvey(NODE)])
-    assert not membership.lacks_nodes([HostSurvey(NODE), HostSurvey(NODE)])
+    serving = HostFacts(
+        NODE, member=MemberState(*statuses(Result(0, json.dumps([{"Endpoint": "cp1", "Status": status}]))))
+    )
+    listed = replace(serving, registered=Registered((KubeNode("m1", True, "", True, ()),)))
+    assert membership.lacks_nodes([serving, HostFacts(NODE)])
+    assert not membership.lacks_nodes([listed, HostFacts(NODE)])
+    assert not membership.lacks_nodes([HostFacts(NODE), HostFacts(NODE)])
 
 
 @pytest.mark.parametrize(

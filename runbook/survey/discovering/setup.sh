@@ -1,22 +1,25 @@
 # Arguments: signs, joined by |; the default manifests directory; the kubelet's staticPodPath, if known; then FILE=PATH
-# for each known volume of a stray manifest. The manifests themselves follow, by ``manifests.READ``.
+# for each known volume of a stray manifest. Read-only.
 
 set -u
 export LC_ALL=C
-say() { printf '%s %s\n' "$1" "$(printf %s "$2" | head -c 1000 | tr '\n\t' '  ')"; }
+say() {
+  case $2 in *[[:cntrl:]]*) set -- "$1" "$(printf %s "$2" | tr '\n\t' '  ')" ;; esac
+  printf '%s %.1000s\n' "$1" "$2"
+}
+first_line() { line=''; read -r line 2> /dev/null < "$1"; printf %s "$line"; }
 signs=$1 dir=$2 configured=${3-}
 say uid "$(id -u)"
-say machine-id "$(cat /etc/machine-id 2> /dev/null)"
-say boot "$(cat /proc/sys/kernel/random/boot_id 2> /dev/null)"
-say hostname "$(uname -n)"
+say machine-id "$(first_line /etc/machine-id)"
+say boot "$(first_line /proc/sys/kernel/random/boot_id)"
 say machine "$(uname -m)"
-for a in $(ip -o addr show scope global 2> /dev/null | sed -n 's/.* inet6* \([^ /]*\).*/\1/p')
-do say address "$a"; done
 # Only the keys that sshd uses: an image may have others that are the same on every host.
 PATH=$PATH:/usr/sbin:/sbin timeout 3 sshd -T -C user=root,host=localhost,addr=127.0.0.1 2> /dev/null |
-  sed -n 's/^hostkey //p' | while read -r f; do
-  [ -r "$f.pub" ] && say host-key "$(cut -d ' ' -f 1,2 "$f.pub" 2> /dev/null)"
-done
+  while read -r setting f; do
+    [ "$setting" = hostkey ] && [ -r "$f.pub" ] || continue
+    read -r kind key _ < "$f.pub"
+    say host-key "$kind $key"
+  done
 read_process || read_unit
 conf=$(kubelet_config) path=$(kubelet_flag pod-manifest-path)
 if [ -r "$conf" ]; then
@@ -34,7 +37,7 @@ for f in /etc/kubernetes/admin.conf /etc/kubernetes/super-admin.conf /root/.kube
 done
 # Beside an external etcd, the kubelet has no API server, and the host has none of Kubernetes' certificates.
 [ -e /etc/kubernetes/kubelet.conf ] || [ -e /etc/kubernetes/pki/ca.crt ] || say standalone yes
-for tool in etcdctl etcdutl kubectl; do
+for tool in etcdctl etcdutl; do
   at=$(command -v "$tool" 2> /dev/null)
   if [ -n "$at" ]; then
     at=$tool
@@ -71,10 +74,6 @@ if [ ! -e "$dir/etcd.yaml" ] && [ ! -e "$dir/.etcd.yaml.fenced" ]; then
     break
   done
   # Only systemd itself can say what its units are. The next question does that.
-  if [ -d /run/systemd/system ]; then
-    say units yes
-    [ -e "$dir" ] || { echo '== manifests'; exit 0; }
-  fi
+  [ ! -d /run/systemd/system ] || say units yes
 fi
-echo '== manifests'
-set -- "$dir"
+echo end

@@ -1,0 +1,124 @@
+"""Run the survey on the hosts of a command line, for which there is no plan yet."""
+
+from __future__ import annotations
+
+import contextlib
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field, replace
+
+from runbook.checks.preflight import etcd_tools
+from runbook.discovery.client_certificate import CLIENT_PAIR
+from runbook.hosts.parallel import connect
+from runbook.model.plan import Node, Plan, Tools
+from runbook.model.services import CLIENTS, COMPONENTS, ETCD
+from runbook.model.step import Result, RunInputs, Target
+from runbook.model.transport import Claim, Hosts
+from runbook.survey import fitness
+from runbook.survey.cause import Problem
+from runbook.survey.collecting import Collecting, Collector, Cost, Visit, collect
+from runbook.survey.collectors import certificates
+from runbook.survey.collectors.machine import MACHINE
+from runbook.survey.discovering import cluster, data, setup
+from runbook.survey.facts import Facts, HostFacts
+from runbook.survey.facts.setup import HostSetup
+
+
+def _inventory(visit: Visit) -> Collecting[tuple[Result, ...]]:
+    return tuple((yield {str(at): one for at, one in enumerate(etcd_tools.inventory(visit.target))}).values())
+
+
+FOR_A_PLAN = (
+    cluster.NODES_OF_EACH,
+    data.DATA,
+    data.SECRETS,
+    Collector("inventory", "the programs", Cost.CLUSTER, _inventory, cluster.has_member),
+)
+
+
+def survey(hosts: Hosts, places: Sequence[Node]) -> tuple[HostFacts, ...]:
+    """Return what each host runs, and whom it knows. The hosts keep their names from the command line."""
+    first = collect(hosts, [Visit(target(HostFacts(one))) for one in places], (setup.SETUP, setup.UNITS))
+    unread = {gap.host: HostSetup(gap.why) for gap in first.not_checked}
+    seen = added(hosts, [replace(s, setup=unread.get(s.name, s.setup)) for s in first.hosts], MACHINE)
+    of_etcd = (cluster.STATUS, cluster.ROSTER)
+    seen = added(hosts, seen, *of_etcd, CLIENT_PAIR, cluster.NODES_OF_FIRST, cluster.NODES_IN_DOUBT, cluster.KUBEADM)
+    return added(hosts, seen, *of_etcd) if any(s.setup.has_other_pair for s in seen) else seen
+
+
+def added(hosts: Hosts, seen: Sequence[HostFacts], *collectors: Collector) -> tuple[HostFacts, ...]:
+    """Return the hosts with the facts of further collectors."""
+    visits = [Visit(target(s, len(seen)), s.setup.config) for s in seen if not s.silent]
+    return collect(hosts, visits, collectors, known=Facts(tuple(seen))).hosts
+
+
+@dataclass
+class ForPlans:
+    """Asks each host once for what only a plan needs, however many plans one command writes."""
+
+    _known: dict[str, HostFacts] = field(default_factory=dict)
+
+    def added_to(self, seen: Sequence[HostFacts]) -> list[HostFacts]:
+        """Return the hosts with those facts."""
+        if new := [s for s in seen if s.name not in self._known]:
+            with contextlib.closing(connect([target(s) for s in new], Claim(0))) as hosts:
+                self._known |= {s.name: s for s in added(hosts, new, *FOR_A_PLAN)}
+        return [self._known[s.name] for s in seen]
+
+
+def target(s: HostFacts, count: int = 1) -> Target:
+    """Return the host as a target, with the paths and URLs of its own files; ``count`` hosts in all."""
+    own = s.setup
+    urls = own.client_urls or ("https://127.0.0.1:2379",)
+    services = (ETCD,) if own.etcd_only and own.unit else COMPONENTS
+    node = replace(s.node, paths=own.paths, client_urls=urls, api_server=own.api_server, services=services)
+    tools = Tools(own.tools.get("etcdctl", "etcdctl"), own.tools.get("etcdutl", "etcdutl"))
+    return Target(Plan("init", (node,) * count, tools=tools, runs_as=own.runs_as), RunInputs(run="init"), node)
+
+
+def _control_planes(seen: Sequence[HostFacts]) -> list[tuple[HostFacts, Node]]:
+    """A run may have stopped a host that it has locked, so that one is left out."""
+    found = []
+    for s in seen:
+        services = (*([ETCD] if s.setup.member else []), *(CLIENTS if s.setup.api else ()))
+        if services and not s.setup.holder:
+            found.append((s, replace(target(s).node, services=services, peer_urls=s.setup.peer_urls)))
+    return found
+
+
+def with_fitness(hosts: Hosts, seen: Sequence[HostFacts]) -> tuple[HostFacts, ...]:
+    """Add the facts that show whether the services would start again."""
+    visits = [
+        Visit(replace(target(s, len(seen)), place=node), s.setup.config, answered=dict(s.setup.answered))
+        for s, node in _control_planes(seen)
+    ]
+    wanted = [one for one in fitness.COLLECTORS if one is not MACHINE]
+    return collect(hosts, visits, wanted, known=Facts(tuple(seen))).hosts
+
+
+def lasting_problems(seen: Sequence[HostFacts]) -> list[Problem]:
+    """Return what a restore would not cure, by the facts of :func:`with_fitness`."""
+    hosts = (HostFacts(at, s.machine, kubelet=s.kubelet, services=s.services) for s, at in _control_planes(seen))
+    return fitness.lasting_problems(Facts(tuple(hosts)))
+
+
+def fingerprints_of(seen: Iterable[HostFacts]) -> dict[str, str]:
+    """Return the fingerprints of the CAs that most members' hosts have, as in a sidecar; etcd's comes first."""
+    read = (
+        certificates.fingerprints(target(s).node, s.certificates) for s in seen if s.setup.member and s.certificates
+    )
+    counted = Counter(tuple(one.items()) for one in read if one)
+    ordered = sorted(counted, key=lambda one: (counted[one], len(one), one))
+    return dict(ordered[-1]) if ordered else {}
+
+
+def missed_backups(seen: Iterable[HostFacts]) -> list[str]:
+    """Return a warning for each reason why the members' hosts may have more backups than are suggested."""
+    members = (s for s in seen if s.setup.member)
+    return [text for s in members for text in (*s.backups.strangers(s.label), *s.backups.gaps(s.label))]
+
+
+def newest_backups(seen: Iterable[HostFacts]) -> tuple[str, ...]:
+    """Return the URLs of the three newest files that the members' hosts have in the usual places."""
+    found = ((one.at, f"host://{s.label}{one.path}") for s in seen if s.setup.member for one in s.backups.backups())
+    return tuple(url for _, url in sorted(found, reverse=True)[:3])

@@ -1,0 +1,141 @@
+"""Ask which members and Nodes the cluster has, and what it is called."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from runbook.base.text import printable
+from runbook.base.untrusted import ParseError, Untrusted, from_json, from_yaml
+from runbook.cluster import api_leases, clients, etcd, member_database, node_listing
+from runbook.hosts.commands import script
+from runbook.model.step import Result
+from runbook.survey.collecting import Collecting, Collector, Cost, Visit
+from runbook.survey.facts import Facts, HostFacts
+from runbook.survey.facts.discovered import Registered, Roster
+from runbook.survey.facts.member import MemberState
+from runbook.survey.requests import NOT_INSTALLED, PATIENT, QUICK, error_of, etcdctl
+
+NO_TOOL = "no usable etcdctl on the host or in its etcd container"
+"""Why a member could not be asked; it may still be running."""
+_SHORT = {
+    "connection refused": "connection refused",
+    "was refused": "connection refused",
+    "context deadline exceeded": "no answer in time",
+    "x509": "a certificate is not accepted (x509)",
+    "no leader": "no leader",
+}
+
+
+def _why(result: Result, without_tool: str = NO_TOOL) -> str:
+    """Return a short reason why a tool had no answer; its standard error is often a long line of JSON."""
+    if result.code in NOT_INSTALLED:
+        return without_tool
+    short = (short for long, short in _SHORT.items() if long in result.err.lower())
+    return next(short, "") or error_of(result)[:200] or "unexpected answer"
+
+
+def _status(visit: Visit) -> Collecting[MemberState]:
+    answer = (yield {"status": etcdctl(visit.target, "endpoint", "status")})["status"]
+    found = etcd.statuses(answer)
+    return MemberState(found[0]) if found else MemberState(None, _why(answer))
+
+
+def _roster(visit: Visit) -> Collecting[Roster]:
+    n, own, asked = visit.target, visit.own, {}
+    members, everyone = etcdctl(n, "member", "list"), etcdctl(n, "endpoint", "status", "--cluster", timeout=8)
+    if own.member and own.member.has_leader:
+        asked["members"] = members
+    else:
+        asked["written"] = script(member_database.NAMED, f"{n.node.paths.data_dir}/member/snap/db", timeout=QUICK)
+        if own.statuses:
+            asked |= {"members": clients.of_quorum(n, members), "everyone": clients.of_quorum(n, everyone)}
+    if own.statuses and (own.setup.etcd_only or own.setup.unit):
+        asked["leases"] = api_leases.question(n)
+    got = dict((yield asked))
+    found = _listed(got["members"]) if "members" in got else Roster()
+    heard = {one.member_id for host in visit.known.hosts for one in host.statuses}
+    if "written" not in got and not (found.members and {one.id for one in found.members} <= heard):
+        got |= yield {"everyone": everyone}
+    nothing = Result(0)
+    return replace(
+        found,
+        everyone=etcd.statuses(got.get("everyone", nothing)),
+        written=tuple(filter(None, map(member_database.written, got.get("written", nothing).out.splitlines()))),
+        api_addresses=tuple(api_leases.addresses(got.get("leases", nothing).out.split())),
+    )
+
+
+def is_serving_voter(host: HostFacts) -> bool:
+    """Return True if its member can list the others with a quorum."""
+    return any(one.leader and not one.is_learner for one in host.statuses)
+
+
+def _late_roster(visit: Visit) -> Collecting[Roster | None]:
+    if visit.own.roster.members or not is_serving_voter(visit.own):
+        return None
+    return _listed((yield {"members": etcdctl(visit.target, "member", "list", timeout=PATIENT)})["members"])
+
+
+def _listed(answer: Result) -> Roster:
+    try:
+        return Roster(etcd.member_list(answer.out).members) if answer.ok else Roster(said=_why(answer))
+    except ParseError as error:
+        return Roster(said=printable(error))
+
+
+def _registered(visit: Visit) -> Collecting[Registered]:
+    if not (visit.own.setup.kubeconfig or visit.own.api_only):
+        return Registered(said="no kubeconfig on this host")
+    answer = (yield {"nodes": node_listing.ask(visit.target, QUICK, early=True)})["nodes"]
+    if not answer.ok:
+        return Registered(said=_why(answer, "kubectl is not on PATH"))
+    try:
+        page = Untrusted(from_json(node_listing.first_page(answer.out), "NodeList"), "NodeList")
+        return Registered(node_listing.nodes(answer.out), page.maybe("metadata").number("resourceVersion", 0))
+    except ParseError as error:
+        return Registered(said=printable(error))
+
+
+def _is_unasked(host: HostFacts) -> bool:
+    may_have_api = host.api_only or (host.setup.member and not host.setup.etcd_only)
+    return bool(may_have_api) and host.registered == Registered()
+
+
+def _is_first(visit: Visit) -> bool:
+    return visit.own is next(filter(_is_unasked, visit.known.hosts), None)
+
+
+def _one_list_is_enough(facts: Facts) -> bool:
+    """Return True if an API server has listed the Nodes, and all members serve as one cluster."""
+    serves = all(host.member and host.member.has_leader for host in facts.hosts if host.setup.member)
+    clusters = {one.cluster_id for host in facts.hosts for one in host.statuses}
+    return serves and len(clusters) == 1 and any(host.registered.nodes for host in facts.hosts)
+
+
+def _kubeadm(visit: Visit) -> Collecting[dict[str, str] | None]:
+    """One host whose API server answers reads the plain values of kubeadm's ClusterConfiguration."""
+    if visit.own is not next((host for host in visit.known.hosts if host.registered.nodes), None):
+        return None
+    path = "/api/v1/namespaces/kube-system/configmaps/kubeadm-config"
+    answer = (yield {"config": clients.kubectl(visit.target, "get", "--raw", path, timeout=QUICK)})["config"]
+    data = Untrusted(from_json(answer.out, "kubeadm-config"), "kubeadm-config").maybe("data")
+    values = from_yaml(data.text("ClusterConfiguration", ""))
+    return {str(key): one for key, one in values.items() if isinstance(one, str)} if isinstance(values, dict) else None
+
+
+def has_member(visit: Visit) -> bool:
+    """Return True if the host's files show a member."""
+    return bool(visit.own.setup.member)
+
+
+STATUS = Collector("member", "etcd's status", Cost.REQUEST, _status, has_member)
+ROSTER = Collector("roster", "etcd's member list", Cost.CLUSTER, _roster, has_member)
+LATE_ROSTER = Collector("roster", "etcd's member list", Cost.CLUSTER, _late_roster)
+NODES_OF_EACH = Collector("registered", "the Nodes", Cost.REQUEST, _registered, lambda visit: _is_unasked(visit.own))
+NODES_OF_FIRST = replace(NODES_OF_EACH, is_needed=_is_first)
+NODES_IN_DOUBT = replace(
+    NODES_OF_EACH,
+    cost=Cost.CLUSTER,
+    is_needed=lambda visit: _is_unasked(visit.own) and not _one_list_is_enough(visit.known),
+)
+KUBEADM = Collector("kubeadm", "kubeadm-config", Cost.EXPENSIVE, _kubeadm)

@@ -1,0 +1,110 @@
+"""Look at the data and the backups on a host. Only a restore and its plan need them."""
+
+from __future__ import annotations
+
+import contextlib
+from dataclasses import replace
+
+from runbook.base.shell import load
+from runbook.base.untrusted import ParseError, whole
+from runbook.cluster import etcd, tools
+from runbook.hosts.commands import script
+from runbook.model.step import Command, Result, Target
+from runbook.snapshots.copies import search
+from runbook.snapshots.format import file_kind
+from runbook.survey.collecting import Collecting, Collector, Cost, Visit
+from runbook.survey.collectors import certificates
+from runbook.survey.discovering.cluster import has_member
+from runbook.survey.facts import etcd_prefix
+from runbook.survey.facts.certificates import Certificates
+from runbook.survey.facts.discovered import OnDisk, Stat
+from runbook.survey.requests import FINDING, QUICK, etcdctl
+
+STAT = load(__file__, "file_facts", "survey.STAT")
+SECRET_NAMES = load(__file__, "secret_names", "survey.SECRET_NAMES")
+KIND = f"f=$1\n{file_kind.LOOK}"
+MOST_SECRETS = 100
+
+
+def stats(paths: tuple[str, ...], result: Result) -> dict[str, Stat | None]:
+    """Parse the output of :data:`STAT`."""
+    found: dict[str, Stat | None] = {}
+    for path, line in zip(paths, result.out.splitlines(), strict=False):
+        match line.split(" ", 6):
+            case ["-"]:
+                found[path] = None
+            case [uid, gid, mode, user, group, _, kind] if None not in (whole(uid), whole(gid)):
+                found[path] = Stat(int(uid), int(gid), mode, f"{user}:{group}", kind)
+    return found
+
+
+def _revision(n: Target, path: str, seconds: float) -> Collecting[int | None]:
+    """Etcdutl opens the database read-only, and waits if etcd has it open."""
+    words = (*tools.early(n, "etcdutl"), "snapshot", "status", path, "-w", "json")
+    answer = (yield {"status": Command(words, seconds + FINDING, changes=False)})["status"]
+    with contextlib.suppress(ParseError):
+        return etcd.snapshot_status(answer.out).revision if answer.ok else None
+    return None
+
+
+def _data(visit: Visit) -> Collecting[OnDisk]:
+    directory = visit.own.setup.paths.data_dir
+    database = f"{directory}/member/snap/db"
+    found = stats((directory, database), (yield {"stat": script(STAT, directory, database, timeout=QUICK)})["stat"])
+    if visit.own.statuses or not found.get(database):
+        return OnDisk(found)
+    return OnDisk(found, (yield from _revision(visit.target, database, QUICK)))
+
+
+def named_file(host: str, path: str) -> Collector:
+    """Return the collector for the file of ``host://HOST/PATH``."""
+
+    def collect(visit: Visit) -> Collecting[OnDisk]:
+        got = yield {"stat": script(STAT, path, timeout=QUICK), "kind": script(KIND, path, timeout=QUICK)}
+        kind = file_kind.parse(dict(line.split(" ", 1) for line in got["kind"].out.splitlines() if " " in line))
+        return OnDisk(stats((path,), got["stat"]), (yield from _revision(visit.target, path, 30)), kind)
+
+    return Collector("named_file", "the snapshot", Cost.CLUSTER, collect, lambda visit: visit.own.is_called(host))
+
+
+def _secrets(visit: Visit) -> Collecting[dict[str, int] | None]:
+    if visit.own is not next((host for host in visit.known.hosts if host.statuses), None):
+        return None
+    prefix = etcd_prefix(visit.known.hosts)
+    words = ("get", f"{prefix}/secrets/", "--prefix", f"--limit={MOST_SECRETS}", "--consistency=s")
+    asked = script(SECRET_NAMES, *etcdctl(visit.target, *words, form="fields").words(), timeout=QUICK + FINDING)
+    return secret_names((yield {"names": asked})["names"], prefix)
+
+
+def secret_names(result: Result, prefix: str) -> dict[str, int]:
+    """Return ``namespace/name`` → creation revision of each Secret, without temporary ones."""
+    found: dict[str, int] = {}
+    name = ""
+    for line in result.out.splitlines():
+        word, _, value = line.partition(" ")
+        if word == "key":
+            name = value.removeprefix(f"{prefix}/secrets/")
+        elif word == "made" and value.isdecimal() and len(value) < 20:
+            found[name] = int(value)
+        elif word == "fades":
+            found.pop(name, None)
+    return found
+
+
+def _authorities(visit: Visit) -> Collecting[Certificates | None]:
+    if visit.own.certificates:
+        return None
+    files = certificates.authorities(visit.target.node)
+    return certificates.read(files, (yield {"files": certificates.question(files)})["files"])
+
+
+def _backups(visit: Visit) -> Collecting[search.Listing]:
+    asked = search.question("backups", visit.own.setup.paths, visit.own.setup.etcd_user)
+    return search.Listing.of((yield {"files": replace(asked, parallel=True)})["files"])
+
+
+DATA = Collector("data", "the data directory", Cost.CLUSTER, _data, has_member)
+SECRETS = Collector("secrets", "the names of Secrets", Cost.CLUSTER, _secrets)
+AUTHORITIES = Collector("certificates", "the CAs", Cost.CLUSTER, _authorities, has_member)
+BACKUPS = Collector("backups", "backups", Cost.CLUSTER, _backups)
+"""Name it after all others: a dead mount may hang."""

@@ -1,0 +1,116 @@
+"""What a host's own files say of it. They may hold secrets, so none of this is saved."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from runbook.cluster.host_config import ApiServerConfig, HostConfig, MemberConfig
+from runbook.model.host_lock import Holder
+from runbook.model.plan import ApiServer, Paths, RunsAs
+from runbook.model.services import STATIC_POD, SYSTEMD
+from runbook.model.step import Command, Result
+from runbook.model.trouble import Trouble
+from runbook.supervisors.systemd.unit import Unit
+
+
+@dataclass(frozen=True)
+class HostSetup:
+    """``silent`` and ``trouble`` say why the host could not be asked; everything else is then empty."""
+
+    silent: str = ""
+    trouble: Trouble | None = None
+    holder: Holder | None = None
+    machine_id: str = ""
+    boot: str = ""
+    architecture: str = ""
+    host_keys: frozenset[str] = frozenset()
+    tools: Mapping[str, str] = field(default_factory=dict)
+    """The name of each of etcd's tools that is on PATH, or else its path."""
+    paths: Paths = field(default_factory=Paths)
+    """With kubeadm's defaults for those that the host does not name."""
+    kubeconfig: str = ""
+    cluster_name: str = ""
+    kubelet_config: str = ""
+    standalone: bool = False
+    """It has neither a kubelet's kubeconfig nor the cluster's CA."""
+    signs: tuple[str, ...] = ()
+    active: tuple[str, ...] = ()
+    rancher: tuple[str, ...] = ()
+    """The files and services of other distributions, and the settings of k3s or RKE2."""
+    manifests: tuple[str, ...] = ()
+    unusable: str = ""
+    """Why the manifests show no etcd, if they are unreadable, invalid or misnamed."""
+    not_etcd: str = ""
+    """What a valid etcd.yaml starts instead of etcd."""
+    may_have_units: bool = False
+    units: Mapping[str, Unit] = field(default_factory=dict)
+    config: HostConfig = field(default_factory=HostConfig)
+    rejection: str = ""
+    has_other_pair: bool = False
+    """Why etcd refuses its own certificate from a client, and whether ``paths`` has one that it accepts."""
+    answered: Mapping[Command, Result] = field(default_factory=dict)
+    read_at: float = 0.0
+    """The answers that a later collector needs too, and their ``time.monotonic()``."""
+
+    @property
+    def member(self) -> MemberConfig | None:
+        """The settings of its etcd, also if the manifest was moved to another directory."""
+        return self.config.member if self.config.member and self.config.member.readable else None
+
+    @property
+    def api(self) -> ApiServerConfig | None:
+        """The settings of its API server."""
+        return self.config.api if self.config.api and self.config.api.readable else None
+
+    @property
+    def name(self) -> str:
+        """The member's name, "" if there is no member."""
+        return self.member.name if self.member else ""
+
+    @property
+    def unit(self) -> str:
+        """The member's unit, "" unless systemd runs it."""
+        return self.member.unit if self.member else ""
+
+    @property
+    def etcd_only(self) -> bool:
+        """Whether it is the host of an external etcd: it has a member, and no trace of a control plane."""
+        alone = self.unit or (self.standalone and not self.kubeconfig)
+        return bool(self.member and alone) and not self.api
+
+    @property
+    def runs_as(self) -> RunsAs:
+        """The supervisors of its services. Without an API server, a host needs no static pods beside a unit."""
+        pods = not self.api.unit if self.api else not self.unit
+        return RunsAs(SYSTEMD if self.unit else STATIC_POD, STATIC_POD if pods else SYSTEMD, self.unit)
+
+    @property
+    def api_server(self) -> ApiServer:
+        """Where its API server listens; kubeadm's default if the manifest does not say."""
+        return (self.api.listens if self.api else None) or ApiServer()
+
+    @property
+    def etcd_user(self) -> int:
+        """The ID of the user as whom etcd is set to run."""
+        return (self.member.user or 0) if self.member else 0
+
+    @property
+    def peer_urls(self) -> tuple[str, ...]:
+        """The peer URLs that its member advertises."""
+        return self.member.peer_urls if self.member else ()
+
+    @property
+    def client_urls(self) -> tuple[str, ...]:
+        """The client URLs that its member advertises."""
+        return self.member.client_urls if self.member else ()
+
+    @property
+    def initial_cluster(self) -> dict[str, tuple[str, ...]]:
+        """Name → peer URLs of the members when this one joined."""
+        return self.member.initial_cluster if self.member else {}
+
+    @property
+    def etcd_servers(self) -> tuple[str, ...]:
+        """The etcd servers of its API server."""
+        return self.api.urls("etcd-servers") if self.api else ()
