@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from runbook.checks.preflight.members import own_status, statuses
 from runbook.cluster import clients, divergence, key_listing
 from runbook.cluster.divergence import Point
-from runbook.cluster.etcd import EndpointStatus
+from runbook.cluster.etcd import EndpointStatus, statuses
 from runbook.cluster.identity import setup_of
+from runbook.cluster.member_questions import own_status
 from runbook.hosts.commands import script
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import Hosts

@@ -16,7 +16,6 @@ from runbook.backup.capture import TIDY, directory
 from runbook.backup.etcd_tools import offered
 from runbook.base import untrusted
 from runbook.base.errors import HostLocked, NextStep, Refused
-from runbook.checks.host_configs import config_of, read_config
 from runbook.checks.preflight import client_access, etcd_tools, workspace
 from runbook.cluster import clients as kube
 from runbook.cluster import etcd, kubeadm_certificates, tools
@@ -28,6 +27,7 @@ from runbook.model.backup_plan import Backup
 from runbook.model.plan import Node
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import LOCK, Hosts
+from runbook.supervisors.registry import supervisor
 from runbook.survey.causes.certificates import EXPIRED, EXPIRES_SOON
 from runbook.survey.certificate_flaws import flaws
 from runbook.survey.collectors import certificates
@@ -131,7 +131,7 @@ def described(
     _free(backup, n, lock)
     found = _Heard(n)
     _certificates(found, certs)
-    return _kubernetes(config_of(n.plan, n.node, config).api), found.fingerprints
+    return _kubernetes(supervisor(n).parse_config(config).api), found.fingerprints
 
 
 def require_unlocked(backup: Backup, n: Target, ask: Callable[[Sequence[Command]], Sequence[Result]]) -> None:
@@ -153,7 +153,7 @@ def _questions(n: Target) -> Sequence[Command]:
     paths = n.node.paths
     return [
         script(READ_LOCK, LOCK, paths.workspace),
-        read_config(n),
+        supervisor(n).read_config(),
         certificates.question(_files(n.node)),
         kube.etcdctl(n, "endpoint", "status", "-w", "json", timeout=wait, early=True),
         kube.etcdctl(n, "endpoint", "health", timeout=wait, early=True),
@@ -200,7 +200,7 @@ def _judged(target: Target, results: Sequence[Result]) -> _Heard:
     uploads = offered(target.plan)
     found.tools = {name: it.path for name, it in tools.found(inventory[-1]).items() if it.path}
     missing = [name for name in tools.ETCD_TOOLS if name not in (*found.tools, *uploads)]
-    api = config_of(target.plan, target.node, config).api
+    api = supervisor(target).parse_config(config).api
     found.kubernetes, found.prefix = _kubernetes(api), api.etcd_prefix if api else ""
     path = target.node.paths.workspace
     loose = workspace.open_places(place, path)

@@ -1,66 +1,90 @@
-"""The base of checks that judge the survey's facts, so that they agree with triage."""
+"""The base of checks that judge facts, and how they get at them."""
 
 from __future__ import annotations
 
-import json
-from abc import abstractmethod
-from collections.abc import Iterator, Sequence
-from typing import ClassVar
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, ClassVar, Generic
 
-from runbook.base.plain_data import from_plain, to_plain
-from runbook.checks.host_configs import config_of, read_config
-from runbook.hosts.commands import is_node
-from runbook.model.check import Answers, Check, heard
-from runbook.model.finding import Finding
-from runbook.model.plan import Node, Plan
-from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.model.transport import Hosts
-from runbook.survey.collecting import Collector, Visit, collect
-from runbook.survey.facts import Facts
-from runbook.survey.saved_keys import FORMS
+from runbook.hosts.commands import is_api_host, is_member, is_node
+from runbook.model.check import Answers, Check
+from runbook.model.finding import Finding, Severity
+from runbook.model.plan import Node, Plan, Worker
+from runbook.model.step import Command, Result, Target
+from runbook.survey.collecting import Collecting, Collector, Found, Visit
+from runbook.survey.facts import Facts, HostFacts
+
+
+class Seen(dict[str, tuple[Result, ...]]):
+    """The answers to a check's own questions, with what its collectors have ``found`` on the hosts that answered."""
+
+    def __init__(self, answers: Answers, found: Mapping[str, Mapping[Node | Worker, Any]]) -> None:
+        super().__init__(answers)
+        self.found = found
+
+
+@dataclass(frozen=True)
+class Fact(Collector, Generic[Found]):
+    """A collector for checks. If ``HostFacts`` has its field, the caller may know the fact already."""
+
+    collect: Callable[[Visit], Collecting[Found]]
+
+    def everywhere(self, answers: Answers) -> Mapping[Node | Worker, Found]:
+        """Return the fact by host. Raises KeyError for a check that has not named this collector."""
+        if not isinstance(answers, Seen):
+            raise KeyError(self.field)
+        return answers.found[self.field]
+
+    def of(self, answers: Answers) -> dict[Node, Found]:
+        """Return the same without the workers."""
+        return {place: found for place, found in self.everywhere(answers).items() if isinstance(place, Node)}
+
+
+def on_nodes(visit: Visit) -> bool:
+    """For a fact that workers lack."""
+    return is_node(visit.target)
+
+
+def on_members(visit: Visit) -> bool:
+    """For a fact of etcd's hosts."""
+    return is_member(visit.target)
+
+
+def on_api_hosts(visit: Visit) -> bool:
+    """For a fact of the API servers' hosts."""
+    return is_api_host(visit.target)
+
+
+def facts_in(answers: Answers, collectors: Sequence[Fact[Any]]) -> Facts:
+    """Return what these collectors of the survey have found, for its analyzers."""
+    hosts: dict[Node, dict[str, Any]] = {}
+    for one in collectors:
+        for node, found in one.of(answers).items():
+            hosts.setdefault(node, {})[one.field] = found
+    return Facts(tuple(HostFacts(node, **found) for node, found in hosts.items()))
 
 
 class Surveyed(Check):
-    """Runs its ``collectors`` on the control planes that it concerns. It warns of a collector that gets no facts."""
+    """A check that gets the facts of its ``collectors``, from the hosts that it concerns."""
 
-    collectors: ClassVar[tuple[Collector, ...]]
-    judges_accepted = False
+    collectors: ClassVar[tuple[Fact[Any], ...]] = ()
+    judges_accepted: ClassVar[bool] = True
+    """If it needs only the configuration, it also judges a changed one before a halted run accepts that."""
 
-    def concerns(self, plan: Plan, node: Node) -> bool:
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
         """Return True if the check needs this host's facts."""
-        return True
+        return isinstance(place, Node)
 
-    @abstractmethod
-    def findings(self, plan: Plan, bound: RunInputs, facts: Facts) -> Iterator[Finding]:
-        """Yield findings from the facts of the hosts that have answered."""
+    def collectors_on(self, n: Target) -> list[Fact[Any]]:
+        """Return those that look at this host."""
+        return [one for one in self.collectors if self.concerns(n.plan, n.place) and one.is_needed(Visit(n))]
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The configuration, which the collectors start from."""
-        return [read_config(n)] if is_node(n) and self.concerns(n.plan, n.node) else ()
+    def questions(self, n: Target) -> Sequence[Command]:
+        """The collectors' questions, and its own."""
+        asked = (c for one in self.collectors_on(n) for c in (*next(one.collect(Visit(n))).values(), *one.may_ask(n)))
+        return tuple(dict.fromkeys((*asked, *super().questions(n))))
 
-    def may_follow(self, n: Target) -> Sequence[Command]:
-        """The collectors' questions."""
-        visit = Visit(n)
-        needed = [one for one in self.collectors if self.asks(n) and one.is_needed(visit)]
-        return [command for one in needed for command in (*next(one.collect(visit)).values(), *one.may_ask(n))]
-
-    def examine(
-        self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts, known: Facts | None = None
-    ) -> Sequence[Result]:
-        """Collect the facts."""
-        visits = [
-            Visit(Target(plan, bound, node), config_of(plan, node, config))
-            for node, (config,) in heard(answers, plan.nodes)
-        ]
-        had = [known and known.host(visit.target.name) for visit in visits]
-        if all(host and getattr(host, one.field) for host in had for one in self.collectors):
-            return [Result(0, json.dumps(to_plain(Facts(tuple(filter(None, had))), forms=FORMS)))]
-        return [Result(0, json.dumps(to_plain(collect(hosts, visits, self.collectors), forms=FORMS)))]
-
-    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Yield the findings, and a warning for whatever could not be looked at."""
-        facts: Facts = from_plain(Facts, json.loads(answers[""][-1].out), [])
-        gaps = {gap.host: gap.why for gap in facts.not_checked}
-        for host, why in gaps.items():
-            yield self.warns(host, f"could not look at {why}", "check the host, then try again")
-        yield from (found for found in self.findings(plan, bound, facts) if found.do or found.host not in gaps)
+    def unknown(self, plan: Plan, place: Node | Worker, why: str) -> Finding | None:
+        """Return the finding for a host that answers, but does not show a fact; None if another check blocks then."""
+        say = self.warns if self.severity is Severity.WARNS else self.blocks
+        return say(place.name, f"cannot look at {why}", "check the host, then try again")

@@ -15,23 +15,22 @@ from dataclasses import dataclass, replace
 from runbook.base.debug_log import redact
 from runbook.base.errors import Halted, NextStep, UsageError
 from runbook.base.text import plural, printable
-from runbook.checks.runner import LOCAL
+from runbook.checks.facts.host import of_changed_config
 from runbook.engine.executor import Executor
 from runbook.engine.lifecycle import StepRun
 from runbook.engine.live_run import LiveRun
 from runbook.guidance import next_steps, run_commands
 from runbook.model import data_places
-from runbook.model.check import Check
 from runbook.model.events import Event
 from runbook.model.finding import Severity
 from runbook.model.plan import Plan
 from runbook.model.states import FINISHED, StepState, Verdict, Views, complaint
-from runbook.model.step import Command, Phase, Result, Target
+from runbook.model.step import Phase, Result, Target
 from runbook.model.transport import Hosts
 from runbook.procedures.registry import for_plan
 from runbook.runs.run_state import RunState
 from runbook.supervisors.registry import supervisor
-from runbook.supervisors.static_pods.manifest_files import FOUR, read_all, read_elsewhere
+from runbook.supervisors.static_pods.manifest_files import FOUR, read_elsewhere
 from runbook.supervisors.systemd import unit
 
 SHOWN = 40
@@ -233,17 +232,10 @@ def blocked(plan: Plan, n: Target, manifests: Sequence[Manifest], hosts: Hosts) 
     pods = "".join(lines)
     own = [n.plan.runs_as.unit_of(name) for name in plan.units(n.node)]
     units = "".join(result.out for result in hosts.ask({n.name: [unit.read(*own)]})[n.name]) if own else ""
-    said = {supervisor(n).read_config(): Result(0, units + pods), read_all(n): Result(0, pods)}
     moved = data_places.new_directory(n)
     if plan.moves and any(moved.encode() in (m.saved or b"") for m in manifests):  # the swap has edited the hostPath
         node = replace(n.node, paths=replace(n.node.paths, data_dir=moved))
         plan = replace(plan, nodes=tuple(node if other.name == n.name else other for other in plan.nodes))
-    checks = [c for c in for_plan(plan).first_checks if c.applies(plan) and _on_config(c, n, said)]
-    found = [f for c in checks for f in c.judge(plan, n.bound, {n.name: (said[c.asks(n)[0]],), LOCAL: ()})]
+    there = Target(plan, n.bound, plan.node(n.name))
+    found = [f for c in for_plan(plan).first_checks for f in of_changed_config(c, there, Result(0, units + pods))]
     return [f.saw for f in found if f.severity is Severity.BLOCKS and f.host == n.name]
-
-
-def _on_config(check: Check, n: Target, said: Mapping[Command, Result]) -> bool:
-    """True if the check asks hosts only for their configuration, and this machine for nothing."""
-    alone = type(check).local is Check.local and type(check).look is Check.look
-    return alone and check.judges_accepted and any(list(check.asks(n)) == [asked] for asked in said)

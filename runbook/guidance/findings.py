@@ -183,7 +183,7 @@ def not_asked(plan: Plan, targets: Sequence[Target], findings: Sequence[Finding]
 
 
 def _asked(check: Check, targets: Iterable[Target]) -> list[str]:
-    return [t.name for t in targets if check.asks(t)]
+    return [t.name for t in targets if check.questions(t)]
 
 
 def honest(

@@ -1,7 +1,7 @@
 """The base class of read-only checks, the lists in which operations name them, and the step that runs such a list.
 
-A check returns read-only commands for each host, and judges the answers of all hosts together, without I/O.
-``runbook.checks.runner`` runs the commands of all checks on all hosts at once.
+A check judges the facts and the answers of all hosts together, without I/O. It has read-only commands of its own for
+what depends on its plan, or on the run's progress. ``runbook.checks.runner`` asks all hosts at once for all checks.
 """
 
 from __future__ import annotations
@@ -48,8 +48,6 @@ class Check(ABC):
     skip_on_catch_up: ClassVar[bool] = False
     """Concerns the snapshot, or the cluster before the restore. Skipped for an absent node that comes back after the
     others were restored."""
-    judges_accepted: ClassVar[bool] = True
-    """If it asks only for the configuration, it also judges a changed one before a halted run accepts that."""
 
     _id: ClassVar[str]
 
@@ -91,20 +89,24 @@ class Check(ABC):
         """Return the read-only commands for this host."""
         return ()
 
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
-        """Return further read-only commands for this host, based on its answers to ``asks``.
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
+        """Return further read-only commands for this host, based on the facts and the answers to ``asks``.
 
         Their results are appended to those of ``asks``. Not called for a host that left a command unanswered.
         """
         return ()
 
-    def follow_look(self, n: Target, results: Sequence[Result], looked: Sequence[Result]) -> Sequence[Command]:
+    def follow_look(self, n: Target, answers: Answers) -> Sequence[Command]:
         """Like :meth:`follow`, for commands that also depend on the results of ``look``, and so must wait for it."""
         return ()
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """Return the commands of :meth:`follow` for the preview, with ``$NAMES`` in place of unknown values."""
         return ()
+
+    def questions(self, n: Target) -> Sequence[Command]:
+        """Return all that this host may be asked for the check."""
+        return (*self.asks(n), *self.may_follow(n))
 
     def local(self, plan: Plan, bound: RunInputs) -> Sequence[Command]:
         """Return commands for the responder's machine; their results have the host name ""."""
@@ -114,8 +116,7 @@ class Check(ABC):
         """Return facts about the responder's machine that no command provides; they follow the results of ``local``.
 
         It may do I/O, read-only. It runs just before the hosts are queried, or in parallel if the
-        check is ``slow``. An exception blocks, or warns if the check only warns. In ``judge``, the ``seconds`` of these
-        results are the time that all hosts took to answer.
+        check is ``slow``. An exception blocks, or warns if the check only warns.
         """
         return ()
 

@@ -82,7 +82,7 @@ def collect(
     new = (HostFacts(visit.target.place) for visit in visits if not facts.host(visit.target.name))
     facts = replace(facts, hosts=(*facts.hosts, *new))
     for cost in Cost:
-        jobs = [_Job(one, replace(visit, known=facts)) for visit in visits for one in collectors if one.cost is cost]
+        jobs = [Job(one, replace(visit, known=facts)) for visit in visits for one in collectors if one.cost is cost]
         while waiting := [job for job in jobs if job.questions is not None]:
             tell(listed(dict.fromkeys(job.collector.subject for job in waiting)))
             _ask(hosts, waiting)
@@ -95,7 +95,7 @@ def collect(
     return facts
 
 
-class _Job:
+class Job:
     """One collector on one host. ``questions`` is None once it has ended."""
 
     def __init__(self, collector: Collector, visit: Visit) -> None:
@@ -135,7 +135,7 @@ class _Job:
         self.gap = NotChecked(self.collector.field.replace("_", "-"), self.host, said)
 
 
-def _ask(hosts: Hosts, jobs: Sequence[_Job]) -> None:
+def _ask(hosts: Hosts, jobs: Sequence[Job]) -> None:
     """Make one round trip. A command that several collectors share runs once."""
     wanted: dict[str, list[Command]] = {}
     results: dict[str, dict[Command, Result]] = {job.host: {} for job in jobs}

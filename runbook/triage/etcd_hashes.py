@@ -14,8 +14,8 @@ from datetime import datetime
 
 from runbook.base.shell import load
 from runbook.base.untrusted import ParseError, Untrusted, from_json
-from runbook.checks.preflight.members import statuses
 from runbook.cluster import divergence, etcd
+from runbook.cluster.etcd import statuses
 from runbook.cluster.membership import HASHING
 from runbook.hosts.commands import script
 from runbook.model.services import ETCD

@@ -107,9 +107,9 @@ def lock(text: str) -> Change:
 
 
 def room(text: str, on: str = "m2") -> Change:
-    """Give the directories whose space is measured these figures, one line for each."""
-    said = "".join(map(disk_line, text.splitlines()))
-    return where(lambda words: disks.LOOK in words and "config" not in words, says(said), on=on)
+    """Give the workspace and the data directory these figures, one line for each."""
+    said = "".join(map(disk_line, text.splitlines())) + disk_line()  # the manifests
+    return where(disks.LOOK, says(said), on=on)
 
 
 def look(text: str) -> Change:

@@ -82,7 +82,9 @@ def read(path: Path) -> tuple[Case, Plan]:
 def timeless(text: str) -> str:
     """Mask what depends on the clock, for a golden file: ages and offsets."""
     return re.sub(
-        r"\b\d+ d( \d+ h)?( \d+ min)?\b|\b\d+ h( \d+ min)?\b|\b\d+ min( \d+ s)?\b|\b\d+\.\d s\b", "<DURATION>", text
+        r"\b\d+ d( \d+ h)?( \d+ min)?\b|\b\d+ h( \d+ min)?\b|\b\d+ min( \d+ s)?\b|\b\d+\.\d s\b|(?<=clock is )\d+ s",
+        "<DURATION>",
+        text,
     )
 
 
@@ -128,7 +130,7 @@ def _answer(told: Any, healthy: Result) -> Result:
     out = healthy.out if edits else told.get("out", "")
     out = sample(told["sample"]) if "sample" in told else out
     if "add" in told:
-        out = str(float(out) + told["add"])
+        out = re.sub(r"\d+", lambda number: str(int(number[0]) + told["add"]), out, count=1)
     if "json" in told:
         out = _json(out, told["json"])
     return Result(

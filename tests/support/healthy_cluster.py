@@ -26,7 +26,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from runbook.base.shell import Script
-from runbook.checks.moving.addresses import OWN_ADDRESSES
+from runbook.checks.facts.host import SERVER
 from runbook.checks.preflight import (
     api_servers,
     client_access,
@@ -38,7 +38,6 @@ from runbook.checks.preflight import (
     etcd_tools,
     newest_data,
     ownership,
-    peer_network,
     rollback_requirements,
     running_jobs,
     snapshot_content,
@@ -76,6 +75,7 @@ from runbook.snapshots.format.integrity import inspect_file
 from runbook.snapshots.opening.on_node import Fetched, There
 from runbook.supervisors import observing
 from runbook.supervisors.static_pods import manifest_files, observer
+from runbook.supervisors.static_pods.blank_host import IS_BLANK
 from runbook.supervisors.static_pods.observer import probes
 from runbook.supervisors.systemd.scripts import STATE
 from runbook.survey import credentials
@@ -300,6 +300,8 @@ def healthy(n: Target, command: Command) -> Result:
     words = plain(command)
     if words[:3] == ("sh", "-c", disks.LOOK):
         return Result(0, disk_line() * len(words[4::2]))
+    if words[:3] == ("sh", "-c", IS_BLANK):
+        return Result(1)
     if words[:3] == ("sh", "-c", observing.FILE_KINDS):
         return Result(0, "file\n" * len(words[4:]))
     if words[:2] == ("sh", "-c"):
@@ -349,7 +351,7 @@ def _script(n: Target, text: str) -> str:
     if text == REACH:
         everyone = [o.peer_urls[0].removeprefix("https://").split(":") for o in n.plan.nodes]
         return "".join(f"0 {host} {port} \n" for host, port in everyone)
-    if text == peer_network.SERVER:
+    if text == SERVER:
         return f"https://{n.node.peer_urls[0].removeprefix('https://').removesuffix(':2380')}:6443\n" * 2
     if text == client_access.TRY:
         return f"accepted {n.node.paths.etcd_cert} \n"
@@ -360,9 +362,8 @@ def _script(n: Target, text: str) -> str:
     if text == rollback_requirements.LOOK:
         return "server running\nbytes 20480\nbytes 64000000\n"
     if text == machine.LOOK:
-        return f"now {int(time.time())}\nhostname {n.name}\n"
-    if text == OWN_ADDRESSES:
-        return f"127.0.0.1\n{n.node.address}\n"
+        address = f"address {n.node.address}\n" if isinstance(n.place, Node) else ""
+        return f"now {time.time()}\nhostname {n.name}\n{address}"
     if text == STATE:
         return "LoadState=loaded\nActiveState=active\nProcess=9000 S\n----\n"
     if text == observer.CONTAINERS:
@@ -423,8 +424,8 @@ def kube_name(n: Target) -> str:
 def _program(n: Target, words: tuple[str, ...]) -> str | None:
     fixed = {
         ("id", "-u"): "0\n",
+        ("kubeadm", "version"): "kubeadm version: v1.30.0\n",
         ("uname", "-m"): "x86_64\n",
-        ("systemctl", "is-active", "kubelet"): sample("systemd-252-active.txt"),
     }
     if words in fixed:
         return fixed[words]
@@ -432,8 +433,6 @@ def _program(n: Target, words: tuple[str, ...]) -> str | None:
         return "{}"
     if words == ("crictl", "ps", "-a", "-o", "json"):
         return crictl_ps().replace("-m1", f"-{kube_name(n)}")
-    if words[0] == "date":
-        return repr(time.time())
     if words[0] == "cat":
         return SNAPSHOT_FIGURES
     if words[0] == "stat":

@@ -7,21 +7,22 @@ from dataclasses import replace
 
 from runbook.base.shell import load
 from runbook.base.text import listed
-from runbook.checks.host_configs import config_of, read_config
-from runbook.checks.preflight.members import statuses
+from runbook.checks.facts.host import CONFIG, MACHINE
+from runbook.checks.surveyed import Surveyed
 from runbook.cluster import clients
 from runbook.cluster.address_edits import Change
+from runbook.cluster.etcd import statuses
 from runbook.cluster.host_config import HostConfig
 from runbook.cluster.ports import CONNECT_TIMEOUT, REACH
 from runbook.hosts.commands import ask, is_node, script
-from runbook.model.check import Answers, Check, heard
+from runbook.model.check import Answers, heard
 from runbook.model.finding import LATER, Finding
 from runbook.model.network_address import host_and_port, host_key, is_own, url_address
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.kubeadm import addresses
+from runbook.survey.facts.machine import Machine
 
-OWN_ADDRESSES = load(__file__, "own_addresses", "moving.OWN_ADDRESSES")
 NAMING_FILES = load(__file__, "naming_files", "moving.NAMING_FILES")
 ELSEWHERE = (
     *("/var/lib/kubelet/config.yaml", "/etc/systemd/system/kubelet.service.d", "/etc/environment", "/etc/cni/net.d"),
@@ -30,9 +31,9 @@ ELSEWHERE = (
 """Where an address often is, apart from the files that a run edits."""
 
 
-def own_addresses(answer: Result) -> list[str]:
-    """Parse the answer to :data:`OWN_ADDRESSES`, without the addresses that every host has."""
-    return [host_key(word) for word in answer.out.split() if url_address(word) and not is_own(word)]
+def own_addresses(machine: Machine) -> list[str]:
+    """Return a host's addresses, without those that every host has."""
+    return [host_key(word) for word in machine.addresses if url_address(word) and not is_own(word)]
 
 
 def _old(plan: Plan, node: Node, config: HostConfig) -> str:
@@ -46,22 +47,23 @@ def _about(n: Target, old: str) -> list[Command]:
     return [replace(status, parallel=True), script(NAMING_FILES, old, n.node.paths.manifests, *ELSEWHERE)]
 
 
-class NewAddresses(Check, id="NewAddresses"):
+class NewAddresses(Surveyed, id="NewAddresses"):
     """A moved host has its new address, and no twin at the old one."""
 
     advice = (
         "Correct the address in the plan or on the host. If the old address can come back, that is the better cure."
     )
     always_shown = True
+    collectors = (CONFIG, MACHINE)
 
     def applies(self, plan: Plan) -> bool:
         """Only if a node moves."""
         return bool(plan.readdress)
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The settings and the addresses. A worker tries the old API servers, which a copy itself may not reach."""
+        """A worker tries the old API servers, which a copy itself may not reach."""
         if is_node(n):
-            return [read_config(n), script(OWN_ADDRESSES)]
+            return ()
         named = (one for one in n.plan.readdress if one.old_address)
         doors = [
             word
@@ -70,9 +72,9 @@ class NewAddresses(Check, id="NewAddresses"):
         ]
         return [replace(script(REACH, str(CONNECT_TIMEOUT), *doors), parallel=True)] if doors else ()
 
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
         """Whether an etcd with the cluster's CA answers at the old address, and which files have that address."""
-        old = _old(n.plan, n.node, config_of(n.plan, n.node, results[0])) if is_node(n) else ""
+        old = _old(n.plan, n.node, CONFIG.of(answers)[n.node]) if is_node(n) else ""
         return _about(n, old) if old else ()
 
     def may_follow(self, n: Target) -> Sequence[Command]:
@@ -81,8 +83,10 @@ class NewAddresses(Check, id="NewAddresses"):
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge each host that moves, and then the API servers that stay."""
-        configs = {node: config_of(plan, node, results[0]) for node, results in heard(answers, plan.nodes)}
-        for node, (_, own, *more) in heard(answers, [plan.node(one.node) for one in plan.readdress]):
+        configs = CONFIG.of(answers)
+        for node, own in MACHINE.of(answers).items():
+            if not plan.move_of(node.name):
+                continue
             n, old, has = Target(plan, bound, node), _old(plan, node, configs[node]), own_addresses(own)
             if faults := list(_faults(n, configs[node], old, has)):
                 yield from (self.blocks(node.name, saw, do) for saw, do in faults)
@@ -92,7 +96,7 @@ class NewAddresses(Check, id="NewAddresses"):
                     node.name, saw, "turn that host off for good, or take its workers out of spec.workers"
                 )
             else:
-                yield from self._around(n, old, has, *more)
+                yield from self._around(n, old, has, *answers[node.name])
         olds = {_old(plan, node, config) for node, config in configs.items()}
         for node, config in configs.items():
             urls = config.api.urls("etcd-servers") if config.api and plan.repair and not plan.move_of(node.name) else ()

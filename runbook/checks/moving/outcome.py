@@ -8,19 +8,20 @@ from urllib.parse import quote
 
 from runbook.base.text import listed, plural
 from runbook.base.untrusted import ParseError
-from runbook.checks.moving.addresses import OWN_ADDRESSES, own_addresses
+from runbook.checks.facts.host import MACHINE
+from runbook.checks.moving.addresses import own_addresses
 from runbook.checks.preflight.node_names import kube_name, workers_of
 from runbook.checks.preflight.snapshot_content import names as some
 from runbook.checks.preflight.workers import now_and_later, renewed
 from runbook.checks.verify.workloads import CHECK_API_SERVERS, GRACE, LISTING, OnCluster
 from runbook.cluster import clients, node_listing
 from runbook.cluster.kubernetes import KubeNode
-from runbook.hosts.commands import script
 from runbook.model.check import Answers, heard
 from runbook.model.finding import LATER, Finding
 from runbook.model.network_address import host_key, is_own, url_address
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.survey.facts.machine import Machine
 
 SERVICE = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes"
 _VARIABLE = "KUBERNETES_SERVICE_HOST"
@@ -66,24 +67,27 @@ class Moved(OnCluster, id="Moved"):
     """The endpoint, the Service `kubernetes` and the Nodes lead to the new addresses."""
 
     advice = "Give the load balancer or the DNS name the new addresses, and look for `--node-ip` in the kubelet's unit."
+    collectors = (MACHINE,)
 
     def applies(self, plan: Plan) -> bool:
         """Only if addresses or the endpoint have changed."""
         return bool(plan.readdress or plan.endpoint)
 
     def of(self, n: Target) -> Sequence[Command]:
-        """The Nodes, the host's addresses, a request through the endpoint, and the Service's addresses."""
+        """The Nodes, a request through the endpoint, and the Service's addresses."""
         if n.name not in _askers(n):
             return ()
         endpoint, service = (
             clients.kubectl_at_endpoint(n, "get", "--raw", "/readyz"),
             clients.kubectl(n, "get", "--raw", SERVICE),
         )
-        return [node_listing.ask(n, LISTING), script(OWN_ADDRESSES), endpoint, service]
+        return [node_listing.ask(n, LISTING), endpoint, service]
 
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
         """A request to the kubelet, on the way that `kubectl logs` takes, and the workloads' API servers."""
-        return [_to_kubelet(n, quote(kube_name(n.node, _nodes(results[0])), "")), *_pinned(n)]
+        if n.name not in answers:
+            return ()
+        return [_to_kubelet(n, quote(kube_name(n.node, _nodes(answers[n.name][0])), "")), *_pinned(n)]
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """The same, for the preview."""
@@ -92,8 +96,9 @@ class Moved(OnCluster, id="Moved"):
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A cluster that no client reaches is not repaired, even if only a person can correct its load balancer."""
         for node, results in heard(answers, plan.api_hosts):
-            found = list(self._of_host(node, *results[:5]))
-            for workloads in results[5:]:
+            machine = MACHINE.of(answers).get(node, Machine())
+            found = list(self._of_host(node, machine, *results[:4]))
+            for workloads in results[4:]:
                 found += self._of_workloads(plan, workloads)
             yield from found or [self.ok(node.name, "the endpoint answers, and the Node has the host's address")]
 
@@ -107,7 +112,7 @@ class Moved(OnCluster, id="Moved"):
             yield self.warns("", saw, f"correct an old address in {some(stale)} with `kubectl set env`", LATER)
 
     def _of_host(
-        self, node: Node, listing: Result, own: Result, endpoint: Result, service: Result, kubelet: Result
+        self, node: Node, own: Machine, listing: Result, endpoint: Result, service: Result, kubelet: Result
     ) -> Iterator[Finding]:
         nodes, has = _nodes(listing), own_addresses(own)
         if not listing.ok:
@@ -142,9 +147,9 @@ class WorkersFollow(OnCluster, id="WorkersFollow"):
         """The Nodes, from one host."""
         return [node_listing.ask(n, LISTING)] if n.name in _askers(n)[:1] else ()
 
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
         """One heartbeat, if there are workers: a Node that has lost the API stays Ready for a while."""
-        return self.may_follow(n) if any(not one.control_plane for one in _nodes(results[0])) else ()
+        return self.may_follow(n) if any(not one.control_plane for one in _nodes(answers[n.name][0])) else ()
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """The Leases, now and one heartbeat later."""

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.base.text import listed
-from runbook.checks.host_configs import config_of, read_config
+from runbook.checks.facts.host import CONFIG
 from runbook.checks.scripts import shell
+from runbook.checks.surveyed import Surveyed
 from runbook.cluster.host_config import ApiServerConfig, MemberConfig
 from runbook.cluster.ports import CONNECT_TIMEOUT, REACH, tried_ports
 from runbook.hosts.commands import is_node, script, ssh_command
-from runbook.model.check import Answers, Check, heard
+from runbook.model.check import Answers
 from runbook.model.finding import Finding
 from runbook.model.network_address import Address, host_and_port, host_key, url_address
 from runbook.model.plan import ApiServer, Node, Plan
@@ -22,21 +23,18 @@ LOCAL = ("127.0.0.1", "localhost", "::1")
 ADDRESSES = shell("resolve_names", "apiservers.ADDRESSES")
 
 
-class ApiServerManifest(Check, id="ApiServerManifest"):
+class ApiServerManifest(Surveyed, id="ApiServerManifest"):
     """Each API server has the planned port and the planned etcd."""
 
     advice = "Correct the node's `apiServer` in the plan, or `kube-apiserver.yaml` on the host."
+    collectors = (CONFIG,)
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The host's configuration."""
-        return [read_config(n)] if is_node(n) else ()
-
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
         """Resolve the names in ``--etcd-servers``: the plan may know these members by address.
 
         Unless etcd is stacked, also try their ports: such an API server lists all members.
         """
-        api = config_of(n.plan, n.node, results[0]).api
+        api = CONFIG.of(answers)[n.node].api
         at = [host_and_port(url, CLIENT_PORT) for url in api.urls("etcd-servers")] if api and api.readable else []
         names = dict.fromkeys(a[0] for a in at if a and a[0] not in LOCAL and not url_address(a[0]))
         knocks = [] if _stacked(n.plan, n.node) else [word for a in at if a for word in (a[0], str(a[1]))]
@@ -50,10 +48,9 @@ class ApiServerManifest(Check, id="ApiServerManifest"):
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Block on another port than the plan's, and on an etcd that the plan does not restore."""
-        for node, (result, *more) in heard(answers, plan.api_hosts):
-            config = config_of(plan, node, result)
-            if config.api and config.api.readable:  # other checks report a service that is missing
-                yield from self._host(plan, node, config.api, config.member, more)
+        for node, config in CONFIG.of(answers).items():
+            if node.is_api_host and config.api and config.api.readable:  # other checks report a service that is missing
+                yield from self._host(plan, node, config.api, config.member, answers.get(node.name, ()))
 
     def _host(
         self, plan: Plan, node: Node, api: ApiServerConfig, etcd: MemberConfig | None, more: Sequence[Result]
@@ -74,7 +71,7 @@ class ApiServerManifest(Check, id="ApiServerManifest"):
         if foreign:
             saw = f"--etcd-servers names {listed(foreign)}, which is not an etcd member in the plan"
             do = f"add that member to spec.nodes, or correct --etcd-servers in {api.file_name}"
-            if stacked or len(foreign) == len(servers) or not all(_closed(url, more[-1]) for url in foreign):
+            if stacked or len(foreign) == len(servers) or not all(more and _closed(url, more[-1]) for url in foreign):
                 yield self.blocks(node.name, saw, do)
             else:  # as in a restore on the survivors
                 do = (

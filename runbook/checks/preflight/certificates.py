@@ -2,25 +2,22 @@
 
 from __future__ import annotations
 
-import contextlib
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
+from typing import Any, ClassVar
 
 from runbook.base.text import listed
-from runbook.base.untrusted import ParseError
-from runbook.checks.host_configs import config_of, read_config
-from runbook.cluster.certificate_files import READ
+from runbook.checks.facts.host import CERTIFICATES
+from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster.kubeadm_certificates import pki
-from runbook.hosts.commands import is_node, script, ssh_command
-from runbook.model.check import Answers, Check, heard
+from runbook.hosts.commands import ssh_command
+from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity
-from runbook.model.plan import Node, Plan
+from runbook.model.plan import Node, Plan, Worker
 from runbook.model.services import API_SERVER, ETCD
-from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.survey import credentials
+from runbook.model.step import RunInputs
 from runbook.survey.causes import certificates as causes
 from runbook.survey.certificate_flaws import SHARED, Flaw, flaws, remedy, shared, stops_kubelet, strangers
-from runbook.survey.collectors import certificates as collector
 from runbook.survey.facts import certificates as facts
 from runbook.survey.facts.certificates import Credential, Kind
 from runbook.survey.facts.kubelet import KUBELET
@@ -34,24 +31,22 @@ def is_in_plan(node: Node, path: str) -> bool:
     return node.is_member and node.has_tls and path in (node.paths.etcd_ca, node.paths.etcd_cert)
 
 
-def _files(plan: Plan, node: Node, config: Result) -> list[Credential]:
-    """Return the files of the services and the kubelet, and the plan's. A run needs no other kubeconfig."""
-    files = []
-    for one in credentials.expected(plan, node, config_of(plan, node, config)):
-        if plan.move_of(node.name):  # the run adds the address
-            one = replace(one, hosts=tuple(host for host in one.hosts if host != node.address))
-        of_service = one.needed and (one.kind is not Kind.KUBECONFIG or one.service == KUBELET)
-        files.append(replace(one, needed=of_service or one.role == facts.ADMIN or is_in_plan(node, one.path)))
-    return files
+def _for_plan(plan: Plan, node: Node, one: Credential) -> Credential:
+    """A run needs the files of the services and the kubelet, and the plan's, but no other kubeconfig."""
+    if plan.move_of(node.name):  # the run adds the address
+        one = replace(one, hosts=tuple(host for host in one.hosts if host != node.address))
+    of_service = one.needed and (one.kind is not Kind.KUBECONFIG or one.service == KUBELET)
+    return replace(one, needed=of_service or one.role == facts.ADMIN or is_in_plan(node, one.path))
 
 
 def all_read(plan: Plan, answers: Answers) -> dict[Node, facts.Certificates]:
-    """Return the certificates of each host whose answers to :class:`OnFiles` can be parsed."""
-    found = {}
-    for node, results in heard(answers, plan.nodes):
-        with contextlib.suppress(ParseError):
-            found[node] = collector.read(_files(plan, node, results[0]), results[-1])
-    return found
+    """Return each host's certificates, with what this plan needs of them."""
+    return {
+        node: replace(
+            found, files=tuple(_for_plan(plan, node, one) for one in found.files if one.role != facts.PERSONAL)
+        )
+        for node, found in CERTIFICATES.of(answers).items()
+    }
 
 
 def once(findings: Iterable[Finding]) -> list[Finding]:
@@ -63,27 +58,24 @@ def once(findings: Iterable[Finding]) -> list[Finding]:
     return list(kept.values())
 
 
-class OnFiles(Check):
-    """A check of certificates. Its first question is for the host's configuration, which names them."""
+class OnFiles(Surveyed):
+    """A check of certificates."""
 
-    judges_accepted = False
+    collectors: ClassVar[tuple[Fact[Any], ...]] = (CERTIFICATES,)
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The host's configuration."""
-        return [read_config(n)] if is_node(n) else ()
+    def if_unread(self, plan: Plan, node: Node) -> Severity | None:
+        """Return what it means if the host's files cannot be read; None if another check says so."""
+        return Severity.BLOCKS if isinstance(self, Certificates) else None
 
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
-        """The files that it names."""
-        return [collector.question(_files(n.plan, n.node, results[0]))]
-
-    def may_follow(self, n: Target) -> Sequence[Command]:
-        """Only the configuration has the paths."""
-        return [script(READ, "$FILES")] if self.asks(n) else ()
-
-    def unread(self, node: Node, answer: Result) -> Finding:
-        """Return the finding for an answer that cannot be parsed."""
-        do = f"check the files: {ssh_command(node, 'ls', '-laR', pki(node))}"
-        return self.blocks(node.name, f"cannot read the certificates: {answer.tail()}", do)
+    def unknown(self, plan: Plan, place: Node | Worker, why: str) -> Finding | None:
+        """Only one of the checks reports that."""
+        node = plan.node(place.name)
+        severity, look = self.if_unread(plan, node), ssh_command(node, "ls", "-laR", pki(node))
+        return (
+            Finding(self.id(), node.name, severity, f"cannot read {why}", f"check the files: {look}")
+            if severity
+            else None
+        )
 
     def finding(self, node: Node, flaw: Flaw, *, blocks: bool) -> Finding:
         """Return a flaw with its remedy. The plan may be what is wrong."""
@@ -113,12 +105,8 @@ class Certificates(OnFiles, id="Certificates"):
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge by the host's own clock, because its programs use that too. Another check judges the issuers."""
-        read = all_read(plan, answers)
-        for node, results in heard(answers, plan.nodes):
-            if node not in read:
-                yield self.unread(node, results[-1])
-                continue
-            own = (flaw for flaw in flaws(read[node]) if flaw.cause is not causes.WRONG_ISSUER)
+        for node, found in all_read(plan, answers).items():
+            own = (flaw for flaw in flaws(found) if flaw.cause is not causes.WRONG_ISSUER)
             findings = once(self.finding(node, flaw, blocks=_blocks(plan, bound, node, flaw)) for flaw in own)
             well = "the certificates are valid for at least 30 days, and for the host's addresses"
             yield from findings or [self.ok(node.name, well)]

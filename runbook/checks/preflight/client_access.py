@@ -7,19 +7,21 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from runbook.checks.host_configs import member_configs
+from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATUS, Reply
+from runbook.checks.facts.host import CERTIFICATES, CONFIG, member_configs
 from runbook.checks.preflight.certificates import OnFiles, all_read
-from runbook.checks.preflight.members import control_planes_listing, members_listing, own_status, statuses
 from runbook.checks.scripts import shell
+from runbook.checks.surveyed import Fact, Surveyed, on_members
 from runbook.cluster.certificates import covers
 from runbook.cluster.host_config import MemberConfig, is_true
-from runbook.hosts.commands import is_api_host, is_member, script, ssh_command
-from runbook.model.check import Answers, Check, heard
+from runbook.hosts.commands import script, ssh_command
+from runbook.model.check import Answers
 from runbook.model.finding import Finding
-from runbook.model.plan import Node, Paths, Plan
+from runbook.model.plan import Node, Paths, Plan, Worker
 from runbook.model.services import COMPONENTS
 from runbook.model.step import SECOND_CHANCE, Command, Result, RunInputs, Target
 from runbook.model.timeouts import timed_out
+from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.survey.facts.certificates import Credential
 
 HANDSHAKE = 4.0
@@ -88,6 +90,13 @@ def verdicts(result: Result) -> list[Tried]:
     return found
 
 
+def _tried(visit: Visit) -> Collecting[list[Tried]]:
+    return verdicts((yield {"tls": handshakes(visit.target, pairs(visit.target.node.paths))})["tls"])
+
+
+HANDSHAKES = Fact("handshakes", "etcd's TLS", Cost.REQUEST, _tried, on_members)
+
+
 def objection(certificate: Credential, member: MemberConfig | None) -> str:
     """Return why etcd would refuse the certificate, judged by its content and etcd's manifest; "" if it would not."""
     if member is None or not (member.flag("trusted-ca-file") or is_true(member.flag("client-cert-auth", "false"))):
@@ -112,25 +121,24 @@ class ClientCertificate(OnFiles, id="ClientCertificate"):
     """Etcd accepts the certificate in the plan."""
 
     advice = "Set `spec.paths.etcdCert` and `etcdKey` to a pair that etcd accepts."
+    collectors = (CERTIFICATES, CONFIG, STATUS, HANDSHAKES)
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The configuration, the member's status, and TLS handshakes, which show why etcd refuses."""
-        if not (is_member(n) and n.node.has_tls):
-            return ()
-        return [*super().asks(n), own_status(n), handshakes(n, pairs(n.node.paths))]
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """The members with TLS."""
+        return isinstance(place, Node) and place.is_member and place.has_tls
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The response of a running etcd decides. If none answers, the content of the certificate decides."""
         read = all_read(plan, answers)
-        configs = member_configs(plan, answers)
-        for node, (_, own, tls, _) in heard(answers, plan.members):
-            path, tried = node.paths.etcd_cert, verdicts(tls)
+        configs = member_configs(answers)
+        for node, own in STATUS.of(answers).items():
+            path, tried = node.paths.etcd_cert, HANDSHAKES.of(answers)[node]
             files = (one for one in read[node].files if one.path == path and one.not_after) if node in read else ()
-            reason = next((objection(one, configs.get(node.name)) for one in files), "")
+            reason = next((objection(one, configs.get(node)) for one in files), "")
             refused = next((t.why for t in tried[:1] if t.verdict in ("refused", "unusable")), "")
-            refused = refused or (found[0] if (found := _REFUSED.search(own.err)) else "")
+            refused = refused or (found[0] if (found := _REFUSED.search(own.answer.err)) else "")
             unusable = any(t.verdict == "unusable" for t in tried[:1])
-            if statuses(own) or any(t.verdict == "accepted" for t in tried[:1]):
+            if own.status or any(t.verdict == "accepted" for t in tried[:1]):
                 yield self.ok(node.name, f"etcd accepts {path}")
             elif refused or reason:
                 would = "etcd refuses" if refused and not unusable else "etcd would refuse"
@@ -151,27 +159,23 @@ def remedy(node: Node, tried: Sequence[Tried]) -> str:
     return f"{do}; to see the current certificate: {look}"
 
 
-class StepCommands(Check, id="StepCommands"):
+class StepCommands(Surveyed, id="StepCommands"):
     """Etcdctl and kubectl work on every host."""
 
     advice = "Run the command on the host, and fix the error that it prints."
-
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The exact commands of the steps; other checks share most of them."""
-        of_api = [control_planes_listing(n)] if is_api_host(n) else []
-        if not is_member(n):
-            return of_api
-        return [own_status(n), members_listing(n), *of_api, handshakes(n, pairs(n.node.paths))]
+    collectors = (STATUS, MEMBER_LIST, CONTROL_PLANE_NODES, HANDSHAKES)
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Errors of an unreachable server are ignored. Errors that do not depend on a server block."""
-        for node, results in heard(answers, plan.nodes):
-            bad, of_api = [], list(results)
+        of_etcd, of_api = STATUS.of(answers), CONTROL_PLANE_NODES.of(answers)
+        for node in {**of_etcd, **of_api}:
+            bad = []
             if node.is_member:
-                own, members, *of_api, tls = results
-                lives = any(t.verdict == "accepted" for t in verdicts(tls))
+                own, members = of_etcd[node], MEMBER_LIST.of(answers)[node].answer
+                lives = any(t.verdict == "accepted" for t in HANDSHAKES.of(answers)[node])
                 bad += [f"`etcdctl {words}`: {why}" for words, why in _etcdctl(own, members, lives=lives)]
-            bad += [f"`kubectl get nodes`: {why}" for listing in of_api for why in _kubectl(listing)]
+            if node.is_api_host:
+                bad += [f"`kubectl get nodes`: {why}" for why in _kubectl(of_api[node].answer)]
             if bad:
                 saw = f"a command that runbook needs fails on this host: {'; '.join(bad)}"
                 yield self.blocks(node.name, saw, "fix the error on the host, then check again")
@@ -180,10 +184,10 @@ class StepCommands(Check, id="StepCommands"):
                 yield self.ok(node.name, works if node.services != COMPONENTS else "etcdctl and kubectl work")
 
 
-def _etcdctl(own: Result, members: Result, *, lives: bool) -> Iterator[tuple[str, str]]:
-    if own.ok and not statuses(own):
-        yield "endpoint status", f"the output is not JSON: {own.tail(1)[:200]}"
-    for words, result in (("endpoint status", own), ("member list", members)):
+def _etcdctl(own: Reply, members: Result, *, lives: bool) -> Iterator[tuple[str, str]]:
+    if own.answer.ok and not own.status:
+        yield "endpoint status", f"the output is not JSON: {own.answer.tail(1)[:200]}"
+    for words, result in (("endpoint status", own.answer), ("member list", members)):
         if result.ok or result.code in (126, 127) or timed_out(result):
             continue  # another check reports a missing tool
         broken = _BROKEN.search(result.err) or not _SERVER.search(result.err)

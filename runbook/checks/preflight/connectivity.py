@@ -3,23 +3,24 @@
 from __future__ import annotations
 
 import ipaddress
-import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from urllib.parse import urlsplit
 
 from runbook.base.text import listed, plural
-from runbook.base.untrusted import brief, shown
+from runbook.base.untrusted import brief
 from runbook.checks import concerns
+from runbook.checks.facts.host import MACHINE
 from runbook.checks.scripts import shell
+from runbook.checks.surveyed import Surveyed
 from runbook.hosts.commands import ask, is_member, script, ssh_command
 from runbook.model import repair_order
 from runbook.model.check import Answers, Check, heard, places
 from runbook.model.finding import DEAD_WORKER, Finding, Severity
 from runbook.model.plan import Node, Plan, Worker
-from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.step import Command, RunInputs, Target
 from runbook.model.trouble import Cause, Trouble, sudo_remedy
-from runbook.survey.facts.machine import CLOCKS_AGREE, clock_offset
+from runbook.survey.facts.machine import CLOCKS_AGREE
 
 
 def _advice(place: Node | Worker, trouble: Trouble) -> str:
@@ -76,7 +77,7 @@ def _quorum_lost(check: Check, plan: Plan, silent: Sequence[str], absent: Sequen
 
 def _reached(check: Check, plan: Plan, answers: Answers, absent: Sequence[str] = ()) -> Iterator[Finding]:
     silent, most = _silent(plan, answers), (len(plan.members) - 1) // 2
-    if not isinstance(check, Reachable) or plan.repair or plan.fresh_hosts:
+    if isinstance(check, StillReachable) or plan.repair or plan.fresh_hosts:
         silent = []
     without: dict[str, str] = {}
     if len(silent) + len(absent) <= most:
@@ -84,7 +85,7 @@ def _reached(check: Check, plan: Plan, answers: Answers, absent: Sequence[str] =
     elif silent and most:
         yield _quorum_lost(check, plan, silent, absent, most)
     for place in places(plan):
-        spare = isinstance(place, Worker) and isinstance(check, Reachable)
+        spare = isinstance(place, Worker) and not isinstance(check, StillReachable)
         say, more = (check.warns, WORKER) if spare else (check.blocks, "")
         if isinstance(place, Worker) and not spare:
             more = f"; if it stays dead, add --without {place.name} to `runbook resume`"
@@ -123,60 +124,40 @@ class Reachable(Check, id="Reachable"):
         return _reached(self, plan, answers, bound.absent)
 
 
-class StillReachable(Check, id="StillReachable"):
+class StillReachable(Reachable, id="StillReachable"):
     """Every host is still reachable by SSH, as root."""
 
     advice = "Fix the connection to the host, then resume the run."
-    round = 0
 
     def within(self, plan: Plan) -> float:
         """A host may be busy for a moment."""
         return plan.timeouts.command
-
-    def asks(self, n: Target) -> Sequence[Command]:
-        """As before the restore."""
-        return [ask("id", "-u")]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """As before the restore."""
         return _reached(self, plan, answers)
 
 
-class Clocks(Check, id="Clocks"):
+class Clocks(Surveyed, id="Clocks"):
     """The hosts' clocks match this machine's within one second."""
 
     advice = "Synchronize the clocks."
     severity, round = Severity.WARNS, 1
+    collectors = (MACHINE,)
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """Seconds since the epoch, with nanoseconds."""
-        return [ask("date", "+%s.%N")]
-
-    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
-        """The local time, just before the hosts are queried."""
-        return [Result(0, repr(time.time()))]
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """Workers too."""
+        return True
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Etcd's leases and the validity of certificates depend on the clocks. Etcd itself warns above one second."""
-        here, took = float(answers[""][0].out), answers[""][0].seconds
-        for place, (result,) in heard(answers, places(plan)):
-            try:
-                off = float(result.out) - here
-            except ValueError:
-                yield self.warns(
-                    place.name,
-                    f"cannot read the host's clock: `date` printed {shown(result.out.strip() or result.tail())}",
-                    "check the clock on the host",
-                )
-                continue
-            # The host read its clock between `here` and the end of the round trip. Only a larger difference counts.
-            if abs(clock_offset(here + off, here, here + took)) > CLOCKS_AGREE:
+        for place, machine in MACHINE.everywhere(answers).items():
+            if machine.clock_differs:
                 host = ssh_command(place, "timedatectl")
-                saw = f"the host's clock is {abs(off):.1f} s {'behind' if off < 0 else 'ahead of'} this machine's clock"
                 do = (
                     f"correct the wrong clock; to compare, type `timedatectl` on this machine, and for the host: {host}"
                 )
-                yield self.warns(place.name, saw, do)
+                yield self.warns(place.name, f"the host's clock is {machine.clock_differs}", do)
             else:
                 yield self.ok(place.name, f"the clock is within {CLOCKS_AGREE} s of this machine's clock")
 

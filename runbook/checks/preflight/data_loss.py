@@ -21,7 +21,7 @@ from runbook.hosts.commands import is_member
 from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Command, Result, Target
+from runbook.model.step import Command, Target
 from runbook.snapshots import changes, newer_copies
 from runbook.snapshots.catalogue import AHEAD
 from runbook.snapshots.changes import VERBS, Changes, Stamp
@@ -98,9 +98,9 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
         """All keys with their revisions. Of members with the same data, only the first lists them."""
         return [running_keys.listing(n)] if is_member(n) else ()
 
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
         """Ask an etcd that has listed keys which Kubernetes cluster it holds."""
-        rows = key_listing.lines(results[0])[0] if results else []
+        rows = key_listing.lines(answers[n.name][0])[0]
         if not any(row.startswith("page ") for row in rows):
             return ()
         return running_keys.which_cluster(n, key_listing.prefix(rows))

@@ -5,31 +5,37 @@ from __future__ import annotations
 import os
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from typing import Any, ClassVar
 
 from runbook.base.text import listed, plural, size
-from runbook.base.untrusted import ParseError
+from runbook.checks.facts.disks import DISKS
 from runbook.checks.scripts import shell
+from runbook.checks.surveyed import Fact, Surveyed
 from runbook.hosts.commands import ask, is_member, script, ssh_command
 from runbook.model import data_places
-from runbook.model.check import Answers, Check, heard
+from runbook.model.check import Answers
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
-from runbook.model.plan import Node, Plan
+from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.survey.collectors import disks
-from runbook.survey.facts.machine import INODES, Disk, Use, reserve, room_for_member
+from runbook.survey.facts.machine import INODES, Disk, reserve, room_for_member
 
 WAL = room_for_member(0)
 DISCARDED = shell("discarded_size", "disk.DISCARDED")
 
 
-class DiskSpace(Check, id="DiskSpace"):
+class DiskSpace(Surveyed, id="DiskSpace"):
     """The disks have room for the snapshot and the restored data."""
 
     advice = "Free disk space on the host."
+    collectors: ClassVar[tuple[Fact[Any], ...]] = (DISKS,)
+
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """The members."""
+        return place in plan.members
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The file systems, and the size of a snapshot on this host."""
+        """The size of a snapshot on this host, and of the data that a rollback discards."""
         if not is_member(n):
             return ()
         source = n.plan.restore.snapshot
@@ -38,7 +44,7 @@ class DiskSpace(Check, id="DiskSpace"):
             address = host_and_port(next(iter(n.node.client_urls), ""), 2379)
             port = str(address[1] if address else 2379)
             there.append(script(DISCARDED, f"{data_places.before_swap(n)}/member/snap/db", port))
-        return [disks.question(_places(_needs(n, 0))), *there]
+        return there
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The size of a snapshot on this machine."""
@@ -54,16 +60,12 @@ class DiskSpace(Check, id="DiskSpace"):
         octets = snapshot_size(plan, answers)
         if octets is None:
             return  # reported by the snapshot's own check
-        for node, (room, *more) in heard(answers, plan.members):
-            kept = more[-1].out.strip() if node.name == _discards(plan, bound) else ""
+        for node, found in DISKS.of(answers).items():
+            kept = answers[node.name][-1].out.strip() if node.name == _discards(plan, bound) else ""
             staged = bound.back.number and plan.restore.snapshot.node == node.name  # a rollback has created it there
             needs = _needs(Target(plan, bound, node), octets)
             needs[0] = (needs[0][0], (0 if staged else octets) + (int(kept) if _whole([kept]) else 0))
-            try:
-                yield from self._node(node, needs, disks.answered(_places(needs), room))
-            except ParseError as error:
-                saw = f"cannot read the free disk space: {error}"
-                yield self.blocks(node.name, saw, f"check the disks: {ssh_command(node, 'df', '-h')}")
+            yield from self._node(node, needs, [found[path] for path, _ in needs])
 
     def _node(self, node: Node, needs: list[tuple[str, int]], found: Sequence[Disk]) -> Iterator[Finding]:
         wanted: dict[int, int] = defaultdict(int)
@@ -100,10 +102,6 @@ def _needs(n: Target, octets: int) -> list[tuple[str, int]]:
     return [*needs, (paths.wal_dir, WAL)] if paths.wal_dir else needs
 
 
-def _places(needs: Sequence[tuple[str, int]]) -> disks.Places:
-    return [(use, path) for use, (path, _) in zip((Use.WORKSPACE, Use.DATA, Use.WAL), needs, strict=False)]
-
-
 def _discards(plan: Plan, bound: RunInputs) -> str:
     """Return the host on which a rollback keeps a snapshot of the discarded data; "" for the plan's own restore."""
     first = next(node.name for node in plan.members if node.name not in bound.absent)
@@ -116,7 +114,7 @@ def snapshot_size(plan: Plan, answers: Answers) -> int | None:
         result = answers[""][0]
     else:
         mine = answers.get(plan.restore.snapshot.node, ())
-        result = mine[1] if len(mine) > 1 else Result(None)
+        result = mine[0] if mine else Result(None)
     text = result.out.strip()
     return int(text) if result.ok and _whole([text]) else None
 

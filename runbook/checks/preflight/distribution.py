@@ -7,13 +7,14 @@ from functools import partial
 
 from runbook.base.text import listed
 from runbook.checks import k3s_restore
-from runbook.checks.host_configs import config_of, read_config
+from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight.node_names import places_of
 from runbook.checks.scripts import shell
+from runbook.checks.surveyed import Surveyed
 from runbook.cluster import distributions, k3s_server
 from runbook.cluster.host_config import ApiServerConfig
 from runbook.hosts.commands import is_node, script, ssh_command
-from runbook.model.check import Answers, Check, heard
+from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Plan
@@ -69,22 +70,23 @@ def _k3s_server(text: str) -> k3s_server.Server | None:
     return k3s_server.parsed(value for word, _, value in lines if word == k3s_server.WORD)
 
 
-class Distribution(Check, id="Distribution"):
+class Distribution(Surveyed, id="Distribution"):
     """No host belongs to a distribution that manages etcd."""
 
     advice = "Follow the recovery manual of the host's distribution. A restore of a snapshot comes last."
+    collectors = (CONFIG,)
 
     def asks(self, n: Target) -> Sequence[Command]:
         """Signs of other distributions. This comes first, because most other checks would make no sense there."""
-        return [ask(n.node.paths.manifests), read_config(n)] if is_node(n) else ()
+        return [ask(n.node.paths.manifests)] if is_node(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Other distributions are named, with their own restore command."""
         members = {place for node in plan.nodes for place in places_of(node)}
         refused = partial(refusal, members=members, unit=bool(plan.runs_as.etcd_unit))
         results = [
-            (node, result, refused(result.out, config_of(plan, node, config).api) if node.is_member else None)
-            for node, (result, config) in heard(answers, plan.nodes)
+            (node, result, refused(result.out, CONFIG.of(answers)[node].api) if node.is_member else None)
+            for node, (result,) in heard(answers, plan.nodes)
         ]
         servers = [(node, it) for node, result, wrong in results if wrong and (it := _k3s_server(result.out))]
         silent = [node.name for node in plan.nodes if all(node is not one for one, *_ in results)]

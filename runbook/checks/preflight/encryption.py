@@ -13,15 +13,15 @@ from dataclasses import dataclass, field
 
 from runbook.base.shell import Script
 from runbook.base.text import listed, plural
-from runbook.checks.host_configs import config_of, read_config
+from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight.snapshot_content import OfContent
 from runbook.checks.scripts import shell
 from runbook.cluster.host_config import ApiServerConfig
 from runbook.cluster.host_yaml import KEY_NAMES
 from runbook.hosts.commands import is_api_host, script, ssh_command
-from runbook.model.check import Answers, heard
+from runbook.model.check import Answers
 from runbook.model.finding import Finding
-from runbook.model.plan import Node, Plan
+from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, Target
 from runbook.snapshots.format.content import Content, Encrypted
 
@@ -90,14 +90,15 @@ class Encryption(OfContent, id="Encryption"):
     """Every API server has the keys that encrypt the snapshot."""
 
     advice = "Give the API server the encryption keys from the time of the snapshot."
+    collectors = (CONFIG,)
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The manifests, which name the configuration."""
-        return [read_config(n)] if is_api_host(n) else ()
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """The API servers' hosts."""
+        return place in plan.api_hosts
 
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
         """Read the names in the configuration that the API server's manifest refers to."""
-        api = config_of(n.plan, n.node, results[0]).api
+        api = CONFIG.of(answers)[n.node].api
         inside = api.flag(FLAG) if api else ""
         path = api.on_host(inside) if api and inside else None
         if api is None or path is None:
@@ -110,8 +111,8 @@ class Encryption(OfContent, id="Encryption"):
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Judge each host separately: if one of three lacks a key, every third request fails."""
-        for node, (read, *more) in heard(answers, plan.api_hosts):
-            api, names = config_of(plan, node, read).api, more[0] if more else Result(0)
+        for node, config in CONFIG.of(answers).items():
+            api, (names,) = config.api, answers.get(node.name, (Result(0),))
             if api is None:
                 continue  # reported by the checks of the manifests
             if not names.ok:

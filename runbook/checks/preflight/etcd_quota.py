@@ -2,38 +2,36 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 from runbook.base.text import size
-from runbook.checks.host_configs import member_configs, plane_of, read_config
+from runbook.checks.facts.host import CONFIG, member_configs
+from runbook.checks.host_configs import plane_of
 from runbook.checks.preflight.disk_space import DiskSpace, snapshot_size
 from runbook.cluster.host_config import DEFAULT_QUOTA
-from runbook.hosts.commands import is_member, ssh_command
-from runbook.model.check import Answers, heard
+from runbook.hosts.commands import ssh_command
+from runbook.model.check import Answers
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.step import Command, RunInputs, Target
+from runbook.model.step import RunInputs
 
 
 class Quota(DiskSpace, id="Quota"):
     """The snapshot is below etcd's quota on every host."""
 
     advice = "Raise `--quota-backend-bytes` in `etcd.yaml`."
-
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The manifests, and the size of the snapshot."""
-        return [read_config(n), *super().asks(n)[1:]] if is_member(n) else ()
+    collectors = (CONFIG,)
+    judges_accepted = False
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Check this early: etcd raises its alarm only at the first write, when a rollback already loses data."""
         octets = snapshot_size(plan, answers)
         if octets is None:
             return  # reported by the snapshot's own check
-        configs = member_configs(plan, answers)
+        configs = member_configs(answers)
         if plan.fresh_hosts and (plane := plane_of(plan)):
-            configs = {node.name: plane.member for node in plan.members}
-        for node, _ in heard(answers, [n for n in plan.members if n.name in configs]):
-            member = configs[node.name]
+            configs = dict.fromkeys(CONFIG.of(answers), plane.member)
+        for node, member in configs.items():
             edit = ssh_command(node, "vi", member.origin)
             setting = member.settings.get("quota-backend-bytes")
             given = member.quota_setting

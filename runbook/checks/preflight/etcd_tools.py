@@ -3,24 +3,25 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from runbook.base import untrusted
 from runbook.base.text import listed, printable
 from runbook.checks import old_etcd
-from runbook.checks.host_configs import config_of, read_config
-from runbook.checks.preflight.members import own_status
+from runbook.checks.facts.cluster import STATUS, answering
+from runbook.checks.facts.host import CONFIG, member_configs
 from runbook.checks.scripts import shell
+from runbook.checks.surveyed import Fact, Surveyed, on_members
 from runbook.cluster import clients, tools
 from runbook.cluster import etcd as parse
 from runbook.cluster.etcd_versions import BUMP_SINCE, OLDEST, Version, better, dots, faults, release, too_old
-from runbook.cluster.host_config import MemberConfig
 from runbook.hosts.commands import ask, has_pods, is_api_host, is_member, is_node, script, ssh_command
-from runbook.model.check import Answers, Check, heard, places
+from runbook.model.check import Answers, heard, places
 from runbook.model.finding import LATER, Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.survey.collecting import Collecting, Cost, Visit
 
 COMMON = {
     "sh": "dash",
@@ -108,23 +109,39 @@ def _upload(version: Version | None, machine: str) -> str:
     )
 
 
-class Tools(Check, id="Tools"):
+@dataclass(frozen=True)
+class Programs:
+    """Which of etcd's tools a host has, and for which ``machine`` others must be built."""
+
+    of_etcd: Mapping[str, tools.Found]
+    machine: str
+
+
+def _programs(visit: Visit) -> Collecting[Programs]:
+    said = yield {"where": tools.where(visit.target), "machine": ask("uname", "-m")}
+    return Programs(tools.found(said["where"]), said["machine"].out.strip())
+
+
+PROGRAMS = Fact("programs", "etcd's tools", Cost.LOCAL, _programs, on_members)
+
+
+class Tools(Surveyed, id="Tools"):
     """Every host has the programs that the steps need."""
 
     advice = "Install the package that the message names, or upload the program with `spec.tools.upload`."
+    collectors = (PROGRAMS, CONFIG, STATUS)
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """Missing tools and missing options; for the download command, the machine and etcd's version."""
-        return [*inventory(n), *((ask("uname", "-m"), read_config(n), own_status(n)) if is_member(n) else ())]
+        """Which programs and options are missing for the host's part in the plan."""
+        return inventory(n)
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Missing tools block, unless they are uploaded or etcd's image has them."""
         has_image = not plan.runs_as.etcd_unit
         for place, results in heard(answers, places(plan)):
-            asked, version, machine = results[:3], None, ""
+            asked, version, machine = results, None, ""
             if isinstance(place, Node) and place.is_member:
-                member = config_of(plan, place, results[4]).member
-                version, machine = _member_version(results[5]) or _image_version(member), results[3].out.strip()
+                version, machine = _etcd_version(answers, place), PROGRAMS.of(answers)[place].machine
             if version and version < OLDEST and not plan.repair:
                 asked = asked[:2]  # the check of the versions says how etcd and its tools are replaced
             if failed := next((r for r in asked if not r.ok), None):
@@ -147,20 +164,20 @@ OPTION_QUESTIONS = (
 )
 
 
-class EtcdTools(Check, id="EtcdTools"):
+class EtcdTools(Surveyed, id="EtcdTools"):
     """Etcdctl and etcdutl have all options that the steps need."""
 
     advice = "Set `spec.tools.upload` to a directory with newer tools."
+    collectors = (PROGRAMS,)
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """Where the tools are, and their help texts. Etcdctl is called with all flags that the steps use."""
+        """The tools' help texts. Etcdctl is called with all flags that the steps use."""
         own = tools.of_hosts(n.plan, n.bound) if is_member(n) else ()
-        asked = [
+        return [
             clients.etcdctl(n, *words, early=True) if name == "etcdctl" else ask(*tools.early(n, name), *words)
             for name, *words in OPTION_QUESTIONS
             if name in own
         ]
-        return [tools.where(n), *asked] if asked else ()
 
     def local(self, plan: Plan, bound: RunInputs) -> Sequence[Command]:
         """The same for tools that will be uploaded, if they run on this machine."""
@@ -194,9 +211,10 @@ class EtcdTools(Check, id="EtcdTools"):
             elif asked:
                 yield self._one(plan, "", uploads, asked)
         questions = [name for name, *_ in OPTION_QUESTIONS if name in own]
-        for node, (where, *results) in heard(answers, plan.members):
+        for node, results in heard(answers, plan.members):
+            found = PROGRAMS.of(answers)[node].of_etcd
             # The check of all tools reports a missing one. In place of an unopened image, another tool has answered.
-            usable = [name for name, it in tools.found(where).items() if name in own and it.origin != "unopened"]
+            usable = [name for name, it in found.items() if name in own and it.origin != "unopened"]
             if usable:
                 said = [result for name, result in zip(questions, results, strict=True) if name in usable]
                 yield self._one(plan, node.name, usable, said)
@@ -226,16 +244,11 @@ class EtcdTools(Check, id="EtcdTools"):
         return self.ok(host, f"all options are there in {listed(n for n in tools.ETCD_TOOLS if n in names)}")
 
 
-class EtcdVersion(Check, id="EtcdVersion"):
+class EtcdVersion(Surveyed, id="EtcdVersion"):
     """Etcd and its tools have matching versions without known faults."""
 
     advice = "Set `spec.tools.upload` to a directory with tools of etcd's version."
-
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The versions of the manifest's image, the member and the tools."""
-        if not is_member(n):
-            return ()
-        return [read_config(n), own_status(n), tools.where(n), ask("uname", "-m")]
+    collectors = (PROGRAMS, CONFIG, STATUS)
 
     def local(self, plan: Plan, bound: RunInputs) -> Sequence[Command]:
         """The versions of the tools that will be uploaded."""
@@ -247,11 +260,11 @@ class EtcdVersion(Check, id="EtcdVersion"):
         brought = [_tool_version(r.out) for r in answers[""]]
         reported: dict[str, Version] = {}
         guessed: dict[str, Version] = {}
-        for node, (text, status, where, machine) in heard(answers, plan.members):
-            asked = _member_version(status)
-            server = asked or _image_version(config_of(plan, node, text).member)
-            own = (it.version for name, it in tools.found(where).items() if name in tools.of_hosts(plan, bound))
-            used = [v for v in (*brought, *(_tool_version(f"etcd version: {it}") for it in own)) if v]
+        for node, reply in STATUS.of(answers).items():
+            programs, server = PROGRAMS.of(answers)[node], _etcd_version(answers, node)
+            asked = reply.status and _version(reply.status.version)
+            own = (it.version for name, it in programs.of_etcd.items() if name in tools.of_hosts(plan, bound))
+            used = [v for v in (*brought, *map(_version, own)) if v]
             if server is None and plan.runs_as.etcd_unit:
                 continue  # the check of the units reports that etcd's program is not there
             if server is None:
@@ -261,8 +274,8 @@ class EtcdVersion(Check, id="EtcdVersion"):
                 saw = "etcd's version is unknown: neither the image in etcd.yaml nor the etcd member shows it"
                 yield self.warns(node.name, saw, do)
                 continue
-            if server < OLDEST and (member := config_of(plan, node, text).member) and not plan.repair:
-                steps = " && ".join(step.command for step in old_etcd.upgrade(node, member, machine.out.strip()))
+            if server < OLDEST and (member := member_configs(answers).get(node)) and not plan.repair:
+                steps = " && ".join(step.command for step in old_etcd.upgrade(node, member, programs.machine))
                 yield self.blocks(node.name, too_old(dots(server)), f"upgrade etcd, one member at a time: {steps}")
                 continue
             source = "program" if plan.runs_as.etcd_unit else "image"
@@ -296,19 +309,11 @@ def _tool_version(text: str) -> Version | None:
         return None
 
 
-def _member_version(status: Result) -> Version | None:
-    """Return the version that the member reports."""
-    try:
-        return next(
-            (parse.version(f"etcd version: {seen.version}") for seen in parse.endpoint_status(status.out)), None
-        )
-    except untrusted.ParseError:
-        return None
+def _version(number: str) -> Version | None:
+    return _tool_version(f"etcd version: {number}")
 
 
-def _image_version(member: MemberConfig | None) -> Version | None:
-    """Return the version in the image's tag: ``3.5.16-0`` is etcd 3.5.16."""
-    try:
-        return parse.version(f"etcd version: {member.version}") if member else None
-    except untrusted.ParseError:
-        return None
+def _etcd_version(answers: Answers, node: Node) -> Version | None:
+    """Return the version that the member reports, or else that in its image's tag: ``3.5.16-0`` is etcd 3.5.16."""
+    sources = (answering(answers).get(node), member_configs(answers).get(node))
+    return next((version for one in sources if one and (version := _version(one.version))), None)

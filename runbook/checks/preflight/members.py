@@ -8,22 +8,21 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from shlex import quote
 
-from runbook.base import untrusted
 from runbook.base.text import listed, plural
-from runbook.cluster import clients, etcd, kubernetes
-from runbook.hosts.commands import is_api_host, is_member
-from runbook.model.check import Answers, Check, heard
+from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATUS, answering, members_in, view_questions
+from runbook.checks.surveyed import Surveyed
+from runbook.cluster import etcd
+from runbook.cluster.etcd import statuses
+from runbook.cluster.member_questions import all_statuses
+from runbook.hosts.commands import is_member
+from runbook.model.check import Answers, heard
 from runbook.model.finding import SETTLED, Finding
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.step import Command, RunInputs, Target
 from runbook.model.timeouts import longer
 
-LISTING = 10.0
-"""Seconds to list nodes in a large cluster."""
-CONTROL_PLANES = "/api/v1/nodes?labelSelector=node-role.kubernetes.io/control-plane"
 DOWN = (
     "connection refused",
     "was refused",
@@ -44,8 +43,6 @@ LEAVES = (
 ADD_MEMBER = "add the member to spec.nodes; otherwise there would be two clusters after the restore"
 COMPARE_MEMBERS = "compare the plan's hosts with your own list of control planes and etcd hosts: none may be missing"
 NEVER_START = "this member must never start with its old data: keep its host off, or move etcd's data directory away"
-QUICK = 5.0
-"""Seconds for one query to etcd: a running member answers at once, and a dead cluster must not delay the checks."""
 
 
 def take_in(plan: Plan, bound: RunInputs, add: str) -> str:
@@ -55,71 +52,37 @@ def take_in(plan: Plan, bound: RunInputs, add: str) -> str:
     return LEAVES if bound.back.number else add
 
 
-def own_status(n: Target) -> Command:
-    """Return the status command for the host's own member. It needs no quorum, and runs before tools are uploaded."""
-    asked = clients.etcdctl(n, "endpoint", "status", "-w", "json", timeout=QUICK, early=True)
-    return replace(asked, decides=True)
-
-
-def members_listing(n: Target) -> Command:
-    """Return the command for the member list, which needs a quorum."""
-    return clients.of_quorum(n, clients.etcdctl(n, "member", "list", "-w", "json", timeout=QUICK, early=True))
-
-
-def all_statuses(n: Target) -> Command:
-    """Return the command for the status of every listed member."""
-    asked = clients.etcdctl(n, "endpoint", "status", "--cluster", "-w", "json", timeout=15, early=True)
-    return clients.of_quorum(n, asked)
-
-
-def statuses(result: Result) -> tuple[etcd.EndpointStatus, ...]:
-    """Return the endpoints that answered; none if the output cannot be read."""
-    try:
-        return etcd.endpoint_status(result.out) if result.out.strip() else ()
-    except untrusted.ParseError:
-        return ()
-
-
-class Members(Check, id="Members"):
+class Members(Surveyed, id="Members"):
     """Every running member of the cluster is in the plan."""
 
     advice = "Add the member to `spec.nodes`, or make sure that it never starts again."
     skip_on_catch_up = True
+    collectors = (STATUS, MEMBER_LIST)
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The member list, which needs a quorum, and the status of each member, which does not."""
-        if not is_member(n):
-            return ()
-        return [own_status(n), members_listing(n), all_statuses(n)]
-
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
-        """Ask again with more time if a member outside the plan may only be slow: it would block, and not just warn."""
-        own, members, everyone = results
-        if (seen := listed_members(members)) is None:
-            in_doubt = any(status.leader for status in statuses(own))
-        else:
-            living = {status.member_id for status in statuses(everyone)}
-            in_doubt = any(m.id not in living and not _planned(n.plan, m) for m in seen.members)
-        return self.may_follow(n) if in_doubt else ()
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
+        """Ask about members whose own hosts do not show them. One outside the plan gets more time, as it may block."""
+        members = MEMBER_LIST.of(answers)[n.node].members
+        if not members:
+            return view_questions(n) if STATUS.of(answers)[n.node].has_leader else ()
+        living = {status.member_id for status in answering(answers).values()}
+        unseen = [m for m in members if m.id not in living]
+        if any(not _planned(n.plan, m) for m in unseen):
+            return [longer(all_statuses(n))]
+        return [all_statuses(n)] if unseen else ()
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """The member list and the statuses, with more time."""
-        return [longer(members_listing(n)), longer(all_statuses(n))] if is_member(n) else ()
+        return view_questions(n) if is_member(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A listed member outside the plan blocks if it answers; otherwise it is a warning."""
-        answered = list(heard(answers, plan.members))
-        no_tool = [node.name for node, results in answered if results[0].code in (126, 127)]
-        living: dict[int, str] = {}
-        clusters: set[int] = set()
-        in_lists: dict[int, etcd.Member] = {}
-        for _, results in answered:  # statuses and member lists alternate
-            for status in (status for result in results[::2] for status in statuses(result)):
-                living[status.member_id] = status.endpoint
-                clusters.add(status.cluster_id)
-            for seen in filter(None, map(listed_members, results[1::2])):
-                in_lists |= {m.id: m for m in seen.members}
-        if len(no_tool) == len(answered):
+        answered, said = STATUS.of(answers), list(answering(answers).values())
+        in_lists = {m.id: m for listing in MEMBER_LIST.of(answers).values() for m in listing.members}
+        for _, (*listings, everyone) in heard(answers, plan.members):
+            said += statuses(everyone)
+            in_lists |= {m.id: m for listing in listings for m in members_in(listing)}
+        living, clusters = {one.member_id for one in said}, {one.cluster_id for one in said}
+        if all(own.answer.code in (126, 127) for own in answered.values()):
             if answered:
                 do = COMPARE_MEMBERS
                 saw = (
@@ -128,7 +91,11 @@ class Members(Check, id="Members"):
                 yield self.warns("", saw, do)
             return
         if not living:
-            refused = [f"{node.name}: {found[0]}" for node, (own, *_) in answered if (found := REFUSED.search(own.err))]
+            refused = [
+                f"{node.name}: {found[0]}"
+                for node, own in answered.items()
+                if (found := REFUSED.search(own.answer.err))
+            ]
             if refused:
                 saw = f"etcdctl cannot log in to etcd: {listed(refused)}"
                 do = (
@@ -142,12 +109,7 @@ class Members(Check, id="Members"):
         yield from self._listed(plan, bound, in_lists, living, clusters)
 
     def _listed(
-        self,
-        plan: Plan,
-        bound: RunInputs,
-        members: dict[int, etcd.Member],
-        living: dict[int, str],
-        clusters: set[int],
+        self, plan: Plan, bound: RunInputs, members: dict[int, etcd.Member], living: set[int], clusters: set[int]
     ) -> Iterator[Finding]:
         strangers = {i: m for i, m in members.items() if not _planned(plan, m)}
         for id_, m in strangers.items():
@@ -176,23 +138,10 @@ class Members(Check, id="Members"):
             yield self.ok("", f"{len(living)} of {plural(len(members), 'member')} answered; all are in the plan")
 
 
-def listed_members(result: Result) -> etcd.MemberList | None:
-    """Parse the answer to :func:`members_listing`; None if there is no list."""
-    try:
-        return etcd.member_list(result.out) if result.ok else None
-    except untrusted.ParseError:
-        return None
-
-
 def _planned(plan: Plan, member: etcd.Member) -> Node | None:
     """Return the plan's node of a member: by peer URL, or by name if the host's address has changed."""
     at = (n for n in plan.members if set(n.peer_urls) & set(member.peer_urls))
     return next(at, None) or next((n for n in plan.members if n.name == member.name), None)
-
-
-def control_planes_listing(n: Target) -> Command:
-    """Return the command that lists the control-plane Nodes. Its answer is small, however many workers there are."""
-    return replace(clients.early_nodes(n, CONTROL_PLANES, LISTING), large=True)
 
 
 def is_down(said: str) -> bool:
@@ -200,30 +149,18 @@ def is_down(said: str) -> bool:
     return any(words.lower() in said.lower() for words in DOWN)
 
 
-class ControlPlaneNodes(Check, id="ControlPlaneNodes"):
+class ControlPlaneNodes(Surveyed, id="ControlPlaneNodes"):
     """Every control-plane node in Kubernetes is in the plan."""
 
     advice = "Add the node to `spec.nodes`, or delete it from Kubernetes."
     skip_on_catch_up = True
-
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The nodes, from each host's own API server; one answer is enough."""
-        if not is_api_host(n):
-            return ()
-        return [control_planes_listing(n)]
+    collectors = (CONTROL_PLANE_NODES,)
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Match nodes by name (kubeadm gives node and member the same name) or by address."""
-        known: dict[str, kubernetes.KubeNode] = {}
-        odd: dict[str, str] = {}
-        for node, (result,) in heard(answers, plan.api_hosts):
-            try:
-                known |= {n.name: n for n in (kubernetes.nodes(result.out) if result.ok else ())}
-                said = "" if result.ok else result.tail(1)
-            except untrusted.ParseError as error:
-                said = str(error)
-            if said and not is_down(said):
-                odd[node.name] = said
+        listings = CONTROL_PLANE_NODES.of(answers)
+        known = {n.name: n for listing in listings.values() for n in listing.nodes}
+        odd = {node.name: one.error for node, one in listings.items() if one.error and not is_down(one.error)}
         if not known:
             if odd:
                 saw = f"cannot list the Kubernetes nodes: {'; '.join(f'{host}: {said}' for host, said in odd.items())}"

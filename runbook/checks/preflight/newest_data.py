@@ -8,8 +8,9 @@ from datetime import datetime
 
 from runbook.base.text import duration, utc
 from runbook.base.untrusted import whole
-from runbook.checks.preflight.members import own_status, statuses
+from runbook.checks.facts.cluster import STATUS, answering
 from runbook.checks.scripts import shell
+from runbook.checks.surveyed import Surveyed
 from runbook.hosts.commands import is_member, script
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
@@ -41,12 +42,13 @@ class SnapshotChoice(Check, id="SnapshotChoice"):
             yield self.ok("", plan.restore.snapshot.by_date or plan.restore.snapshot.shown)
 
 
-class FollowedLogEnd(Check, id="FollowedLogEnd"):
+class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
     """End of the shipped log, compared with the members' logs."""
 
     advice = "Find out why the log ends early. If the members' disks are intact, restore from `member://freshest`."
     skip_on_catch_up = True
     severity = Severity.WARNS
+    collectors = (STATUS,)
 
     def applies(self, plan: Plan) -> bool:
         """Only if the end of the log is restored."""
@@ -54,10 +56,10 @@ class FollowedLogEnd(Check, id="FollowedLogEnd"):
         return bool(how and how.from_store and not how.until)
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """When the member last wrote to its log, and its revision if it runs."""
+        """When the member last wrote to its log."""
         if not is_member(n):
             return ()
-        return [script(WRITTEN, n.node.paths.wal_dir or f"{n.node.paths.data_dir}/member/wal"), own_status(n)]
+        return [script(WRITTEN, n.node.paths.wal_dir or f"{n.node.paths.data_dir}/member/wal")]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A chain of hashes cannot show that its last segments were removed. Only the members can."""
@@ -66,9 +68,10 @@ class FollowedLogEnd(Check, id="FollowedLogEnd"):
         if not ends:
             return
         end, later = datetime.fromisoformat(ends[0]), {}
-        for node, (written, own) in heard(answers, plan.members):
+        for node, (written,) in heard(answers, plan.members):
+            status = answering(answers).get(node)
             behind = (whole(written.out.strip()) or 0) - end.timestamp()
-            if behind > BEHIND and all(status.revision > account["revision"] for status in statuses(own)):
+            if behind > BEHIND and (not status or status.revision > account["revision"]):
                 later[node.name] = behind
         if not later:
             yield self.ok("", f"no member shows later writes than the shipped log, which ends at {utc(end)}")

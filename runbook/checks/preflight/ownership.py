@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from runbook.checks.host_configs import member_configs, read_config
+from runbook.checks.facts.host import CONFIG, member_configs
 from runbook.checks.scripts import shell
+from runbook.checks.surveyed import Surveyed
 from runbook.hosts.commands import is_member, script, ssh_command
-from runbook.model.check import Answers, Check, heard
+from runbook.model.check import Answers, heard
 from runbook.model.finding import LATER, Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
@@ -15,21 +16,22 @@ from runbook.model.step import Command, RunInputs, Target
 LOOK = shell("data_owner", "ownership.LOOK")
 
 
-class Ownership(Check, id="Ownership"):
+class Ownership(Surveyed, id="Ownership"):
     """Etcd can use data with the current owner, mode and label."""
 
     advice = "Set `spec.restore.owner`, or correct the directory's mode."
+    collectors = (CONFIG,)
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The data directory, which is the model for the new data, and the manifest, which names etcd's user."""
-        return [script(LOOK, n.node.paths.data_dir), read_config(n)] if is_member(n) else ()
+        """The data directory, which is the model for the new data."""
+        return [script(LOOK, n.node.paths.data_dir)] if is_member(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """With ``owner: keep``, the new data gets the old data's owner, even if that is wrong."""
-        configs = member_configs(plan, answers, 1)
-        for node, (result, _) in heard(answers, plan.members):
+        configs = member_configs(answers)
+        for node, (result,) in heard(answers, plan.members):
             facts = dict(line.partition(" ")[::2] for line in result.out.splitlines())
-            path, member = node.paths.data_dir, configs.get(node.name)
+            path, member = node.paths.data_dir, configs.get(node)
             runs_as = member.user if member and member.user is not None else 0
             owner = (facts.get("member") or facts.get("owner") or "").split()
             wrong = False

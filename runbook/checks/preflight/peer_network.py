@@ -5,16 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from urllib.parse import urlsplit
 
-from runbook.base.shell import Script
 from runbook.base.text import listed
 from runbook.checks import concerns
-from runbook.checks.host_configs import config_of, read_config
-from runbook.checks.preflight.members import own_status, statuses
-from runbook.checks.scripts import shell
-from runbook.cluster.kubeadm_certificates import KUBECONFIG
-from runbook.hosts.commands import is_api_host, is_member, script, ssh_command
+from runbook.checks.facts.cluster import STATUS, answering
+from runbook.checks.facts.host import API_URLS, CONFIG
+from runbook.checks.surveyed import Surveyed
+from runbook.hosts.commands import is_member, ssh_command
 from runbook.model import repair_order
-from runbook.model.check import Answers, Check, heard, places
+from runbook.model.check import Answers, heard, places
 from runbook.model.finding import NO_ACTION, Finding, Severity
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Plan
@@ -33,10 +31,11 @@ def _must_connect(plan: Plan, one: Node, other: Node) -> bool:
     return one != other and stay and (concerns.needs_etcd(plan, one) or concerns.needs_etcd(plan, other))
 
 
-class PeerPorts(Check, id="PeerPorts"):
+class PeerPorts(Surveyed, id="PeerPorts"):
     """The hosts can reach each other's peer ports."""
 
     advice = "Open the peer ports in the firewalls between the hosts."
+    collectors = (STATUS,)
 
     def applies(self, plan: Plan) -> bool:
         """Not for a single node, which has no peers, nor for a repair that starts no member."""
@@ -47,10 +46,8 @@ class PeerPorts(Check, id="PeerPorts"):
         return RESTARTING
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """All peer ports at once, even the host's own, and its etcd's status. A refused connection is an answer too."""
-        if not is_member(n):
-            return ()
-        return [peers.question(n.plan.members), own_status(n)]
+        """All peer ports at once, even the host's own. A refused connection is an answer too."""
+        return [peers.question(n.plan.members)] if is_member(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only connections between hosts that both answer are judged; dead hosts are reported already.
@@ -61,8 +58,8 @@ class PeerPorts(Check, id="PeerPorts"):
         """
         asked = {node.name: node for node, _ in heard(answers, plan.members)}
         members = {
-            node.name: MemberState(next(iter(statuses(status)), None), peers=peers.connections(plan.members, reach))
-            for node, (reach, status) in heard(answers, plan.members)
+            node.name: MemberState(answering(answers).get(node), peers=peers.connections(plan.members, reach))
+            for node, (reach,) in heard(answers, plan.members)
         }
         for node in asked.values():
             if not members[node.name].peers:
@@ -85,14 +82,6 @@ class PeerPorts(Check, id="PeerPorts"):
                 yield self.ok(node.name, f"this host can reach {listed(others) or 'no other host'}{but}")
 
 
-SERVER = Script("neighbours.SERVER", KUBECONFIG + shell("api_urls", ""))
-
-
-def api_address(n: Target) -> Command:
-    """Return the command that prints the API URLs of the kubelet and the administrator, in this order."""
-    return script(SERVER, "/etc/kubernetes/kubelet.conf", n.node.paths.kubeconfig)
-
-
 HOLDERS = {
     "kube-vip": "kube-vip holds the address, and needs a working API server to elect its leader",
     "keepalived": "keepalived holds the address",
@@ -100,16 +89,13 @@ HOLDERS = {
 """Static pods that hold a virtual IP, by a part of their name."""
 
 
-class ApiAddress(Check, id="ApiAddress"):
+class ApiAddress(Surveyed, id="ApiAddress"):
     """Clients reach the API servers without a load balancer."""
 
     advice = "No action is needed: the verification asks that address."
     skip_on_catch_up = True
     severity = Severity.WARNS
-
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The API URLs of the kubelet and the administrator, and the static pods that may hold a virtual IP."""
-        return [api_address(n), read_config(n)] if is_api_host(n) else ()
+    collectors = (API_URLS, CONFIG)
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A virtual IP or load balancer is down during the outage, and some need the API in order to recover."""
@@ -120,12 +106,11 @@ class ApiAddress(Check, id="ApiAddress"):
             own |= {urlsplit(u).hostname or "" for u in (*node.peer_urls, *node.client_urls)}
         fronts: dict[str, list[str]] = {}
         read, holders = False, set[str]()
-        for node, (result, config) in heard(answers, plan.api_hosts):
-            services = config_of(plan, node, config).services
+        for node, servers in API_URLS.of(answers).items():
+            services = CONFIG.of(answers)[node].services
             holders |= {tool for tool in HOLDERS for name in services if tool in name}
-            servers = result.out.split()
             read = read or bool(servers)
-            for server in dict.fromkeys(servers):
+            for server in servers:
                 address = host_and_port(server, 0)
                 if ((address and address[0]) or server) not in own:
                     fronts.setdefault(server, []).append(node.name)

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from runbook.checks.host_configs import config_of, read_config
+from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATUS, answering
+from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.data_loss import TRIAGE_FIRST
-from runbook.checks.preflight.members import control_planes_listing, members_listing, own_status, statuses
 from runbook.checks.preflight.running_keys import which_cluster
+from runbook.checks.surveyed import Surveyed
 from runbook.cluster import below_prefix, identity
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import Identity, Profile
-from runbook.hosts.commands import is_api_host, is_member
-from runbook.model.check import Answers, Check, heard
+from runbook.hosts.commands import is_member
+from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -21,7 +22,7 @@ from runbook.snapshots.format import identity_keys
 from runbook.snapshots.format.content import Content
 
 
-class RestoreNeeded(Check, id="RestoreNeeded"):
+class RestoreNeeded(Surveyed, id="RestoreNeeded"):
     """State of the cluster before the restore."""
 
     advice = (
@@ -31,23 +32,13 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
     skip_on_catch_up = True
     slow, fetches = True, True
     severity = Severity.WARNS
+    collectors = (CONFIG, STATUS, MEMBER_LIST, CONTROL_PLANE_NODES)
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The commands of other checks, which run only once."""
-        if not is_member(n):
-            return [control_planes_listing(n), read_config(n)] if is_api_host(n) else ()
-        return [
-            own_status(n),
-            members_listing(n),
-            *([control_planes_listing(n)] if is_api_host(n) else []),
-            read_config(n),
-        ]
-
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
         """Ask an etcd that answers which Kubernetes cluster it holds."""
-        if not is_member(n) or not statuses(results[0]):
+        if n.node not in answering(answers):
             return ()
-        api = config_of(n.plan, n.node, results[-1]).api
+        api = CONFIG.of(answers)[n.node].api
         return which_cluster(n, api.etcd_prefix) if api else identity_questions(n)
 
     def may_follow(self, n: Target) -> Sequence[Command]:
@@ -63,21 +54,19 @@ class RestoreNeeded(Check, id="RestoreNeeded"):
 
         ``state`` in the data is ``healthy``, ``failing``, ``unknown``, or a result of ``identity.mismatch``.
         """
-        answered, apart = list(heard(answers, plan.members)), list(heard(answers, plan.api_only))
-        held = {node.name: identity_keys.answered(results[3 + node.is_api_host :]) for node, results in answered}
-        apis = (config_of(plan, node, config).api for node, (_, config) in apart)
+        held = {node.name: identity_keys.answered(results) for node, results in heard(answers, plan.members)}
+        apis = (config.api for node, config in CONFIG.of(answers).items() if not node.is_member)
         if any(api and api.etcd_prefix != ETCD_PREFIX for api in apis):  # the members' hosts had to find it
             held = {name: own if own and own.kube_system else None for name, own in held.items()}
         seen = answers[""][0]
         if foreign := list(self._foreign(plan, held, Content.from_json(seen.out) if seen.ok else None)):
             yield from foreign
             return
-        works = {node.name for node, (nodes, _) in apart if nodes.ok}
-        for node, (own, members, nodes, *_) in answered:
-            if any(status.leader for status in statuses(own)) and members.ok and (nodes.ok or not node.is_api_host):
-                works.add(node.name)
-        failing = [node.name for node in plan.nodes if node.name not in works]
-        errors = (error for _, (own, *_) in answered for status in statuses(own) for error in status.errors)
+        said, lists = answering(answers), MEMBER_LIST.of(answers)
+        down = {*plan.members} - {node for node, status in said.items() if status.leader and lists[node].answer.ok}
+        down |= {*plan.api_hosts} - {node for node, one in CONTROL_PLANE_NODES.of(answers).items() if one.answer.ok}
+        failing = [node.name for node in plan.nodes if node in down]
+        errors = (error for status in said.values() for error in status.errors)
         if failing:
             yield self.ok("", f"etcd or the API server does not answer on {', '.join(failing)}", {"state": "failing"})
         elif reported := list(dict.fromkeys(errors)):

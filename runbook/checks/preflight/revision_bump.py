@@ -11,12 +11,13 @@ from pathlib import Path
 
 from runbook.base import untrusted
 from runbook.base.text import listed
-from runbook.checks.preflight.members import own_status, statuses
+from runbook.checks.facts.cluster import STATUS, answering
 from runbook.checks.preflight.snapshot_content import fetched
 from runbook.checks.preflight.snapshot_integrity import status_there
+from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd
 from runbook.hosts.commands import is_member
-from runbook.model.check import Answers, Check, heard
+from runbook.model.check import Answers, heard
 from runbook.model.finding import NO_ACTION, Finding
 from runbook.model.generation import HIGHEST
 from runbook.model.plan import Plan
@@ -65,18 +66,17 @@ def local_revision(path: Path) -> Result:
         os.close(fd)
 
 
-class Bump(Check, id="Bump"):
+class Bump(Surveyed, id="Bump"):
     """The restored revision is above the cluster's current one."""
 
     advice = "Set `spec.cluster.bumpRevision` to the number in the message."
     skip_on_catch_up = True
     slow, fetches = True, True
+    collectors = (STATUS,)
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The member's revision, and that of a snapshot on this host."""
-        if not is_member(n):
-            return ()
-        return [own_status(n), *([status_there(n)] if n.plan.restore.snapshot.node == n.name else [])]
+        """The revision of a snapshot on this host."""
+        return [status_there(n)] if is_member(n) and n.plan.restore.snapshot.node == n.name else ()
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The snapshot's revision; for a snapshot on a node, that of the downloaded copy."""
@@ -92,16 +92,12 @@ class Bump(Check, id="Bump"):
         """With a lower revision, watches would continue at revisions that now have another meaning."""
         snapshot = _snapshot_revision(plan, answers)
         if snapshot is None:
-            if any(True for _ in heard(answers, plan.members)):
+            if STATUS.of(answers):
                 do = "no action needed: runbook checks the bump again during the outage, before it stops etcd"
                 saw = "cannot read the snapshot's revision, so the revision bump was not checked"
                 yield replace(self.warns("", saw, do, NO_ACTION), code=UNREAD)
             return
-        revisions = {
-            node.name: living
-            for node, results in heard(answers, plan.members)
-            if (seen := statuses(results[0])) and (living := max(s.revision for s in seen)) <= HIGHEST
-        }
+        revisions = {node.name: one.revision for node, one in answering(answers).items() if one.revision <= HIGHEST}
         bump = plan.restore.cluster.bump_revision
         restored = snapshot + bump
         if bump == 0:
@@ -161,10 +157,10 @@ def _snapshot_revision(plan: Plan, answers: Answers) -> int | None:
     result = answers[""][0]
     if result.ok:
         return int(result.out)
-    for node, results in heard(answers, plan.members):
-        if node.name == plan.restore.snapshot.node and len(results) > 1 and results[1].ok:
+    for _, (status,) in heard(answers, plan.members):
+        if status.ok:
             try:
-                return etcd.snapshot_status(results[1].out).revision
+                return etcd.snapshot_status(status.out).revision
             except untrusted.ParseError:
                 return None
     return None

@@ -7,24 +7,25 @@ or from the path in the plan.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from runbook.base.shell import Script
 from runbook.base.text import listed, size
-from runbook.base.untrusted import ParseError, whole
+from runbook.base.untrusted import whole
+from runbook.checks.facts.disks import DISKS
 from runbook.checks.preflight.disk_space import WAL, DiskSpace, snapshot_size
 from runbook.checks.preflight.workspace_programs import move_or_remount, noexec, noexec_mount
 from runbook.checks.scripts import shell
+from runbook.checks.surveyed import Surveyed
 from runbook.cluster import tools
 from runbook.hosts.commands import is_member, script, ssh_command
 from runbook.model import data_places
-from runbook.model.check import Answers, Check, heard
+from runbook.model.check import Answers, heard
 from runbook.model.finding import NO_WAY_BACK, SETTLED, Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.survey.collectors import disks
-from runbook.survey.facts.machine import Use, reserve
+from runbook.survey.facts.machine import Disk, reserve
 
 LOOK = Script("way_back.LOOK", tools.FIND + shell("rollback_requirements", ""))
 FAULT = shell("old_data_fault", "way_back.FAULT")
@@ -32,36 +33,29 @@ READING = 60.0
 """Seconds for etcdutl to check the pages of a database."""
 
 
-def _places(n: Target) -> disks.Places:
-    return (Use.DATA, data_places.hidden(n)), (Use.WORKSPACE, n.node.paths.workspace)
-
-
-class WayBack(Check, id="WayBack"):
+class WayBack(Surveyed, id="WayBack"):
     """What a rollback needs after the API servers have started."""
 
     advice = "Install an etcd server of the same version, free disk space, or use a workspace without noexec."
     severity = Severity.WARNS
+    collectors = (DISKS,)
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """Possible sources of an etcd server, the size and the state of the data, and the free space."""
+        """Possible sources of an etcd server, and the size and the state of the data."""
         if not is_member(n):
             return ()
         paths, plan_etcd = n.node.paths, n.plan.tools.etcd
         fault = script(FAULT, paths.data_dir, paths.wal_dir, *tools.early(n, "etcdutl"), timeout=READING)
         words = (paths.data_dir, paths.wal_dir, plan_etcd, paths.manifests)
-        return [
-            script(LOOK, *words),
-            noexec_mount(n),
-            disks.question(_places(n)),
-            replace(fault, parallel=True),
-        ]
+        return [script(LOOK, *words), noexec_mount(n), replace(fault, parallel=True)]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only warn: the restore itself needs none of this."""
         snapshot = snapshot_size(plan, answers) or 0
         if not bound.joining:  # one node that catches up says nothing about the others
             yield from self._old_data(plan, answers)
-        for node, (look, mount, room, _) in heard(answers, plan.members):
+        for node, (look, mount, _) in heard(answers, plan.members):
+            room = DISKS.of(answers).get(node)
             words = [line.split() for line in look.out.splitlines()]
             sizes = [whole(row[-1]) or 0 for row in words if row[:1] == ["bytes"]]
             database = sum(sizes[:1])
@@ -107,17 +101,16 @@ class WayBack(Check, id="WayBack"):
         return DiskSpace().look(plan, bound)
 
 
-def _short(n: Target, room: Result, snapshot: int, database: int, data: int) -> str:
+def _short(n: Target, room: Mapping[str, Disk] | None, snapshot: int, database: int, data: int) -> str:
     """Describe the missing space; "" if there is enough, or if the space is unknown.
 
     :class:`DiskSpace` reports missing space for the restore itself. The restore takes two copies of the snapshot and a
     WAL. The rollback takes a copy of the old data with its WAL, two snapshots of it, the restored data with a WAL, and
     a snapshot of the discarded data.
     """
-    try:
-        found = disks.answered(_places(n), room)
-    except ParseError:
+    if not room:
         return ""
+    found = (room[data_places.hidden(n)], room[n.node.paths.workspace])
     forward = (snapshot + WAL, snapshot)
     back = (data + WAL + database + WAL, 2 * database)
     wanted: dict[int, int] = {}

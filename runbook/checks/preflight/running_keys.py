@@ -8,10 +8,10 @@ from dataclasses import dataclass, field, replace
 
 from runbook.base.text import duration
 from runbook.base.untrusted import whole
-from runbook.checks.preflight.members import QUICK
 from runbook.cluster import clients, identity, key_listing
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import Identity, Profile
+from runbook.cluster.member_questions import QUICK
 from runbook.hosts.commands import script
 from runbook.model.step import Command, Result, Target
 from runbook.snapshots import changes

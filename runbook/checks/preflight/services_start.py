@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from runbook.checks import concerns
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.facts import host as host_facts
+from runbook.checks.surveyed import Surveyed, facts_in
+from runbook.model.check import Answers
 from runbook.model.finding import Finding
-from runbook.model.plan import Node, Plan
+from runbook.model.plan import Node, Plan, Worker
 from runbook.model.services import API_SERVER
 from runbook.model.step import RunInputs
 from runbook.survey import fitness
@@ -47,11 +49,19 @@ class ServicesStart(Surveyed, id="ServicesStart"):
     """Nothing is known to keep the services from starting."""
 
     advice = "Correct what the message names; new data would not cure it. Then ask `runbook triage`."
-    collectors = fitness.COLLECTORS
+    collectors = (host_facts.MACHINE, host_facts.KUBELET, host_facts.SERVICES)
 
-    def concerns(self, plan: Plan, node: Node) -> bool:
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
         """Only the hosts on which the plan waits for a service, or stops a pod."""
-        return bool(_needs(plan, node)) or _may_restart_kubelet(plan, node)
+        return isinstance(place, Node) and bool(_needs(plan, place) or _may_restart_kubelet(plan, place))
+
+    def unknown(self, plan: Plan, place: Node | Worker, why: str) -> Finding:
+        """Only a known obstacle blocks."""
+        return self.warns(place.name, f"could not look at {why}", "check the host, then try again")
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """Let triage's analyzers judge."""
+        return self.findings(plan, bound, facts_in(answers, self.collectors))
 
     def findings(self, plan: Plan, bound: RunInputs, facts: Facts) -> Iterator[Finding]:
         """What may have been corrected since only warns. So does everything before a rollback, the last way out."""

@@ -14,15 +14,16 @@ from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Future
 
 from runbook.base.text import listed, plural
-from runbook.checks.host_configs import config_of, plane_of, read_config
-from runbook.checks.preflight.members import own_status, statuses
+from runbook.checks.facts.cluster import STATUS
+from runbook.checks.facts.host import CONFIG
+from runbook.checks.host_configs import plane_of
+from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd_versions
 from runbook.hosts.address import Address
-from runbook.hosts.commands import is_member
-from runbook.model.check import Answers, Check, heard
+from runbook.model.check import Answers
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.step import Result, RunInputs
 from runbook.snapshots.format.content import Content
 from runbook.snapshots.opening import flaws, opener
 from runbook.snapshots.opening.flaws import Flawed, Use
@@ -105,11 +106,12 @@ def names(them: Sequence[str], most: int = 20) -> str:
     return listed([*them[:most], *([f"and {len(them) - most} more"] if len(them) > most else [])])
 
 
-class OfContent(Check):
+class OfContent(Surveyed):
     """A check of what the snapshot holds."""
 
     skip_on_catch_up = True
     slow, fetches = True, True
+    judges_accepted = False
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The snapshot's content, read once for all checks. The copy of a node's snapshot leaves no trace."""
@@ -133,6 +135,7 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
 
     advice = "Use another snapshot."
     always_shown = True
+    collectors = (CONFIG, STATUS)
 
     def unread(self, plan: Plan, bound: RunInputs, seen: Result) -> Iterator[Finding]:
         """Report why the content is unknown. The connection check reports a silent host."""
@@ -150,12 +153,6 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
         elif seen.unknown and plan.restore.snapshot.node in bound.absent:
             saw = f"{named(plan)} was not read, because this run leaves {plan.restore.snapshot.node} out"
             yield self.warns("", saw, unknown)
-
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The versions of the manifest's image and the member; other checks share these commands."""
-        if not is_member(n):
-            return ()
-        return [read_config(n), own_status(n)]
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Report the flaws of the content, and compare its version and its members with the plan's."""
@@ -185,9 +182,9 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
         """Block on a version that the host's etcd refuses, and warn about any other minor version."""
         theirs = max(filter(None, map(_minor, (content.storage_version, content.cluster_version))), default=None)
         plane = plane_of(plan) if plan.fresh_hosts else None
-        for node, (read, status) in heard(answers, plan.members):
-            member = plane.member if plane else config_of(plan, node, read).member
-            running = next((_minor(s.version) for s in statuses(status)), None)
+        for node, reply in STATUS.of(answers).items():
+            member = plane.member if plane else CONFIG.of(answers)[node].member
+            running = _minor(reply.status.version) if reply.status else None
             configured = _minor(member.version if member else "")
             for own in dict.fromkeys(filter(None, (configured, running))):  # they differ during an upgrade
                 if not theirs or own == theirs:

@@ -10,13 +10,14 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 
 from runbook.base.text import listed
-from runbook.checks.host_configs import config_of, read_config
+from runbook.checks.facts.cluster import STATUS
+from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight import snapshot_content
-from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.preflight.node_names import api_places, is_at
+from runbook.checks.surveyed import Surveyed
 from runbook.cluster import api_leases
 from runbook.hosts.commands import ask, is_api_host, is_member
-from runbook.model.check import Answers, Check, heard
+from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_key
 from runbook.model.plan import Plan
@@ -28,22 +29,22 @@ ADD = "add its host to spec.controlPlane.hosts"
 STOP = "move its kube-apiserver.yaml out of the manifests directory until this rollback has ended"
 
 
-class ApiServersListed(Check, id="ApiServersListed"):
+class ApiServersListed(Surveyed, id="ApiServersListed"):
     """Every API server that uses an external etcd is in the plan."""
 
     advice = "Add the host to `spec.controlPlane.hosts`, or make sure that its API server never starts again."
     skip_on_catch_up = True
     slow, fetches = True, True
+    collectors = (CONFIG, STATUS)
 
     def applies(self, plan: Plan) -> bool:
         """With stacked etcd, the checks of the members find such a host."""
         return not plan.is_stacked
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The addresses in each member's data, and those that the planned API servers advertise."""
-        of_member = [own_status(n), api_leases.question(n)] if is_member(n) else []
-        own = [ask("ip", "-o", "addr")] if n.plan.runs_as.unit_of(API_SERVER) else []  # a unit may advertise none
-        return [*of_member, *([*own, read_config(n)] if is_api_host(n) else [])]
+        """The addresses in each member's data, and those of a host whose unit may advertise none."""
+        own = [ask("ip", "-o", "addr")] if is_api_host(n) and n.plan.runs_as.unit_of(API_SERVER) else []
+        return [api_leases.question(n), *own] if is_member(n) else own
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The snapshot's content, read once for all checks. A rollback does not need the file."""
@@ -51,10 +52,10 @@ class ApiServersListed(Check, id="ApiServersListed"):
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Leases end only under a leader. Without one, and in the snapshot, an address may be history."""
-        apis = [config_of(plan, node, config).api for node, (*_, config) in heard(answers, plan.api_hosts)]
+        apis = [config.api for node, config in CONFIG.of(answers).items() if node.is_api_host]
         own = api_places(plan, apis)
         if plan.runs_as.unit_of(API_SERVER):
-            shown = (results[-2].out for _, results in heard(answers, plan.api_hosts))
+            shown = (results[-1].out for _, results in heard(answers, plan.api_hosts))
             own |= {host_key(address) for text in shown for address in re.findall(r" inet6? ([^ /]+)", text)}
 
         def strangers(addresses: Iterable[str]) -> list[str]:
@@ -62,8 +63,8 @@ class ApiServersListed(Check, id="ApiServersListed"):
 
         known = [address for seen in answers[""][:1] for address in _in_snapshot(seen)]
         running: list[str] = []
-        for _, (status, keys, *_) in heard(answers, plan.members):
-            serves = keys.ok and any(one.leader for one in statuses(status))
+        for node, (keys, *_) in heard(answers, plan.members):
+            serves = keys.ok and STATUS.of(answers)[node].has_leader
             (running if serves else known).extend(api_leases.addresses(keys.out.split()))
         add = STOP if bound.back.number else ADD
         if add == ADD and not plan.api_only:

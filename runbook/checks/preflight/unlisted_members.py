@@ -9,23 +9,16 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.base.text import listed
-from runbook.checks.host_configs import config_of, read_config
+from runbook.checks.facts.cluster import MEMBER_LIST, STATUS, answering
+from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight import snapshot_content
-from runbook.checks.preflight.members import (
-    ADD_MEMBER,
-    COMPARE_MEMBERS,
-    NEVER_START,
-    listed_members,
-    members_listing,
-    own_status,
-    statuses,
-    take_in,
-)
+from runbook.checks.preflight.members import ADD_MEMBER, COMPARE_MEMBERS, NEVER_START, take_in
+from runbook.checks.surveyed import Surveyed
 from runbook.cluster import member_database
 from runbook.cluster.outside_members import LIMIT, Outsider, Search, Source, named_on_host, outsiders
 from runbook.hosts.commands import is_member, script
 from runbook.model import data_places
-from runbook.model.check import Answers, Check, heard
+from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -44,12 +37,11 @@ READ_IT = "try again, with room for the snapshot in TMPDIR, or name a copy on a 
 TRIAGE = "type `runbook triage` with all hosts: that member may have newer data, so that no restore is needed"
 
 
-def _search(n: Target, results: Sequence[Result], looked: Sequence[Result]) -> Search:
+def _search(n: Target, answers: Answers) -> Search:
     """Return a host's search, from its answers to :meth:`Peers.asks` and from the snapshot."""
-    read, _, listing, data, *_ = results
-    config, members = config_of(n.plan, n.node, read), listed_members(listing)
+    config, data, looked = CONFIG.of(answers)[n.node], answers[n.name][0], answers[""]
     stored = named_in(Content.from_json(looked[0].out), n.node) if looked and looked[0].ok else []
-    on_host = named_on_host(config, data.out.splitlines(), members.members if members else ())
+    on_host = named_on_host(config, data.out.splitlines(), MEMBER_LIST.of(answers)[n.node].members)
     return Search(n, [*on_host, *stored], config.member)
 
 
@@ -58,32 +50,28 @@ def _remembers_peers(search: Search) -> bool:
     return len({known.peer_urls for known in search.known if known.source in (Source.LISTING, Source.DATA)}) > 1
 
 
-class Peers(Check, id="Peers"):
+class Peers(Surveyed, id="Peers"):
     """No member named by the hosts or the snapshot runs outside the plan."""
 
     advice = "Add the member to `spec.nodes`, or make sure that it never starts again."
     skip_on_catch_up = True
     slow, fetches = True, True
+    collectors = (CONFIG, STATUS, MEMBER_LIST)
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The manifests, the member's status and member list, and the members that its data names."""
+        """The members that the host's data names."""
         if not is_member(n):
             return ()
         db = f"{data_places.before_swap(n)}/member/snap/db"
-        return [
-            read_config(n),
-            own_status(n),
-            members_listing(n),
-            script(member_database.NAMED, db, str(READING), timeout=READING + 5),
-        ]
+        return [script(member_database.NAMED, db, str(READING), timeout=READING + 5)]
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The snapshot's content, read once for all checks. A rollback does not need the file."""
         return () if bound.back.number else snapshot_content.look(plan)
 
-    def follow_look(self, n: Target, results: Sequence[Result], looked: Sequence[Result]) -> Sequence[Command]:
+    def follow_look(self, n: Target, answers: Answers) -> Sequence[Command]:
         """Query the unplanned members that this host's files or the snapshot name."""
-        return _search(n, results, looked).questions()
+        return _search(n, answers).questions() if is_member(n) else ()
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """Return these questions, for members that only the answers name."""
@@ -91,13 +79,10 @@ class Peers(Check, id="Peers"):
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A member that answers any host is running; one with an open peer port may be running."""
-        searches, own_ids = [], set()
-        for node, results in heard(answers, plan.members):
-            _, status, _, data, *replies = results
-            search = _search(Target(plan, bound, node), results, answers[""])
+        searches, own_ids = [], {one.member_id for one in answering(answers).values()}
+        for node, (data, *replies) in heard(answers, plan.members):
+            search = _search(Target(plan, bound, node), answers)
             searches.append((search, replies))
-            # One member per host: further statuses from a host do not make other members planned.
-            own_ids |= {one.member_id for one in statuses(status)[:1]}
             yield from self._unfinished(search, data, replies)
         found = outsiders(plan, searches, own_ids)
         said = [f for one in found if one.shares_cluster for f in self._of_this_cluster(plan, bound, one)]

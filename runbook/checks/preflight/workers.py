@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from runbook.base.text import plural
 from runbook.base.untrusted import ParseError
-from runbook.checks.preflight.members import LISTING
+from runbook.checks.facts.cluster import LISTING
 from runbook.checks.preflight.node_names import kube_name, workers_of
 from runbook.checks.scripts import shell
 from runbook.cluster import clients, kubernetes, node_listing
@@ -34,12 +34,12 @@ class Workers(Check, id="Workers"):
         """The Nodes."""
         return [node_listing.ask(n, LISTING, early=True)] if is_api_host(n) and n.plan.verify.nodes_ready else ()
 
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
         """Watch one heartbeat if there are workers without a login: a dead Node stays Ready for a while."""
-        ready = [one for one in _workers(n.plan, results[0]) if one.ready]
+        ready = [one for one in _workers(n.plan, answers[n.name][0]) if one.ready]
         if len(workers_of(n.plan, ready)) == len(ready):
             return ()
-        if cluster := node_listing.fingerprint(results[0].out):
+        if cluster := node_listing.fingerprint(answers[n.name][0].out):
             both = now_and_later(node_listing.all_heartbeats(n))
             return [replace(command, shared=f"heartbeat {at} of {cluster}") for at, command in enumerate(both)]
         return self.may_follow(n)

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 
 from runbook.base.text import listed
-from runbook.checks.preflight.members import own_status, statuses
+from runbook.checks.facts.cluster import STATUS, answering
+from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd
 from runbook.hosts.commands import is_member
-from runbook.model.check import Answers, Check, heard
+from runbook.model.check import Answers, Check
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.repairs import CORRUPT
@@ -23,15 +24,12 @@ _KIND = 2
 """The number of that field in etcd's ``AlarmMember``."""
 
 
-class AlarmsBefore(Check, id="AlarmsBefore"):
+class AlarmsBefore(Surveyed, id="AlarmsBefore"):
     """Etcd's alarms before the repair."""
 
     advice = "Nothing is needed. The verification compares the alarms with these."
     always_recorded = skip_on_catch_up = True
-
-    def asks(self, n: Target) -> Sequence[Command]:
-        """Each member's status."""
-        return [own_status(n)] if is_member(n) else ()
+    collectors = (STATUS,)
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """A few pages of the database."""
@@ -39,14 +37,14 @@ class AlarmsBefore(Check, id="AlarmsBefore"):
 
     def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[Result]:
         """An alarm outlasts a stop. If no member serves, the databases of the silent ones have it."""
-        if any(one.leader for one in _current(plan, answers)):
+        if any(one.leader for one in _current(answers)):
             return ()
-        silent = [node for node, (status,) in heard(answers, plan.members) if not statuses(status)]
+        silent = [node for node, reply in STATUS.of(answers).items() if not reply.status]
         return [Result(0, kind) for node in silent for kind in _stored(hosts, node)]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Note them in the journal."""
-        kinds = sorted(_kinds(_current(plan, answers)) | {stored.out for stored in answers.get("", ())})
+        kinds = sorted(_kinds(_current(answers)) | {stored.out for stored in answers.get("", ())})
         saw = f"etcd already has the alarm {listed(kinds)}" if kinds else "no alarm of etcd was seen before the run"
         yield self.ok("", saw, {"alarms": kinds})
 
@@ -59,10 +57,11 @@ def noted(findings: Iterable[Finding]) -> frozenset[str] | None:
     return None
 
 
-class NoNewAlarm(Check, id="NoNewAlarm"):
+class NoNewAlarm(Surveyed, id="NoNewAlarm"):
     """No alarm of etcd has arisen during the run."""
 
     advice = "Type `runbook triage`, which names the cause, and writes the plan that clears the alarm."
+    collectors = (STATUS,)
 
     def __init__(self, *, is_last: bool = False) -> None:
         self._is_last = is_last
@@ -71,13 +70,9 @@ class NoNewAlarm(Check, id="NoNewAlarm"):
         """Look again: etcd raises NOSPACE only at a write, which may come while the other checks wait."""
         return NoNewAlarm(is_last=True)
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """Each member's status."""
-        return [own_status(n)] if is_member(n) else ()
-
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """An alarm that the plan has disarmed counts as new."""
-        said = _current(plan, answers)
+        said = _current(answers)
         now = _kinds(said)
         disarmed = {CORRUPT if repair.changes_members else repair.disarms for repair in plan.repair}
         allowed = (now if bound.alarms is None else bound.alarms) - disarmed
@@ -95,9 +90,9 @@ class NoNewAlarm(Check, id="NoNewAlarm"):
             yield self.warns("", "no etcd member answers, so the alarms are not known", "type `runbook triage`")
 
 
-def _current(plan: Plan, answers: Answers) -> list[etcd.EndpointStatus]:
+def _current(answers: Answers) -> list[etcd.EndpointStatus]:
     """A member without a leader may still show an alarm that the others have disarmed."""
-    said = [one for _, (status,) in heard(answers, plan.members) for one in statuses(status)]
+    said = list(answering(answers).values())
     return [one for one in said if one.leader] or said
 
 

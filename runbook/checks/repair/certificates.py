@@ -7,17 +7,16 @@ from dataclasses import replace
 
 from runbook.base.text import listed
 from runbook.checks import concerns
-from runbook.checks.host_configs import config_of, read_config
+from runbook.checks.facts.cluster import STATUS, answering
+from runbook.checks.facts.host import CERTIFICATES, CONFIG
 from runbook.checks.preflight.certificates import OnFiles, all_read, once
-from runbook.checks.preflight.members import own_status, statuses
 from runbook.cluster.host_config import HostConfig
-from runbook.hosts.commands import is_member
 from runbook.model import repair_order
-from runbook.model.check import Answers, heard
+from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity
-from runbook.model.plan import Node, Plan
+from runbook.model.plan import Node, Plan, Worker
 from runbook.model.services import ETCD
-from runbook.model.step import Command, RunInputs, Target
+from runbook.model.step import RunInputs
 from runbook.survey.causes import certificates as causes
 from runbook.survey.certificate_flaws import OF_DATES, flaws, shared, stops_kubelet, strangers
 from runbook.survey.facts.certificates import CA, PEER_CA, TOKEN_KEY, Certificates, Kind
@@ -30,31 +29,33 @@ class MemberCertificates(OnFiles, id="MemberCertificates"):
     """
 
     advice = "Copy the CA from a member that serves, and issue the host's certificates anew."
+    collectors = (CERTIFICATES, CONFIG, STATUS)
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan starts a member, or renews its certificates."""
         return any(_is_judged(plan, node) for node in plan.members)
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The settings and the status of all members, for the comparison."""
-        return [read_config(n), own_status(n)] if is_member(n) else ()
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """All members, for the comparison."""
+        return place in plan.members
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A newcomer is compared with the members that serve and stay, any other host with the majority."""
-        hosts, asked = all_read(plan, answers), dict(heard(answers, plan.members))
-        serving = [node for node, (_, status, _) in asked.items() if any(one.leader for one in statuses(status))]
-        for node, (config, _, files) in asked.items():
-            if node not in hosts:
-                unread = self.unread(node, files)
-                yield unread if concerns.needs_etcd(plan, node) else replace(unread, severity=Severity.WARNS)
-            elif _is_judged(plan, node):
+        hosts = all_read(plan, answers)
+        serving = [node for node, status in answering(answers).items() if status.leader]
+        for node, config in CONFIG.of(answers).items():
+            if node in hosts and _is_judged(plan, node):
                 joins = node.name in repair_order.newcomers(plan.repair)
                 found = list(self._shared(plan, node, hosts, serving if joins else []))
-                found += once(self._own(plan, node, hosts[node], config_of(plan, node, config)))
+                found += once(self._own(plan, node, hosts[node], config))
                 if not joins and (node in serving or not concerns.needs_etcd(plan, node)):
                     found = [replace(one, severity=Severity.WARNS) for one in found]
                 well = "no certificate of this host keeps the member out of the cluster"
                 yield from found or [self.ok(node.name, well)]
+
+    def if_unread(self, plan: Plan, node: Node) -> Severity:
+        """That blocks only a member that must serve."""
+        return Severity.BLOCKS if concerns.needs_etcd(plan, node) else Severity.WARNS
 
     def _shared(
         self, plan: Plan, node: Node, hosts: Mapping[Node, Certificates], serving: Sequence[Node]

@@ -7,22 +7,20 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from runbook.base.text import listed
-from runbook.base.untrusted import ParseError
-from runbook.checks.host_configs import config_of, read_config
-from runbook.checks.preflight.members import all_statuses, members_listing, own_status, statuses
-from runbook.checks.preflight.peer_network import api_address
+from runbook.checks.facts.cluster import STATUS, ClusterView, answering, view_of, view_questions
+from runbook.checks.facts.host import API_URLS, CONFIG
 from runbook.checks.repair.quorum import TRIAGE
+from runbook.checks.surveyed import Surveyed
 from runbook.cluster import below_prefix, clients, etcd, membership, repair_files
 from runbook.cluster.host_config import ApiServerConfig
 from runbook.cluster.identity import BY_KUBEADM, BY_WORKLOADS
 from runbook.hosts.commands import ask, is_member, ssh_command
 from runbook.model import repair_order
-from runbook.model.check import Answers, Check, heard
+from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.network_address import host_and_port, loops_back
-from runbook.model.plan import Plan
+from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.model.timeouts import longer
 from runbook.supervisors import fence
 
 NAME_THE_OTHERS = f"if another host has the right data, add it to spec.nodes; otherwise {TRIAGE}"
@@ -36,8 +34,6 @@ def _targets(plan: Plan) -> list[str]:
 class _Answers(NamedTuple):
     """One host's answers to :class:`FenceSafe`. Only a member that may answer is asked the last four questions."""
 
-    status: Result
-    settings: Result
     log: Result
     port: Result
     api: Result
@@ -47,38 +43,29 @@ class _Answers(NamedTuple):
     workloads: Result = Result(1)
 
 
-@dataclass(frozen=True)
-class _Copy:
+@dataclass(frozen=True, kw_only=True)
+class _Copy(ClusterView):
     """What a host shows of its data. ``empty``: its etcd has answered, and has neither sign of a real cluster."""
 
-    own: etcd.EndpointStatus | None
     has_log: bool
     listens: bool
     api_ready: bool
-    members: tuple[etcd.Member, ...]
-    everyone: tuple[etcd.EndpointStatus, ...]
     by_kubeadm: bool
     empty: bool
 
     @classmethod
-    def of(cls, said: _Answers) -> _Copy:
-        try:
-            members = etcd.member_list(said.listing.out).members if said.listing.ok else ()
-        except ParseError:
-            members = ()
+    def of(cls, own: etcd.EndpointStatus | None, said: _Answers) -> _Copy:
         return cls(
-            own=next(iter(statuses(said.status)), None),
+            **vars(view_of(own, said.listing, said.everyone)),
             has_log=bool(said.log.out.strip()),
             listens=bool(said.port.out.strip()),
             api_ready=said.api.ok,
-            members=members,
-            everyone=statuses(said.everyone),
             by_kubeadm=bool(said.kubeadm_config.out.strip()),
             empty=all(one.ok and not below_prefix.shows(one) for one in (said.kubeadm_config, said.workloads)),
         )
 
 
-class FenceSafe(Check, id="FenceSafe"):
+class FenceSafe(Surveyed, id="FenceSafe"):
     """A fence takes neither a real cluster's quorum nor the only copy of its data.
 
     An empty cluster may always be fenced. Another one may lose its quorum only if a host outside it has data that may
@@ -86,27 +73,27 @@ class FenceSafe(Check, id="FenceSafe"):
     """
 
     advice = "List all hosts in `spec.nodes`, or type `runbook triage`."
+    collectors = (CONFIG, STATUS)
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan fences a host."""
         return bool(_targets(plan))
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The member's status, the API server's prefix, the write-ahead log, the member's port, and the API's state."""
+        """The write-ahead log, the member's port, and the API's state."""
         if not is_member(n):
             return ()
         port = ask("ss", "-Hltn", "sport", "=", f":{clients.client_port(n.node)}")
         api = clients.kubectl(n, "get", "--raw", "/readyz", timeout=5, early=True)
         asks_api = n.plan.is_stacked and n.name in _targets(n.plan)
-        return [own_status(n), read_config(n), repair_files.list_log(n), port, api if asks_api else ask("false")]
+        return [repair_files.list_log(n), port, api if asks_api else ask("false")]
 
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
         """A member that answers is asked for its cluster, if need be in the way in which its API server asks it."""
-        if not results:
+        if not is_member(n):
             return ()
-        said = _Answers(*results)
-        api = config_of(n.plan, n.node, said.settings).api
-        if statuses(said.status):
+        said, api = _Answers(*answers[n.name]), CONFIG.of(answers)[n.node].api
+        if n.node in answering(answers):
             return self._of_cluster(n, below_prefix.prefix_of(api))
         if said.api.ok and api and (client := _as_api_server(n, api)):
             return self._of_cluster(client, below_prefix.prefix_of(api))
@@ -118,13 +105,15 @@ class FenceSafe(Check, id="FenceSafe"):
 
     def _of_cluster(self, n: Target, prefix: str) -> Sequence[Command]:
         signs = (below_prefix.setup_question(n, s, prefix) for s in (BY_KUBEADM, BY_WORKLOADS))
-        return [longer(members_listing(n)), longer(all_statuses(n)), *signs]
+        return [*view_questions(n), *signs]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Each host is judged as if all of the plan's fences stood."""
         asked = [(node, _Answers(*results)) for node, results in heard(answers, plan.members)]
-        fenced = {node.name for node, said in asked if config_of(plan, node, said.settings).fenced}
-        copies = {node.name: _Copy.of(said) for node, said in asked if node.name not in fenced}
+        fenced = {node.name for node, config in CONFIG.of(answers).items() if config.fenced}
+        copies = {
+            node.name: _Copy.of(answering(answers).get(node), said) for node, said in asked if node.name not in fenced
+        }
         others = {name: c for name, c in copies.items() if name not in _targets(plan) and c.has_log and not c.empty}
         for name in _targets(plan):
             if not plan.node(name).is_member:
@@ -197,56 +186,57 @@ def _started(plan: Plan) -> set[str]:
     return named - {*repair_order.newcomers(plan.repair), *_targets(plan)}
 
 
-class StaysFenced(Check, id="StaysFenced"):
+class StaysFenced(Surveyed, id="StaysFenced"):
     """No restart and no renewal is meant to start a fenced host."""
 
     advice = "Write `replace` or `add` for that host, or restore the cluster."
+    collectors = (CONFIG,)
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan starts a host on its own data."""
         return bool(_started(plan))
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The services' settings."""
-        return [read_config(n)] if n.name in _started(n.plan) else ()
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """The hosts that are started."""
+        return place.name in _started(plan)
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The steps would leave the fence, and wait in vain."""
-        for node, (result,) in heard(answers, plan.nodes):
-            if config_of(plan, node, result).fenced:
+        for node, config in CONFIG.of(answers).items():
+            if config.fenced:
                 do = f"to renew its certificates, add `filesOnly: true`; to bring it back, {TRIAGE}"
                 yield self.blocks(node.name, f"this host is fenced: {LIFTED_BY}", do)
             else:
                 yield self.ok(node.name, "this host is not fenced")
 
 
-class FencedAddress(Check, id="FencedAddress"):
+class FencedAddress(Surveyed, id="FencedAddress"):
     """A fenced host has given up its virtual IP."""
 
     advice = "Stop what holds the address on that host, and remove the address."
     severity = Severity.WARNS
+    collectors = (API_URLS,)
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan leaves a host fenced."""
         return bool(repair_order.fenced(plan.repair))
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The URLs at which the kubelet and the administrator call the API."""
-        return [api_address(n)] if n.name in repair_order.fenced(n.plan.repair) and n.node.is_api_host else ()
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """The fenced hosts."""
+        return place.name in repair_order.fenced(plan.repair)
 
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
-        """Which of these addresses the host has, and which of kube-vip's and keepalived's."""
-        called = (host_and_port(url, 0) for result in results for url in result.out.split())
-        return [fence.held_addresses(n, *dict.fromkeys(one[0] for one in called if one))] if results else ()
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
+        """Which of the API's addresses the host has, and which of kube-vip's and keepalived's."""
+        called = (host_and_port(url, 0) for url in API_URLS.of(answers)[n.node])
+        return [fence.held_addresses(n, *dict.fromkeys(one[0] for one in called if one))]
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """The same, for the preview."""
-        return [fence.held_addresses(n, "$ENDPOINT")] if self.asks(n) else ()
+        return [fence.held_addresses(n, "$ENDPOINT")] if self.collectors_on(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Clients of an address that stays here reach no API server."""
-        for node, results in heard(answers, plan.nodes):
-            result = results[-1]
+        for node, (result,) in heard(answers, plan.nodes):
             if not result.ok:
                 saw = f"it is unknown whether this host still has a virtual IP: {result.tail(1)}"
                 yield self.warns(node.name, saw, f"look at its addresses: {ssh_command(node, 'ip', 'address')}")

@@ -10,16 +10,16 @@ from pathlib import Path
 
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
-from runbook.checks.host_configs import config_of, read_config
-from runbook.checks.preflight.members import all_statuses, members_listing, own_status, statuses
+from runbook.checks.facts.cluster import CLUSTER_VIEW, ClusterView
+from runbook.checks.facts.host import CONFIG
 from runbook.checks.repair.walk import CHOOSE_A_TIME, INTERRUPTS
 from runbook.checks.static_pods.manifests import differences
-from runbook.cluster import etcd, tools
+from runbook.checks.surveyed import Surveyed
+from runbook.cluster import tools
 from runbook.cluster.host_config import ApiServerConfig
 from runbook.cluster.tested_versions import series
-from runbook.hosts.commands import is_node
 from runbook.model import repair_order
-from runbook.model.check import Answers, Check, heard
+from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.repairs import RevertManifests
@@ -31,20 +31,12 @@ from runbook.supervisors.kubeadm.reverting.change import Change, Objection
 from runbook.supervisors.kubeadm.reverting.host import Host, Read, questions
 
 
-class FormerManifests(Check, id="FormerManifests"):
+class FormerManifests(Surveyed, id="FormerManifests"):
     """The former manifests fit the host, its data and its versions."""
 
     advice = "Correct the copy, or name another one."
     always_shown = True
-    judges_accepted = False
-
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The settings of every host, and which members serve."""
-        if not is_node(n):
-            return ()
-        if not n.node.is_member:
-            return [read_config(n)]
-        return [read_config(n), own_status(n), members_listing(n), all_statuses(n)]
+    collectors = (CONFIG, CLUSTER_VIEW)
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """The former manifests, and what they refer to."""
@@ -52,16 +44,12 @@ class FormerManifests(Check, id="FormerManifests"):
 
     def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[Result]:
         """Apply the rules, each of which asks the host what it needs."""
-        asked = {node.name: results for node, results in heard(answers, plan.nodes)}
-        targets = repair_order.subjects(plan.repair)
-        configs = {name: config_of(plan, plan.node(name), asked[name][0]) for name in asked if name not in targets}
-        others = {name: config.api for name, config in configs.items() if config.api}
-        said = [
-            one for _, (_, own, _, every) in heard(answers, plan.members) for one in statuses(own) + statuses(every)
-        ]
+        configs, views, targets = CONFIG.of(answers), CLUSTER_VIEW.of(answers), repair_order.subjects(plan.repair)
+        others = {node.name: config.api for node, config in configs.items() if config.api and node.name not in targets}
+        said = [one for view in views.values() for one in (view.own, *view.everyone) if one]
         found: list[Finding] = []
         for at, name in enumerate(targets):
-            if name not in asked:
+            if plan.node(name) not in configs:
                 continue
             host = Host.among(hosts, Target(plan, bound, plan.node(name)), said)
             try:
@@ -70,7 +58,7 @@ class FormerManifests(Check, id="FormerManifests"):
                 found.append(self.blocks(name, str(error), "correct the entry in spec.repair, or the files"))
                 continue
             if any(one.name == ETCD for one in changes):
-                objections += against_restart(*asked[name][1:], repaired=targets[:at])
+                objections += against_restart(views[plan.node(name)], repaired=targets[:at])
             for one in objections:
                 found.append(replace((self.blocks if one.blocks else self.warns)(name, one.saw, one.do), code=one.id))
             found += [replace(self.ok(name, f"the plan takes {one}"), lines=tuple(one.difference())) for one in changes]
@@ -166,16 +154,15 @@ def _as_planned(host: Host, entry: RevertManifests, change: Change) -> Iterator[
         yield Objection("", f"{change} does not match the plan: {differ}", "correct the plan, or name another copy")
 
 
-def against_restart(own: Result, listing: Result, everyone: Result, *, repaired: Sequence[str] = ()) -> list[Objection]:
+def against_restart(view: ClusterView, *, repaired: Sequence[str] = ()) -> list[Objection]:
     """Judge the restart of a member that serves. The hosts before it in the plan are ``repaired`` by then."""
-    if not (ours := [one.member_id for one in statuses(own) if one.leader]):
+    if not (view.own and view.own.leader):
         return []
-    try:
-        voters = [one for one in etcd.member_list(listing.out).members if not one.is_learner]
-    except ParseError:
-        return [Objection("", f"etcd serves here, but does not list its members: {listing.tail(1)}", "try again")]
-    serving = {one.member_id for one in statuses(everyone) if one.leader}
-    left = [one for one in voters if one.id not in ours and (one.id in serving or one.name in repaired)]
+    if not view.members:
+        return [Objection("", f"etcd serves here, but does not list its members: {view.why_no_list}", "try again")]
+    voters = [one for one in view.members if not one.is_learner]
+    serving = {one.member_id for one in view.everyone if one.leader}
+    left = [one for one in voters if one.id != view.own.member_id and (one.id in serving or one.name in repaired)]
     if 2 * len(left) > len(voters):
         return []
     if len(voters) < 3:

@@ -2,27 +2,27 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from runbook.base.shell import Script
-from runbook.base.text import duration, listed, size
-from runbook.base.untrusted import ParseError, whole
+from runbook.base.text import listed, size
+from runbook.base.untrusted import ParseError
 from runbook.checks import concerns
-from runbook.checks.host_configs import config_of, read_config
-from runbook.checks.preflight.members import own_status, statuses
+from runbook.checks.facts.cluster import STATUS, answering
+from runbook.checks.facts.disks import DISKS
+from runbook.checks.facts.host import CONFIG, MACHINE
 from runbook.checks.repair.walk import CHOOSE_A_TIME, EDITED_FLAGS, last_api_server, removes_force
 from runbook.checks.scripts import shell
 from runbook.checks.static_pods import manifests
+from runbook.checks.surveyed import Surveyed
 from runbook.cluster import clients, repair_files, tools
-from runbook.cluster.certificates import BACKDATED
 from runbook.cluster.repair_files import CERTIFICATES, RENEWAL_LACKS
-from runbook.hosts.commands import ask, is_member, is_node, script
+from runbook.hosts.commands import ask, is_api_host, script
 from runbook.model import repair_order
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
-from runbook.model.plan import Node, Plan
+from runbook.model.plan import Node, Plan, Worker
 from runbook.model.services import ETCD
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.kubeadm import addresses
@@ -31,17 +31,14 @@ from runbook.supervisors.static_pods.edits import mended
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 from runbook.supervisors.static_pods.repair_scripts import SOURCE_OF
 from runbook.survey import credentials
-from runbook.survey.collectors import disks
 from runbook.survey.facts.certificates import Kind
-from runbook.survey.facts.machine import Use, room_for_member
+from runbook.survey.facts.machine import room_for_member
 
 SETTINGS = Script("repair.SETTINGS", SOURCE_OF + shell("etcd_settings", ""))
 LACKS = Script("repair.LACKS", SOURCE_OF + CERTIFICATES + shell("repair_lacks", ""))
 
 SET_THE_CLOCK = "correct the wrong clock: new certificates get their dates from it"
 NO_MANIFEST = 3
-AHEAD = 10
-"""Seconds by which a host's clock may be ahead: its peers refuse a new certificate for that long."""
 
 
 class RepairFiles(Check, id="RepairFiles"):
@@ -106,40 +103,43 @@ def _in_the_way(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iterator
         yield f"a new member would fail, because these are missing or have expired: {listed(files)}", do
 
 
-class RepairSettings(Check, id="RepairSettings"):
+class RepairSettings(Surveyed, id="RepairSettings"):
     """Etcd's settings match the plan, and the repair can edit them.
 
     A copy is edited, and the result is read as the kubelet and etcd would read it.
     """
 
     advice = "Correct the plan, or etcd's settings on the host."
+    collectors = (CONFIG, STATUS)
 
     def applies(self, plan: Plan) -> bool:
         """Only if etcd is a static pod."""
         return not plan.runs_as.etcd_unit
 
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """The members under repair."""
+        return place in plan.members and bool(concerns.repairs_on(plan, place.name))
+
     def asks(self, n: Target) -> Sequence[Command]:
-        """The settings, the values that only the host knows, and whether etcd serves."""
-        if not (is_member(n) and concerns.repairs_on(n.plan, n.name)):
+        """The files that the repair edits."""
+        if not self.concerns(n.plan, n.place):
             return ()
         files = (repair_files.moved_manifest(n.plan, n.name), repair_files.config_file(n.plan, n.name))
-        settings = script(SETTINGS, n.node.paths.manifests, *files)
-        return [settings, manifest_files.read_all(n), own_status(n)]
+        return [script(SETTINGS, n.node.paths.manifests, *files)]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The other check reports a missing manifest."""
-        in_place = {node.name: manifest_files.etcd_pod_in(results[1]) for node, results in heard(answers, plan.nodes)}
-        for node, (result, _, status) in heard(answers, plan.nodes):
+        for node, (result,) in heard(answers, plan.nodes):
             if result.code == NO_MANIFEST:
                 continue
             try:
-                before, after = _both(plan, node, result, in_place.get(node.name))
+                before, after = _both(plan, node, result, manifest_files.etcd_pod_in(CONFIG.of(answers)[node].answer))
             except ParseError as error:
                 yield self.blocks(node.name, f"cannot read etcd's settings: {error}", "correct them on the host")
                 continue
             found = [self.blocks(node.name, saw, do) for saw, do in _faults(plan, node, before, after)]
             if not found and (force := etcd_pod.forces_new_cluster(before)):
-                saw = removes_force(force.by, any(one.leader for one in statuses(status)))
+                saw = removes_force(force.by, STATUS.of(answers)[node].has_leader)
                 found.append(self.warns(node.name, saw, "the old file is kept in the run's directory"))
             yield from found or [self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}")]
 
@@ -186,70 +186,56 @@ def _faults(plan: Plan, node: Node, before: StaticPod, after: StaticPod) -> Iter
         yield saw, "start etcd directly and with plain values, as kubeadm does"
 
 
-def _is_renewed(plan: Plan, node: Node) -> bool:
-    return concerns.is_renewed(plan, node)
-
-
 def _lacks(n: Target, *named: str) -> Command:
     return script(RENEWAL_LACKS, *repair_files.renewal_places(n), *named, timeout=repair_files.SIGNING)
 
 
-def wrong_clock(date: Result, here: Result) -> str:
-    """Return why a host with this time, in seconds, must not sign; "" if it may. ``here`` has the local time."""
-    off = (whole(date.out.strip()) or 0) - float(here.out)
-    if -BACKDATED <= off <= AHEAD + here.seconds:
-        return ""
-    return f"the host's clock is {duration(round(abs(off)))} {'behind' if off < 0 else 'ahead of'} this one"
-
-
-class Renewal(Check, id="Renewal"):
+class Renewal(Surveyed, id="Renewal"):
     """The hosts can sign their certificates again, and their clocks are right."""
 
     advice = "Correct the clock, or have the owner of the CA issue the certificates."
     round = 1
+    collectors = (CONFIG, MACHINE)
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan renews certificates."""
         return any(repair.renews for repair in plan.repair)
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The time and what is in the way. Outside stacked etcd, first the API server's state and the settings."""
-        if not is_node(n):
-            return ()
-        date = ask("date", "+%s")
-        if n.plan.is_stacked:
-            return [date, _lacks(n)] if _is_renewed(n.plan, n.node) else ()
-        ready = clients.kubectl(n, "get", "--raw", "/readyz", timeout=5) if n.node.is_api_host else ask("false")
-        return [date, ready, read_config(n)]
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """The hosts that sign."""
+        return isinstance(place, Node) and concerns.is_renewed(plan, place)
 
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+    def asks(self, n: Target) -> Sequence[Command]:
+        """Outside stacked etcd, the API server's state."""
+        return (
+            [clients.kubectl(n, "get", "--raw", "/readyz", timeout=5)]
+            if is_api_host(n) and not n.plan.is_stacked
+            else ()
+        )
+
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
         """What is in the way, also of the certificates that the services' settings name."""
-        if n.plan.is_stacked or not _is_renewed(n.plan, n.node):
-            return ()
-        config = config_of(n.plan, n.node, results[2])
+        if n.plan.is_stacked or not self.concerns(n.plan, n.place):
+            return self.may_follow(n)
+        config = CONFIG.of(answers)[n.node]
         files = (one for one in credentials.expected(n.plan, n.node, config) if one.needed and one.path)
         return [_lacks(n, *dict.fromkeys(one.path for one in files if one.kind in (Kind.AUTHORITY, Kind.CERTIFICATE)))]
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """The same, for the preview."""
-        return (
-            [_lacks(n, "$CERTIFICATES")]
-            if self.asks(n) and _is_renewed(n.plan, n.node) and not n.plan.is_stacked
-            else ()
-        )
-
-    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
-        """The local time, just before the hosts are queried."""
-        return [Result(0, repr(time.time()))]
+        if not self.concerns(n.plan, n.place):
+            return ()
+        return [_lacks(n) if n.plan.is_stacked else _lacks(n, "$CERTIFICATES")]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A new certificate gets its dates from the host's clock."""
-        ready = [node.name for node, results in heard(answers, plan.nodes) if results[1].ok and not plan.is_stacked]
+        ready = [node.name for node, results in heard(answers, plan.api_hosts) if results[0].ok and not plan.is_stacked]
         if saw := last_api_server(ready, [r.target for r in plan.repair if r.restarts_api]):
             yield self.warns("", saw, CHOOSE_A_TIME)
-        for node, (date, *_, lacks) in heard(answers, [node for node in plan.nodes if _is_renewed(plan, node)]):
-            if saw := wrong_clock(date, answers[""][0]):
-                yield self.blocks(node.name, saw, SET_THE_CLOCK)
+        for node, machine in MACHINE.of(answers).items():
+            lacks = answers[node.name][-1]
+            if not machine.may_sign:
+                yield self.blocks(node.name, f"the host's clock is {machine.clock_differs}", SET_THE_CLOCK)
             elif reasons := lacks.out.splitlines() or ([] if lacks.ok else [lacks.tail()]):
                 yield self.blocks(
                     node.name, "; ".join(reasons), "renew these certificates by hand, as kubeadm documents"
@@ -258,33 +244,30 @@ class Renewal(Check, id="Renewal"):
                 yield self.ok(node.name, "the host has the CAs of its certificates, with their keys")
 
 
-class RepairRoom(Check, id="RepairRoom"):
+class RepairRoom(Surveyed, id="RepairRoom"):
     """The disks have room for the snapshot, a defragmentation, and a newcomer's copy of the database."""
 
     advice = "Free space on the host. Delete none of etcd's files."
+    collectors = (DISKS, STATUS)
 
     def applies(self, plan: Plan) -> bool:
         """Only if the repair talks to etcd."""
         return bool(repair_order.witnesses(plan))
 
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """The members."""
+        return place in plan.members
+
     def asks(self, n: Target) -> Sequence[Command]:
-        """The free space, the database's size, and whether etcdutl can verify the snapshot."""
-        if not is_member(n):
-            return ()
-        version = [ask(*tools.early(n, "etcdutl"), "version")] if _saves(n.plan, n.bound) == n.name else []
-        return [disks.question(_filled(n.node)), own_status(n), *version]
+        """Whether etcdutl can verify the snapshot."""
+        return [ask(*tools.early(n, "etcdutl"), "version")] if _saves(n.plan, n.bound) == n.name else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Each copy is taken to be as large as the largest database."""
-        asked = list(heard(answers, plan.nodes))
-        copy = max((status.db_size for _, results in asked for status in statuses(results[1])), default=0)
+        copy = max((status.db_size for status in answering(answers).values()), default=0)
         defragments = any(repair.defragments for repair in plan.repair)
-        for node, (free, _, *version) in asked:
-            try:
-                workspace, data = disks.answered(_filled(node), free)
-            except ParseError as error:
-                yield self.blocks(node.name, f"cannot read the free space: {error}", "check the host's disks")
-                continue
+        for node, room in DISKS.of(answers).items():
+            workspace, data, version = room[node.paths.workspace], room[node.paths.data_dir], answers.get(node.name)
             # A newcomer receives a snapshot next to its own, nearly empty database.
             in_data = room_for_member(copy) if repair_files.joins(plan, node.name) else copy * defragments
             in_workspace = copy if version else 0
@@ -303,10 +286,6 @@ class RepairRoom(Check, id="RepairRoom"):
             if version and not version[0].ok:
                 found.append(self.blocks(node.name, version[0].tail(1), "install etcdutl, to verify the snapshot"))
             yield from found or [self.ok(node.name, "there is enough room")]
-
-
-def _filled(node: Node) -> disks.Places:
-    return (Use.WORKSPACE, node.paths.workspace), (Use.DATA, node.paths.data_dir)
 
 
 def _saves(plan: Plan, bound: RunInputs) -> str:

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 from runbook.base.text import size
 from runbook.checks import concerns
-from runbook.checks.host_configs import member_configs, read_config
-from runbook.checks.preflight.members import own_status, statuses
-from runbook.hosts.commands import is_member
+from runbook.checks.facts.cluster import STATUS, answering
+from runbook.checks.facts.host import CONFIG, member_configs
+from runbook.checks.surveyed import Surveyed
 from runbook.model import repair_order
-from runbook.model.check import Answers, Check, heard
+from runbook.model.check import Answers
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.step import Command, RunInputs, Target
+from runbook.model.step import RunInputs
 
 
 def _minor(version: str) -> int:
@@ -22,23 +22,20 @@ def _minor(version: str) -> int:
     return int(found[1]) if (found := re.match(r"3\.(\d{1,3})\.", version)) else 0
 
 
-class NewcomerFits(Check, id="NewcomerFits"):
+class NewcomerFits(Surveyed, id="NewcomerFits"):
     """A newcomer's etcd is not older than the cluster's, and its quota holds the database."""
 
     advice = "Give etcd on that host the version and the quota of the other members."
+    collectors = (CONFIG, STATUS)
 
     def applies(self, plan: Plan) -> bool:
         """Only if a node joins."""
         return bool(repair_order.newcomers(plan.repair))
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """Each member's settings and status."""
-        return [read_config(n), own_status(n)] if is_member(n) else ()
-
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """One member above its quota raises NOSPACE for all. A host without settings gets another member's."""
-        configs = member_configs(plan, answers)
-        said = {node.name: one for node, (_, status) in heard(answers, plan.members) for one in statuses(status)}
+        configs = {node.name: member for node, member in member_configs(answers).items()}
+        said = {node.name: one for node, one in answering(answers).items()}
         staying = {name: one for name, one in said.items() if not concerns.moves_data(plan, plan.node(name))}
         minor = min((_minor(one.version) for one in staying.values()), default=0)
         database = min((one.db_size for one in staying.values()), default=0)

@@ -10,15 +10,18 @@ from dataclasses import dataclass
 from runbook.base.errors import Refused
 from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError, Untrusted, from_json
-from runbook.checks.host_configs import config_of, read_config
-from runbook.checks.preflight.members import listed_members, members_listing, own_status, statuses
+from runbook.checks.facts.cluster import CLUSTER_VIEW
+from runbook.checks.facts.host import CONFIG
+from runbook.checks.surveyed import Surveyed
 from runbook.cluster import clients, divergence, membership
+from runbook.cluster.etcd import statuses
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import BY_KUBEADM, SYSTEM_NAMESPACES, Profile, Stage
+from runbook.cluster.member_questions import own_status
 from runbook.hosts.commands import ask, ssh_command
 from runbook.hosts.upload import SourceTrouble
 from runbook.model import repair_order
-from runbook.model.check import Answers, Check, heard
+from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -84,7 +87,7 @@ def _witness(plan: Plan, bound: RunInputs) -> str:
     return "".join(repair_order.witnesses(plan, bound.absent)[:1])
 
 
-class NewerData(Check, id="NewerData"):
+class NewerData(Surveyed, id="NewerData"):
     """No host that joins has writes that the cluster lacks.
 
     Its database is copied to your machine only if it is of another etcd cluster, or ahead of this one, or has
@@ -92,30 +95,29 @@ class NewerData(Check, id="NewerData"):
     """
 
     advice = "Restore the cluster from that host's data, or move the data away if you do not want it."
+    collectors = (CONFIG, CLUSTER_VIEW)
 
     def applies(self, plan: Plan) -> bool:
         """Only `add` and `replace` set data aside."""
         return bool(_joining(plan))
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The member list and the API server's prefix, and whether each host that joins has a database."""
-        if n.name == _witness(n.plan, n.bound):
-            return [members_listing(n), read_config(n)]
+        """Whether each host that joins has a database."""
         return [ask("test", "-s", f"{n.node.paths.data_dir}/member/snap/db")] if n.place in _joining(n.plan) else ()
 
     def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[Result]:
         """Compare each of these databases with the cluster. Another check reports a witness that does not serve."""
         name = _witness(plan, bound)
-        if name not in answers:
+        view = next((one for node, one in CLUSTER_VIEW.of(answers).items() if node.name == name), None)
+        if not view:
             return ()
-        listing, config = answers[name]
-        members, api = listed_members(listing), config_of(plan, plan.node(name), config).api
+        api = CONFIG.of(answers)[plan.node(name)].api
         serving = _Serving(hosts, Target(plan, bound, plan.node(name)), api.etcd_prefix if api else ETCD_PREFIX)
         with_data = [node for node, (has, *_) in heard(answers, _joining(plan)) if has.ok and node.name != name]
         found = []
         with host_disks([Target(plan, bound, node) for node in with_data]) as disks:
             for disk in disks:
-                is_member = bool(members and membership.matching(members.members, plan, disk.name))
+                is_member = bool(membership.matching(view.members, plan, disk.name))
                 weighed = serving.dissent_of(disk) if is_member else None
                 found.append({"host": disk.name, "is_member": is_member, **(weighed or _compared(disk, serving))})
         return [Result(0, json.dumps(one)) for one in found]

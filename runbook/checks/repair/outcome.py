@@ -6,15 +6,15 @@ from collections.abc import Iterator, Sequence
 
 from runbook.base.untrusted import ParseError
 from runbook.checks import concerns
-from runbook.checks.preflight.members import own_status, statuses
+from runbook.checks.facts.cluster import STATUS, answering
 from runbook.checks.preflight.node_names import kube_name
 from runbook.checks.repair.quorum import TRIAGE
+from runbook.checks.surveyed import Surveyed
 from runbook.cluster import clients, node_listing
-from runbook.hosts.commands import ask
 from runbook.model import repair_order
-from runbook.model.check import Answers, Check, heard
+from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
-from runbook.model.plan import Plan
+from runbook.model.plan import Node, Plan, Worker
 from runbook.model.services import CLIENTS
 from runbook.model.step import Command, Question, Result, RunInputs, Target
 from runbook.supervisors.registry import supervisor
@@ -22,7 +22,7 @@ from runbook.supervisors.registry import supervisor
 READY = "the API server is ready"
 
 
-class Repaired(Check, id="Repaired"):
+class Repaired(Surveyed, id="Repaired"):
     """Etcd, the API server and the controllers work on each repaired host, and its node is Ready.
 
     If a plan only renews a host's certificates, an etcd that does not serve there has another fault, and only warns.
@@ -31,31 +31,33 @@ class Repaired(Check, id="Repaired"):
 
     advice = "Type `runbook triage`, which names what is left."
     proves = "on {hosts}, {saw}"
+    collectors = (STATUS,)
 
     def within(self, plan: Plan) -> float:
         """After a restart, the members need a quorum before the API servers start."""
         return plan.timeouts.quorum + plan.timeouts.api_server
 
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """All hosts, unless the repair need not leave them serving."""
+        return plan.repair[-1].verifies_hosts
+
     def asks(self, n: Target) -> Sequence[Command]:
-        """The member's status. On a repaired host also the API server's, the containers, and the nodes."""
-        if not n.plan.repair[-1].verifies_hosts:
+        """On a repaired host, the API server's state, the containers, and the nodes."""
+        if not (self.concerns(n.plan, n.place) and _has_clients(n)):
             return ()
-        status = own_status(n) if n.node.is_member else ask("true")
-        if not _has_clients(n):
-            return [status]
-        nodes = node_listing.ask(n, 30, early=True)
         ready = clients.kubectl(n, "get", "--raw", "/readyz", early=True)
-        return [status, ready, _clients_run(n).ask, nodes]
+        return [ready, _clients_run(n).ask, node_listing.ask(n, 30, early=True)]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A witness must still serve. Other hosts are only compared."""
-        asked = list(heard(answers, plan.nodes))
-        serving = {node.name: s for node, results in asked for s in statuses(results[0]) if s.leader}
+        replies = STATUS.of(answers)
+        asked = dict.fromkeys(replies, ()) | dict(heard(answers, plan.nodes))
+        serving = {node.name: status for node, status in answering(answers).items() if status.leader}
         witnesses = repair_order.witnesses(plan, bound.absent)
         ours = {serving[name].cluster_id for name in witnesses if name in serving}
         only_renewed = {r.target for r in plan.repair if r.renews or r.reissues}
         only_renewed -= {r.target for r in plan.repair if r.revives or not (r.renews or r.reissues)}
-        for node, (status, *more) in asked:
+        for node, more in asked.items():
             if node.name not in (*witnesses, *_subjects(plan)):
                 continue
             own = serving.get(node.name)
@@ -66,7 +68,8 @@ class Repaired(Check, id="Repaired"):
                 else:
                     yield self.blocks(node.name, "; ".join(amiss), TRIAGE) if amiss else self.ok(node.name, READY)
             elif not own:
-                saw = "etcd has no leader" if statuses(status) else f"etcd does not answer: {status.tail(1)}"
+                reply = replies[node]
+                saw = "etcd has no leader" if reply.status else f"etcd does not answer: {reply.answer.tail(1)}"
                 yield (self.warns if node.name in only_renewed else self.blocks)(node.name, saw, TRIAGE)
             elif node.name not in only_renewed and (own.is_learner or ours - {own.cluster_id}):
                 yield self.blocks(node.name, "etcd here is no voter of the repaired cluster", TRIAGE)

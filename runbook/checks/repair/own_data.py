@@ -44,9 +44,10 @@ class OwnData(Check, id="OwnData"):
             return ()
         return [remote_reader.command(remote_reader.LIST, repair_files.wal(n.node))]
 
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
         """The beginning of the newest file."""
-        files = remote_reader.sizes(results[0], "") if results and results[0].ok else {}
+        (listing,) = answers[n.name]
+        files = remote_reader.sizes(listing, "") if listing.ok else {}
         return [_head(n, max(files))] if files else ()
 
     def may_follow(self, n: Target) -> Sequence[Command]:

@@ -7,56 +7,43 @@ from dataclasses import dataclass, replace
 
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
-from runbook.checks.host_configs import config_of, read_config
-from runbook.checks.preflight.members import all_statuses, members_listing, own_status, statuses
+from runbook.checks.facts.cluster import CLUSTER_VIEW, ClusterView
+from runbook.checks.facts.host import CONFIG
 from runbook.checks.repair.walk import CHOOSE_A_TIME, INTERRUPTS, Walk, last_api_server
+from runbook.checks.surveyed import Surveyed
 from runbook.cluster import below_prefix, clients, divergence, etcd, membership, repair_files
 from runbook.cluster.identity import BY_WORKLOADS, setup_of
 from runbook.hosts.commands import is_member, script
 from runbook.model import repair_order
-from runbook.model.check import Answers, Check, heard
+from runbook.model.check import Answers
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.repairs import CORRUPT
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.model.timeouts import longer
 
 TRIAGE = "type `runbook triage` with all hosts, which finds the option that loses least"
 UNASKED = Result(1, err="the member through which the repair talks to etcd gets no status of them")
 
 
-@dataclass(frozen=True)
-class _View:
-    """What one host's member says of itself and of its cluster."""
+@dataclass(frozen=True, kw_only=True)
+class _View(ClusterView):
+    """With the signs of a real cluster on that host."""
 
-    own: etcd.EndpointStatus | None
-    members: tuple[etcd.Member, ...]
-    everyone: tuple[etcd.EndpointStatus, ...]
     unconfigured: bool
     api_ready: bool
     has_workloads: bool
     may_have_log: bool
 
     @classmethod
-    def of(cls, results: Sequence[Result]) -> _View:
-        own, _, log, listing, everyone, config, workloads, api = (*results, *[Result(None)] * 7)[:8]
-        try:
-            members = etcd.member_list(listing.out).members if listing.ok else ()
-        except untrusted.ParseError:
-            members = ()
+    def of(cls, view: ClusterView, results: Sequence[Result]) -> _View:
+        log, config, workloads, api = (*results, *[Result(None)] * 4)[:4]
         return cls(
-            own=next(iter(statuses(own)), None),
-            members=members,
-            everyone=statuses(everyone),
+            **vars(view),
             unconfigured=config.ok and not below_prefix.shows(config),
             api_ready=api.ok,
             has_workloads=below_prefix.shows(workloads),
             may_have_log=log.unknown or bool(log.out.strip()),
         )
-
-    @property
-    def serves(self) -> bool:
-        return bool(self.own and self.own.leader and not self.own.is_learner)
 
 
 def _may_be_the_real_one(dropped: _View, ours: _View) -> bool:
@@ -72,7 +59,7 @@ def _may_be_the_real_one(dropped: _View, ours: _View) -> bool:
     return dropped.may_have_log and len(ours.members) == 1 and not was_restored
 
 
-class Quorum(Check, id="Quorum"):
+class Quorum(Surveyed, id="Quorum"):
     """No repair costs the quorum, and etcd allows each change.
 
     The repairs are applied in their order to the member list, with the members that serve now.
@@ -80,31 +67,32 @@ class Quorum(Check, id="Quorum"):
 
     advice = "Change the plan as the message says, or type `runbook triage`."
     always_shown = True
+    collectors = (CONFIG, CLUSTER_VIEW)
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The status of the host's own member, which needs no quorum, the API server's prefix, and the log."""
-        return [own_status(n), read_config(n), repair_files.list_log(n)] if is_member(n) else ()
+        """The write-ahead log."""
+        return [repair_files.list_log(n)] if is_member(n) else ()
 
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
-        """Only a member that serves is asked for more, and with patience: a slow peer must not count as dead."""
-        if not _View.of(results).serves:
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
+        """Only a member that serves is asked for more."""
+        if not (is_member(n) and CLUSTER_VIEW.of(answers)[n.node].serves):
             return ()
-        api = config_of(n.plan, n.node, results[1]).api
+        api = CONFIG.of(answers)[n.node].api
         return self._of_cluster(n, below_prefix.prefix_of(api))
 
     def may_follow(self, n: Target) -> Sequence[Command]:
-        """The member list, all statuses, whether the cluster may have started empty, and the API server's state."""
+        """Whether the cluster may have started empty, and the API server's state."""
         return self._of_cluster(n, "$PREFIX") if is_member(n) else ()
 
     def _of_cluster(self, n: Target, prefix: str) -> Sequence[Command]:
         config = below_prefix.setup_question(n, setup_of(n.plan), prefix)
         workloads = below_prefix.setup_question(n, BY_WORKLOADS, prefix)
         api = [clients.kubectl(n, "get", "--raw", "/readyz")] if n.plan.is_stacked else []
-        return [longer(members_listing(n)), longer(all_statuses(n)), config, workloads, *api]
+        return [config, workloads, *api]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge by the first witness. A plan that needs none only gets its warnings."""
-        views = {node.name: _View.of(results) for node, results in heard(answers, plan.nodes)}
+        views = {node.name: _View.of(view, answers[node.name]) for node, view in CLUSTER_VIEW.of(answers).items()}
         witnesses = list(dict.fromkeys(repair_order.witnesses(plan, bound.absent)))
         yield from self._interruptions(plan, views)
         if not witnesses:
@@ -225,13 +213,14 @@ class Quorum(Check, id="Quorum"):
                     )
 
 
-class SameData(Check, id="SameData"):
+class SameData(Surveyed, id="SameData"):
     """The members that stay have the same data.
 
     A newcomer copies the leader's data, and a compaction would hide a difference.
     """
 
     advice = "Type `runbook triage --deep`, which finds the member with the wrong data."
+    collectors = (CLUSTER_VIEW,)
 
     def applies(self, plan: Plan) -> bool:
         """Only if the repair talks to etcd, and two members stay."""
@@ -241,32 +230,27 @@ class SameData(Check, id="SameData"):
         """A member may be a moment behind, in a compaction, or apply a write while it reports its status."""
         return 5.0
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The status of the host's own member. The witness also asks which members answer it."""
-        if n.name == repair_order.witnesses(n.plan, n.bound.absent)[0]:
-            return [own_status(n), all_statuses(n)]
-        return [own_status(n)] if n.name in _staying(n.plan) else ()
-
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
-        """The witness asks only those for their hashes: etcdctl would wait minutes for each of the others."""
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
+        """The witness asks only those that answer it for their hashes: etcdctl would wait minutes for any other."""
+        view = CLUSTER_VIEW.of(answers)[n.node]
         staying = {url for name in _staying(n.plan) for url in n.plan.node(name).client_urls}
-        urls = {s.member_id: s.endpoint for one in results[1:] for s in statuses(one) if s.endpoint in staying}
-        return [_hashes(n, ",".join(urls.values()))] if urls and _View.of(results[:1]).serves else ()
+        urls = {s.member_id: s.endpoint for s in view.everyone if s.endpoint in staying}
+        return [_hashes(n, ",".join(urls.values()))] if urls and view.serves and self.may_follow(n) else ()
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """The hashes of the members that stay and answer."""
-        return [_hashes(n, "$URLS")] if self.asks(n)[1:] else ()
+        return [_hashes(n, "$URLS")] if n.name == repair_order.witnesses(n.plan, n.bound.absent)[0] else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Each member that serves must have a hash. Whether enough of them serve is the other check's question."""
-        asked = {node.name: results for node, results in heard(answers, plan.nodes)}
-        views = {name: _View.of(asked[name][:1]) for name in _staying(plan) if name in asked}
-        said = {name: view.own for name, view in views.items() if view.own and view.serves}
+        views = {node.name: view for node, view in CLUSTER_VIEW.of(answers).items()}
+        said = {name: view.own for name, view in views.items() if view.own and view.serves and name in _staying(plan)}
         if divergence.sides(points := divergence.of_statuses(said)):
             yield self.blocks("", f"the members' data differs: {divergence.described(points)}", TRIAGE)
             return
         serving = {own.member_id for own in said.values()}
-        for result in (results[2] if results[2:] else UNASKED for results in asked.values() if serving and results[1:]):
+        if serving and (witness := repair_order.witnesses(plan, bound.absent)[0]) in views:
+            (result,) = answers.get(witness, (UNASKED,))
             try:
                 hashed = {one.member_id for one in etcd.hashkv(result.out)}
             except untrusted.ParseError:

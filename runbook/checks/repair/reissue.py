@@ -7,9 +7,9 @@ from collections.abc import Iterator, Mapping
 from runbook.base.text import listed
 from runbook.checks import concerns
 from runbook.checks.preflight.certificates import OnFiles, all_read
-from runbook.model.check import Answers, heard
-from runbook.model.finding import Finding
-from runbook.model.plan import Plan
+from runbook.model.check import Answers
+from runbook.model.finding import Finding, Severity
+from runbook.model.plan import Node, Plan
 from runbook.model.step import RunInputs, Target
 from runbook.supervisors.kubeadm import pairs
 from runbook.survey import reissuing
@@ -31,11 +31,13 @@ class Reissuable(OnFiles, id="Reissuable"):
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Triage asks the same of its plan."""
         hosts = {node.name: found for node, found in all_read(plan, answers).items()}
-        for node, results in heard(answers, [node for node in plan.nodes if concerns.is_reissued(plan, node)]):
-            if node.name in hosts:
+        for node in plan.nodes:
+            if node.name in hosts and concerns.is_reissued(plan, node):
                 yield from self._of_host(Target(plan, bound, node), hosts)
-            else:
-                yield self.unread(node, results[-1])
+
+    def if_unread(self, plan: Plan, node: Node) -> Severity | None:
+        """A donor that was not read is among the obstacles."""
+        return Severity.BLOCKS if concerns.is_reissued(plan, node) else None
 
     def _of_host(self, n: Target, hosts: Mapping[str, Certificates]) -> Iterator[Finding]:
         donors = {role: pairs.donor(n, role).name for role in pairs.authorities(n)}

@@ -5,35 +5,32 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.checks import concerns
-from runbook.checks.preflight.members import own_status, statuses
+from runbook.checks.facts.cluster import STATUS
 from runbook.checks.repair.own_data import starts_as_it_is
 from runbook.checks.repair.quorum import TRIAGE
-from runbook.hosts.commands import is_member
-from runbook.model.check import Answers, Check, heard
+from runbook.checks.surveyed import Surveyed
+from runbook.model.check import Answers
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.step import Result, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.snapshots.recovery import skimming
 from runbook.snapshots.recovery.disks import HostDisk, host_disks
 from runbook.snapshots.wal.summary import Tail
 
 
-class WholeLog(Check, id="WholeLog"):
+class WholeLog(Surveyed, id="WholeLog"):
     """Without a quorum, no stopped member starts on a write-ahead log with a hole.
 
     etcd cuts its log at a hole, and drops the acknowledged writes behind it. A quorum that serves still has them.
     """
 
     advice = "Type `runbook triage`, which states the loss, and offers a restore or a salvage."
+    collectors = (STATUS,)
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan may start a member on its data."""
         return any(starts_as_it_is(plan, node) for node in plan.members)
-
-    def asks(self, n: Target) -> Sequence[Command]:
-        """Each member's status."""
-        return [own_status(n)] if is_member(n) else ()
 
     def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[Result]:
         """Read each stopped member's log as triage does."""
@@ -56,11 +53,11 @@ class WholeLog(Check, id="WholeLog"):
 
 
 def _at_risk(plan: Plan, answers: Answers) -> list[Node]:
-    said = [(node, statuses(status)) for node, (status,) in heard(answers, plan.members)]
+    said = STATUS.of(answers)
     # A member that leads nobody may have started an empty cluster.
-    if sum(1 for _, own in said if any(one.leader for one in own)) > len(plan.members) // 2:
+    if len([own for own in said.values() if own.has_leader]) > len(plan.members) // 2:
         return []
-    return [node for node, own in said if not own and starts_as_it_is(plan, node)]
+    return [node for node, own in said.items() if not own.status and starts_as_it_is(plan, node)]
 
 
 def _damage(disk: HostDisk) -> Result:

@@ -8,7 +8,6 @@ from runbook.checks.static_pods.manifests import OnManifests
 from runbook.hosts.commands import ssh_command
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Result
 from runbook.supervisors.static_pods import etcd_pod
 from runbook.supervisors.static_pods.manifest_files import File
 
@@ -18,7 +17,7 @@ class EtcdFlags(OnManifests, id="EtcdFlags"):
 
     advice = "Correct the setting in `etcd.yaml`, or in etcd's configuration file."
 
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
+    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Check flags, ETCD_… variables and the configuration file. A setting that cannot be read blocks."""
         file = found.get("etcd.yaml")
         if file is None or file.pod is None or file.pod.main.program != "etcd":

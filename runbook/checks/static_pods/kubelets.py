@@ -6,39 +6,50 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
-from runbook.checks.preflight.members import control_planes_listing, is_down
-from runbook.checks.preflight.peer_network import api_address
+from runbook.checks.facts.cluster import CONTROL_PLANE_NODES
+from runbook.checks.facts.host import API_URLS, KUBELET_UNIT
+from runbook.checks.preflight.members import is_down
 from runbook.checks.scripts import shell
+from runbook.checks.surveyed import Surveyed
 from runbook.cluster import tools
-from runbook.hosts.commands import ask, has_pods, is_api_host, is_member, is_node, script, ssh_command
-from runbook.model.check import Answers, Check, heard, places
+from runbook.hosts.commands import ask, has_pods, is_api_host, is_member, script, ssh_command
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import NO_ACTION, Finding, Severity
 from runbook.model.network_address import host_and_port, loops_back
-from runbook.model.plan import Node, Plan
-from runbook.model.step import Command, RunInputs, Target
+from runbook.model.plan import Node, Plan, Worker
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.static_pods import crictl
 
+CONTAINERS = ask("crictl", "ps", "-a", "-o", "json")
 
-class KubeletActive(Check, id="KubeletActive"):
+
+def _containers(result: Result) -> Sequence[crictl.Container] | None:
+    try:
+        return crictl.containers(result.out) if result.ok else None
+    except untrusted.ParseError:
+        return None
+
+
+class KubeletActive(Surveyed, id="KubeletActive"):
     """The kubelet is active on every host."""
 
     advice = "Start the kubelet."
+    collectors = (KUBELET_UNIT,)
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The state of the kubelet's systemd unit."""
-        return [ask("systemctl", "is-active", "kubelet")] if has_pods(n) or not is_node(n) else ()
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """Workers too."""
+        return True
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """An inactive kubelet does not stop or start pods."""
-        for place, (result,) in heard(answers, places(plan)):
-            state = result.out.strip()
-            if result.ok and state == "active":
+        for place, state in KUBELET_UNIT.everywhere(answers).items():
+            if state == "active":
                 yield self.ok(place.name, "active")
             elif state == "inactive" and isinstance(place, Node) and plan.restore.start_kubelet:
                 yield self.ok(place.name, "stopped; the run starts it once the restored data is in place")
             else:
                 do = f"start the kubelet: {ssh_command(place, 'systemctl', 'start', 'kubelet')}"
-                yield self.blocks(place.name, f"the kubelet is {state or result.tail() or 'not active'}", do)
+                yield self.blocks(place.name, f"the kubelet is {state or 'not active'}", do)
 
 
 class Runtime(Check, id="Runtime"):
@@ -49,15 +60,12 @@ class Runtime(Check, id="Runtime"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The same command as in the steps."""
-        return [ask("crictl", "ps", "-a", "-o", "json")] if has_pods(n) else ()
+        return [CONTAINERS] if has_pods(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Without crictl, the steps cannot confirm that a container is gone."""
         for node, (result,) in heard(answers, plan.nodes):
-            try:
-                found = crictl.containers(result.out) if result.ok else None
-            except untrusted.ParseError:
-                found = None
+            found = _containers(result)
             if result.code == 127 and not self.after_upload:  # the check of all tools reports a missing crictl
                 if "crictl" in tools.uploaded(plan, bound):
                     saw = "the host has no crictl, so its runtime and its ports are checked only after the upload"
@@ -73,18 +81,17 @@ class Runtime(Check, id="Runtime"):
                 yield self.ok(node.name, f"{plural(sum(c.running for c in found), 'running container')}")
 
 
-class KubeletObeys(Check, id="KubeletObeys"):
+class KubeletObeys(Surveyed, id="KubeletObeys"):
     """Every kubelet can reach an API server."""
 
     advice = "No action needed."
     skip_on_catch_up = True
     severity = Severity.WARNS
+    collectors = (CONTROL_PLANE_NODES, API_URLS)
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The commands of three other checks, which run only once."""
-        if not (is_api_host(n) and has_pods(n)):
-            return ()
-        return [ask("crictl", "ps", "-a", "-o", "json"), control_planes_listing(n), api_address(n)]
+        """The containers, as the check of the runtime lists them."""
+        return [CONTAINERS] if is_api_host(n) and has_pods(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A kubelet that started while its API server was down deletes no pod until it has reached that server.
@@ -93,16 +100,13 @@ class KubeletObeys(Check, id="KubeletObeys"):
         """
         serving: dict[str, bool] = {}
         through: dict[str, str] = {}
-        for node, (result, nodes, address) in heard(answers, plan.api_hosts):
-            try:
-                found = crictl.containers(result.out) if result.ok else None
-            except untrusted.ParseError:
-                found = None
+        for node, (result,) in heard(answers, plan.api_hosts):
+            found = _containers(result)
             if found is None:
                 continue
-            down = not nodes.ok and is_down(nodes.tail(1))  # a crash-looping container may run at this moment
+            down = is_down(CONTROL_PLANE_NODES.of(answers)[node].error)  # a crash-looping container may run just now
             serving[node.name] = any(c.running and c.name == "kube-apiserver" for c in found) and not down
-            through[node.name] = next(iter(address.out.split()), "")
+            through[node.name] = next(iter(API_URLS.of(answers)[node]), "")
         cut_off = [name for name in serving if not _reached(plan, through[name], name, serving)]
         if cut_off:
             who = listed(cut_off)

@@ -13,12 +13,13 @@ from dataclasses import dataclass, field
 from runbook.base.shell import load
 from runbook.base.text import listed, printable
 from runbook.checks import concerns
-from runbook.checks.host_configs import member_configs, read_config
-from runbook.hosts.commands import has_pods, is_node, script, ssh_command
-from runbook.model.check import Answers, Check, heard
+from runbook.checks.facts.host import CONFIG, member_configs
+from runbook.checks.surveyed import Surveyed
+from runbook.hosts.commands import has_pods, script, ssh_command
+from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
-from runbook.model.plan import Node, Plan
+from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, RunInputs, Target
 
 ETCD, API = "etcd", "kube-apiserver"
@@ -118,27 +119,32 @@ def _concerned(plan: Plan, node: Node) -> set[str]:
     return concerns.stopped(plan, node) | ({ETCD} if concerns.needs_etcd(plan, node) else set())
 
 
-class Listeners(Check, id="Listeners"):
+class Listeners(Surveyed, id="Listeners"):
     """Only etcd and the API server use their ports."""
 
     advice = "Stop the other process on the port."
+    collectors = (CONFIG,)
 
     def within(self, plan: Plan) -> float:
         """A container may be restarting."""
         return SETTLING
 
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """The hosts on which a port must close or open."""
+        return isinstance(place, Node) and bool(_concerned(plan, place))
+
     def asks(self, n: Target) -> Sequence[Command]:
         """The listening sockets and the runtime's containers, both with their processes."""
-        if not (is_node(n) and _concerned(n.plan, n.node)):
+        if not self.concerns(n.plan, n.place):
             return ()
         pods = [name for name in (ETCD, API) if has_pods(n) and not n.plan.runs_as.unit_of(name)]
         units = [n.plan.runs_as.unit_of(name) for name in n.plan.units(n.node) if name in (ETCD, API)]
-        return [script(LOOK, "|".join(map(str, [*ports(n.node), METRICS_PORT])), *units, *pods), read_config(n)]
+        return [script(LOOK, "|".join(map(str, [*ports(n.node), METRICS_PORT])), *units, *pods)]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge each socket separately: programs may share a port on different addresses. A dead cluster has none."""
-        pods = member_configs(plan, answers, 1)
-        for node, (result, _) in heard(answers, plan.nodes):
+        pods = member_configs(answers)
+        for node, (result,) in heard(answers, plan.nodes):
             if not result.ok:
                 do = f"correct the error, so that this command works: {ssh_command(node, 'ss', '-ltnp')}"
                 saw = f"cannot list the processes that use the ports of etcd and the API server: {result.tail()}"
@@ -149,7 +155,7 @@ class Listeners(Check, id="Listeners"):
                 continue  # reported by the check of the runtime
             mine, api = ports(node), node.api_server
             found.sockets = [s for s in found.sockets if s.port != api.secure_port or api.collides(s.address)]
-            metrics = pods[node.name].urls("listen-metrics-urls") if node.name in pods else ()
+            metrics = pods[node].urls("listen-metrics-urls") if node in pods else ()
             if any(a and a[1] == METRICS_PORT for a in (host_and_port(url, 0) for url in metrics)):
                 mine = {METRICS_PORT: ETCD, **mine}
             used = ((s, name) for s in found.sockets if (name := mine.get(s.port, "")) in _concerned(plan, node))

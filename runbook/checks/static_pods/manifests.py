@@ -7,34 +7,40 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base.text import listed
 from runbook.checks import concerns, member_settings
-from runbook.hosts.commands import has_pods, ssh_command
-from runbook.model.check import Answers, Check, heard
+from runbook.checks.facts.host import CONFIG
+from runbook.checks.surveyed import Surveyed
+from runbook.hosts.commands import ssh_command
+from runbook.model.check import Answers
 from runbook.model.finding import Finding
-from runbook.model.plan import Node, Plan
+from runbook.model.plan import Node, Plan, Worker
 from runbook.model.services import ETCD
-from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.step import RunInputs
 from runbook.supervisors.kubeadm import addresses
+from runbook.supervisors.mixed import of_pods
 from runbook.supervisors.static_pods import host_config, pod_manifest
-from runbook.supervisors.static_pods.manifest_files import FOUR, File, copies, not_running, of_node, read_all, readable
+from runbook.supervisors.static_pods.manifest_files import FOUR, File, copies, not_running, of_node, readable
 
 
-class OnManifests(Check):
+class OnManifests(Surveyed):
     """A check that only needs the manifests."""
+
+    collectors = (CONFIG,)
 
     def applies(self, plan: Plan) -> bool:
         """Unless everything is a unit."""
         return any(map(plan.pods, plan.nodes))
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The whole manifests directory."""
-        return [read_all(n)] if has_pods(n) else ()
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """The hosts with static pods."""
+        return isinstance(place, Node) and bool(plan.pods(place))
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge each host separately."""
-        for node, (result, *more) in heard(answers, plan.nodes):
+        for node, config in CONFIG.of(answers).items():
+            result = of_pods(config.answer)
             found = readable(result)
             if found is not None:
-                yield from self.host(plan, node, found, *more)
+                yield from self.host(plan, node, found)
             elif isinstance(self, Manifests):
                 saw = f"cannot read {node.paths.manifests}: {result.tail() or 'the listing is incomplete'}"
                 do = "set spec.paths.manifests to the kubelet's staticPodPath; if it is that already, "
@@ -42,8 +48,8 @@ class OnManifests(Check):
                 yield self.blocks(node.name, saw, do)
 
     @abstractmethod
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
-        """Yield findings from one host's files. ``more``: the results of :meth:`follow`."""
+    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
+        """Yield findings from one host's files."""
 
 
 class Manifests(OnManifests, id="Manifests"):
@@ -51,7 +57,7 @@ class Manifests(OnManifests, id="Manifests"):
 
     advice = "Put kubeadm's manifests back, or correct `spec.paths.manifests`."
 
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
+    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Each must run its program: the steps move these files away and back."""
         bad: dict[str, str] = {}
         own = of_node(plan, node)
@@ -87,7 +93,7 @@ class OtherManifests(OnManifests, id="OtherManifests"):
 
     advice = "Move the other manifest out of the directory."
 
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
+    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Check every file without a leading dot, even ``etcd.yaml.bak``, because the kubelet reads them all."""
         own = of_node(plan, node)
         second = copies(found, own, or_similar=not plan.repair)
@@ -124,7 +130,7 @@ class EtcdManifest(OnManifests, id="EtcdManifest"):
 
     advice = "Correct the plan, or `etcd.yaml` on the host."
 
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
+    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Report all differences at once: the steps use the plan's values, etcd those of its manifest."""
         file = found.get("etcd.yaml")
         if ETCD not in plan.pods(node) or file is None or file.pod is None or file.pod.main.program != "etcd":

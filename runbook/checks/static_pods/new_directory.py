@@ -13,7 +13,7 @@ from runbook.hosts.commands import is_member, script
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
-from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.step import Command, RunInputs, Target
 from runbook.supervisors.static_pods import host_paths, pod_manifest
 from runbook.supervisors.static_pods.manifest_files import File
 
@@ -30,7 +30,7 @@ class HostPath(OnManifests, id="HostPath"):
         """Only if the manifest is edited."""
         return plan.moves
 
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
+    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Make the edit that the swap will make, and parse the result."""
         file, data = found.get("etcd.yaml"), node.paths.data_dir
         if file is None or file.pod is None or file.pod.data_dir != data:

@@ -6,15 +6,14 @@ name. They would not see a pod with another name, and not wait for it.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 
 from runbook.checks import concerns
 from runbook.checks.static_pods.manifests import OnManifests
 from runbook.hosts.commands import ssh_command
 from runbook.model.finding import Finding
-from runbook.model.plan import Node, Plan
+from runbook.model.plan import Node, Plan, Worker
 from runbook.model.services import KUBE_SYSTEM
-from runbook.model.step import Command, Result, Target
 from runbook.supervisors.static_pods.manifest_files import FOUR, File
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
@@ -24,14 +23,15 @@ class PodNames(OnManifests, id="PodNames"):
 
     advice = "Use kubeadm's names in the manifest."
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The manifests of a host whose pods are stopped."""
-        asked = super().asks(n)
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """The hosts whose pods are stopped."""
         return (
-            asked if asked and concerns.stopped(n.plan, n.node) and not concerns.is_only_fenced(n.plan, n.node) else ()
+            isinstance(place, Node)
+            and bool(plan.pods(place) and concerns.stopped(plan, place))
+            and not concerns.is_only_fenced(plan, place)
         )
 
-    def host(self, plan: Plan, node: Node, found: Mapping[str, File], *more: Result) -> Iterator[Finding]:
+    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Require kubeadm's names in the manifests of those pods."""
         differ = []
         for name, program in FOUR.items():

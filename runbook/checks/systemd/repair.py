@@ -9,43 +9,51 @@ from dataclasses import replace
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.checks import concerns
+from runbook.checks.facts.cluster import STATUS
+from runbook.checks.facts.host import CONFIG
 from runbook.checks.member_settings import differences
-from runbook.checks.preflight.members import own_status, statuses
 from runbook.checks.repair.walk import EDITED_FLAGS, removes_force
+from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd_config, repair_files
-from runbook.hosts.commands import ask, is_member, ssh_command
-from runbook.model.check import Answers, Check, heard
+from runbook.hosts.commands import ask, ssh_command
+from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
-from runbook.model.plan import Node, Plan
+from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, RunInputs, Target
 from runbook.supervisors.systemd import host_config, unit
 from runbook.supervisors.systemd.unit import Unit
 
 
-class RepairUnit(Check, id="RepairUnit"):
+class RepairUnit(Surveyed, id="RepairUnit"):
     """Etcd's unit matches the plan, and the repair can edit its files.
 
     Copies are edited in memory, and the result is read as systemd and etcd would read it.
     """
 
     advice = "Correct the plan, or the unit's files on the host."
+    collectors = (CONFIG, STATUS)
 
     def applies(self, plan: Plan) -> bool:
         """Only if etcd is a unit."""
         return bool(plan.runs_as.etcd_unit)
 
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """The members under repair."""
+        return place in plan.members and bool(concerns.repairs_on(plan, place.name))
+
     def asks(self, n: Target) -> Sequence[Command]:
-        """The unit before and after the edit, whether etcd serves, and whether its data directory exists."""
-        if not (is_member(n) and concerns.repairs_on(n.plan, n.name)):
+        """The unit after the edit, and whether etcd's data directory exists."""
+        if not self.concerns(n.plan, n.place):
             return ()
         name = n.plan.runs_as.etcd_unit
         repaired = unit.read_as_repaired(name, repair_files.joins(n.plan, n.name))
-        return [unit.read(name), repaired, own_status(n), ask("test", "-d", n.node.paths.data_dir)]
+        return [repaired, ask("test", "-d", n.node.paths.data_dir)]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The files belong to the cluster's installer, so the responder is told which ones change."""
         name = plan.runs_as.etcd_unit
-        for node, (now, then, status, directory) in heard(answers, plan.members):
+        for node, (then, directory) in heard(answers, plan.members):
+            now = CONFIG.of(answers)[node].answer
             before, after = (unit.units(result.out).get(name) for result in (now, then))
             after = _with_mended_config(after, repair_files.joins(plan, node.name)) if after else None
             look = f"to see the unit's files: {ssh_command(node, 'systemctl', 'cat', name)}"
@@ -60,7 +68,7 @@ class RepairUnit(Check, id="RepairUnit"):
             elif edited := [path for path, text in _texts(before).items() if _texts(after).get(path) != text]:
                 saw = f"the repair edits {listed(edited)}"
                 if host_config.member(before).forces_new_cluster:
-                    saw += f"; {removes_force('force-new-cluster', any(one.leader for one in statuses(status)))}"
+                    saw += f"; {removes_force('force-new-cluster', STATUS.of(answers)[node].has_leader)}"
                 yield self.warns(node.name, saw, "the old text is kept in the run's directory")
             else:
                 yield self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}")

@@ -2,32 +2,35 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 from runbook.base.text import listed
-from runbook.checks.host_configs import config_of, read_config
+from runbook.checks.facts.host import CONFIG
 from runbook.checks.member_settings import differences
-from runbook.hosts.commands import is_node, ssh_command
-from runbook.model.check import Answers, Check, heard
+from runbook.checks.surveyed import Surveyed
+from runbook.hosts.commands import ssh_command
+from runbook.model.check import Answers
 from runbook.model.finding import LATER, Finding
-from runbook.model.plan import Node, Plan
+from runbook.model.plan import Node, Plan, Worker
 from runbook.model.services import COMPONENTS, ETCD
-from runbook.model.step import Command, RunInputs, Target
+from runbook.model.step import RunInputs
 from runbook.supervisors import dangers
 from runbook.supervisors.systemd.host_config import not_running
 from runbook.supervisors.systemd.unit import Unit, hold_of, units
 
 
-class OnUnits(Check):
+class OnUnits(Surveyed):
     """A check of the hosts that have units."""
+
+    collectors = (CONFIG,)
 
     def applies(self, plan: Plan) -> bool:
         """If anything is a unit, etcd is."""
         return bool(plan.runs_as.etcd_unit)
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The host's configuration."""
-        return [read_config(n)] if is_node(n) and n.plan.units(n.node) else ()
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """The hosts with units."""
+        return isinstance(place, Node) and bool(plan.units(place))
 
 
 class UnitsUsable(OnUnits, id="Units"):
@@ -38,7 +41,8 @@ class UnitsUsable(OnUnits, id="Units"):
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The steps know a service only as its unit's process."""
-        for node, (result,) in heard(answers, plan.nodes):
+        for node, config in CONFIG.of(answers).items():
+            result = config.answer
             found, findings = units(result.out), list[Finding]()
             for service in plan.units(node):
                 if unit := found.get(name := plan.runs_as.unit_of(service)):
@@ -81,8 +85,7 @@ class EtcdUnit(OnUnits, id="EtcdUnit"):
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The steps use the plan's values, etcd those of its unit."""
-        for node, (result,) in heard(answers, plan.members):
-            member = config_of(plan, node, result).member
+        for node, member in ((node, one.member) for node, one in CONFIG.of(answers).items() if node.is_member):
             if member is None or not member.readable:
                 saw = f"the settings of etcd in {plan.runs_as.etcd_unit} cannot be read"
                 yield self.blocks(node.name, saw, "let the unit start etcd directly, or correct spec.etcd.unit")

@@ -76,9 +76,10 @@ class Undeletable(Check, id="Undeletable"):
             look,
         ]
 
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
         """Whether the Service of each webhook has a pod."""
-        services = _webhooks(sight.parsed(results[2].out)) if results[2].ok else {}
+        listing = answers[n.name][2]
+        services = _webhooks(sight.parsed(listing.out)) if listing.ok else {}
         return [_ready_pods(n, service) for service in services]
 
     def may_follow(self, n: Target) -> Sequence[Command]:

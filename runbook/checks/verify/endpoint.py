@@ -5,19 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from runbook.checks.preflight.peer_network import api_address
+from runbook.checks.facts.host import API_URLS
+from runbook.checks.surveyed import Surveyed
 from runbook.checks.verify.workloads import GRACE, QUICK
 from runbook.cluster import clients
 from runbook.hosts.commands import is_api_host
-from runbook.model.check import Answers, Check, heard
+from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
-from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.step import Command, RunInputs, Target
 from runbook.survey.requests import error_of
-
-
-def _servers(listing: Result) -> list[str]:
-    return list(dict.fromkeys(listing.out.split()))
 
 
 def _request(n: Target, server: str) -> Command:
@@ -25,24 +22,21 @@ def _request(n: Target, server: str) -> Command:
     return Command((*words, "get", "--raw", "/readyz"), QUICK, changes=False)
 
 
-class EndpointAnswers(Check, id="EndpointAnswers"):
+class EndpointAnswers(Surveyed, id="EndpointAnswers"):
     """The API answers at the endpoint that its clients use."""
 
     advice = "Check the load balancer or virtual IP. `runbook triage` names the cause."
     severity = Severity.WARNS
     proves = "the API's endpoint answers"
+    collectors = (API_URLS,)
 
     def within(self, plan: Plan) -> float:
         """A load balancer needs a few health checks before it uses an API server again."""
         return GRACE
 
-    def asks(self, n: Target) -> Sequence[Command]:
-        """The API URLs of the kubelet and the administrator."""
-        return [api_address(n)] if is_api_host(n) else ()
-
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
-        """One request to each of these URLs."""
-        return [_request(n, server) for server in _servers(results[0])]
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
+        """One request to the kubelet's URL, and one to the administrator's."""
+        return [_request(n, server) for server in API_URLS.of(answers)[n.node]]
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """The same for the preview."""
@@ -50,8 +44,8 @@ class EndpointAnswers(Check, id="EndpointAnswers"):
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only warn: some load balancers do not lead back to the hosts behind them."""
-        for node, (listing, *requests) in heard(answers, plan.api_hosts):
-            for server, answer in zip(_servers(listing), requests, strict=True):
+        for node, requests in heard(answers, plan.api_hosts):
+            for server, answer in zip(API_URLS.of(answers)[node], requests, strict=True):
                 if answer.ok:
                     yield self.ok(node.name, f"the API answers at {server}")
                 else:

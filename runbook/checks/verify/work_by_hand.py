@@ -8,13 +8,14 @@ from dataclasses import replace
 
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
-from runbook.checks.host_configs import config_of, read_config
+from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight.node_names import api_places
+from runbook.checks.surveyed import Surveyed
 from runbook.checks.verify.workloads import LISTING
 from runbook.cluster import add_ons, api_leases
 from runbook.cluster.clients import etcdctl, kubectl
-from runbook.hosts.commands import is_api_host, is_member, is_node
-from runbook.model.check import Answers, Check, heard
+from runbook.hosts.commands import is_api_host, is_member
+from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.network_address import host_key
 from runbook.model.plan import Plan
@@ -30,21 +31,22 @@ def list_addresses(n: Target) -> Command:
     return etcdctl(n, "get", "--prefix", "--keys-only", api_leases.PREFIX)
 
 
-class WorkByHand(Check, id="WorkByHand"):
+class WorkByHand(Surveyed, id="WorkByHand"):
     """It is known which add-ons need work by hand."""
 
     advice = "Read the condition of each item of the work by hand, and decide whether it applies."
     severity, always_recorded = Severity.WARNS, True
+    collectors = (CONFIG,)
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The DaemonSets, the Deployments of GitOps tools, and the API servers' addresses in etcd and on the host."""
+        """The DaemonSets, the Deployments of GitOps tools, and the API servers' addresses in etcd."""
         paths = (add_ons.DAEMON_SETS, add_ons.GITOPS_DEPLOYMENTS) if is_api_host(n) else ()
         lists = [replace(kubectl(n, "get", "--raw", path, timeout=LISTING), large=True) for path in paths]
-        return [*lists, *([list_addresses(n)] if is_member(n) else []), *([read_config(n)] if is_node(n) else [])]
+        return [*lists, *([list_addresses(n)] if is_member(n) else [])]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """One host's answer to a question is enough. Without any, the work is listed with its condition."""
-        apis = (config_of(plan, node, results[-1]).api for node, results in heard(answers, plan.api_hosts))
+        apis = (config.api for node, config in CONFIG.of(answers).items() if node.is_api_host)
         own = api_places(plan, apis)
         found: dict[str, list[str]] = {}
         for _, (daemon_sets, deployments, *_) in heard(answers, plan.api_hosts):
@@ -52,7 +54,7 @@ class WorkByHand(Check, id="WorkByHand"):
                 found[KUBE_PROXY], found[CNI] = add_ons.network(daemon_sets.out)
             with contextlib.suppress(ParseError):
                 found[GITOPS] = add_ons.gitops(deployments.out)
-        for _, (*_, leases, _) in heard(answers, plan.members):
+        for _, (*_, leases) in heard(answers, plan.members):
             if leases.ok:
                 found[OLD_ADDRESSES] = [a for a in api_leases.addresses(leases.out.split()) if host_key(a) not in own]
         if unknown := [title for key, title in _TITLES.items() if key not in found]:

@@ -13,6 +13,7 @@ from runbook.base.text import listed, plural
 from runbook.checks.preflight.node_names import is_at, kube_name, told_by_runtime, workers_of
 from runbook.checks.preflight.snapshot_content import names as some
 from runbook.checks.scripts import shell
+from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd, kubernetes, node_listing
 from runbook.cluster.clients import kubectl, kubectl_words
 from runbook.cluster.tools import with_crictl
@@ -33,7 +34,7 @@ RBAC_LOADS = 5.0
 CHECK_API_SERVERS = "check the API servers' containers and logs on the control-plane hosts"
 
 
-class OnCluster(Check):
+class OnCluster(Surveyed):
     """A check of the serving cluster, asked on every host with an API server."""
 
     def within(self, plan: Plan) -> float:
@@ -196,14 +197,14 @@ class Pods(OnCluster, id="Pods"):
         """The host's containers, because their names contain the kubelet's name for this node."""
         return [with_crictl(n, ask("crictl", "ps", "-a", "-o", "json"))] if n.plan.pods(n.node) else ()
 
-    def follow(self, n: Target, results: Sequence[Result]) -> Sequence[Command]:
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
         """This node's pods in kube-system. Without its name, those that kubeadm has labelled."""
-        name = told_by_runtime(results[0], COMPONENTS)
+        name = told_by_runtime(answers[n.name][0], COMPONENTS)
         return [_system_pods(n, f"{OF_NODE}{quote(name)}" if name else "labelSelector=tier=control-plane")]
 
-    def follow_look(self, n: Target, results: Sequence[Result], looked: Sequence[Result]) -> Sequence[Command]:
+    def follow_look(self, n: Target, answers: Answers) -> Sequence[Command]:
         """The probes of the pods that only wait for the kubelet's verdict."""
-        runtime, listing = results
+        runtime, listing = answers[n.name]
         urls = [url for pod in _unprobed(n.node, runtime, listing) for url in pod.probes]
         return [script(PROBES, *urls, timeout=LISTING)] if urls else ()
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from runbook.base.text import duration, size
+from runbook.base.text import size
 from runbook.cluster.certificates import BACKDATED
 from runbook.hosts.commands import ssh_command
 from runbook.model.host_fault import KILLED
@@ -16,7 +16,7 @@ from runbook.survey.cause import TO_START, Log, Look, Need, Problem, Severity
 from runbook.survey.causes import machine as causes
 from runbook.survey.causes.consequences import OF_ETCD
 from runbook.survey.facts import Facts, HostFacts, NotChecked
-from runbook.survey.facts.machine import CLOCKS_AGREE, Disk, Use, room_for_member
+from runbook.survey.facts.machine import Disk, Use, room_for_member
 
 _EVICTS_BELOW = 100 << 20
 """The kubelet's default for available memory. Those for a disk are a tenth of the space, and 5% of the inodes."""
@@ -116,13 +116,12 @@ def memory(facts: Facts) -> Iterator[Problem]:
 def clocks(facts: Facts) -> Iterator[Problem]:
     """A wrong clock is a fault once it makes the host refuse its own certificates."""
     for host in facts.hosts:
-        if not host.machine or (off := abs(host.machine.clock)) <= CLOCKS_AGREE:
+        if not (host.machine and host.machine.clock_differs):
             continue
-        by = duration(off) if off < 2 * 86_400 else f"{off // 86_400} days"
-        says = f"the clock of {host.name} is {by} {'ahead of' if host.machine.clock > 0 else 'behind'} this machine's"
-        if off <= BACKDATED:
+        says, off = f"the clock of {host.name} is {host.machine.clock_differs}", abs(host.machine.clock)
+        if host.machine.may_sign:
             yield causes.CLOCK_DIFFERS.seen(host.name, says, margin=-off)
-        elif host.certificates and (host.certificates.expired or host.certificates.premature):
+        elif off > BACKDATED and host.certificates and (host.certificates.expired or host.certificates.premature):
             says += ", and by that clock its certificates are not valid"
             yield causes.CLOCK_WRONG.seen(host.name, says, margin=-off, prevents=TO_START | {Need.SIGN})
         else:

@@ -25,7 +25,7 @@ from runbook.survey.facts.kubelet import Complaint, Daemon, Kubelet
 SETTINGS = kubelet_settings.before(load(__file__, "kubelet_settings", "survey.KUBELET_SETTINGS"))
 ERRORS = Script("survey.KUBELET_ERRORS", TELLING + load(__file__, "kubelet_errors"))
 PLUGIN_ERRORS = load(__file__, "plugin_errors", "survey.PLUGIN_ERRORS")
-_UNIT = "kubelet.service"
+UNIT = "kubelet.service"
 _NAME = f"({'|'.join(COMPONENTS)})"
 _CONCERNS = re.compile(rf'pod="kube-system/{_NAME}-|pod \\?"{_NAME}-|/{_NAME}\.yaml\\?"')
 _OF_THE_API = re.compile(r"mirror|event\.go|status_manager\.go")
@@ -33,11 +33,11 @@ _OF_THE_API = re.compile(r"mirror|event\.go|status_manager\.go")
 
 
 def _collect(visit: Visit) -> Collecting[Kubelet]:
-    answers = yield {"unit": state.question(_UNIT), "settings": script(SETTINGS), "errors": script(ERRORS)}
+    answers = yield {"unit": state.question(UNIT), "settings": script(SETTINGS), "errors": script(ERRORS)}
     found = rows(answers["settings"].out)
-    daemon = daemon_of(_UNIT, answers["unit"])
+    daemon = daemon_of(UNIT, answers["unit"])
     if daemon.load == "not-found" and ("process" in found or not is_node(visit.target)):
-        raise ParseError(f"the host has no {_UNIT}")
+        raise ParseError(f"the host has no {UNIT}")
     kubelet = Kubelet(daemon, complaints=tuple(complaints(answers["errors"].out)))
     kubelet, endpoint = _with_settings(kubelet, {kind: lines[-1] for kind, lines in found.items()})
     path, manifests = kubelet.static_pod_path, visit.target.place.paths.manifests

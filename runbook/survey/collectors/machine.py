@@ -7,7 +7,7 @@ import time
 from runbook.base.redaction import redact
 from runbook.base.shell import load
 from runbook.base.text import printable
-from runbook.base.untrusted import ParseError, whole
+from runbook.base.untrusted import ParseError, shown, whole
 from runbook.hosts.commands import script
 from runbook.supervisors.observing import rows
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
@@ -16,17 +16,20 @@ from runbook.survey.facts.machine import Machine, clock_offset
 LOOK = load(__file__, "machine", "survey.MACHINE")
 
 
-def _collect(_: Visit) -> Collecting[Machine]:
+def _collect(_visit: Visit) -> Collecting[Machine]:
     before = time.time()
     answer = (yield {"machine": script(LOOK)})["machine"]
     found = {kind: tuple(map(printable, lines)) for kind, lines in rows(answer.out).items()}
     first = {kind: lines[0] for kind, lines in found.items()}
-    if (now := whole(first.get("now", ""))) is None:
-        raise ParseError(answer.tail(1) or "no answer in time")
+    seconds, _, fraction = first.get("now", "").partition(".")
+    if (now := whole(seconds)) is None:
+        raise ParseError(f"`date` printed {shown(seconds)}" if seconds else answer.tail(1) or "no answer in time")
+    if (nanoseconds := whole(fraction)) is None:  # BusyBox has none, so its time is rounded down
+        before, nanoseconds = before - 1, 0
     return Machine(
         hostname=first.get("hostname", ""),
         addresses=found.get("address", ()),
-        clock=int(clock_offset(now, before - 1, time.time())),  # the host's time is rounded down
+        clock=clock_offset(now + nanoseconds / 10 ** len(fraction[:20]), before, time.time()),
         memory=1024 * (whole(first.get("MemTotal:", "")) or 0),
         memory_available=1024 * (whole(first.get("MemAvailable:", "")) or 0),
         swap_on=found.get("swap", ()),

@@ -1,7 +1,7 @@
 # Read-only. Prints the host's time, name, addresses, memory and swap, and the kernel's warnings of the last ten minutes.
 
 export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin"
-echo "now $(date +%s)"
+echo "now $(date +%s.%N)"
 echo "hostname $(uname -n)"
 ip -o addr show 2> /dev/null | grep -v -e ' kube-ipvs0 ' -e ' scope link ' | sed -n 's/.* inet6* \([^ /]*\).*/address \1/p'
 awk '/^Mem(Total|Available):/ { print $1, $2 }' /proc/meminfo

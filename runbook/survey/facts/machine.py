@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass
 from enum import StrEnum
+
+from runbook.base.text import duration
+from runbook.cluster.certificates import BACKDATED
 
 WAL_FILE = 64_000_000
 """Bytes of one file of etcd's log. etcd stops if it cannot allocate the next one."""
@@ -11,11 +15,16 @@ INODES = 100
 """A run and a new member create a few dozen files."""
 CLOCKS_AGREE = 1
 """Seconds by which clocks may differ. etcd warns of more, and Leases and certificates rely on them."""
+SIGNS_AHEAD = 10
+"""Seconds by which the clock of a host that signs may be ahead: its peers refuse a new certificate for that long."""
 
 
-def clock_offset(there: float, before: float, after: float) -> float:
-    """Return the least by which a host's clock is ahead, if it was read between these times of another clock."""
-    return max(0.0, there - after) + min(0.0, there - before)
+def clock_offset(there: float, before: float, after: float) -> int:
+    """Return the least by which a host's clock is ahead, if it was read between these times of another clock.
+
+    A part of a second counts as a whole one, so that the limits hold exactly.
+    """
+    return math.ceil(max(0.0, there - after)) + math.floor(min(0.0, there - before))
 
 
 def room_for_member(database: int) -> int:
@@ -129,3 +138,16 @@ class Machine:
     """The lines of /etc/fstab that turn swap on."""
     kernel_log: tuple[str, ...] | None = ()
     """The warnings and errors of the last ten minutes; None if the log cannot be read."""
+
+    @property
+    def may_sign(self) -> bool:
+        """Whether its clock is good enough to date new certificates."""
+        return -BACKDATED <= self.clock <= SIGNS_AHEAD
+
+    @property
+    def clock_differs(self) -> str:
+        """How its clock differs from the responder's, as words that follow "is"; "" if the two agree."""
+        if (off := abs(self.clock)) <= CLOCKS_AGREE:
+            return ""
+        by = duration(off) if off < 2 * 86_400 else f"{off // 86_400} days"
+        return f"{by} {'ahead of' if self.clock > 0 else 'behind'} this machine's"

@@ -114,9 +114,7 @@ def _checks(checks: CheckList, plan: Plan, bound: RunInputs, targets: Sequence[T
     for check in checks:
         if check.applies(plan):
             last = check.afterwards()
-            on_hosts = {
-                n.name: (*check.asks(n), *check.may_follow(n), *(last.asks(n) if last else ())) for n in targets
-            }
+            on_hosts = {n.name: (*check.questions(n), *(last.questions(n) if last else ())) for n in targets}
             asks = {"": tuple(check.local(plan, bound)), **on_hosts}
             found.append(CheckPart(check, {host: commands for host, commands in asks.items() if commands}))
     return tuple(found)

@@ -29,7 +29,7 @@ def findings(check, made, *said, alarms=None):
     left, bound = list(said), RunInputs(run="r", alarms=alarms)
     n = Target(made, bound, made.nodes[0])
     hosts = SimpleNamespace(
-        ask=lambda asks: {"m1": [left.pop(0) if c in check.asks(n) else run(c) for c in asks["m1"]]}
+        ask=lambda asks: {"m1": [left.pop(0) if c in check.questions(n)[:1] else run(c) for c in asks["m1"]]}
     )
     return inspect(CheckList("", (check,)), made, bound, hosts, [n], time)
 

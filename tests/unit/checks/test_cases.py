@@ -108,8 +108,8 @@ def test_all_hosts_are_reported_at_once(name: str) -> None:
 def test_a_command_that_no_check_sends_is_named(tmp_path: Path) -> None:
     path = tmp_path / "kubelet-active" / "typo.yaml"
     path.parent.mkdir()
-    path.write_text("hosts: {m2: {answers: {systemctl is-activ kubelet: {out: inactive, code: 3}}}}\n")
-    with pytest.raises(AssertionError, match=r"no check sends systemctl is-activ kubelet \(on m2\).*is-active kubelet"):
+    path.write_text("hosts: {m2: {answers: {unam -m: {out: inactive, code: 3}}}}\n")
+    with pytest.raises(AssertionError, match=r"no check sends unam -m \(on m2\).*uname -m"):
         verified(path)
 
 

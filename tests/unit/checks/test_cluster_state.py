@@ -9,8 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.preflight import members, newest_data
+from runbook.checks.preflight import newest_data
 from runbook.cluster.identity import EMPTY, OTHER
+from runbook.cluster.member_questions import all_statuses, members_listing
 from runbook.hosts.commands import is_node
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import BY_TRIAGE, ChoiceWarning, Plan, Recovery, Snapshot, StoreLocation
@@ -117,7 +118,7 @@ def test_triage_is_not_advised_if_it_chose_the_source(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("slow", [members.members_listing, members.all_statuses])
+@pytest.mark.parametrize("slow", [members_listing, all_statuses])
 def test_a_running_member_outside_the_plan_blocks_also_if_the_first_answer_is_late(slow) -> None:
     def change(n: Target, command: Command, result: Result) -> Result:
         if is_node(n) and command == slow(n):

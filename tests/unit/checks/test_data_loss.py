@@ -9,17 +9,21 @@ from typing import Any
 
 import pytest
 
-from runbook.checks.preflight import rollback_requirements, running_keys
+from runbook.checks.facts.disks import DISKS
+from runbook.checks.preflight import running_keys
 from runbook.checks.runner import run_here
 from runbook.cluster import key_listing
 from runbook.guidance.findings import well
+from runbook.model import data_places
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Paths, Plan, Recovery, Snapshot, Verify
 from runbook.model.step import Result, Target
 from runbook.snapshots.changes import Changes
 from runbook.snapshots.recovery.account import RecoveryReport
 from runbook.snapshots.wal.summary import Tail
+from runbook.survey.collecting import Visit
 from tests.support.broken_clusters import no_etcd, tail
+from tests.support.check_facts import surveyed
 from tests.support.healthy_cluster import BOUND, NODES, PLAN, Change, findings, says, status_json, where
 from tests.support.snapshot_file import keyspace, snapshot, text
 
@@ -168,15 +172,15 @@ def test_no_bump_is_advised_if_the_disks_show_the_revision(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("strategy", "measured"), [("swap", "/proc"), ("new-directory", "")])
+@pytest.mark.parametrize(("strategy", "measured"), [("swap", "/dev/pts"), ("new-directory", "")])
 def test_the_room_for_a_rollback_is_measured_where_its_copies_go(tmp_path: Path, strategy: Any, measured: str) -> None:
     """The data directory is another file system than its parent."""
-    (tmp_path / "etcd").symlink_to("/proc")
+    (tmp_path / "etcd").symlink_to("/dev/pts")
     node = replace(NODES[0], paths=Paths(data_dir=str(tmp_path / "etcd"), workspace=str(tmp_path)))
-    _, _, ask, _ = rollback_requirements.WayBack().asks(Target(replace(PLAN, strategy=strategy), BOUND, node))
-    (tmp_path / "crictl").symlink_to("/bin/false")
-    out = run_here(replace(ask, argv=("env", f"PATH={tmp_path}:/usr/bin:/bin", *ask.argv))).out
-    devices = [int(line.split()[0]) for line in out.splitlines()]
+    n = Target(replace(PLAN, strategy=strategy, nodes=(node,)), BOUND, node)
+    (ask,) = next(DISKS.collect(Visit(n))).values()
+    room = DISKS.of(surveyed(n.plan, {"m1": [run_here(ask)]}, DISKS))[node]
+    devices = [room[path].number for path in (data_places.hidden(n), node.paths.workspace)]
     assert devices == [Path(measured or tmp_path).stat().st_dev, tmp_path.stat().st_dev]
 
 

@@ -20,6 +20,7 @@ from runbook.model.finding import Severity
 from runbook.model.step import Result, Target
 from runbook.supervisors.static_pods import manifest_files
 from tests.examples import examples
+from tests.support.check_facts import surveyed
 from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, PLAN, Change, framed, manifest, says, where
 from tests.support.snapshot_file import History
@@ -145,7 +146,9 @@ def taken(tmp_path: Path, config: str, edit: Callable[[str], str] = lambda text:
     (there / "config.yaml").write_text(config)
     text = edit(encrypted(manifest(PLAN.nodes[0], "kube-apiserver")).replace("/srv/enc", str(there)))
     read = Result(0, framed({"kube-apiserver.yaml": text}))
-    more = encryption.Encryption().follow(Target(PLAN, BOUND, PLAN.nodes[0]), [read])
+    more = encryption.Encryption().follow(
+        Target(PLAN, BOUND, PLAN.nodes[0]), surveyed(PLAN, {"m1": [read]}, *encryption.Encryption.collectors)
+    )
     if not more:
         return Result(0)
     done = subprocess.run(more[0].words(), capture_output=True, text=True, check=False)

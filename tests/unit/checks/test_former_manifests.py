@@ -10,8 +10,10 @@ from functools import cache
 
 import pytest
 
-from runbook.checks.preflight.members import statuses
+from runbook.checks.facts.cluster import CLUSTER_VIEW, view_of
+from runbook.checks.facts.host import CONFIG
 from runbook.checks.repair.former_manifests import FormerManifests
+from runbook.cluster.etcd import statuses
 from runbook.lab.layout import make_hosts
 from runbook.lab.manifests import manifests
 from runbook.model.finding import Severity
@@ -24,6 +26,7 @@ from runbook.supervisors.kubeadm.reverting import host as questions
 from runbook.supervisors.kubeadm.reverting.search import Search
 from runbook.supervisors.observing import FILE_KINDS
 from tests.support import repair_plans
+from tests.support.check_facts import surveyed
 from tests.support.snapshot_file import keyspace
 from tests.unit.checks.test_repair_quorum import status
 from tests.unit.procedures.test_looking_again import listing
@@ -103,7 +106,9 @@ class Machine:
 
     def findings(self, more=""):
         n, check = self.target(more), FormerManifests()
-        examined = check.examine(n.plan, n.bound, {"m1": (*[Result(1)] * 3, self.statuses)}, self)
+        seen = surveyed(n.plan, {"m1": (Result(1),)}, CONFIG)
+        seen.found[CLUSTER_VIEW.field] = {n.node: view_of(None, Result(1), self.statuses)}
+        examined = check.examine(n.plan, n.bound, seen, self)
         return list(check.judge(n.plan, n.bound, {"": examined}))
 
     def blocking(self, more=""):

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import yaml
 
+from runbook.checks.surveyed import Surveyed
 from runbook.model.check import Check, CheckStep, places
 from runbook.model.plan import Plan
 from runbook.model.repairs import KINDS, ClearAlarm
@@ -47,9 +48,11 @@ def _repair_plans(verb: str) -> Iterator[Plan]:
 
 
 def _looks(check: Check, plan: Plan) -> bool:
-    if type(check).asks is Check.asks:  # it concerns this machine, whatever the verb is
+    if type(check).asks is Check.asks and not isinstance(
+        check, Surveyed
+    ):  # it concerns this machine, whatever the verb is
         return True
-    return check.applies(plan) and any(check.asks(Target(plan, RunInputs(), place)) for place in places(plan))
+    return check.applies(plan) and any(check.questions(Target(plan, RunInputs(), place)) for place in places(plan))
 
 
 @cache

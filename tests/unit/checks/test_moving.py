@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import time
 from pathlib import Path
 
 import pytest
 
+from runbook.checks.facts.host import MACHINE
 from runbook.checks.moving.addresses import NewAddresses
 from runbook.checks.moving.outcome import Moved, WorkersFollow
 from runbook.checks.moving.signing import Signing
@@ -16,6 +18,7 @@ from runbook.planfile import load as planfile
 from runbook.procedures.registry import for_plan
 from runbook.view.preview.collect import gather
 from tests.support import repair_plans
+from tests.support.check_facts import OWN, surveyed
 from tests.support.healthy_cluster import NODES, PLAN, four, framed, leases_json, member_json, nodes_json, status_json
 
 YES, NO = Result(0), Result(1)
@@ -26,8 +29,19 @@ def plan(entries: str = "readdress: m1", more: str = "", nodes: int = 3, new: st
     return planfile.read(text.encode(), Path("plan.yaml"), repairs=True)[0]
 
 
+def machine(addresses: str, ahead: int = 0) -> Result:
+    return Result(0, f"now {time.time() + ahead}\n" + "".join(f"address {one}\n" for one in addresses.split()))
+
+
+def judged(check, made, answers):
+    receivers = (OWN, MACHINE) if isinstance(check, Moved) else check.collectors
+    seen = surveyed(made, {"m1": answers["m1"]}, *receivers)
+    seen.update({host: said for host, said in answers.items() if host != "m1"})
+    return check.judge(made, RunInputs(), seen)
+
+
 def severities(check, made, *results: Result) -> set[str]:
-    return {str(one.severity) for one in check.judge(made, RunInputs(), {"m1": results})} - {"ok"}
+    return {str(one.severity) for one in judged(check, made, {"m1": results})} - {"ok"}
 
 
 @pytest.mark.parametrize(
@@ -71,7 +85,7 @@ def test_every_check_and_step_of_a_repair_takes_a_worker(entries: str, layout: s
 )
 def test_the_host_has_its_address_and_no_twin(how, has: str, twin: bool, files: str, wanted: set[str]) -> None:
     status = Result(0, status_json(PLAN, ["m1"])) if twin else NO
-    answers = (Result(0, framed(four(NODES[0]))), Result(0, has), status, Result(0, files))
+    answers = (Result(0, framed(four(NODES[0]))), machine(has), status, Result(0, files))
     assert severities(NewAddresses(), plan(**how), *answers) == wanted
 
 
@@ -91,7 +105,7 @@ def test_the_member_list_takes_the_address(learner: bool, taken: bool, serving: 
 
 
 def test_the_outcome_needs_the_endpoint_and_the_nodes_address() -> None:
-    old, has, service = Result(0, nodes_json()), Result(0, "10.0.2.10"), Result(0, '["10.0.2.10"]')
+    old, has, service = Result(0, nodes_json()), machine("10.0.2.10"), Result(0, '["10.0.2.10"]')
     new = Result(0, old.out.replace("10.0.1.10", "10.0.2.10"))
     assert severities(Moved(), plan(), new, has, YES, service, YES) == set()
     assert severities(Moved(), plan(), old, has, YES, service, YES) == {"blocks"}
@@ -107,18 +121,18 @@ def test_a_worker_that_was_told_must_renew_its_lease() -> None:
     assert severities(WorkersFollow(), plan(), nodes, first, first) == {"warns"}
 
 
-@pytest.mark.parametrize(("clock", "trial", "wanted"), [(1000, YES, "ok"), (1000, NO, "blocks"), (2000, YES, "blocks")])
+@pytest.mark.parametrize(("clock", "trial", "wanted"), [(0, YES, "ok"), (0, NO, "blocks"), (60, YES, "blocks")])
 def test_a_host_signs_only_with_its_ca_and_the_right_time(clock: int, trial: Result, wanted: str) -> None:
-    answers = {"": (Result(0, "1000.0"),), "m1": (Result(0, str(clock)), trial)}
-    assert [one.severity for one in Signing().judge(plan(), RunInputs(), answers)] == [wanted]
+    answers = {"m1": (machine("", clock), trial)}
+    assert [one.severity for one in judged(Signing(), plan(), answers)] == [wanted]
 
 
 @pytest.mark.parametrize(("code", "wanted"), [(124, "ok"), (0, "blocks")])
 def test_a_copy_does_not_take_workers_that_reach_the_original(code: int, wanted: str) -> None:
     made = plan("readdress: m1, oldAddress: 10.0.1.10", "workers: [w1]", 1)
-    own = (Result(0, framed(four(NODES[0]))), Result(0, "10.0.2.10"), NO, YES)
+    own = (Result(0, framed(four(NODES[0]))), machine("10.0.2.10"), NO, YES)
     answers = {"m1": own, "w1": (Result(0, f"{code} 10.0.1.10 6443"),)}
-    assert [one.severity for one in NewAddresses().judge(made, RunInputs(), answers)] == [wanted]
+    assert [one.severity for one in judged(NewAddresses(), made, answers)] == [wanted]
 
 
 @pytest.mark.parametrize(
@@ -144,7 +158,7 @@ def test_a_rollback_makes_nothing_worse(entries: str, address: str, serving: str
 @pytest.mark.parametrize("entry", ["readdress: m1", "readdress: m1, oldAddress: 10.0.1.10"])
 @pytest.mark.parametrize("value", ["10.0.1.10", "10.0.2.10", "127.0.0.1", "api.example", ""])
 def test_a_workload_with_the_old_address_of_the_api_server_is_named(entry: str, value: str) -> None:
-    nodes, has = Result(0, nodes_json().replace("10.0.1.10", "10.0.2.10")), Result(0, "10.0.2.10")
+    nodes, has = Result(0, nodes_json().replace("10.0.1.10", "10.0.2.10")), machine("10.0.2.10")
     answers = (nodes, has, YES, NO, YES, Result(0, f"DaemonSet/kube-system/cilium {value}\n"))
-    found = Moved().judge(plan(entry), RunInputs(), {"m1": answers})
+    found = judged(Moved(), plan(entry), {"m1": answers})
     assert any("kube-system/cilium" in one.saw for one in found) == (value == "10.0.1.10")

@@ -6,9 +6,12 @@ from dataclasses import replace
 
 import pytest
 
+from runbook.checks.facts.cluster import STATUS
+from runbook.checks.facts.host import CONFIG
 from runbook.checks.repair.fences import FencedAddress, FenceSafe
 from runbook.checks.verify.workloads import Secrets
 from runbook.model.step import Result, RunInputs, Target
+from tests.support.check_facts import surveyed
 from tests.support.repair_plans import plan
 from tests.unit.checks.test_repair_quorum import status
 from tests.unit.procedures.test_looking_again import listing
@@ -51,12 +54,14 @@ CASES = {
 @pytest.mark.parametrize(("fenced", "hosts", "severity"), CASES.values(), ids=CASES)
 def test_only_wrong_data_is_fenced(fenced: str, hosts: list, severity: str) -> None:
     planned = plan("; ".join(f"fence: {name}" for name in fenced.split()), len(hosts))
-    found = FenceSafe().judge(planned, RunInputs(), {f"m{n}": host for n, host in enumerate(hosts, 1)})
+    found = FenceSafe().judge(
+        planned, RunInputs(), surveyed(planned, {f"m{n}": host for n, host in enumerate(hosts, 1)}, STATUS, CONFIG)
+    )
     assert {one.host: one.severity for one in found} == dict.fromkeys(fenced.split(), severity)
 
 
 def test_an_address_that_stays_is_named_with_its_command() -> None:
-    (found,) = FencedAddress().judge(plan("fence: m1"), RunInputs(), {"m1": (NO, Result(0, "10.0.1.99/32 eth0\n"))})
+    (found,) = FencedAddress().judge(plan("fence: m1"), RunInputs(), {"m1": (Result(0, "10.0.1.99/32 eth0\n"),)})
     assert found.severity == "warns"
     assert "ip address del 10.0.1.99/32 dev eth0" in found.do
 

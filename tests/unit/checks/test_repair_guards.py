@@ -89,7 +89,9 @@ def found(entries: str, checks: set[str], *changes) -> list:
 def blocks(entries: str, fault: str) -> bool:
     def down(n, command, result):
         if n.name == "m2" and fault == "disk" and "/var/lib/etcd" in command.argv:
-            return replace(result, out=result.out.replace("rw", "ro"))
+            lines = zip(command.argv[5::2], result.out.splitlines(keepends=True), strict=True)
+            out = "".join(line.replace("rw", "ro") if path == "/var/lib/etcd" else line for path, line in lines)
+            return replace(result, out=out)
         return replace(result, code=1, out="") if n.name == "m2" and "status" in command.argv else result
 
     check, differs, _ = FAULTS[fault]

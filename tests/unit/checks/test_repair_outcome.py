@@ -7,10 +7,12 @@ from dataclasses import replace
 
 import pytest
 
+from runbook.checks.facts.cluster import STATUS
 from runbook.checks.repair.outcome import Repaired
 from runbook.model.finding import Severity
 from runbook.model.services import CLIENTS, ETCD
 from runbook.model.step import Result, RunInputs
+from tests.support.check_facts import surveyed
 from tests.support.repair_plans import plan
 
 
@@ -18,7 +20,7 @@ from tests.support.repair_plans import plan
 def test_a_restart_does_not_wait_for_what_an_alarm_prevents(errors: list[str], severity: Severity) -> None:
     status = {"header": {"cluster_id": 1, "member_id": 1}, "leader": 1, "errors": errors}
     answers = {"m1": (Result(0, json.dumps([{"Endpoint": "cp1", "Status": status}])), *[Result(1)] * 3)}
-    (found,) = Repaired().judge(plan("restart: m1", 1), RunInputs(run="r"), answers)
+    (found,) = Repaired().judge(made := plan("restart: m1", 1), RunInputs(run="r"), surveyed(made, answers, STATUS))
     assert found.severity is severity
 
 
@@ -26,7 +28,9 @@ def test_a_restart_does_not_wait_for_what_an_alarm_prevents(errors: list[str], s
 def test_a_renewal_does_not_wait_for_the_api_server_of_a_learner(learner, severity):
     status = {"header": {"cluster_id": 1, "member_id": 1}, "leader": 2, "isLearner": learner}
     answers = {"m1": (Result(0, json.dumps([{"Endpoint": "cp1", "Status": status}])), *[Result(1)] * 3)}
-    (found,) = Repaired().judge(plan("renewCertificates: m1", 1), RunInputs(run="r"), answers)
+    (found,) = Repaired().judge(
+        made := plan("renewCertificates: m1", 1), RunInputs(run="r"), surveyed(made, answers, STATUS)
+    )
     assert found.severity is severity
 
 
@@ -36,5 +40,5 @@ def test_a_renewal_does_not_wait_for_an_api_server_whose_external_etcd_is_down(l
     made = replace(made, nodes=(replace(made.nodes[0], services=(ETCD,)), replace(made.nodes[1], services=CLIENTS)))
     status = [{"Endpoint": "cp1", "Status": {"header": {"cluster_id": 1, "member_id": 1}, "leader": leader}}]
     answers = {"m1": (Result(0, json.dumps(status)),), "m2": (Result(0), *[Result(1)] * 3)}
-    (found,) = Repaired().judge(made, RunInputs(run="r"), answers)
+    (found,) = Repaired().judge(made, RunInputs(run="r"), surveyed(made, answers, STATUS))
     assert found.severity is severity

@@ -10,18 +10,27 @@ from unittest.mock import Mock
 import pytest
 
 from runbook.checks import runner
+from runbook.checks.facts.cluster import CLUSTER_VIEW
+from runbook.checks.facts.host import CONFIG
 from runbook.checks.repair import quorum
 from runbook.checks.repair.newer_data import NewerData
 from runbook.cluster.host_config import ApiServerConfig, Setting
 from runbook.model.finding import Severity
 from runbook.model.repairs import Add, Replace
 from runbook.model.step import Result, RunInputs, Target
+from tests.support.check_facts import OWN, surveyed
 from tests.support.repair_plans import plan
 
 
 def status(*ids: int, cluster: int = 1, leader: int = 1, errors: tuple[str, ...] = ()) -> Result:
     each = ({"header": {"cluster_id": cluster, "member_id": n}, "leader": leader, "errors": errors} for n in ids)
     return Result(0, json.dumps([{"Endpoint": "cp", "Status": one} for one in each]))
+
+
+def quorum_findings(made, answers):
+    seen = surveyed(made, answers, CLUSTER_VIEW, CONFIG, OWN, CLUSTER_VIEW, CLUSTER_VIEW)
+    seen.update({host: (Result(1),) for host in answers if host not in seen})
+    return quorum.Quorum().judge(made, RunInputs(run="r"), seen)
 
 
 def serving(size: int, *errors: str, config: str = "key", workloads: str = "key") -> dict[str, tuple[Result, ...]]:
@@ -43,13 +52,13 @@ def serving(size: int, *errors: str, config: str = "key", workloads: str = "key"
     ],
 )
 def test_a_blamed_member_stays_only_with_a_majority(size: int, alarm: str, blocks: bool) -> None:
-    found = list(quorum.Quorum().judge(plan("replace: m2", size), RunInputs(run="r"), serving(size, alarm)))
+    found = list(quorum_findings(plan("replace: m2", size), serving(size, alarm)))
     assert ["CORRUPT" in one.saw for one in found if one.severity is Severity.BLOCKS] == [True] * blocks
 
 
 def test_another_cluster_is_named_although_it_has_no_leader() -> None:
     answers = serving(1) | {"m2": (status(7, cluster=0xABC, leader=0), Result(1))}
-    found = list(quorum.Quorum().judge(plan("add: m2", 2), RunInputs(run="r"), answers))
+    found = list(quorum_findings(plan("add: m2", 2), answers))
     assert [(one.severity, "abc" in one.saw) for one in found if one.host == "m2"] == [(Severity.WARNS, True)]
 
 
@@ -58,7 +67,7 @@ def test_another_history_is_given_up_only_by_choice(chosen: bool, severity: Seve
     planned = replace(plan("add: m2", 2), repair=(Add("m2", discard_writes=chosen),))
     answers = serving(1) | {"m2": (status(2, cluster=0xABC), *serving(3)["m2"][1:])}
     compared = {"": [Result(0, '{"host": "m2", "is_member": false, "missing": "secrets/shop/key"}')]}
-    found = [*quorum.Quorum().judge(planned, RunInputs(), answers), *NewerData().judge(planned, RunInputs(), compared)]
+    found = [*quorum_findings(planned, answers), *NewerData().judge(planned, RunInputs(), compared)]
     assert [one.severity for one in found if one.host == "m2"] == [severity] * 2
 
 
@@ -66,14 +75,15 @@ def test_another_history_is_given_up_only_by_choice(chosen: bool, severity: Seve
 def test_a_historys_plan_says_if_the_hosts_are_one_cluster_again(leader: int, warnings: list) -> None:
     planned = replace(plan("replace: m3"), repair=(Replace("m3", discard_writes=True),))
     answers = serving(3) | {"m3": (status(3, leader=leader), *serving(3)["m3"][1:])}
-    assert [one.severity for one in quorum.Quorum().judge(planned, RunInputs(), answers) if one.host] == warnings
+    assert [one.severity for one in quorum_findings(planned, answers) if one.host] == warnings
 
 
-def test_kubeadms_config_map_is_looked_for_below_the_api_servers_prefix(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_kubeadms_config_map_is_looked_for_below_the_api_servers_prefix() -> None:
     api = ApiServerConfig(origin="kube-apiserver.yaml", settings={"etcd-prefix": Setting("/own", "--etcd-prefix")})
-    monkeypatch.setattr(quorum, "config_of", lambda *_: SimpleNamespace(api=api))
     replacing = plan("replace: m2")
-    asked = quorum.Quorum().follow(Target(replacing, RunInputs(run="r"), replacing.nodes[0]), (status(1), Result(0)))
+    seen = surveyed(replacing, {"m1": (status(1),)}, CLUSTER_VIEW)
+    seen.found[CONFIG.field] = {replacing.nodes[0]: SimpleNamespace(api=api)}
+    asked = quorum.Quorum().follow(Target(replacing, RunInputs(run="r"), replacing.nodes[0]), seen)
     assert any("/own/configmaps/kube-system/kubeadm-config" in command.argv for command in asked)
 
 
@@ -90,12 +100,12 @@ def test_workloads_count_without_kubeadm_unless_a_disk_may_have_the_real_cluster
     entry, members, workloads, log, severity
 ) -> None:
     answers = serving(members, config="", workloads=workloads) | {"m2": (Result(1), Result(1), Result(0, log))}
-    found = quorum.Quorum().judge(plan(entry, len(answers)), RunInputs(run="r"), answers)
+    found = quorum_findings(plan(entry, len(answers)), answers)
     assert [one.severity for one in found if one.host == "m1"] == [severity]
 
 
 def test_nobody_is_told_to_put_a_fence_off() -> None:
-    found = quorum.Quorum().judge(plan("fence: m1", 1), RunInputs(run="r"), serving(1))
+    found = quorum_findings(plan("fence: m1", 1), serving(1))
     assert {one.severity for one in found} == {Severity.OK}
 
 
@@ -106,7 +116,8 @@ def test_members_that_stay_must_have_one_revision_at_one_entry() -> None:
         return (Result(0, json.dumps([said])),)
 
     for revision, found in ((50, []), (40, [Severity.BLOCKS])):
-        judged = quorum.SameData().judge(plan("replace: m3"), RunInputs(), {"m1": at(1, 50), "m2": at(2, revision)})
+        seen = surveyed(made := plan("replace: m4", 4), {"m2": at(2, 50), "m3": at(3, revision)}, CLUSTER_VIEW)
+        judged = quorum.SameData().judge(made, RunInputs(), seen)
         assert [one.severity for one in judged] == found
 
 

@@ -11,7 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.preflight import client_access, distribution, ownership, peer_network, running_jobs
+from runbook.checks.facts.host import SERVER
+from runbook.checks.preflight import client_access, distribution, ownership, running_jobs
 from runbook.cluster.ports import REACH
 from runbook.model.plan import Node
 from runbook.model.step import Result
@@ -79,7 +80,7 @@ def test_a_host_without_bash_says_so(tmp_path: Path) -> None:
 def test_the_way_to_the_api_is_read_from_both_kubeconfigs(tmp_path: Path) -> None:
     (tmp_path / "kubelet.conf").write_text(kubeconfig({}, "https://api.internal:6443"))
     (tmp_path / "admin.conf").write_text(kubeconfig({}, "https://10.0.1.10:6443"))
-    result = sh(peer_network.SERVER, tmp_path / "kubelet.conf", tmp_path / "none", tmp_path / "admin.conf")
+    result = sh(SERVER, tmp_path / "kubelet.conf", tmp_path / "none", tmp_path / "admin.conf")
     assert result.ok
     assert result.out.split() == ["https://api.internal:6443", "https://10.0.1.10:6443"]
 

@@ -7,11 +7,14 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.checks.preflight.members import CONTROL_PLANES, NEVER_START
+from runbook.checks.facts.cluster import CONTROL_PLANES, MEMBER_LIST, STATUS
+from runbook.checks.facts.host import CONFIG
+from runbook.checks.preflight.members import NEVER_START
 from runbook.checks.preflight.snapshot_content import UNREAD
 from runbook.checks.preflight.unlisted_members import KEEP_APART, READ_IT, Peers
 from runbook.cluster import outside_members
 from runbook.model.step import Result
+from tests.support.check_facts import surveyed
 from tests.support.healthy_cluster import BOUND, PLAN, Fetching, bad, findings, says, where
 from tests.support.snapshot_file import text
 from tests.unit.checks.test_snapshot_content import POD, planned
@@ -96,7 +99,9 @@ def test_a_list_of_control_planes_that_comes_too_late_is_no_pass() -> None:
 
 def test_an_unread_snapshot_blocks_only_where_no_host_remembers_the_members() -> None:
     wiped = {"": [Result(UNREAD)], "m1": [Result(1), Result(1), Result(1), Result(0)]}
-    assert [(f.severity, f.do) for f in Peers().judge(PLAN, BOUND, wiped)] == [("blocks", READ_IT)]
+    assert [
+        (f.severity, f.do) for f in Peers().judge(PLAN, BOUND, surveyed(PLAN, wiped, CONFIG, STATUS, MEMBER_LIST))
+    ] == [("blocks", READ_IT)]
     plan = replace(PLAN, snapshot=replace(PLAN.snapshot, node="m2"))
     found = findings(plan=plan, fetching=Fetching(fails=OSError("no room")))
     assert [f.severity for f in found if f.check == "Peers"] == ["ok"]

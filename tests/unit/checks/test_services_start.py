@@ -6,11 +6,13 @@ from pathlib import Path
 import pytest
 
 from runbook.checks.preflight.services_start import ServicesStart
+from runbook.checks.runner import inspect
+from runbook.model.check import CheckList
 from runbook.model.step import RunInputs, Target
 from runbook.planfile import load as planfile
 from tests.support import repair_plans
 from tests.support.check_cases import read
-from tests.support.healthy_cluster import BOUND, PLAN, healthy
+from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, healthy
 from tests.support.survey_cases import facts_of
 
 CHECK = ServicesStart()
@@ -59,6 +61,6 @@ def test_the_preview_shows_all_that_is_asked():
             sent.extend(asks["m2"])
             return {"m2": [case.change(n, command, healthy(n, command)) for command in asks["m2"]]}
 
-    CHECK.examine(PLAN, BOUND, Hosts().ask({"m2": CHECK.asks(n)}), Hosts())
+    inspect(CheckList("", (CHECK,)), PLAN, BOUND, Hosts(), [n], FakeClock())
     assert not case.unused
-    assert {one.argv[:3] for one in sent} <= {one.argv[:3] for one in CHECK.may_follow(n)}
+    assert {one.argv[:3] for one in sent} <= {one.argv[:3] for one in CHECK.questions(n)}

@@ -16,7 +16,9 @@ WAITED = Result(1, err="context deadline exceeded")
 
 @pytest.mark.parametrize("check", [c for c in all_checks("preflight") if c.applies(PLAN)], ids=lambda c: c.id())
 def test_each_question_of_each_check(check):
-    for slow in map(command_names, check.asks(TARGETS[0])):
+    well = FakeHosts(PLAN)
+    inspect(CheckList("", (check,)), PLAN, BOUND, well, TARGETS, FakeClock())
+    for slow in (command_names(command) for asks in well.asked for command in asks.get("m1", ())):
         hosts = FakeHosts(PLAN, [lambda _, c, r, slow=slow: Result(124) if command_names(c) & slow else r])
         assert any(
             f.severity != "ok" for f in inspect(CheckList("", (check,)), PLAN, BOUND, hosts, TARGETS, FakeClock())

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from runbook.checks.facts.cluster import STATUS
+from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight.unlisted_api_servers import STOP, ApiServersListed
 from runbook.cluster.api_leases import PREFIX
 from runbook.model.generation import OLD, Generation
@@ -11,6 +13,7 @@ from runbook.model.step import Result, RunInputs
 from runbook.procedures.etcd.check_lists import RETURN
 from runbook.snapshots.format.content import Content
 from tests.fake.sessions import plan
+from tests.support.check_facts import OWN, surveyed
 from tests.support.healthy_cluster import PLAN, status_json
 
 OURS, OTHER = "10.0.1.30", "10.0.1.99"
@@ -35,7 +38,9 @@ def test_an_address_outside_the_plan(etcd: str, in_etcd: list, in_snapshot: list
         "m1": (Result(1), Result(1)) if etcd == "is down" else member,
         "": (Result(0, Content(9, 0, 1, {}, kept=keys).json()),),
     }
-    (found,) = ApiServersListed().judge(plan(apis=1), RunInputs("r"), answers)
+    (found,) = ApiServersListed().judge(
+        plan(apis=1), RunInputs("r"), surveyed(plan(apis=1), answers, STATUS, OWN, CONFIG)
+    )
     assert (found.severity, OTHER in found.saw) == (severity, named)
 
 
@@ -43,5 +48,7 @@ def test_an_api_server_that_has_joined_since_the_restore_blocks_the_rollback() -
     (check,) = (one for one in RETURN if isinstance(one, ApiServersListed))
     whole, bound = plan(apis=1), RunInputs("r", back=Generation(1, OLD))
     member = (Result(0, status_json(PLAN, ("m1",), 9)), Result(0, f"{PREFIX}{OURS}\n\n{PREFIX}{OTHER}\n"))
-    (found,) = check.judge(whole, bound, {"m1": member, "": tuple(check.look(whole, bound))})
+    (found,) = check.judge(
+        whole, bound, surveyed(whole, {"m1": member, "": tuple(check.look(whole, bound))}, STATUS, OWN, CONFIG)
+    )
     assert (found.severity, OTHER in found.saw, STOP in found.do) == ("blocks", True, True)

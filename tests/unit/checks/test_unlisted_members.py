@@ -298,7 +298,7 @@ def test_who_listens_is_who_the_steps_stop(change: Change, severity: Severity) -
 
 def test_the_ports_are_the_plans() -> None:
     node = replace(NODES[0], client_urls=("https://10.0.1.10:3379",), peer_urls=("https://10.0.1.10:3380",))
-    question, _ = listeners.Listeners().asks(Target(PLAN, BOUND, node))
+    (question,) = listeners.Listeners().asks(Target(PLAN, BOUND, node))
     assert plain(question)[4:] == ("3379|3380|6443|2381", "etcd", "kube-apiserver")
 
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from runbook.checks.preflight.peer_network import SERVER
+from runbook.checks.facts.host import SERVER
 from runbook.checks.verify import etcd, workloads
 from runbook.checks.verify.workloads import api_path
 from runbook.guidance.findings import grouped

@@ -56,7 +56,7 @@ def test_a_check_asks_etcd_only_on_a_member_and_the_api_only_on_its_host() -> No
         for checks in RESTORE.check_lists
         for check in checks
         for n, tool in ((TARGETS[0], "kubectl"), (TARGETS[3], "etcdctl"))
-        if any(word.endswith(tool) for command in (*check.asks(n), *check.may_follow(n)) for word in command.words())
+        if any(word.endswith(tool) for command in check.questions(n) for word in command.words())
     }
     assert not wrong
 

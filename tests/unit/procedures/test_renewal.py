@@ -15,7 +15,6 @@ import pytest
 import yaml
 from cryptography import x509
 
-from runbook.checks.repair.quorum import Quorum
 from runbook.checks.repair.walk import INTERRUPTS
 from runbook.cluster.repair_files import RENEWAL_LACKS, UNRENEW
 from runbook.lab.pki import CLIENT, SERVER, Authority
@@ -27,6 +26,7 @@ from runbook.supervisors.static_pods import mounting_pods
 from tests.support.healthy_cluster import NODES, four, framed
 from tests.support.kubeconfigs import kubeconfig
 from tests.support.repair_plans import plan
+from tests.unit.checks.test_repair_quorum import quorum_findings
 
 
 class Host:
@@ -174,4 +174,4 @@ def test_a_stopped_kubelet_or_runtime_leaves_no_pod_to_restart(stopped, tmp_path
 def test_only_a_renewal_that_stops_the_last_api_server_warns_of_it():
     answers = {"m1": [Result(1)] * 7 + [Result(0, "ok")]}
     for made, warns in ((plan("renewCertificates: m1"), True), (files_only(), False)):
-        assert any(INTERRUPTS in one.saw for one in Quorum().judge(made, RunInputs(), answers)) == warns
+        assert any(INTERRUPTS in one.saw for one in quorum_findings(made, answers)) == warns

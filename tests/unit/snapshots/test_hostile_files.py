@@ -8,7 +8,6 @@ import re
 import time
 import tracemalloc
 from collections.abc import Callable
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
@@ -19,6 +18,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from runbook.base.untrusted import ParseError, Untrusted, brief, from_json, from_yaml, load, number, shown, whole
+from runbook.checks.asking import Survey
+from runbook.checks.facts.host import API_URLS, CONFIG
 from runbook.checks.preflight import running_keys
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd, key_listing, kubernetes
@@ -35,8 +36,10 @@ from runbook.snapshots.sidecar import NoSidecar, Sidecar
 from runbook.supervisors import log_lines
 from runbook.supervisors.static_pods import container_logs, crictl, manifest_files, pod_manifest
 from runbook.survey.discovering.data import stats
+from runbook.survey.facts import Facts
 from tests.examples import examples
 from tests.fake.sessions import plan
+from tests.support.check_facts import surveyed
 from tests.support.check_lists import all_checks
 from tests.support.golden_errors import raises_golden
 from tests.support.healthy_cluster import framed, sample
@@ -235,12 +238,18 @@ def test_a_probe_that_cannot_be_judged_is_unknown() -> None:
 ODD = [NINES, DEEP, "\x1b]52;c;aGk=\x07" * 1000, "x" * 4_000_000, "² ٣ -1 nan inf 1e999\n" * 50, "\n" * 1000, BOMB, ""]
 
 
-def surveyed(check, whole_plan, answers, reply):
-    """Add the facts of a check that runs collectors. ``reply`` answers each of their questions."""
-    if not isinstance(check, Surveyed):
-        return answers
+def judges_itself(checks, nodes, reply):
+    """Make one pass over hosts that answer each question with ``reply``."""
     hosts = SimpleNamespace(ask=lambda asks: {host: tuple(map(reply, asked)) for host, asked in asks.items()})
-    return {**answers, "": tuple(check.examine(whole_plan, RunInputs("x"), answers, hosts))}
+    made, bound = plan(3), RunInputs("x")
+    survey = Survey(hosts, [Target(made, bound, node) for node in made.nodes[:nodes]], Facts(), str)
+    survey.ask(checks)
+    assert not survey.failed
+    for check in checks:
+        assert not [why for why in survey.gaps(check).values() if "a bug in runbook" in why]
+        answers = survey.answers(check)
+        answers[""] = (Result(0, "1000"),) * 3
+        assert all(len(finding.saw) < 5000 for finding in check.judge(made, bound, answers))
 
 
 @pytest.mark.parametrize("check", all_checks("preflight"), ids=lambda c: c.id())
@@ -248,21 +257,8 @@ def test_no_check_fails_itself_by_what_hosts_say(check: Any) -> None:
     """Whatever hosts answer is a finding with the check's own words, or none; no internal error, and quickly."""
     if check.slow or check.local(plan(3), RunInputs("x")):
         return
-    whole_plan = replace(plan(3), snapshot=replace(plan(3).snapshot))
     for text in ODD:
-        answers: dict[str, tuple[Result, ...]] = {}
-        odd = Result(0, text, text[:100])
-        for node in whole_plan.nodes:
-            target = Target(whole_plan, RunInputs("x"), node)
-            first = tuple(odd for _ in check.asks(target))
-            answers[node.name] = (*first, *(odd for _ in (check.follow(target, first) if first else ())))
-        answers[""] = (Result(0, str(time.time())),) if check.id() == "Clocks" else (Result(0, "1000"),) * 3
-
-        def work(answers: dict[str, tuple[Result, ...]] = answers, odd: Result = odd) -> list[Finding]:
-            return list(check.judge(whole_plan, RunInputs("x"), surveyed(check, whole_plan, answers, lambda _: odd)))
-
-        for finding in cheaply(work, seconds=4.0):
-            assert len(finding.saw) < 5000
+        cheaply(lambda text=text: judges_itself([check], 3, lambda _: Result(0, text, text[:100])), seconds=4.0)
 
 
 def etcd_yaml(*words: str) -> str:
@@ -304,37 +300,25 @@ DIRECTORIES: dict[str, dict[str, str | None]] = {
 @pytest.mark.parametrize("name", DIRECTORIES)
 def test_hostile_manifests_cost_little_and_no_check_fails_itself(name: str) -> None:
     """All checks of one host together: what one has read, the others do not read again."""
-    whole_plan = plan(3)
-    node = whole_plan.nodes[0]
-    target = Target(whole_plan, RunInputs("x"), node)
     text = framed(DIRECTORIES[name])
-    concerned = []
-    for check in all_checks("preflight"):
-        asked = [command.words() for command in check.asks(target)]
-        alone = type(check).local is Check.local and type(check).look is Check.look
-        if alone and any(manifest_files.READ in words for words in asked):
-            answers = [Result(0, text) if manifest_files.READ in words else Result(1, "", "refused") for words in asked]
-            concerned.append((check, answers))
+    alone = (c for c in all_checks("preflight") if type(c).local is Check.local and type(c).look is Check.look)
+    concerned = [check for check in alone if isinstance(check, Surveyed)]
     assert len(concerned) > 5
 
     def reply(command):
         return Result(0, text) if manifest_files.READ in command.words() else Result(1, "", "refused")
 
-    def work() -> None:
-        for check, answers in concerned:
-            more = check.follow(target, answers)
-            given = (*answers, *(Result(1, "", "refused") for _ in more))
-            heard = surveyed(check, whole_plan, {node.name: given, "": ()}, reply)
-            for finding in check.judge(whole_plan, RunInputs("x"), heard):
-                assert len(finding.saw) < 5000
-
-    cheaply(work, seconds=5)
+    cheaply(lambda: judges_itself(concerned, 1, reply), seconds=5)
 
 
 def test_a_server_in_a_kubeconfig_may_be_anything() -> None:
     check = next(c for c in all_checks("preflight") if c.id() == "ApiAddress")
     for url in URLS:
-        found = list(check.judge(plan(3), RunInputs("x"), {"m1": (Result(0, url), Result(1))}))
+        found = list(
+            check.judge(
+                plan(3), RunInputs("x"), surveyed(plan(3), {"m1": (Result(0, url), Result(1))}, API_URLS, CONFIG)
+            )
+        )
         assert len(found) == 1
 
 

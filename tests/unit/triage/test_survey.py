@@ -9,9 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.preflight.members import statuses
 from runbook.cluster.divergence import Point
-from runbook.cluster.etcd import HashKV
+from runbook.cluster.etcd import HashKV, statuses
 from runbook.cluster.kubernetes import KubeNode
 from runbook.discovery.draft import Draft
 from runbook.model.plan import Plan

@@ -4,20 +4,19 @@ import pytest
 
 from runbook.base.errors import Halted
 from runbook.base.layout import Screen
-from runbook.checks.repair.quorum import Quorum
 from runbook.engine import workers
 from runbook.guidance import explanation, findings, run_commands
 from runbook.guidance.before_the_run import had_no_data
 from runbook.model.finding import DEAD_WORKER, NO_OLD_DATA, Finding, Severity
 from runbook.model.reason import NOT_DONE, Reason
 from runbook.model.states import Verdict, View
-from runbook.model.step import Result, RunInputs
+from runbook.model.step import Result
 from runbook.procedures.replay import replay
 from runbook.view.report import document, html
 from runbook.view.status_page import content, page
 from tests.support import healthy_cluster
 from tests.support.repair_plans import plan
-from tests.unit.checks.test_repair_quorum import serving, status
+from tests.unit.checks.test_repair_quorum import quorum_findings, serving, status
 from tests.unit.guidance.test_next_steps import HEADER, line, step
 from tests.unit.guidance.test_repairs import at
 
@@ -31,7 +30,7 @@ def replacing_m2(state, up=(1, 3), more=()):
     whole = serving(3)
     answers = dict.fromkeys(whole, (Result(1),))
     answers |= {f"m{n}": (*whole[f"m{n}"][:4], status(*up), *whole[f"m{n}"][5:]) for n in up}
-    found = [*Quorum().judge(plan("replace: m2"), RunInputs(run="r"), answers), *more]
+    found = [*quorum_findings(plan("replace: m2"), answers), *more]
     first, *rest = at("replace: m2", "VerifyRepair" if state == "complete" else "RemoveMember-1", state, "DONE").lines
     return replay([first, *map(journalled, found), *rest])
 

@@ -9,10 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from runbook.checks.preflight.members import all_statuses, members_listing, own_status
+from runbook.checks.facts.cluster import view_of
 from runbook.checks.repair.former_manifests import against_restart
 from runbook.cluster import clients
 from runbook.cluster.commands import guarded, in_run, script
+from runbook.cluster.etcd import statuses
+from runbook.cluster.member_questions import all_statuses, members_listing, own_status
 from runbook.model import repair_order
 from runbook.model.plan import Node
 from runbook.model.step import NOTHING, Action, Command, Probe, Result, Step, Target, probe
@@ -123,7 +125,8 @@ def _spares_quorum(n: Target) -> Probe:
         own, listing, everyone, *_ = (
             replace(result, code=0, out=line) for line in (*result.out.splitlines(), "", "", "")
         )
-        return "; ".join(one.saw for one in against_restart(own, listing, everyone) if one.blocks)
+        view = view_of(next(iter(statuses(own)), None), listing, everyone)
+        return "; ".join(one.saw for one in against_restart(view) if one.blocks)
 
     chain = in_turn(longer(own_status(n)), in_turn(longer(members_listing(n)), all_statuses(n)))
     asked = Command(chain.argv, chain.timeout)  # a second try must not ask only the last of the three

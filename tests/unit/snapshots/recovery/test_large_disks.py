@@ -18,6 +18,7 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.base.waits import WAITS
+from runbook.checks.facts.cluster import STATUS
 from runbook.checks.repair.whole_log import WholeLog
 from runbook.model.finding import Severity
 from runbook.model.plan import Recovery
@@ -39,6 +40,7 @@ from runbook.survey.facts.etcd import Cluster
 from runbook.triage.deletion_search import with_deletions
 from runbook.triage.deletions import deletions
 from tests.support import wal
+from tests.support.check_facts import surveyed
 from tests.support.members import b64, cluster, disks_of, recover
 from tests.support.repair_plans import plan
 from tests.support.series import EVERY
@@ -177,7 +179,8 @@ def test_a_hole_long_before_the_end_is_a_reason_to_read_all_and_refuses_a_restar
     for data, severity in ((dead.data, Severity.OK), (tmp_path / "holed", Severity.BLOCKS)):
         n, check = target(data, "m1"), WholeLog()
         restart, stopped = replace(plan("restart: m1"), nodes=(n.node,)), {"m1": [Result(1)]}
-        answers = stopped | {"": check.examine(restart, n.bound, stopped, None)}
+        answers = surveyed(restart, stopped, STATUS)
+        answers[""] = check.examine(restart, n.bound, answers, None)
         assert [found.severity for found in check.judge(restart, n.bound, answers)] == [severity]
 
 

@@ -1,7 +1,7 @@
 hosts:
   m2:
     answers:
-      date +%s.%N: {add: -3}
+      survey.MACHINE: {add: -3}
 finds:
 - host: m2
   severity: warns

@@ -1,9 +1,10 @@
 hosts:
   m2:
     answers:
-      date +%s.%N: |
-        +%s
+      survey.MACHINE: |
+        now +%s
 finds:
 - host: m2
   severity: warns
   saw: '''+%s'''
+also: [services-start]

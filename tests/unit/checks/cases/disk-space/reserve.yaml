@@ -1,7 +1,7 @@
 hosts:
   m2:
     answers:
-      survey.DISKS /var/lib/etcd:
+      survey.DISKS:
         replace:
           "66305\t4096\t2621440\t2000000\t655360\t600000": "1\t4096\t262144\t45000\t65536\t60000"
 finds:

@@ -1,8 +1,9 @@
 hosts:
   m2:
     answers:
-      survey.DISKS /var/lib/etcd: what
+      survey.DISKS: what
 finds:
 - host: m2
   severity: blocks
   saw: what
+also: [disks-work, way-back]

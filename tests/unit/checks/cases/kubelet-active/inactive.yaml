@@ -1,10 +1,7 @@
 hosts:
   m2:
     answers:
-      systemctl is-active kubelet:
-        code: 3
-        out: |
-          inactive
+      units.STATE: {replace: {State=active: State=inactive}}
 finds:
 - host: m2
   severity: blocks

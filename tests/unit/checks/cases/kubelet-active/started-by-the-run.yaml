@@ -2,10 +2,10 @@ plan: {start_kubelet: true}
 hosts:
   m1:
     answers:
-      systemctl is-active kubelet: {out: inactive, code: 3}
+      units.STATE: {replace: {State=active: State=inactive}}
   m2:
     answers:
-      systemctl is-active kubelet: {out: activating, code: 3}
+      units.STATE: {replace: {State=active: State=activating}}
 finds:
 - host: m2
   severity: blocks

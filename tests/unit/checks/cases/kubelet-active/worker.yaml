@@ -1,10 +1,7 @@
 hosts:
   w1.internal:
     answers:
-      systemctl is-active kubelet:
-        code: 3
-        out: |
-          failed
+      units.STATE: {replace: {State=active: State=failed}}
 finds:
 - host: w1.internal
   severity: warns

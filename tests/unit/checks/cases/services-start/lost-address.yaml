@@ -1,7 +1,7 @@
 hosts:
   m2:
     answers:
-      survey.MACHINE: {append: "address 10.0.9.9\n"}
+      survey.MACHINE: {replace: {10.0.1.11: 10.0.9.9}}
 finds:
 - host: m2
   severity: blocks

@@ -6,3 +6,4 @@ finds:
 - host: m2
   severity: warns
   saw: connect to bus
+also: [kubelet-active]

@@ -1,0 +1,123 @@
+"""What a host's own etcd member and API server say."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from runbook.base.untrusted import ParseError
+from runbook.checks.surveyed import Fact, on_api_hosts, on_members
+from runbook.cluster import clients, etcd, kubernetes
+from runbook.cluster.etcd import statuses
+from runbook.cluster.member_questions import all_statuses, listed_members, members_listing, own_status
+from runbook.model.check import Answers
+from runbook.model.plan import Node
+from runbook.model.step import Command, Result, Target
+from runbook.model.timeouts import longer
+from runbook.survey.collecting import Collecting, Cost, Visit
+
+LISTING = 10.0
+"""Seconds to list nodes in a large cluster."""
+CONTROL_PLANES = "/api/v1/nodes?labelSelector=node-role.kubernetes.io/control-plane"
+
+
+@dataclass(frozen=True)
+class Reply:
+    """A member's status; None if it gave none, and the ``answer`` then says why."""
+
+    status: etcd.EndpointStatus | None
+    answer: Result
+
+    @property
+    def has_leader(self) -> bool:
+        """Whether it knows a leader, in whatever cluster."""
+        return bool(self.status and self.status.leader)
+
+
+@dataclass(frozen=True)
+class Listing:
+    """etcd's member list; empty without a quorum."""
+
+    members: tuple[etcd.Member, ...]
+    answer: Result
+
+
+@dataclass(frozen=True)
+class ClusterView:
+    """What one member says of itself, and of all members if it has a leader."""
+
+    own: etcd.EndpointStatus | None = None
+    members: tuple[etcd.Member, ...] = ()
+    everyone: tuple[etcd.EndpointStatus, ...] = ()
+    why_no_list: str = ""
+
+    @property
+    def serves(self) -> bool:
+        """Whether it is a voter with a leader."""
+        return bool(self.own and self.own.leader and not self.own.is_learner)
+
+
+@dataclass(frozen=True)
+class ControlPlanes:
+    """The control planes' Nodes, or the ``error``."""
+
+    answer: Result
+    nodes: Sequence[kubernetes.KubeNode] = ()
+    error: str = ""
+
+
+def answering(answers: Answers) -> dict[Node, etcd.EndpointStatus]:
+    """Return the status of each member that has given one."""
+    return {node: reply.status for node, reply in STATUS.of(answers).items() if reply.status}
+
+
+def members_in(listing: Result) -> tuple[etcd.Member, ...]:
+    """Return the members in an answer to ``members_listing``; none if it has no list."""
+    return seen.members if (seen := listed_members(listing)) else ()
+
+
+def view_questions(n: Target) -> list[Command]:
+    """Return the questions for :func:`view_of`. They are patient, because a slow peer must not count as dead."""
+    return [longer(members_listing(n)), longer(all_statuses(n))]
+
+
+def view_of(own: etcd.EndpointStatus | None, listing: Result, everyone: Result) -> ClusterView:
+    """Parse the member list and all statuses."""
+    members = members_in(listing)
+    return ClusterView(own, members, statuses(everyone), "" if members else listing.tail(1))
+
+
+def _status(visit: Visit) -> Collecting[Reply]:
+    if visit.own.member and visit.own.member.status:
+        return Reply(visit.own.member.status, Result(0))
+    answer = (yield {"status": own_status(visit.target)})["status"]
+    return Reply(next(iter(statuses(answer)), None), answer)
+
+
+def _member_list(visit: Visit) -> Collecting[Listing]:
+    answer = (yield {"list": members_listing(visit.target)})["list"]
+    return Listing(members_in(answer), answer)
+
+
+def _view(visit: Visit) -> Collecting[ClusterView]:
+    reply = yield from _status(visit)
+    if not reply.has_leader:
+        return ClusterView(reply.status)
+    listing, everyone = view_questions(visit.target)
+    return view_of(reply.status, **(yield {"listing": listing, "everyone": everyone}))
+
+
+def _control_planes(visit: Visit) -> Collecting[ControlPlanes]:
+    answer = (yield {"nodes": replace(clients.early_nodes(visit.target, CONTROL_PLANES, LISTING), large=True)})["nodes"]
+    if not answer.ok:
+        return ControlPlanes(answer, error=answer.tail(1))
+    try:
+        return ControlPlanes(answer, kubernetes.nodes(answer.out))
+    except ParseError as error:
+        return ControlPlanes(answer, error=str(error))
+
+
+STATUS = Fact("status", "etcd's status", Cost.REQUEST, _status, on_members)
+MEMBER_LIST = Fact("member_list", "etcd's member list", Cost.REQUEST, _member_list, on_members)
+CLUSTER_VIEW = Fact("cluster_view", "etcd's members", Cost.REQUEST, _view, on_members, view_questions)
+CONTROL_PLANE_NODES = Fact("control_planes", "the Nodes", Cost.REQUEST, _control_planes, on_api_hosts)

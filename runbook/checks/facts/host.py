@@ -1,0 +1,95 @@
+"""A host's own files and state."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+from runbook.base.shell import Script
+from runbook.checks.scripts import shell
+from runbook.checks.surveyed import Fact, Seen, Surveyed, on_api_hosts, on_nodes
+from runbook.cluster.certificate_files import READ
+from runbook.cluster.host_config import HostConfig, MemberConfig
+from runbook.cluster.kubeadm_certificates import KUBECONFIG
+from runbook.hosts.commands import script
+from runbook.model.check import Answers, Check
+from runbook.model.finding import Finding
+from runbook.model.plan import Node
+from runbook.model.step import Command, Result, Target
+from runbook.supervisors.registry import supervisor
+from runbook.supervisors.systemd import state
+from runbook.survey import credentials
+from runbook.survey.collecting import Collecting, Cost, Visit
+from runbook.survey.collectors import certificates, kubelet, machine, services
+from runbook.survey.facts.certificates import Certificates
+from runbook.survey.facts.machine import Machine
+
+SERVER = Script("neighbours.SERVER", KUBECONFIG + shell("api_urls", ""))
+
+
+@dataclass(frozen=True, kw_only=True)
+class Configuration(HostConfig):
+    """The services' settings. The checks of a supervisor find its files in the ``answer``."""
+
+    answer: Result
+
+
+def configuration(n: Target, answer: Result) -> Configuration:
+    """Parse the answer to the supervisor's ``read_config``."""
+    return Configuration(**vars(supervisor(n).parse_config(answer)), answer=answer)
+
+
+def member_configs(answers: Answers) -> dict[Node, MemberConfig]:
+    """Return each member's settings, if readable."""
+    return {node: config.member for node, config in CONFIG.of(answers).items() if node.is_member and config.member}
+
+
+def of_changed_config(check: Check, n: Target, answer: Result) -> Iterator[Finding]:
+    """Yield a check's findings for this answer to ``read_config``; none if it needs more than that."""
+    if not (isinstance(check, Surveyed) and check.applies(n.plan) and check.judges_accepted):
+        return
+    if check.collectors == (CONFIG,) and check.collectors_on(n) and not check.asks(n):
+        yield from check.judge(n.plan, n.bound, Seen({}, {CONFIG.field: {n.node: configuration(n, answer)}}))
+
+
+def _config(visit: Visit) -> Collecting[Configuration]:
+    return configuration(visit.target, (yield {"config": supervisor(visit.target).read_config()})["config"])
+
+
+def _certificates(visit: Visit) -> Collecting[Certificates]:
+    """Unlike triage, read nobody's own kubeconfig, and try no renewal."""
+    files = credentials.expected(visit.target.plan, visit.target.node, (yield from _config(visit)))
+    return certificates.read(files, (yield {"files": certificates.question(files)})["files"])
+
+
+def _services(visit: Visit) -> Collecting[object]:
+    config = yield from _config(visit)
+    return (yield from services.SERVICES.collect(replace(visit, config=config)))
+
+
+def _of_services(n: Target) -> list[Command]:
+    return [*next(services.SERVICES.collect(Visit(n))).values(), *services.SERVICES.may_ask(n)]
+
+
+def _kubelet_unit(visit: Visit) -> Collecting[str]:
+    if visit.own.kubelet:
+        return visit.own.kubelet.daemon.state
+    return state.answered(kubelet.UNIT, (yield {"unit": state.question(kubelet.UNIT)})["unit"]).active
+
+
+def _api_urls(visit: Visit) -> Collecting[list[str]]:
+    asked = script(SERVER, "/etc/kubernetes/kubelet.conf", visit.target.node.paths.kubeconfig)
+    return list(dict.fromkeys((yield {"urls": asked})["urls"].out.split()))
+
+
+CONFIG = Fact("configuration", "the configuration", Cost.LOCAL, _config, on_nodes)
+CERTIFICATES = Fact(
+    "certificates", "the certificates", Cost.LOCAL, _certificates, on_nodes, lambda _: [script(READ, "$FILES")]
+)
+API_URLS = Fact("api_urls", "the kubeconfigs", Cost.LOCAL, _api_urls, on_api_hosts)
+"""Where the kubelet and the administrator call the API, in this order."""
+MACHINE: Fact[Machine] = Fact(**vars(machine.MACHINE))
+KUBELET: Fact[object] = Fact(**vars(kubelet.KUBELET))
+KUBELET_UNIT = Fact("kubelet_unit", "the kubelet", Cost.LOCAL, _kubelet_unit, KUBELET.is_needed)
+"""systemd's word for its state. That is known even if its settings or its log cannot be read."""
+SERVICES = Fact("services", "the services", Cost.LOCAL, _services, on_nodes, _of_services)

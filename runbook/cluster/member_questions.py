@@ -1,0 +1,37 @@
+"""Ask a host's own etcd member about itself and its cluster, before a run has staged any tool."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from runbook.base import untrusted
+from runbook.cluster import clients, etcd
+from runbook.model.step import Command, Result, Target
+
+QUICK = 5.0
+"""Seconds for one query to etcd: a running member answers at once, and a dead cluster must not delay the checks."""
+
+
+def own_status(n: Target) -> Command:
+    """Return the status command for the host's own member. It needs no quorum, and runs before tools are uploaded."""
+    asked = clients.etcdctl(n, "endpoint", "status", "-w", "json", timeout=QUICK, early=True)
+    return replace(asked, decides=True)
+
+
+def members_listing(n: Target) -> Command:
+    """Return the command for the member list, which needs a quorum."""
+    return clients.of_quorum(n, clients.etcdctl(n, "member", "list", "-w", "json", timeout=QUICK, early=True))
+
+
+def all_statuses(n: Target) -> Command:
+    """Return the command for the status of every listed member."""
+    asked = clients.etcdctl(n, "endpoint", "status", "--cluster", "-w", "json", timeout=15, early=True)
+    return clients.of_quorum(n, asked)
+
+
+def listed_members(result: Result) -> etcd.MemberList | None:
+    """Parse the answer to :func:`members_listing`; None if there is no list."""
+    try:
+        return etcd.member_list(result.out) if result.ok else None
+    except untrusted.ParseError:
+        return None

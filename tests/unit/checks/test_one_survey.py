@@ -1,0 +1,119 @@
+"""A pass of checks makes one survey: it asks nothing twice, and nothing that is known."""
+
+from collections import Counter
+from dataclasses import replace
+
+import pytest
+
+from runbook.checks.repair.hosts import SET_THE_CLOCK
+from runbook.checks.runner import _Pass, inspect
+from runbook.model.check import CheckStep, places
+from runbook.model.plan import FreshHosts
+from runbook.model.step import Result, Target
+from runbook.procedures.registry import for_plan
+from runbook.supervisors.kubeadm import control_plane
+from runbook.supervisors.static_pods import manifest_files
+from runbook.survey.analyzers.machine import clocks
+from runbook.survey.analyzing import analyze
+from runbook.survey.cause import Need
+from runbook.survey.collectors import machine
+from runbook.survey.facts import Facts, HostFacts
+from runbook.survey.facts.kubelet import Daemon, Kubelet
+from runbook.survey.facts.machine import Machine
+from tests.support import repair_plans
+from tests.support.check_lists import LISTS
+from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, FakeHosts, bad, plain, says, where
+from tests.unit.checks.test_guard_table import GROUPS, _repair_plans
+from tests.unit.snapshots.test_bundles import bundle
+from tests.unit.undelete import test_rules
+
+
+class Hosts(FakeHosts):
+    """A question that these hosts cannot answer for such a plan fails."""
+
+    def _answer(self, n, command):
+        try:
+            return super()._answer(n, command)
+        except (AssertionError, ValueError):
+            return Result(1)
+
+    def sent(self):
+        return [(host, command) for asks in self.asked for host, own in asks.items() for command in own]
+
+
+def asked_twice(plan, checks):
+    """A question stays the same with another time limit, or in another wrapper."""
+    hosts = Hosts(plan)
+    _Pass(hosts, plan, BOUND, [Target(plan, BOUND, p) for p in places(plan)]).run(
+        [c for c in checks if c.applies(plan)]
+    )
+    assert hosts.asked
+    counts = Counter(
+        (host, *(getattr(w, "name", w) for w in plain(c) if not w.startswith(("--dial-", "--command-"))))
+        for host, c in hosts.sent()
+    )
+    return [question for question, count in counts.items() if count > 1]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("operation", ["restore", "newMachines", "undelete", *GROUPS["repairs"]])
+def test_no_question_reaches_a_host_twice(operation):
+    fresh = FreshHosts("10.0.1.100:6443", "10.0.0.1:6443", control_plane.of(files := bundle({})).files)
+    plans = {
+        "restore": [PLAN],
+        "newMachines": [replace(PLAN, snapshot=replace(PLAN.snapshot, bundle=files), fresh_hosts=fresh)],
+        "undelete": [replace(test_rules.PLAN, deleted_objects=test_rules.packed(test_rules.SHOP))],
+    }
+    for plan in plans.get(operation) or _repair_plans(operation):
+        procedure = for_plan(plan)
+        for step in (*procedure.steps, *procedure.rollback_steps):
+            if isinstance(step, CheckStep):
+                assert asked_twice(plan, step.checks) == []
+
+
+def checked(names, hosts, known=None, group="preflight"):
+    checks, plan = LISTS[group].only(lambda check: check.id() in names.split()), hosts.plan
+    return bad(
+        inspect(checks, plan, BOUND, hosts, [Target(plan, BOUND, n) for n in plan.nodes], FakeClock(), known=known)
+    )
+
+
+def test_only_what_the_caller_lacks_is_collected():
+    hosts, known = Hosts(PLAN), Facts((HostFacts(PLAN.nodes[0], machine=Machine(clock=60)), HostFacts(PLAN.nodes[1])))
+    assert [found.host for found in checked("Clocks", hosts, known)] == ["m1"]
+    assert [host for host, _ in hosts.sent()] == ["m2", "m3"]
+
+
+@pytest.mark.parametrize(("urls", "blocked"), [(PLAN.nodes[0].peer_urls, ["m1"]), (("https://old:2380",), [])])
+def test_facts_count_only_for_the_host_as_the_plan_has_it(urls, blocked):
+    stopped = HostFacts(replace(PLAN.nodes[0], peer_urls=urls), kubelet=Kubelet(Daemon("kubelet", state="failed")))
+    assert [found.host for found in checked("KubeletActive", Hosts(PLAN), Facts((stopped,)))] == blocked
+
+
+@pytest.mark.parametrize("answer", [says("?"), says(code=124), says(code=None)])
+def test_an_unknown_fact_blocks(answer):
+    hosts = Hosts(repair_plans.plan("renewCertificates: m2"), [where(machine.LOOK, answer)])
+    assert [(found.host, found.severity) for found in checked("Renewal", hosts, group="repair")] == [("m2", "blocks")]
+
+
+def test_what_follows_from_a_late_answer_is_collected_anew():
+    late = [Result(124)]
+    hosts = Hosts(PLAN, [where(manifest_files.READ, lambda _, well: late.pop() if late else well)])
+    assert checked("Manifests Certificates ServicesStart", hosts) == []
+    assert not late
+
+
+def test_a_check_that_polls_gets_fresh_facts():
+    plan, down = repair_plans.plan("clearAlarm: NOSPACE"), [Result(1)] * 2
+    hosts = Hosts(plan, [where("status", lambda _, well: down.pop() if down else well, on="m1")])
+    assert checked("Repaired", hosts, group="repaired") == []
+    assert not down
+
+
+@pytest.mark.parametrize("ahead", [-301, -300, 0, 10, 11, 60, 301])
+def test_triage_and_the_renewal_agree_on_a_clock(ahead):
+    plan = repair_plans.plan("renewCertificates: m1")
+    facts = Facts((HostFacts(plan.nodes[0], machine=Machine(clock=ahead)),))
+    refused = any(found.do == SET_THE_CLOCK for found in checked("Renewal", Hosts(plan), facts, "repair"))
+    assert refused == any(Need.SIGN in one.prevents for one in analyze(facts, (clocks,)).problems)
+    assert refused == (not -300 <= ahead <= 10)
