@@ -26,6 +26,13 @@ class KubeNode:
     """Whether it has the taint of a control plane."""
     since: str = field(default="", compare=False)
     """When ``ready`` last changed, in RFC 3339 and UTC; "" if the Node does not say."""
+    status: str = field(default="", compare=False)
+    message: str = field(default="", compare=False)
+    """The condition in its own words."""
+    conditions: tuple[str, ...] = field(default=(), compare=False)
+    """All that are true."""
+    internals: tuple[str, ...] = field(default=(), compare=False)
+    placeholder: bool = field(default=False, compare=False)
 
 
 _ROLES = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master")
@@ -39,27 +46,30 @@ def nodes(text: str) -> tuple[KubeNode, ...]:
 def node(item: Untrusted) -> KubeNode:
     """Parse one Node. Raises ParseError."""
     meta, status = item.child("metadata"), item.maybe("status")
-    ready, why = _condition(status)
     labels, conditions = meta.maybe("labels"), status.children("conditions")
     addresses = [(a.text("type", ""), a.text("address", "")) for a in status.children("addresses")]
+    internals = tuple(address for kind, address in addresses if kind == "InternalIP")
+    ready = _ready(status)
+    said, reason, message = (ready.text(key, "") for key in ("status", "reason", "message"))
     return KubeNode(
         name=meta.text("name"),
-        ready=ready,
-        why=why,
+        ready=said == "True",
+        why="" if said == "True" else reason or message or said or "no Ready condition",
         control_plane=any(role in labels for role in _ROLES),
         addresses=tuple(address for _, address in addresses),
-        internal=next((address for kind, address in addresses if kind == "InternalIP"), ""),
+        internal=next(iter(internals), ""),
         tainted=any(taint.text("key", "") in _ROLES for taint in item.maybe("spec").children("taints")),
-        since=next((c.text("lastTransitionTime", "") for c in conditions if c.text("type", "") == "Ready"), ""),
+        since=ready.text("lastTransitionTime", ""),
+        status=said,
+        message=message or reason,
+        conditions=tuple(c.text("type", "") for c in conditions if c.text("status", "") == "True"),
+        internals=internals,
+        placeholder=PLACEHOLDER in meta.maybe("annotations"),
     )
 
 
-def _condition(status: Untrusted) -> tuple[bool, str]:
-    for c in status.children("conditions"):
-        if c.text("type", "") == "Ready":
-            ready = c.text("status", "") == "True"
-            return ready, "" if ready else c.text("reason", "") or c.text("message", "") or c.text("status", "")
-    return False, "no Ready condition"
+def _ready(status: Untrusted) -> Untrusted:
+    return next((c for c in status.children("conditions") if c.text("type", "") == "Ready"), Untrusted({}, "Ready"))
 
 
 def leases(text: str) -> dict[str, int]:
@@ -101,7 +111,7 @@ def _pod(item: Untrusted) -> KubePod:
         name=meta.text("name"),
         node=item.maybe("spec").text("nodeName", ""),
         phase=status.text("phase", ""),
-        ready=_condition(status)[0],
+        ready=_ready(status).text("status", "") == "True",
         waiting=next((w for w in waiting if w), ""),
         restarts=sum(c.number("restartCount", 0) for c in inside),
         deleting="deletionTimestamp" in meta,

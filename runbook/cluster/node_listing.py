@@ -18,15 +18,17 @@ _MARK = "\n== all nodes\n"
 _TEMPLATE = (
     '{{define "map"}}{"":""{{range $key, $value := .}}{{printf ",%q:%q" $key (print $value)}}{{end}}}{{end}}'
     '{{"\\n== all nodes\\n"}}{"kind":"NodeList","items":[{{range $at, $_ := .items}}{{if $at}},{{end}}'
-    '{"metadata":{"name":"{{.metadata.name}}","labels":{"":""'
+    '{"metadata":{"name":"{{.metadata.name}}","annotations":{"":""{{range $key, $_ := .metadata.annotations}}'
+    '{{if eq $key "' + kubernetes.PLACEHOLDER + '"}},"{{$key}}":""{{end}}{{end}}},"labels":{"":""'
     '{{range $key, $_ := .metadata.labels}}{{if eq (printf "%.9s" $key) "node-role"}},"{{$key}}":""{{end}}{{end}}}},'
     '"spec":{"taints":[{}{{range .spec.taints}}{{if eq (printf "%.9s" .key) "node-role"}},{"key":"{{.key}}"}'
     "{{end}}{{end}}]},"
     '"status":{"addresses":[{{range $i, $_ := .status.addresses}}{{if $i}},{{end}}{{template "map" .}}{{end}}],'
-    '"conditions":[{{range .status.conditions}}{{if eq .type "Ready"}}{{template "map" .}}{{end}}{{end}}]}}'
+    '"conditions":[{}{{range .status.conditions}}{{if eq .type "Ready"}},{{template "map" .}}'
+    '{{else if eq .status "True"}},{"type":{{printf "%q" .type}},"status":"True"}{{end}}{{end}}]}}'
     "{{end}}]}"
 )
-"""Prints a NodeList with only names, roles with their taints, addresses and the condition Ready."""
+"""Prints a NodeList with only what a ``KubeNode`` has."""
 _LEASES = (
     '{{"\\n== all nodes\\n"}}{"kind":"LeaseList","items":[{{range $at, $_ := .items}}{{if $at}},{{end}}'
     '{"metadata":{"name":"{{.metadata.name}}","resourceVersion":"{{.metadata.resourceVersion}}"}}{{end}}]}'

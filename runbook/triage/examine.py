@@ -168,7 +168,7 @@ def _visit(plan: Plan, place: Node | Worker, seen: HostFacts) -> collecting.Visi
     if time.monotonic() - seen.setup.read_at < STILL_TRUE:
         answered = dict(seen.setup.answered)
         if is_serving_voter(seen) and seen.roster.members:
-            known = replace(known, member=seen.member, roster=seen.roster)
+            known = replace(known, member=seen.member, roster=seen.roster, registered=seen.registered)
     return collecting.Visit(n, seen.setup.config, Facts((known,)), answered)
 
 

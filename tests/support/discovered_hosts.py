@@ -1,4 +1,4 @@
-"""Machines that answer ``init``'s questions as real ones do, each of which a test can break in its own way."""
+"""The hosts of ``healthy_cluster`` without a plan, each of which a test can break in its own way."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pathlib import Path
 from types import SimpleNamespace
 
 from runbook.checks.preflight import client_access, etcd_tools
-from runbook.cluster import below_prefix, certificate_files, member_database, tools
+from runbook.cluster import certificate_files, member_database, tools
 from runbook.discovery import surveying
 from runbook.discovery.draft import Draft
 from runbook.discovery.plan_writer import render
@@ -46,7 +46,6 @@ from tests.support.healthy_cluster import (
 
 IPS = {n.name: n.peer_urls[0].removeprefix("https://").removesuffix(":2380") for n in NODES}
 AT = datetime(2026, 4, 9, 14, 0, tzinfo=UTC)
-_OF_THE_SURVEY = ("survey.MACHINE", "survey.KUBELET", "observe.", "units.STATE")
 REFUSED = Result(1, err='{"level":"warn","error":"dial tcp 127.0.0.1:2379: connect: connection refused"}')
 
 
@@ -135,17 +134,18 @@ class Machine:
             return Result(0, self.says)
         if words[:3] == ("sh", "-c", machine.LOOK) and machine.LOOK.name not in self.surveyed:
             return Result(0, f"now {int(time.time())}\n{self.look()}")
-        if words[0] == "sh" and getattr(words[2], "name", "").startswith(_OF_THE_SURVEY):
-            return Result(0, self.surveyed.get(words[2].name) or healthy(Target(PLAN, BOUND, NODES[0]), command).out)
+        if words[0] == "sh" and (said := self.surveyed.get(getattr(words[2], "name", ""))):
+            return Result(0, said)
         if words[:3] == ("sh", "-c", manifest_files.READ):
             return Result(0, framed(self.files))
         if words[0] == "sh":
-            return self._script(words[2], words[4:])
+            own = next((n for n in NODES if n.name == self.name), NODES[0])
+            return self._script(words[2], words[4:]) or healthy(Target(PLAN, BOUND, own), command)
         if "kubectl" in words[0]:
             return self._kubectl(words[-1])
         return self._etcd(words)
 
-    def _script(self, text: str, words: Sequence[str]) -> Result:
+    def _script(self, text: str, words: Sequence[str]) -> Result | None:
         if text == setup.LOOK:
             return Result(0, self.look())
         if text == READ_LOCK:
@@ -156,8 +156,8 @@ class Machine:
             return Result(0, "".join(f"{self.lies.get(p, line)}\n" for p, line in zip(words, told, strict=True)))
         if text == data.KIND:
             return Result(0, f"{self.kind}\n")
-        if text in (etcd_tools.MISSING, etcd_tools.OPTIONS):
-            return Result(0, self.missing if text == etcd_tools.MISSING else "")
+        if text == etcd_tools.MISSING:
+            return Result(0, self.missing)
         if text == tools.WHERE:
             origin = "image" if "no tools" in self.more else "host"
             return Result(0, "" if self._toolless else TOOLS_FOUND.replace("host 3.5.24", f"{origin} {self.version}"))
@@ -170,10 +170,7 @@ class Machine:
             return Result(0, "".join(lines)) if self.etcd else Result(0)
         if text == member_database.NAMED:
             return Result(0, self.written)
-        if text == below_prefix.GET:
-            return Result(0)
-        assert text == SEARCH
-        return Result(0, self.backups)
+        return Result(0, self.backups) if text == SEARCH else None
 
     def _handshakes(self, tried: Sequence[str]) -> str:
         if not self.etcd:

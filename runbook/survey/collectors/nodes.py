@@ -7,7 +7,7 @@ and a Lease is stale only if it has not changed while it was watched.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 
@@ -15,7 +15,7 @@ from runbook.base.redaction import redact
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, brief, whole
 from runbook.cluster import node_listing
-from runbook.cluster.kubernetes import PLACEHOLDER
+from runbook.cluster.kubernetes import KubeNode
 from runbook.hosts.commands import ask
 from runbook.model.services import CONTROLLERS, KUBE_SYSTEM
 from runbook.model.step import Result
@@ -39,16 +39,6 @@ DURATION = {OF_NODES: 40, KUBE_SYSTEM: 15}
 """The usual seconds for which a Lease holds. One that holds longer is renewed less often."""
 
 # Only a few words of each object travel, because a cluster may have 5,000 Nodes.
-_NODES = (
-    '{{range .items}}{{.metadata.name}}{{"\\t"}}{{range $key, $_ := .metadata.labels}}'
-    '{{if eq $key "node-role.kubernetes.io/control-plane" "node-role.kubernetes.io/master"}}c{{end}}{{end}}{{"\\t"}}'
-    '{{range .status.addresses}}{{if eq .type "InternalIP"}}{{.address}} {{end}}{{end}}{{"\\t"}}'
-    '{{range .status.conditions}}{{if and (ne .type "Ready") (eq .status "True")}}{{.type}} {{end}}{{end}}'
-    '{{range $key, $_ := .metadata.annotations}}{{if eq $key "' + PLACEHOLDER + '"}}{{$key}}{{end}}{{end}}{{"\\t"}}'
-    '{{range .status.conditions}}{{if eq .type "Ready"}}{{.status}}{{if ne .status "True"}}'
-    '{{printf "\\t%s\\t%.200q" (or .lastTransitionTime "") (or .message .reason "")}}{{end}}{{end}}{{end}}'
-    '{{"\\n"}}{{end}}'
-)
 _LEASES = (
     '{{range .items}}{{if eq .metadata.namespace "kube-node-lease" "kube-system"}}'
     "{{.metadata.namespace}}/{{.metadata.name}} {{.spec.renewTime}}"
@@ -90,16 +80,18 @@ def _durations(answer: Result) -> dict[str, int]:
 
 def _collect(visit: Visit) -> Collecting[Nodes]:
     n, facts = visit.target, visit.known
-    listing = replace(kubectl(n, node_listing.ALL, "get", "nodes", f"--output=go-template={_NODES}"), large=True)
+    listing = node_listing.ask(n, node_listing.EACH)
     alone = ask("pgrep", "-l", "-f", "^[^ ]*kube-.* --leader-elect(=false|-resource-name)")
     words = ("get", "leases", "--all-namespaces", f"--output=go-template={_LEASES}")
     renewals = replace(kubectl(n, node_listing.ALL, *words), large=True)
-    got = yield {"now": ask("date", "+%s"), "nodes": listing, "leases": renewals, "alone": alone}
-    if not (got["nodes"].ok or timed_out(got["nodes"])):
+    asked = {"now": ask("date", "+%s"), "leases": renewals, "alone": alone}
+    known = _just_listed(visit)
+    got = yield (asked if known else asked | {"nodes": listing})
+    if not (known or got["nodes"].ok or timed_out(got["nodes"])):
         got = {**got, **(yield {"nodes": listing})}
-    if not got["nodes"].ok:
+    if not (known or got["nodes"].ok):
         raise ParseError(error_of(got["nodes"]))
-    nodes = Nodes(tuple(_nodes(got["nodes"].out, facts)))
+    nodes = Nodes(tuple(_nodes(known or node_listing.nodes(got["nodes"].out), facts)))
     first = _Reading(
         whole(got["now"].out.strip()) or 0, _renewed(got["leases"]), got["leases"].seconds, _durations(got["leases"])
     )
@@ -121,7 +113,7 @@ def _collect(visit: Visit) -> Collecting[Nodes]:
         fresh |= {lease for lease, at in later.items() if at != first.renewed.get(lease)}
     if watched and any(node.ready == "False" for node in nodes.nodes):
         again = (yield {"nodes": listing})["nodes"]
-        nodes = Nodes(tuple(_nodes(again.out, facts))) if again.ok else nodes
+        nodes = Nodes(tuple(_nodes(node_listing.nodes(again.out), facts))) if again.ok else nodes
 
     def pulse(lease: str) -> Pulse:
         if lease in fresh:
@@ -183,23 +175,29 @@ def _has_no_kubelet(host: HostFacts) -> bool:
     return bool(host.kubelet and not host.kubelet.daemon.is_active)
 
 
-def _nodes(text: str, facts: Facts) -> Iterator[NodeState]:
-    rows = [[*map(printable, line.split("\t")), "", ""][:7] for line in text.splitlines() if line.count("\t") >= 4]
-    addresses = {name: own.split() for name, _, own, *_ in rows}
+def _just_listed(visit: Visit) -> Sequence[KubeNode]:
+    """Return the Nodes that a host of the same cluster has listed, if all were ready."""
+    own = {status.cluster_id for status in visit.own.statuses}
+    lists = (host.registered.nodes for host in visit.known.hosts for one in host.statuses if one.cluster_id in own)
+    return next((nodes for nodes in lists if nodes and all(node.ready for node in nodes)), ())
+
+
+def _nodes(listed: Sequence[KubeNode], facts: Facts) -> Iterator[NodeState]:
+    addresses = {node.name: list(map(printable, node.internals)) for node in listed}
     hosts = {_node_of(host, addresses): host for host in facts.hosts}
-    reasons = {why: brief(redact(why.strip('"')), 200) for why in {row[-1] for row in rows}}
-    for name, role, _, conditions, ready, since, why in rows:
-        host = hosts.get(name)
+    reasons = {said: brief(redact(printable(said)), 200) for said in {node.message for node in listed}}
+    for node in listed:
+        host = hosts.get(node.name)
         yield NodeState(
-            name,
+            printable(node.name),
             host=host.name if host else "",
-            control_plane=bool(role or (host and host.api)),
-            ready=ready or "Unknown",
-            since=since,
-            why=reasons[why],
-            pressures=tuple(one for one in conditions.split() if one in _PRESSURES),
-            addresses=tuple(addresses[name]) if role else (),
-            placeholder=PLACEHOLDER in conditions.split(),
+            control_plane=bool(node.control_plane or (host and host.api)),
+            ready=printable(node.status) or "Unknown",
+            since="" if node.ready else printable(node.since),
+            why="" if node.ready else reasons[node.message],
+            pressures=tuple(one for one in node.conditions if one in _PRESSURES),
+            addresses=tuple(addresses[node.name]) if node.control_plane else (),
+            placeholder=node.placeholder,
         )
 
 

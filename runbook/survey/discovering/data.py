@@ -106,5 +106,5 @@ def _backups(visit: Visit) -> Collecting[search.Listing]:
 DATA = Collector("data", "the data directory", Cost.CLUSTER, _data, has_member)
 SECRETS = Collector("secrets", "the names of Secrets", Cost.CLUSTER, _secrets)
 AUTHORITIES = Collector("certificates", "the CAs", Cost.CLUSTER, _authorities, has_member)
-BACKUPS = Collector("backups", "backups", Cost.CLUSTER, _backups)
+BACKUPS = Collector("backups", "backups", Cost.CLUSTER, _backups, if_lost=search.Listing.of)
 """Name it after all others: a dead mount may hang."""

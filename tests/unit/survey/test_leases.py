@@ -1,5 +1,6 @@
 """Leases are judged by whether they change, and a healthy cluster is not waited for."""
 
+import json
 from datetime import UTC, datetime
 
 import pytest
@@ -11,6 +12,10 @@ from runbook.survey.collecting import Visit
 from runbook.survey.collectors.nodes import NODES
 from tests.support.healthy_requests import NOW
 from tests.support.survey_cases import facts_of
+
+
+def listed(name, ready):
+    return {"metadata": {"name": name}, "status": {"conditions": [{"type": "Ready", "status": ready}]}}
 
 
 def watch(worker, *, ready="True", scheduler=lambda now: now, differences=None, alone="", duration=""):
@@ -28,7 +33,7 @@ def watch(worker, *, ready="True", scheduler=lambda now: now, differences=None, 
             f"{name} {datetime.fromtimestamp(at, UTC):%FT%T.%fZ}\t{duration}\n" for name, at in times.items()
         )
         said = {
-            "nodes": f"m1\tc\t\t\tTrue\nw1\t\t\t\t{ready}\n",
+            "nodes": json.dumps({"kind": "NodeList", "items": [listed("m1", "True"), listed("w1", ready)]}),
             "leases": leases,
             "now": f"{now}\n",
             "pause": "",

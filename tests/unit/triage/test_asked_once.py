@@ -1,0 +1,85 @@
+"""Triage's collectors go on from the first answers, and leave out what only a plan needs."""
+
+from collections import Counter
+from dataclasses import replace
+
+import pytest
+
+from runbook.base.errors import Refused
+from runbook.checks.preflight import client_access, etcd_tools
+from runbook.cluster import node_listing
+from runbook.discovery import init, surveying
+from runbook.model.plan import Ssh
+from runbook.model.step import Result
+from runbook.snapshots.copies.search import SEARCH
+from runbook.supervisors.static_pods import manifest_files
+from runbook.survey import saved
+from runbook.survey.discovering import data
+from runbook.survey.facts.snapshot import Source
+from runbook.triage import examine, membership
+from tests.support.discovered_hosts import IPS, Machine, Machines, cluster, edited, places
+from tests.support.healthy_cluster import plain
+
+pytestmark = pytest.mark.slow
+ASKED = init.Request(tuple(IPS.values()), Ssh(), verb="triage")
+
+
+class Terse(Machine):
+    """It prints nothing where the healthy hosts have no answer."""
+
+    def answer(self, command):
+        try:
+            return super().answer(command)
+        except AssertionError:
+            return Result(0)
+
+
+def triage(monkeypatch, waited=0, **changes):
+    """Return the facts, and how often the hosts got each question."""
+    machines = [Terse(name, **changes.get(name, {})) for name in IPS]
+    hosts = Machines({key: m for m in machines for key in (m.ip, m.name)})
+    monkeypatch.setattr(init, "connect", lambda *_: hosts)
+    monkeypatch.setattr(init, "render", None)
+    monkeypatch.setattr(examine, "STILL_TRUE", 1000)
+    seen, source = init.ask_hosts(ASKED)
+    seen = [replace(s, setup=replace(s.setup, read_at=s.setup.read_at - waited)) for s in seen]
+    draft = init.hosts_from(ASKED, seen, source)
+    visits = examine._visits(draft.plan(), membership.heard(draft.plan(), draft, seen), seen)
+    facts = examine._collected(hosts, visits, str)
+    asked = ((IPS.get(host, host), plain(one)) for trip in hosts.rounds for host in trip for one in trip[host])
+    return facts, Counter(asked)
+
+
+def times(asked, word):
+    return sum(count for (_, words), count in asked.items() if word in words)
+
+
+def test_healthy_hosts_get_no_question_twice_and_none_for_a_plan(monkeypatch):
+    facts, asked = triage(monkeypatch)
+    assert facts.nodes.nodes
+    assert all(host.member.has_leader and host.services and host.roster.members for host in facts.hosts)
+    assert max(asked.values()) == 1
+    assert [times(asked, word) for word in ("status", "list", node_listing.FIRST_PAGE)] == [3, 3, 1]
+    for script in (data.STAT, data.SECRET_NAMES, SEARCH, etcd_tools.MISSING, client_access.TRY):
+        assert not times(asked, script)
+
+
+def test_answers_from_before_a_long_prompt_do_not_count(monkeypatch):
+    _, asked = triage(monkeypatch, waited=2000)
+    assert [times(asked, word) for word in ("status", "list", manifest_files.READ)] == [6, 6, 6]
+
+
+def test_the_settings_are_not_saved(monkeypatch):
+    files = edited("m1", "etcd.yaml", ("--name=m1", "--name=m1\n    - --odd=hunter2"))
+    facts, _ = triage(monkeypatch, m1={"files": files})
+    assert facts.hosts[0].setup.member.flag("odd") == "hunter2"
+    assert "hunter2" not in saved.text_of(facts)
+
+
+@pytest.mark.parametrize("change", [("10.0.1.11:2380", "10.0.1.10:2380"), ("--name=m2", "--name=m/2")])
+def test_values_that_no_plan_may_have_are_refused(change):
+    machines = cluster(m2={"files": edited("m2", "etcd.yaml", change)})
+    seen = surveying.survey(Machines({m.ip: m for m in machines}), places(machines))
+    with pytest.raises(Refused) as refused:
+        init.hosts_from(ASKED, seen, Source())
+    assert refused.value.reference == "discovery-no-valid-plan"
