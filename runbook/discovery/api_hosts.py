@@ -29,7 +29,7 @@ def among(seen: Sequence[HostFacts]) -> list[HostFacts]:
 
 def is_external(seen: Sequence[HostFacts]) -> bool:
     """Return True if the hosts show an external etcd. A control plane without its files may look like one."""
-    alone = any(s.setup.etcd_only and "etcd.yaml" in s.setup.manifests for s in seen)
+    alone = any(s.setup.etcd_only and s.setup.has_etcd_manifest for s in seen)
     apart = any(s.setup.etcd_only and s.setup.unit for s in seen)
     return bool(among(seen)) or apart or (alone and not any(s.setup.member and s.setup.api for s in seen))
 

@@ -399,7 +399,7 @@ def common(draft: Draft, seen: Sequence[HostFacts]) -> None:
             draft.note(
                 "manifests", "kubeadm's default, because the kubelet's config.yaml is not readable", s.setup.name
             )
-        if "etcd.yaml" not in s.setup.manifests and not s.setup.unit:
+        if not s.setup.has_etcd_manifest and not s.setup.unit:
             _put_aside(draft, s)
         if not (s.setup.kubeconfig or s.setup.etcd_only):
             draft.warn(

@@ -53,8 +53,9 @@ def by_revisions(c: Cluster, hosts: Hosts, nodes: Sequence[Target], facts: Facts
 
     by_id = {(host.name, status.member_id): status for host in facts.hosts for status in host.statuses}
     known = {m.name: by_id[m.name, m.id] for m in serving if (m.name, m.id) in by_id}
-    has_all = len(divergence.of_statuses(known)) == len(serving)
-    return hashes.of_statuses(c, divergence.confirmed(known if has_all else ask(), ask))
+    points = divergence.of_statuses(known)
+    all_agree = len(points) == len(serving) and len(set(points.values())) == 1
+    return hashes.of_statuses(c, divergence.confirmed(known if all_agree else ask(), ask))
 
 
 def compared(

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
@@ -41,8 +40,6 @@ from runbook.triage.search import Search
 
 Tell = Callable[[str], object]
 """Is called with what triage waits for."""
-STILL_TRUE = 15
-"""Seconds for which the first answers of a host spare a question. A prompt may have waited since."""
 
 
 @dataclass(frozen=True)
@@ -132,9 +129,9 @@ def examine_without_plan(seen: Sequence[HostFacts], refusal: RunbookError, tell:
     names = [s.setup.name or s.hostname.lower() for s in seen]
     nodes = {}
     for s, name in zip(seen, names, strict=True):
-        if s.setup.member or s.setup.api or "etcd.yaml" in s.setup.manifests or s.setup.kubeconfig:
+        if s.setup.member or s.setup.api or s.setup.has_etcd_manifest or s.setup.kubeconfig:
             services = (ETCD,) if s.setup.etcd_only else CLIENTS if s.api_only else COMPONENTS
-            if not (s.setup.member or "etcd.yaml" in s.setup.manifests) and units.has_unusable_member(
+            if not (s.setup.member or s.setup.has_etcd_manifest) and units.has_unusable_member(
                 s.setup.units, s.setup.api
             ):
                 services = CLIENTS
@@ -165,7 +162,7 @@ def _visit(plan: Plan, place: Node | Worker, seen: HostFacts) -> collecting.Visi
     """Return a visit that uses the host's own tools: triage uploads none."""
     n = Target(replace(plan, tools=target(seen).plan.tools), RunInputs(run="triage"), place)
     known, answered = HostFacts(place, seen.machine, setup=seen.setup), {}
-    if time.monotonic() - seen.setup.read_at < STILL_TRUE:
+    if seen.setup.is_recent:
         answered = dict(seen.setup.answered)
         if is_serving_voter(seen) and seen.roster.members:
             known = replace(known, member=seen.member, roster=seen.roster, registered=seen.registered)

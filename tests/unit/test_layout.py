@@ -36,7 +36,14 @@ POD_COMMAND = re.compile(r"^(crictl|etcd\.yaml)$|^crictl |\(crictl |/etcd\.yaml"
 KNOW_STATIC_PODS = (
     *("supervisors/static_pods/", "supervisors/kubeadm/", "checks/static_pods/", "lab/", "drill/", "demo/"),
     # docs/dev/architecture.md says what these need them for. Add none.
-    *("cluster/tools.py", "cluster/find_tool.sh", "cluster/run_tool.sh", "discovery/", "diagnose/"),
+    *(
+        "cluster/tools.py",
+        "cluster/find_tool.sh",
+        "cluster/run_tool.sh",
+        "discovery/",
+        "survey/discovering/",
+        "diagnose/",
+    ),
     *("checks/repair/", "checks/scripts/", "checks/preflight/etcd_tools.py", "checks/preflight/snapshot_integrity.py"),
     *("checks/verify/workloads.py", "backup/member_choice.py"),
 )

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import runbook
 
-ASKED = {"checks/scripts/read_lock.sh", "cluster/read_certificates.sh", "cluster/renewable.sh"}
+ASKED = {"survey/discovering/read_lock.sh", "cluster/read_certificates.sh", "cluster/renewable.sh"}
 ASKED |= {f"survey/collectors/{name}.sh" for name in ("databases", "etcd_metrics", "machine")}
 ASKED |= {"supervisors/static_pods/observer/containers.sh", "triage/kept_hashes.sh"}
 ASKED |= {"supervisors/kubeadm/reverting/find_copies.sh"}

@@ -36,8 +36,7 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
     if not runs and (other := _other_host_at_its_url(visit)):
         return MemberState(None, f"its client URL leads to {other}")
     heard = [node for node in n.plan.members if visit.known.host(node.name)]
-    # A member that has just listed the others has a quorum, and is not asked again.
-    known = visit.own.member.status if runs and visit.own.member and visit.own.roster.members else None
+    known = visit.own.member.status if visit.own.member and _all_have_just_served(visit) else None
     asked = {} if known else {"status": etcdctl(n, "endpoint", "status")}
     if len(heard) > 1:
         asked["peers"] = peers.question(heard)
@@ -76,6 +75,12 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
         quota if quota > 0 else configured,
         logged_sync,
     )
+
+
+def _all_have_just_served(visit: Visit) -> bool:
+    """Return True if each member has just listed the others. Statuses are compared, so all must be of one moment."""
+    hosts = filter(None, (visit.known.host(node.name) for node in visit.target.plan.members))
+    return all(host.roster.members and host.setup.is_recent and may_run(host, ETCD) for host in (visit.own, *hosts))
 
 
 def _logged_sync(visit: Visit) -> Collecting[float | None]:

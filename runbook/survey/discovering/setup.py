@@ -129,7 +129,7 @@ def _with_manifests(found: HostSetup, answer: Result, first: Mapping[str, str]) 
     with contextlib.suppress(ValueError):
         stray = pod_manifest.manifest(_decoded(first.get("stray-text", "")))
     config = replace(host_config.of_files(files, directory, stray), moved_to=first.get("stray", ""))
-    found = _configured(replace(found, manifests=tuple(files), config=config))
+    found = _configured(replace(found, manifests=tuple(files), has_etcd_manifest="etcd.yaml" in files, config=config))
     if found.member:
         return found
     if (file := files.get("etcd.yaml")) and file.pod:
@@ -149,7 +149,7 @@ def _configured(found: HostSetup) -> HostSetup:
 def _with_units(visit: Visit) -> Collecting[HostSetup | None]:
     """Beside any host's etcd.yaml, a unit is a package's, and no member."""
     found = visit.own.setup
-    if not found.may_have_units or any("etcd.yaml" in host.setup.manifests for host in visit.known.hosts):
+    if not found.may_have_units or any(host.setup.has_etcd_manifest for host in visit.known.hosts):
         return None
     answer = (yield {"units": units.question()})["units"]
     if not answer.ok:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
@@ -12,6 +13,9 @@ from runbook.model.services import STATIC_POD, SYSTEMD
 from runbook.model.step import Command, Result
 from runbook.model.trouble import Trouble
 from runbook.supervisors.systemd.unit import Unit
+
+STILL_TRUE = 15
+"""Seconds for which the first answers of a host spare a question. A prompt may have waited since."""
 
 
 @dataclass(frozen=True)
@@ -39,6 +43,7 @@ class HostSetup:
     rancher: tuple[str, ...] = ()
     """The files and services of other distributions, and the settings of k3s or RKE2."""
     manifests: tuple[str, ...] = ()
+    has_etcd_manifest: bool = False
     unusable: str = ""
     """Why the manifests show no etcd, if they are unreadable, invalid or misnamed."""
     not_etcd: str = ""
@@ -52,6 +57,11 @@ class HostSetup:
     answered: Mapping[Command, Result] = field(default_factory=dict)
     read_at: float = 0.0
     """The answers that a later collector needs too, and their ``time.monotonic()``."""
+
+    @property
+    def is_recent(self) -> bool:
+        """Whether the host's first answers still count."""
+        return time.monotonic() - self.read_at < STILL_TRUE
 
     @property
     def member(self) -> MemberConfig | None:

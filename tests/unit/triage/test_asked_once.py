@@ -40,7 +40,7 @@ def triage(monkeypatch, waited=0, **changes):
     hosts = Machines({key: m for m in machines for key in (m.ip, m.name)})
     monkeypatch.setattr(init, "connect", lambda *_: hosts)
     monkeypatch.setattr(init, "render", None)
-    monkeypatch.setattr(examine, "STILL_TRUE", 1000)
+    monkeypatch.setattr("runbook.survey.facts.setup.STILL_TRUE", 1000)
     seen, source = init.ask_hosts(ASKED)
     seen = [replace(s, setup=replace(s.setup, read_at=s.setup.read_at - waited)) for s in seen]
     draft = init.hosts_from(ASKED, seen, source)
