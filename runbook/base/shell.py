@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from itertools import dropwhile
 from pathlib import Path
+
+NO_ANSWER = 70
+"""The exit code of a script in which a program has failed; see ``must.sh``."""
+_CALLS_MUST = re.compile(r"(?:^|[|(){;&!]|\b(?:if|then|else|do)) *(?:must|no_answer) ", re.MULTILINE)
 
 
 class Script(str):
@@ -29,13 +34,15 @@ def load(module: str, name: str, shown: str = "") -> Script:
 
     The comment lines at the top of the file are for readers and are not sent to hosts. ``shown`` is the name in
     journals and previews, if different. Raises ValueError for a script without a command, which would always succeed.
+    A script that calls the functions of ``must.sh`` begins with them.
     """
     path = Path(module).with_name(f"{name.lower()}.sh")
     lines = path.read_text(encoding="utf-8").splitlines(keepends=True)
     body = "".join(dropwhile(lambda line: line.startswith("#"), lines)).lstrip("\n")
     if all(not line.strip() or line.lstrip().startswith("#") for line in body.splitlines()):
         raise ValueError(f"{path} has no command; write the script, or remove the file")
-    return Script(shown or name, f"\n{body}")
+    functions = load(__file__, "must") if name != "must" and _CALLS_MUST.search(body) else ""
+    return Script(shown or name, f"{functions}\n{body}")
 
 
 def not_loaded(module: str, name: str) -> AttributeError:

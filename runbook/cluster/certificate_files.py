@@ -28,6 +28,10 @@ class HostCertificates:
         text = self.texts.get(path) or ""
         return decoded(text.partition("\n")[0]).decode(errors="replace") if path.endswith(KUBECONFIGS) else text
 
+    def has_key(self, path: str) -> bool:
+        """Return True if the file has a private key."""
+        return bool(self.value(path, "half") or self.value(path, "sum"))
+
     def value(self, path: str, word: str) -> str | None:
         """Return the rest of the file's line that begins with this word; None without such a line."""
         rows = (line.partition(" ") for line in (self.texts.get(path) or "").splitlines())

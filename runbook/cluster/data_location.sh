@@ -3,27 +3,28 @@
 #   unmounted ...                      see mounts.sh; that disk would hold the data or the log
 #   database                           the data directory has a database
 #   open LINK PATH same|other          a database that the running etcd has open, and whether it is that one
-# shellcheck disable=SC2034 # mounts.sh reads `root` and `mounts`
+# shellcheck disable=SC2034,SC2016 # mounts.sh reads `root` and `mounts`; awk expands its own $
 
 export LC_ALL=C
 data=$1 wal=$2 port=$3 root=${4:-}
 
 [ ! -s "$data/member/snap/db" ] || echo database
-mounts=$(configured | sort)
+mounts=$(configured | must sort)
 unmounted_above "$data/member/snap" follow
 unmounted_above "$wal" follow
 
 # A host may run other etcds. The member is the one that listens on its peer port, in the host's own network.
-sockets=$(cat /proc/net/tcp /proc/net/tcp6 2> /dev/null |
-  awk -v port="$(printf ':%04X$' "$port")" '$4 == "0A" && $2 ~ port { print "socket:[" $10 "]" }')
+sockets=$(must awk -v port="$(printf ':%04X$' "$port")" '$4 == "0A" && $2 ~ port { print "socket:[" $10 "]" }' /proc/net/tcp*)
 [ -n "$sockets" ] || exit 0
+# find ends with 1 if a file is closed meanwhile.
+open_files() { find "$process/fd" "$@" 2> /dev/null || [ $? = 1 ] || no_answer find; }
 for process in /proc/[0-9]*; do
   { read -r name < "$process/comm"; } 2> /dev/null || continue
   case $name in etcd*) ;; *) continue ;; esac
-  find "$process/fd" -printf '%l\n' 2> /dev/null | grep -q -x -F -e "$sockets" || continue
-  find "$process/fd" \( -lname '*/snap/db' -o -lname '*/snap/db (deleted)' \) 2> /dev/null | while read -r link; do
-    own=$(stat -L -c '%d %i' -- "$link" 2> /dev/null) || continue
-    if [ "$own" = "$(stat -L -c '%d %i' -- "$data/member/snap/db" 2> /dev/null)" ]; then is=same; else is=other; fi
+  open_files -printf '%l\n' | must grep -x -F -e "$sockets" > /dev/null || continue
+  open_files \( -lname '*/snap/db' -o -lname '*/snap/db (deleted)' \) | while read -r link; do
+    # shellcheck disable=SC3013 # dash, bash and BusyBox have -ef
+    if [ "$link" -ef "$data/member/snap/db" ]; then is=same; elif [ -e "$link" ]; then is=other; else continue; fi
     printf 'open\t%s\t%s\t%s\n' "$link" "$(readlink -- "$link")" "$is"
   done
 done

@@ -22,7 +22,7 @@ images() {
 }
 read_image() {
   [ -n "$manifests" ] || { image='' series='' directories='' searched=yes; return 0; }
-  image=$(images | grep etcd | head -n 1)
+  image=$(images | grep -m 1 etcd)
   series=$(printf '%s\n' "${image%%@*}" | sed -n -E 's/.*:v?([0-9]+\.[0-9]+)\.[^:/]*$/\1/p')
   searched=
 }
@@ -38,7 +38,11 @@ of_containerd() {
     [ -z "$lower" ] || { printf '%s\n' "$lower" | tr : '\n' | in_layers; return; }
   done
 }
-is_static() { ! crictl inspect -o json "$1" 2> /dev/null | grep -Eq '^ *"io.kubernetes.pod.uid": *"[0-9a-f]+-'; }
+is_static() {
+  described=$(crictl inspect -o json "$1" 2> /dev/null) || return 1
+  printf '%s\n' "$described" | grep -Eq '^ *"io.kubernetes.pod.uid": *"[0-9a-f]+-'
+  [ $? = 1 ]
+}
 of_running() {
   for id in $(crictl ps -q --state Running $labels 2> /dev/null); do
     is_static "$id" || continue

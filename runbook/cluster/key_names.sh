@@ -13,5 +13,5 @@ key_names() {
         {{- with .endpoint}}{{println "endpoint" .}}{{end}}
         {{- range .keys}}{{with .name}}{{println "name" .}}{{end}}{{end}}
       {{- end}}{{end}}{{end}}
-    {{- end}}' || echo unknown; } | sed -e 's/^name .*=$/unknown/' -e 's|^endpoint unix:/*|socket /|' -e '/^endpoint /d'
+    {{- end}}' || echo unknown; } | must sed -e 's/^name .*=$/unknown/' -e 's|^endpoint unix:/*|socket /|' -e '/^endpoint /d'
 }

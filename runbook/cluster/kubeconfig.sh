@@ -1,17 +1,38 @@
-# Functions that read a kubeconfig with kubectl, which connects to nothing for that. Read-only.
+# Functions that read a kubeconfig on the host, because it may have a private key. Read-only.
+# shellcheck disable=SC2034 # the scripts read the variables
 
 # Arguments: a kubeconfig, a JSONPath. Only the current context counts. An error might quote a key, so none is shown.
 in_kubeconfig() {
   [ -f "$1" ] || return 0
   kubectl config view --kubeconfig "$1" --raw --minify -o "jsonpath={$2}" 2> /dev/null || :
 }
-embedded_certificate() { in_kubeconfig "$1" '.users[0].user.client-certificate-data'; }
-# Prints the file with a kubeconfig's certificate: the one that it names, or else the kubeconfig itself.
-certificate_file_of() {
-  named=$(in_kubeconfig "$1" '.users[0].user.client-certificate')
-  case $named in
-    "") printf '%s\n' "$1" ;;
-    /*) printf '%s\n' "$named" ;;
-    *) printf '%s\n' "${1%/*}/$named" ;;
-  esac
+# kubectl takes long to start, so it is spared for a file that has kubeadm's layout line by line. Fails for any other.
+in_kubeadms_layout() {
+  awk 'n == 9 && $0 == "    namespace: default" || n == 13 && $0 == "preferences: {}" { next }
+    { is[++n] = $NF }
+    /-data: / && ($NF !~ "^[A-Za-z0-9+/]+=?=?$" || length($NF) % 4) { layout = "invalid" }
+    { sub(": [A-Za-z/][A-Za-z0-9+/:@._-]*[A-Za-z0-9+/]=*$", ": X"); layout = layout $0 "\n" }
+    END {
+      data = layout ~ /client-key-data/ ? "-data" : ""
+      usual = "apiVersion: X\nclusters:\n- cluster:\n    certificate-authority-data: X\n    server: X\n  name: X\n"
+      usual = usual "contexts:\n- context:\n    cluster: X\n    user: X\n  name: X\ncurrent-context: X\nkind: X\n"
+      usual = usual "users:\n- name: X\n  user:\n    client-certificate" data ": X\n    client-key" data ": X\n"
+      if (layout != usual || is[1] != "v1" || is[13] != "Config") exit 1
+      if (is[6] != is[9] || is[10] != is[15] || is[11] != is[12]) exit 1
+      print is[6] "|" is[5] "|" (data ? "" : is[17]) "|" is[4] "|" (data ? is[17] : "")
+    }' 2> /dev/null < "$1"
 }
+# Sets `cluster`, `server`, `trusts` (the CA), and `embedded` or `named` (the certificate or its file); "" if unknown.
+read_kubeconfig() {
+  [ -f "$1" ] && fields=$(in_kubeadms_layout "$1") ||
+    fields=$(in_kubeconfig "$1" ".clusters[0].name}|{.clusters[0].cluster.server}|{.users[0].user.client-certificate}|{\
+.clusters[0].cluster.certificate-authority-data}|{.users[0].user.client-certificate-data")
+  cluster=${fields%%|*} fields=${fields#*|}
+  server=${fields%%|*} fields=${fields#*|}
+  named=${fields%%|*} fields=${fields#*|}
+  trusts=${fields%%|*} embedded=${fields#*|}
+  case $named in "" | /*) ;; *) named=${1%/*}/$named ;; esac
+}
+embedded_certificate() (read_kubeconfig "$1" && printf %s "$embedded")
+# Prints the file with a kubeconfig's certificate: the one that it names, or else the kubeconfig itself.
+certificate_file_of() (read_kubeconfig "$1" && printf '%s\n' "${named:-$1}")

@@ -1,11 +1,12 @@
 # Functions that read the kubelet's settings. Read-only. `read_unit` and `read_process` set `flags`, with a flag and its
 # value on each line; the first also sets `program`.
+# shellcheck disable=SC2016 # awk expands its own $
 
 # Turns the unit's properties and its files of variables into the command line. A unit that replaces kubeadm's command
 # keeps kubeadm's variables, without using them. Another program than the kubelet may use any of them.
 expanded() {
   [ "${program##*/}" = kubelet ] || { cat; return; }
-  awk 'function add(text) {
+  must awk 'function add(text) {
       if (match(text, /^[ \t]*[A-Za-z_][A-Za-z0-9_]* *= */)) {
         name = substr(text, 1, RLENGTH)
         value = substr(text, RLENGTH + 1)
@@ -30,19 +31,20 @@ known='--(config|config-dir|fail-swap-on|hostname-override|cloud-provider|pod-ma
 # The flags of its next start.
 read_unit() {
   facts=$(timeout 10 systemctl show -p ExecStart -p Environment -p EnvironmentFiles kubelet.service 2> /dev/null)
-  program=$(printf '%s\n' "$facts" | sed -n 's/^ExecStart={ path=\([^ ]*\) .*/\1/p' | head -n 1)
+  program=
+  case $facts in *'ExecStart={ path='*) program=${facts#*'ExecStart={ path='} program=${program%% *} ;; esac
   flags=$({
     printf '%s\n' "$facts"
-    printf '%s\n' "$facts" | sed -n 's/^EnvironmentFiles\{0,1\}=\(.*\) (ignore_errors=.*/\1/p' |
-      while IFS= read -r file; do grep -s -v '^ *#' -- "$file"; done
-  } | tr -d "\"'\r" | tr '\t' ' ' | expanded | grep -o -E -e "$known"'[= ][^ \\]+' | sed 's/=/ /')
+    printf '%s\n' "$facts" | must sed -n 's/^EnvironmentFiles\{0,1\}=\(.*\) (ignore_errors=.*/\1/p' |
+      while IFS= read -r file; do [ ! -f "$file" ] || must grep -v '^ *#' -- "$file"; done
+  } | must sed "s/[\"'\\r]//g; s/\\t/ /g" | expanded | must grep -o -E -e "$known"'[= ][^ \\]+' | must sed 's/=/ /')
 }
 # The flags with which it runs. Fails if it does not.
 read_process() {
-  comm=$(grep -l -s -x kubelet /proc/[0-9]*/comm | tail -n 1)
+  comm=$(grep -l -s -x kubelet /proc/[0-9]*/comm) comm=${comm##*[[:space:]]}
   [ -n "$comm" ] || return 1
-  flags=$(tr '\0' '\n' < "${comm%/comm}/cmdline" | sed -n -E -e "/^--(config|pod-manifest-path)\$/{N;s/\n/=/;}" -e "/^$known=/s/=/ /p")
+  flags=$(tr '\0' '\n' < "${comm%/comm}/cmdline" | must sed -n -E -e "/^--(config|pod-manifest-path)\$/{N;s/\n/=/;}" -e "/^$known=/s/=/ /p")
 }
-kubelet_flag() { printf '%s\n' "$flags" | sed -n "s/^--$1 //p" | tail -n 1; }
+kubelet_flag() { case $flags in *"--$1 "*) value=${flags##*"--$1 "} && printf '%s\n' "${value%%[[:cntrl:]]*}" ;; esac; }
 kubelet_config() { given=$(kubelet_flag config) usual=/var/lib/kubelet/config.yaml; printf "%s\n" "${given:-$usual}"; }
-config_text() { head -c 262144 -- "$1" | base64 -w 0; }
+config_text() { must head -c 262144 -- "$1" | must base64 -w 0; }

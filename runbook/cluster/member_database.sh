@@ -8,6 +8,5 @@ export LC_ALL=C
   '\{"id":[0-9]+,"peerURLs":\[("[^"{}]*"(,"[^"{}]*")*)?\](,"isLearner":(true|false))?(,"name":"[^"{}]*")?'\
 '(,"clientURLs":\[("[^"{}]*"(,"[^"{}]*")*)?\])?\}' \
   -- "$1"
-  [ "$?" -ne 124 ] || echo late
-} | sort -u | awk 'NR <= 200 { print } NR == 201 { print "late" }'
-:
+  [ "$?" -le 1 ] || [ ! -e "$1" ] || echo late
+} | must sort -u | awk 'NR <= 200 { print } NR == 201 { print "late" }'

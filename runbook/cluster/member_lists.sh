@@ -19,9 +19,11 @@ at_peer_port() {
   fi
 }
 print_list() {
-  hosts=$(grep -o '"peerURLs":\[\("[^"]*",\?\)*' | grep -o '://[^"/ ]*' | sed 's|^://||; s|:[0-9]*$||; s|[][]||g')
+  hosts=$(must grep -o '"peerURLs":\[\("[^"]*",\?\)*' | must grep -o '://[^"/ ]*' |
+    must sed 's|^://||; s|:[0-9]*$||; s|[][]||g')
   [ -n "$hosts" ] || return 0
-  hosts=$(for host in $hosts; do echo "$host"; timeout 2 getent ahosts -- "$host" | cut -d' ' -f1; done | sort -u | tr '\n' ' ')
+  hosts=$(for host in $hosts; do echo "$host"; timeout 2 getent ahosts -- "$host" | must cut -d' ' -f1; done |
+    must sort -u | must tr '\n' ' ')
   printf 'list %s %s\n' "$1" "$hosts"
 }
 ip -o addr 2> /dev/null | while read -r _ _ _ address _; do echo "own ${address%/*}"; done

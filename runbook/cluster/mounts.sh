@@ -1,18 +1,20 @@
-# Functions that find disks that are not mounted. They need `mounts=$(configured | sort)`, and read /etc and the mount
+# Functions that find disks that are not mounted. They need `mounts=$(configured | must sort)`, and read /etc and the mount
 # table below $root. They print lines with tabs between the fields:
 #   unmounted POINT FILE auto|noauto   FILE puts a disk at POINT
+# shellcheck disable=SC2016 # awk expands its own $
 
 root='' tab=$(printf '\t')
 
 # Prints POINT, FILE, SOURCE and OPTIONS. A distribution ships units that nobody has enabled, such as tmp.mount.
 configured() {
-  awk '$1 !~ /^#/ && $2 ~ /^\// { line = $2 "\t/etc/fstab\t" $1 "\t" $4; gsub(/\\040/, " ", line); print line }' \
-    "$root/etc/fstab"
+  [ ! -r "$root/etc/fstab" ] || must awk '$1 !~ /^#/ && $2 ~ /^\// {
+    line = $2 "\t/etc/fstab\t" $1 "\t" $4; gsub(/\\040/, " ", line); print line }' "$root/etc/fstab"
   own=$root/etc/systemd/system
   for file in "$own"/*.mount "$own"/*.wants/*.mount "$own"/*.requires/*.mount "$root"/run/systemd/system/*.mount; do
-    [ -f "$file" ] && [ ! -c "$own/${file##*/}" ] || continue
+    [ -f "$file" ] && [ -r "$file" ] && [ ! -c "$own/${file##*/}" ] || continue
     FILE=${file#"$root"} awk -F '[ \t]*=[ \t]*' '{ gsub(/^[ \t]+|[ \t\r]+$/, ""); is[$1] = $2 }
-      END { if (is["Where"]) print is["Where"] "\t" ENVIRON["FILE"] "\t" is["What"] "\t" is["Options"] }' "$file"
+      END { if (is["Where"]) print is["Where"] "\t" ENVIRON["FILE"] "\t" is["What"] "\t" is["Options"] }' "$file" ||
+      no_answer awk
   done
 } 2> /dev/null
 
@@ -42,16 +44,26 @@ name_if_unmounted() {
   is_mounted "$1" "$3" || printf 'unmounted\t%s\t%s\t%s\n' "$1" "$2" "$when"
 }
 
+# Sets `real` to a path without links. Most have none, and need no program.
+resolve() {
+  real=$1 part=$1
+  case $1/ in
+    [!/]* | *//* | */.*) ;;
+    *) while [ -n "$part" ] && [ ! -L "$part" ]; do part=${part%/*}; done ;;
+  esac
+  [ -z "$part" ] || real=$(must readlink -m -- "$1")
+}
+
 # Arguments: a path, and whether to follow a bind mount to its source. Unrelated mount points are left alone, because
 # that would hang on a dead NFS server.
 unmounted_above() {
-  real=$(readlink -m -- "$1")
+  resolve "$1"
   printf '%s\n' "$mounts" | while IFS=$tab read -r point file source options; do
     point=${point%/}
     case $1/$real/ in */"${point##*/}"/*) ;; *) continue ;; esac
     [ -n "$point" ] || continue
     case ,$options, in *,bind,* | *,rbind,*) ;; *) ! is_mounted "$point" "$options" || continue ;; esac
-    point=$(readlink -m -- "$point")
+    point=$(must readlink -m -- "$point")
     case $real/ in "$point"/*) ;; *) continue ;; esac
     case $2,$options, in follow*,bind,* | follow*,rbind,*) unmounted_above "$source" no ;; esac
     name_if_unmounted "$point" "$file" "$options"
@@ -61,7 +73,7 @@ unmounted_above() {
 # Prints the disks that may hold backups. cloud-init lists a scratch disk at /mnt, even if there is none. Without a
 # mount table, as on a system other than Linux, every disk would look as if it were not mounted.
 configured_for_backups() {
-  [ ! -r "$root/proc/self/mountinfo" ] || configured | sort | grep -v "^/mnt$tab.*comment=cloudconfig"
+  [ ! -r "$root/proc/self/mountinfo" ] || configured | must sort | must grep -v "^/mnt$tab.*comment=cloudconfig"
 }
 
 # Arguments: directories. Names the disks that would hold one of them, or a folder in it. Call it after reading the
@@ -71,7 +83,6 @@ unmounted_around() {
   for directory in "$@"; do
     [ -n "$directory" ] || continue
     unmounted_above "$directory" follow
-    real=$(readlink -m -- "$directory")
     printf '%s\n' "$mounts" | while IFS=$tab read -r point file source options; do
       case ${point%/} in
         "$directory"/* | "$real"/*) name_if_unmounted "$(readlink -m -- "$point")" "$file" "$options" ;;

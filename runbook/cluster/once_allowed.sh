@@ -3,7 +3,8 @@
 # reports it. A script around this one may set other seconds in the environment.
 
 set -u
-until=$(( $(cut -d. -f1 /proc/uptime) + ${RUNBOOK_ALLOWED_WITHIN:-$1} ))
+IFS=. read -r now _ < /proc/uptime
+until=$(( now + ${RUNBOOK_ALLOWED_WITHIN:-$1} ))
 shift
 exec 3>&1
 while :; do

@@ -1,44 +1,47 @@
 # Arguments: files; `~USER/` stands for a home directory. Prints certificates and public keys in full. Of a private key,
-# it prints the SHA-256 and the public half. Of a kubeconfig, it prints the certificate, the server and the CA, and then
-# the certificate's file if it names one.
+# it prints the public half, or else the SHA-256. Of a kubeconfig, it prints the certificate, the server and the CA, and
+# later the certificate's file if it names one. Of a file that is printed twice, the second text counts.
 #
 # They are parsed on the responder's machine: openssl would need several starts for each.
+# shellcheck disable=SC2154,SC2086 # kubeconfig.sh sets the variables; the lines of a public key are joined
 
 export LC_ALL=C
-USER_='.users[0].user' CLUSTER='.clusters[0].cluster'
-show_pem() {
-  sed -n -e '/-----BEGIN CERTIFICATE/,/-----END/p' -e '/-----BEGIN[A-Z ]* PUBLIC KEY/,/-----END/p' "$1" |
-    sed '/PRIVATE KEY/,$d'
-  echo
-  if grep -q 'PRIVATE KEY' "$1"; then show_key "$1"; fi
+show_pems() {
+  must awk 'BEGIN { for (at = 1; at < ARGC; at++) print "== " ARGV[at] }
+    FNR == 1 { print "== " FILENAME; inside = secret = 0 }
+    /-----BEGIN( CERTIFICATE|[A-Z ]* PUBLIC KEY)/ { inside = 1 }
+    inside && /PRIVATE KEY/ { secret = 1 }
+    inside && !secret { print }
+    /-----END/ { inside = 0 }' "$@"
 }
+# openssl ends with 1 for a damaged key. Any other failure says nothing about the key.
 show_key() {
-  sum=$(sed -n '/-----BEGIN/,/-----END/p' "$1" | tr -d '\r' | sha256sum)
+  half=$(openssl pkey -in "$1" -passin pass: -pubout 2> /dev/null)
+  case $? in
+    0) half=${half#*KEY-----} && echo "half $(printf %s ${half%%-*})" && return ;;
+    1) echo "half " ;;
+  esac
+  sum=$(must sed -n '/-----BEGIN/,/-----END/p' "$1" | must tr -d '\r' | must sha256sum)
   echo "sum ${sum%% *}"
-  command -v openssl > /dev/null || return 0
-  echo "half $(openssl pkey -in "$1" -passin pass: -pubout -outform DER 2> /dev/null | base64 -w 0)"
 }
 show_kubeconfig() {
-  command -v kubectl > /dev/null || return 0
-  said=$(in_kubeconfig "$1" "$USER_.client-certificate-data}{'\\nserver '}{$CLUSTER.server}{'\\ntrusts '}{\
-$CLUSTER.certificate-authority-data}{'\\nnames '}{$USER_.client-certificate")
-  [ -n "$said" ] || { ! kubectl version --client > /dev/null 2>&1 || echo invalid; return 0; }
-  named=${said##*names }
-  case $named in "" | /*) ;; *) named=${1%/*}/$named ;; esac
-  printf '%snames %s\n' "${said%names *}" "$named"
-  [ -n "$named" ] || return 0
-  printf '== %s\n' "$named"
-  if [ -f "$named" ]; then show_pem "$named"; else echo missing; fi
+  read_kubeconfig "$1"
+  [ -n "$fields" ] || { ! kubectl version --client > /dev/null 2>&1 || echo invalid; return 0; }
+  printf '%s\n' "$embedded" "server $server" "trusts $trusts" "names $named"
+  [ -z "$named" ] || [ -f "$named" ] || printf '== %s\nmissing\n' "$named"
 }
 echo "now $(date +%s)"
-for f in "$@"; do
+for f; do
+  shift
   printf '== %s\n' "$f"
   case $f in \~*) user=${f%%/*} && f=$(getent passwd "${user#?}" | cut -d: -f6)/${f#*/} ;; esac
   if [ ! -f "$f" ] || [ ! -r "$f" ]; then echo missing; continue; fi
   case $f in
   *.key | *-key.pem) show_key "$f" ;;
-  *.conf | *config) show_kubeconfig "$f" ;;
-  *) show_pem "$f" ;;
+  *.conf | *config) show_kubeconfig "$f" && [ -f "$named" ] && set -- "$@" "$named" ;;
+  *) set -- "$@" "$f" ;;
   esac
 done
-:
+[ $# != 0 ] || exit 0
+show_pems "$@"
+must grep -l 'PRIVATE KEY' -- "$@" | while IFS= read -r f; do show_pems "$f" && show_key "$f"; done

@@ -21,11 +21,11 @@ certificate_files() {
 }
 if_any() { [ -z "$(certificate_in "$1")" ] || printf '%s\n' "$1"; }
 if_due() { [ -z "$(certificate_in "$1")" ] || lasts "$1" 2592000 || printf '%s\n' "$1"; }
-is_pem() { grep -q '^-----BEGIN' -- "$1"; }
-pem_in() { if is_pem "$1"; then cat -- "$1"; else embedded_certificate "$1" | base64 -d; fi; }
+is_pem() { must grep -q '^-----BEGIN' -- "$1"; }
+pem_in() { if is_pem "$1"; then must cat -- "$1"; else embedded_certificate "$1" | must base64 -d; fi; }
 certificate_in() {
   [ -f "$1" ] || return 0
-  pem_in "$1" | sed -n '/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/{p;/^-----END/q;}'
+  pem_in "$1" | must sed -n '1,/^-----END CERTIFICATE/{/^-----BEGIN CERTIFICATE/,/^-----END/p;}'
 }
 lasts() { left=$(seconds_left "$(certificate_in "$1")") && [ "$left" -gt "$2" ]; }
 key_of() { case $1 in *.pem) printf '%s\n' "${1%.pem}-key.pem" ;; *) printf '%s\n' "${1%.crt}.key" ;; esac; }
@@ -101,5 +101,5 @@ extensions() {
 # Arguments: a certificate, a file. Prints the file's PEM text with that certificate first; a chain or a key stays.
 with_certificate() {
   printf '%s\n' "$1"
-  pem_in "$2" | sed '0,/^-----END CERTIFICATE/{/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/d;}'
+  pem_in "$2" | must sed '0,/^-----END CERTIFICATE/{/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/d;}'
 }

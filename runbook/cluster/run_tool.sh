@@ -1,6 +1,9 @@
 # Arguments: etcdctl or etcdutl, the kubelet's directory, the client port of the host's member or "", then the command,
 # which begins with the plan's name for the tool. Runs it with the tool that ``choose`` finds.
 #
+# Without arguments for the tool, it prints where a fitting one is. That line may follow the plan's name in later calls,
+# and spares the search while the tool is still there. Below /proc, the process must also still be the same.
+#
 # etcdctl dials a closed port again and again until its time is over. So it then gets only a moment, which is enough for
 # its own errors, such as an unreadable certificate.
 #
@@ -8,10 +11,23 @@
 # the same option as a flag.
 # shellcheck disable=SC2154,SC2086,SC2034 # find_tool.sh sets `tool` and `labels`, and reads `manifests`
 
-name=$1 manifests=$2 port=$3 own=$4
+name=$1 manifests=$2 port=$3 own=${4%%[[:cntrl:]]*}
+known=${4#"$own"}
 shift 4
-if [ "$name" = etcdctl ]; then any_image; else read_image; fi
-if choose "$name" "$own"; then
+tool_with_birth() {
+  pid=${tool#/proc/} status=
+  [ "$pid" = "$tool" ] || { read -r status < "/proc/${pid%%/*}/stat"; } 2> /dev/null
+  set -- ${status##*) }
+  printf '%s:%s' "${20:-}" "$tool"
+}
+find_it() {
+  tool=${known#*:}
+  if [ -x "$tool" ] && [ "$(tool_with_birth)" = "${known#?}" ]; then return 0; fi
+  if [ "$name" = etcdctl ]; then any_image; else read_image; fi
+  choose "$name" "$own"
+}
+[ $# != 0 ] || { find_it && [ -z "$unfit" ] && tool_with_birth; exit 0; }
+if find_it; then
   if [ -n "$port" ] && open=$(ss -Hltn sport = ":$port" 2> /dev/null) && [ -z "$open" ]; then
     "$tool" "$@" --dial-timeout=500ms --command-timeout=500ms && exit
     code=$?

@@ -13,7 +13,7 @@ from typing import Any
 from runbook.base.shell import Script, load
 from runbook.cluster.host_yaml import IN_YAML
 from runbook.model.plan import Plan
-from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.step import Command, Located, Result, RunInputs, Target
 
 ETCD_TOOLS = ("etcdctl", "etcdutl")
 UPLOADABLE = (*ETCD_TOOLS, "crictl")
@@ -80,7 +80,11 @@ def early(n: Target, name: str, port: int | None = None) -> tuple[str, ...]:
 
     ``port``: etcdctl asks the host's own member, which listens there.
     """
-    return ("sh", "-c", RUN, "runbook", name, _manifests(n), str(port or ""), planned(n.plan, name))
+    run, own = ("sh", "-c", RUN, "runbook", name, _manifests(n)), planned(n.plan, name)
+    if name == "etcdctl":  # etcdutl is seldom needed, and must fit the manifest of the moment
+        own = Located(own)
+        own.by = Command((*run, "", str(own)), 5.0, changes=False)
+    return (*run, str(port or ""), own)
 
 
 def staged(n: Target, name: str) -> str:

@@ -10,7 +10,8 @@ while [ $# -gt 1 ]; do
   {
     said=$(timeout "$patience" bash -c 'exec 3<> "/dev/tcp/$0/$1"' "$1" "$2" 2>&1)
     code=$?
-    printf '%s %s %s %s\n' "$code" "$1" "$2" "$(printf '%s' "$said" | tail -n 1 | tr '\n' ' ')"
+    case $code in 0 | 1 | 124 | 143) ;; *) no_answer bash ;; esac
+    printf '%s %s %s %s\n' "$code" "$1" "$2" "${said##*[[:cntrl:]]}"
   } &
   shift 2
 done

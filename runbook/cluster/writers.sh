@@ -1,4 +1,5 @@
 # Functions that tell who can have written a file. Read-only.
+# shellcheck disable=SC2016 # awk expands its own $
 
 # Arguments: directories. Prints the user IDs of root, of the login, and of these directories' owners.
 privileged_users() {
@@ -7,13 +8,13 @@ privileged_users() {
 }
 # Argument: a user ID. Prints the ID of the group that has this user's name and no other member, if there is one.
 private_group() {
-  account=$(getent passwd "$1" | cut -d : -f 1)
+  account=$(getent passwd "$1") account=${account%%:*}
   getent group "$account" | NAME=$account awk -F : '$4 == "" || $4 == ENVIRON["NAME"] { print $3 }'
 }
 # Reads lines that end with an absolute path. Prints a row for each part of these paths, and of their links' targets.
 # `ls` adds a line for each part that may have an ACL with a right to write.
 parts_of_paths() {
-  paths=$(cat)
+  paths=$(must cat)
   for _ in 1 2 3 4 5 6 7 8; do
     rows=$(printf '%s\n' "$paths" |
       awk '!/[\001-\037]/ && sub(/^[^\/]*\//, "/") { for (; $0 != "" && !seen[$0]++; sub(/\/[^\/]*$/, "")) print }' |
@@ -29,7 +30,7 @@ parts_of_paths() {
 # written that file, a folder above it or a link on the way, the line gets `exposed`, the reason and a tab in front.
 # In a sticky folder, nobody can replace another's file.
 mark_exposed() {
-  lines=$(cat)
+  lines=$(must cat)
   [ -n "$lines" ] || return 0
   {
     for user in $({ echo "$2"; privileged_users "$1" "$1/member"; } | sort -u); do
@@ -37,7 +38,7 @@ mark_exposed() {
     done
     printf '%s\n' "$lines" | parts_of_paths
     printf 'lines\n%s\n' "$lines"
-  } | awk -F '\t' '
+  } | must awk -F '\t' '
     function of_part(path) {
       if (!(path in mode)) return "the owner of " path " is unknown"
       if (!(owner[path] in users)) return path " is owned by the user " owner[path]

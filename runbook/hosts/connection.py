@@ -26,6 +26,7 @@ from runbook.hosts.ssh_channel import SshChannel
 from runbook.hosts.ssh_master import Master
 from runbook.hosts.traffic import Upload, received
 from runbook.hosts.transport_choice import needs_ssh
+from runbook.model.step import Command
 from runbook.model.trouble import Cause, Trouble
 
 if TYPE_CHECKING:
@@ -56,6 +57,7 @@ class Link:
         """Called when the host stops answering during a command."""
         self.forsaken: list[str] = []  # keys of commands that may or may not have started
         self.upload = Upload()
+        self.located: dict[Command, str] = {}  # see Located
         self._sockets: list[socket.socket] = []
         self._connections: list[Any] = []
         self._pulse: Pulse | None = None
@@ -238,6 +240,7 @@ class Link:
             master.end()
 
     def _hang_up(self) -> None:
+        self.located = {}
         pulse, self._pulse = self._pulse, None
         if pulse:
             pulse.stop()

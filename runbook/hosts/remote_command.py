@@ -17,7 +17,7 @@ from runbook.hosts.connection import Link
 from runbook.hosts.login import Again, Unreachable
 from runbook.hosts.session import Ended, Frame, Lost, Opening, Session, Silent
 from runbook.model.recorded_words import words
-from runbook.model.step import Action, Command, Result
+from runbook.model.step import Action, Command, Located, Result
 from runbook.model.trouble import Cause, Trouble, sudo_remedy
 
 CAP = 4 * 1024 * 1024
@@ -45,6 +45,11 @@ def nonce() -> str:
 
 def ask(link: Link, commands: Sequence[Command]) -> tuple[Result, ...]:
     """Run read-only commands in one exec, and log them."""
+    for search in {word.by for one in commands for word in one.argv if isinstance(word, Located)} - set(link.located):
+        (found,) = ask(link, [search])
+        if found.trouble:
+            return (found,) * len(commands)
+        link.located[search] = found.out if found.ok and found.out.isprintable() else ""
     order = sorted(range(len(commands)), key=lambda n: commands[n].parallel)
     answers = dict(zip(order, _asked(link, [commands[n] for n in order]), strict=True))
     results = tuple(answers[n] for n in range(len(commands)))
@@ -91,7 +96,7 @@ def _ask(link: Link, commands: Sequence[Command], results: list[Result]) -> None
     word = nonce()
     cap = LARGE if any(command.large for command in commands) else CAP
     with Session(link, remote_script.shell(link.address.elevates), word, cap) as session:
-        session.send(remote_script.ask(word, commands))
+        session.send(remote_script.ask(word, [_with_locations(link, one) for one in commands]))
         session.next(WAITS.shell_start)
         started = time.monotonic()
         for command in commands:
@@ -103,6 +108,11 @@ def _ask(link: Link, commands: Sequence[Command], results: list[Result]) -> None
         # a command that had to be ended, or a script from the plan, may have left a process that still prints
         if not any(command.stray for command in commands) and not any(result.code in ENDED for result in results):
             session.leave()
+
+
+def _with_locations(link: Link, command: Command) -> Command:
+    argv = (f"{word}\n{link.located.get(word.by, '')}" if isinstance(word, Located) else word for word in command.argv)
+    return replace(command, argv=tuple(argv))
 
 
 def _result(frame: Frame, seconds: float, timeout: float) -> Result:

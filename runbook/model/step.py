@@ -87,6 +87,12 @@ SECOND_CHANCE = 3
 """When a question that timed out is asked again, its time limit is multiplied by this."""
 
 
+class Located(str):
+    """An argument that names a program. In a question, its second line is what ``by`` printed on this connection."""
+
+    by: Command
+
+
 @dataclass(frozen=True)
 class Command:
     """One program with its arguments, never a shell line."""

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from runbook.base.redaction import redact
 from runbook.base.shell import load
+from runbook.base.untrusted import ParseError
 from runbook.cluster.host_config import MemberConfig, ServiceConfig
 from runbook.hosts.commands import script
 from runbook.model.network_address import host_and_port
@@ -93,9 +94,17 @@ def files_question(files: Sequence[MissingFile]) -> Command:
     return script(FILE_KINDS, *(file.path for file in files))
 
 
-def missing(files: Sequence[MissingFile], answer: Result) -> Iterator[MissingFile]:
+def kinds(files: Sequence[MissingFile], answer: Result) -> dict[str, str]:
+    """Parse its answer, by path. Raises ParseError."""
+    if not answer.ok:
+        raise ParseError(f"cannot look for the services' files: {replace(answer, out='').tail(1) or 'no answer'}")
+    return dict(zip((file.path for file in files), answer.out.split(), strict=False))
+
+
+def missing(files: Sequence[MissingFile], found: Mapping[str, str]) -> Iterator[MissingFile]:
     """Yield those of the files that the service would not find. Only a certificate or a key must have content."""
-    for file, kind in zip(files, answer.out.split(), strict=False):
+    for file in files:
+        kind = found.get(file.path, file.wanted)
         fits = kind == file.wanted or (file.wanted == "file" and kind in ("empty", "other") and not file.is_tls)
         if not (fits and file.is_mounted):
             yield replace(file, found=kind)

@@ -1,8 +1,9 @@
 # Defines `telling`, which copies the end of a log without routine entries and without the frames of Go's stack traces.
 # `joined` makes one line of a value that klog has spread over several, between `=<` and `>`.
+# shellcheck disable=SC2016 # awk expands its own $
 
 joined() {
-  awk 'open && /^[ \t]/ { open = $1 != ">"; sub(/^[ \t]+/, ""); printf " %s", $0; next }
+  must awk 'open && /^[ \t]/ { open = $1 != ">"; sub(/^[ \t]+/, ""); printf " %s", $0; next }
     { printf "\n%s", $0; open = /=<$/ } END { print "" }'
 }
 telling() {

@@ -8,6 +8,7 @@ from enum import IntEnum, auto
 from typing import Any, TypeVar
 
 from runbook.base.redaction import redact
+from runbook.base.shell import NO_ANSWER
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError, brief
 from runbook.cluster.host_config import HostConfig
@@ -121,6 +122,8 @@ class Job:
             else:
                 self._give_up(f"the host stopped answering: {lost[0].tail(1) or 'the connection was lost'}")
             return
+        if failed := [result for result in (answers or {}).values() if result.code == NO_ANSWER]:
+            self._give_up(failed[0].tail(1))  # only that look: the collector may do without it
         try:
             self.questions = next(self._running) if answers is None else self._running.send(answers)
         except StopIteration as end:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from runbook.base.shell import NO_ANSWER
 from runbook.base.text import printable
 from runbook.cluster.ports import CONNECT_TIMEOUT, REACH, tried_ports
 from runbook.hosts.commands import script
@@ -30,8 +31,8 @@ def question(members: Sequence[Node]) -> Command:
 
 
 def connections(members: Sequence[Node], answer: Result | None) -> tuple[Connection, ...]:
-    """Parse the answer. A host without bash has tried nothing."""
-    if not answer or answer.out.strip() == "none":
+    """Parse the answer. A host without a working bash has tried nothing."""
+    if not answer or answer.code == NO_ANSWER or answer.out.strip() == "none":
         return ()
     rows, found = tried_ports(answer), []
     for one in _ports(members):

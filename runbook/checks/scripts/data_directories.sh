@@ -11,14 +11,14 @@ for d in "$@"; do
     if [ -e "$d" ] || [ -L "$d" ]; then echo other; fi
     continue
   fi
-  echo "directory $(stat -L -c %d -- "$d")"
-  if mountpoint -q "$d"; then echo mounted; fi
+  echo "directory $(must stat -L -c %d -- "$d")"
+  if must mountpoint -q "$d"; then echo mounted; fi
   if [ -L "$d/member" ]; then echo member-link; fi
   if [ -e "$d/member" ]; then
-    echo "member $(stat -c %d -- "$d/member")"
-    if mountpoint -q "$d/member"; then echo member-mounted; fi
+    echo "member $(must stat -c %d -- "$d/member")"
+    if must mountpoint -q "$d/member"; then echo member-mounted; fi
   fi
-  inside=$(readlink -f -- "$d")/
+  inside=$(must readlink -f -- "$d")/
   if [ "$n" = 0 ]; then inside=${inside}member/; fi
   n=1
   INSIDE=$inside awk 'index($5, ENVIRON["INSIDE"]) == 1 { print "inside " $5 }' /proc/self/mountinfo || exit

@@ -3,8 +3,8 @@
 
 d=$1
 [ -d "$d" ] || exit 0
-echo "owner $(stat -L -c '%u %g %a' -- "$d")"
-[ -d "$d/member" ] && echo "member $(stat -L -c '%u %g %a' -- "$d/member")"
+echo "owner $(must stat -L -c '%u %g %a' -- "$d")"
+[ -d "$d/member" ] && echo "member $(must stat -L -c '%u %g %a' -- "$d/member")"
 if command -v selinuxenabled > /dev/null && selinuxenabled; then
   echo "label $(stat -L -c %C -- "$d")"
   command -v chcon > /dev/null || echo no-chcon

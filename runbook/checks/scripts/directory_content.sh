@@ -2,7 +2,7 @@
 # its entries.
 
 set -u
-if [ -L "$1" ] || mountpoint -q "$1"; then echo fixed; exit 0; fi
+if [ -L "$1" ] || must mountpoint -q "$1"; then echo fixed; exit 0; fi
 [ -d "$1" ] || exit 0
-INSIDE=$(readlink -f -- "$1")/ awk 'index($5, ENVIRON["INSIDE"]) == 1 { print "mount " $5 }' /proc/self/mountinfo || exit
+INSIDE=$(must readlink -f -- "$1")/ awk 'index($5, ENVIRON["INSIDE"]) == 1 { print "mount " $5 }' /proc/self/mountinfo || exit
 find "$1" -mindepth 1 -maxdepth 1 ! -name member ! -name lost+found -exec printf 'entry %s\n' {} +

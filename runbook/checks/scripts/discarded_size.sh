@@ -2,4 +2,4 @@
 # of the discarded data; 0 if etcd does not run, because then no snapshot is taken.
 
 set -u
-if [ -n "$(ss -Hltn sport = ":$2")" ]; then stat -L -c %s -- "$1"; else echo 0; fi
+if [ -n "$(must ss -Hltn sport = ":$2")" ]; then stat -L -c %s -- "$1"; else echo 0; fi

@@ -1,4 +1,5 @@
 # Argument: the directory of etcd's write-ahead log. Prints when it was last written to, in seconds since 1970.
 
 set -u
-stat -c %Y -- "$1"/*.wal 2> /dev/null | sort -n | tail -n 1
+set -- "$1"/*.wal
+[ ! -e "$1" ] || must stat -c %Y -- "$@" | must sort -n | tail -n 1

@@ -5,7 +5,7 @@ set -u
 db=$1/member/snap/db wal=${2:-$1/member/wal}
 shift 2
 fault() { echo "$1"; exit 0; }
-bytes() { od -An -t x1 -j "$2" -N "$3" -- "$1" 2> /dev/null | tr -d ' \n'; }
+bytes() { od -An -t x1 -j "$2" -N "$3" -- "$1" 2> /dev/null | must tr -d ' \n'; }
 [ -s "$db" ] || fault "there is no database"
 newest=
 for file in "$wal"/*.wal; do [ ! -f "$file" ] || newest=$file; done

@@ -7,15 +7,15 @@ while [ $# -gt 0 ]; do
   p=$1
   shift
   while [ -n "$p" ]; do
-    [ ! -e "$p" ] || stat -L -c '%u %g %a %n' -- "$p"
+    [ ! -e "$p" ] || must stat -L -c '%u %g %a %n' -- "$p"
     if [ -L "$p" ]; then
       links=$((links + 1))
       [ "$links" -le 40 ] || { echo "too many levels of symbolic links" >&2; exit 1; }
-      to=$(readlink -- "$p")
+      to=$(must readlink -- "$p")
       case $to in /*) ;; *) to=${p%/*}/$to ;; esac
       set -- "$@" "$to"
     fi
     p=${p%/*}
   done
 done
-stat -L -c '%u %g %a %n' /
+must stat -L -c '%u %g %a %n' /

@@ -3,10 +3,11 @@
 # shellcheck disable=SC2045,SC2086  # names in /proc have no spaces; set -f prevents globbing
 
 set -f
-for p in $(ls /proc); do
-  case $p in *[!0-9]*) continue ;; esac
-  p=/proc/$p
-  { words=$(tr '\0' ' ' < "$p/cmdline"); } 2> /dev/null || continue
+files=$(for p in $(must ls /proc); do case $p in *[!0-9]*) ;; *) echo "/proc/$p/cmdline" ;; esac; done)
+# grep ends with 2 if a process has ended meanwhile.
+for p in $(grep -lszE '(^|/)(kubeadm|etcd[cu]tl)( |$)' /dev/null $files || [ $? -le 2 ] || no_answer grep); do
+  p=${p%/*}
+  { words=$(tr '\0' ' ' < "$p/cmdline"); } 2> /dev/null || [ ! -e "$p" ] || no_answer tr
   set -- $words
   case "${1##*/} $words" in
     "kubeadm "*" --dry-run "* | "kubeadm "*" --help "*) ;;

@@ -8,8 +8,8 @@ export LC_ALL=C
 ports=$1
 shift
 sockets=$(ss -Hltnp) || { echo "ss failed" >&2; exit 3; }
-sockets=$(printf '%s\n' "$sockets" | grep -E ":($ports) ")
-printf '%s\n' "$sockets" | sed -n 's/^./listen &/p'
+sockets=$(printf '%s\n' "$sockets" | must grep -E ":($ports) ")
+printf '%s\n' "$sockets" | must sed -n 's/^./listen &/p'
 for name in "$@"; do
   case $name in *.service)
     printf 'container %s /%s %s\n' "$name" "$name" "$(systemctl show -p MainPID -- "$name" | cut -d = -f 2)"
@@ -22,7 +22,7 @@ for name in "$@"; do
       "$(crictl inspect -o go-template --template '{{.info.pid}}' "$id" 2> /dev/null | head -n 1)"
   done
 done
-for pid in $(printf '%s\n' "$sockets" | grep -o 'pid=[0-9]*' | sed 's/pid=//' | sort -un); do
+for pid in $(printf '%s\n' "$sockets" | must grep -o 'pid=[0-9]*' | must sed 's/pid=//' | must sort -un); do
   line= p=$pid
   while [ -n "$p" ] && [ "$p" -gt 1 ] 2> /dev/null; do
     line="$line,$p"

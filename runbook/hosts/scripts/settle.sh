@@ -4,5 +4,10 @@
 enter 95
 await_flock "$wait" || busy
 claim
-grep -L -x -F '{"void": true}' commands/*.intent 2>/dev/null | sed 's|^commands/||; s|[.]intent$||'
+for intent in commands/*.intent; do
+  [ -e "$intent" ] || continue
+  first= key=${intent#*/}
+  read -r first < "$intent"
+  [ "$first" = '{"void": true}' ] || printf '%s\n' "${key%.intent}"
+done
 answer 0

@@ -3,11 +3,12 @@
 
 set -u
 cd -- "$1" 2>/dev/null || { echo gone; exit 0; }
-[ ! -f format ] || { printf 'format '; head -c 200 format | head -n 1; echo; }
-[ ! -f epoch ] || { printf 'epoch '; head -c 200 epoch | head -n 1; echo; }
-[ ! -f claims ] || { head -c 65536 claims | sed 's/^/claim /'; echo; }
+[ ! -f format ] || { printf 'format '; must head -c 200 format | must head -n 1; echo; }
+[ ! -f epoch ] || { printf 'epoch '; must head -c 200 epoch | must head -n 1; echo; }
+[ ! -f claims ] || { must head -c 65536 claims | must sed 's/^/claim /'; echo; }
 for name in plan.yaml plan.resumed.yaml journal.jsonl; do
-  [ ! -f "$name" ] || printf 'file %s %s\n' "$name" "$(stat -L -c %s -- "$name")"
+  [ ! -f "$name" ] || printf 'file %s %s\n' "$name" "$(must stat -L -c %s -- "$name")"
 done
-grep -L -x -F '{"void": true}' commands/*.intent 2>/dev/null | sed 's|^commands/|command |'
+set -- commands/*.intent
+[ ! -e "$1" ] || must grep -L -x -F '{"void": true}' "$@" | must sed 's|^commands/|command |'
 exit 0

@@ -1,11 +1,11 @@
 # Arguments: lock, workspaces. Read-only. Lists a host's runs, in base64, so that no name breaks the format.
 
 set -u
-if [ -e "$1" ]; then printf 'lock '; head -c 4096 -- "$1" | base64 | tr -d '\n'; echo; fi
+if [ -e "$1" ]; then printf 'lock '; must head -c 4096 -- "$1" | must base64 | must tr -d '\n'; echo; fi
 shift
 for dir in "$@"; do
   for run in "$dir"/*/; do
-    [ -f "${run}journal.jsonl" ] && printf 'run %s\n' "$(printf %s "${run%/}" | base64 | tr -d '\n')"
+    [ -f "${run}journal.jsonl" ] && printf 'run %s\n' "$(printf %s "${run%/}" | must base64 | must tr -d '\n')"
   done
 done
 exit 0

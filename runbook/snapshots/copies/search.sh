@@ -6,6 +6,7 @@
 #   place|slow|deep|broken PATH                searched; not to its end; below the depth; a link that leads nowhere
 #   more COUNT PATH                            a folder with so many further files
 # Lines of copies may have the mark of writers.sh. mounts.sh adds the disks that are not mounted.
+# shellcheck disable=SC2016 # awk expands its own $
 
 export LC_ALL=C
 data=${2%/} etcd_user=$3 workspaces=$4 for_backups=$5 for_work=$6 depth=$7 most=$8 unprintable='*[[:cntrl:]]*'
@@ -32,8 +33,8 @@ search() {
 files() {
   too_deep='' level=0
   while [ $((level += 1)) -le "$depth" ]; do too_deep="$too_deep/*"; done
-  { [ ! -d "$data" ] || printf '%s\n' "$data"; matching "$for_backups"; } | awk '!seen[$0]++' | while IFS= read -r top; do
-    if printf '%s\n' "$workspaces" | grep -q -x -F -e "$top"; then continue; fi
+  { [ ! -d "$data" ] || printf '%s\n' "$data"; matching "$for_backups"; } | must awk '!seen[$0]++' | while IFS= read -r top; do
+    case $line_feed$workspaces$line_feed in *"$line_feed$top$line_feed"*) continue ;; esac
     for link in "$top" "$top"/*; do
       case $link in *[[:cntrl:]]*) continue ;; esac
       if [ -L "$link" ] && [ -d "$link" ] && [ -z "$(ls -A "$link/" 2> /dev/null)" ]; then printf 'broken %s\n' "$link"; fi
@@ -51,7 +52,7 @@ files() {
 
 # The jobs take turns, each with its newest file first, so that no job's files can push another's out.
 fairly_limited() {
-  sort -k 2,2rn | awk '
+  must sort -k 2,2rn | must awk '
     !/\// || seen[$0]++ { next }
     {
       job = ending = substr($0, index($0, "/"))
@@ -59,7 +60,7 @@ fairly_limited() {
       gsub(/[0-9]+/, "", job)
       if (!sub(/.*\./, "", ending) || ending !~ /^[a-z]+$/) ending = ""
       print ($1 == "place" || $1 == "slow" ? 0 : ++turn[$1, job, ending]), $0
-    }' | sort -n | awk -v most="$most" '
+    }' | must sort -n | must awk -v most="$most" '
     { sub(/^[0-9]+ /, "") }
     NR <= most + 0 { print; next }
     { sub(/^[^\/]*/, ""); sub(/\/[^\/]*$/, ""); more[$0]++ }
@@ -82,7 +83,7 @@ PLACES
 # has its entry's number in the name, and is the data of a failed member.
 of_runs() {
   printf '%s\n' "$workspaces" | while IFS= read -r workspace; do
-    [ ! -d "$workspace" ] || find "$workspace/" -maxdepth 3 -type f -uid "$(id -u)" ! -path "$unprintable" \
+    [ ! -d "$workspace" ] || find "$workspace/" -maxdepth 3 -type f -uid "$(must id -u)" ! -path "$unprintable" \
       \( \( -name before-repair.db -o -name snapshot.db \) -printf 'kept %T@ %s %p\n' \
       -o -name history.db -printf 'history %T@ %s %p\n' \)
   done
@@ -98,7 +99,7 @@ set_aside() {
     for parent in "$data" "${data%/*}"; do printf '%s\n' "$parent"/.*.old/member "$parent"/.*.discarded/member; done
     printf '%s\n' "$data"* "${data%/*}"/*etcd*
     matching "$for_backups$line_feed$for_work"
-  } | awk '!seen[$0]++' | while IFS= read -r top; do
+  } | must awk '!seen[$0]++' | while IFS= read -r top; do
     [ ! -d "$top" ] || search "$top" "$top/" -xdev -maxdepth "$depth" \( -name '.?*' -o -path "$unprintable" \) -prune \
       -o -path '*/snap/db' -type f -print
   done | while IFS= read -r line; do
@@ -110,7 +111,7 @@ set_aside() {
         done ;;
       *) printf '%s\n' "$line" ;;
     esac
-  done | mark_exposed "$data" "$etcd_user" | awk -F '\t' '
+  done | mark_exposed "$data" "$etcd_user" | must awk -F '\t' '
     $NF !~ /^data / { print; next }
     { sub(/\/[^\/]*\/[^\/]*$/, ""); if (!seen[$NF]++) order[++count] = $NF }
     NF > 1 { marked[$NF] = $0 }

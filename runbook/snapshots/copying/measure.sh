@@ -10,11 +10,10 @@ for file; do
   middle=$((high - 1))
   while [ "$low" -lt "$high" ]; do
     # A sector that cannot be read counts as data.
-    found=$({ dd if="$file" bs=65536 skip="$middle" count="$((high - middle))" || echo x; } 2> /dev/null |
-      tr -d '\000' 2> /dev/null | head -c 1 | wc -c)
-    if [ "$found" -eq 0 ]; then high=$middle; else low=$((middle + 1)); fi
+    first=$((middle * 65536)) end=$((high * 65536 < size ? high * 65536 : size))
+    if cmp -s -n "$((end - first))" -- "$file" /dev/zero "$first"; then high=$middle; else low=$((middle + 1)); fi
     middle=$(((low + high) / 2))
-  done
+  done 2> /dev/null
   used=$((high * 65536 < size ? high * 65536 : size))
   packed=0
   if [ "$limit" -gt 0 ]; then

@@ -50,4 +50,4 @@ def events(disk: HostDisk, put: Sequence[str], deleted: Sequence[str], *, counte
 
 def may_have_deleted(disk: HostDisk, prefixes: Sequence[str], since: float) -> bool:
     """Search with grep, which finds a key's removal, but no deletion that is still under way. Raises Unreadable."""
-    return disk.ask(command(FIND, str(int(since) - _CLOCKS), "|".join(prefixes), *disk.log_paths())).ok
+    return disk.ask(command(FIND, str(int(since) - _CLOCKS), "|".join(prefixes), *disk.log_paths())).code != 1

@@ -3,5 +3,6 @@
 as_text() {
   packer='cat'
   if gzip -1 -c < /dev/null > /dev/null 2>&1; then packer='gzip -1 -c' && printf gzip:; fi
-  $packer | base64 | tr -d '\n'
+  # shellcheck disable=SC2086 # a program and its options
+  must $packer | base64 -w 0
 }

@@ -6,7 +6,7 @@ set -u
 since=$1 request=$(printf '[\032*].\001(.(%s|/[ -~]*\022)|\001$)' "$2")
 shift 2
 for file; do
-  [ "$(stat -c %Y -- "$file")" -ge "$since" ] || continue
-  ! tr '\n\000' '\001\n' < "$file" | grep -q -E -e "$request" || exit 0
+  [ "$(must stat -c %Y -- "$file")" -ge "$since" ] || continue
+  ! must tr '\n\000' '\001\n' < "$file" | must grep -q -E -e "$request" || exit 0
 done
 exit 1

@@ -3,4 +3,4 @@
 
 set -u
 stat -L -c %s -- "$1" || exit 1
-tail -c "+$2" -- "$1" | head -c "$3" | as_text
+tail -c "+$2" -- "$1" | must head -c "$3" | as_text

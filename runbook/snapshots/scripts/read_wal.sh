@@ -4,4 +4,4 @@
 set -u
 cd -- "$1" || exit 1
 [ -f "$2" ] || exit 2
-tail -c "+$3" -- "$2" | head -c "$4" | as_text
+must dd "if=$2" iflag=skip_bytes,count_bytes bs=65536 "skip=$(($3 - 1))" "count=$4" status=none | as_text

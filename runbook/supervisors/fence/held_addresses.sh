@@ -3,7 +3,7 @@
 called=$(resolved "$@")
 other_addresses | while read -r address device; do
   if is_among "$address" "$called" || is_of_kube_vip "$address" ||
-    grep -rhswF -- "${address%/*}" /etc/keepalived | grep -qv src_ip; then
+    { [ -d /etc/keepalived ] && must grep -rhwF -- "${address%/*}" /etc/keepalived | must grep -qv src_ip; }; then
     echo "$address $device"
   fi
 done

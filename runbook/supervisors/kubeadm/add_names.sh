@@ -10,10 +10,10 @@ shift 4
 fail() { echo "$1" >&2; exit 1; }
 # Arguments: a certificate, names. Prints those that it lacks.
 lacking() {
-  for name in $(printf '%s' "$2" | tr , ' '); do
+  for name in $(printf '%s' "$2" | must tr , ' '); do
     case $name in IP:*) option=-checkip ;; *) option=-checkhost ;; esac
     x509 "$1" -noout "$option" "${name#*:}" | grep -q 'does match' || printf '%s\n' "$name"
-  done | paste -s -d , -
+  done | must paste -s -d , -
 }
 command -v openssl > /dev/null || fail "the program openssl is missing"
 while [ "$#" -gt 0 ]; do
@@ -32,5 +32,6 @@ while [ "$#" -gt 0 ]; do
   [ -n "$old" ] || continue
   real=$(readlink -f -- "$file")
   keep_in "$old" "$real"
-  with_certificate "$new" "$real" | replace_file "$real"
+  text=$(with_certificate "$new" "$real")
+  printf '%s\n' "$text" | replace_file "$real"
 done

@@ -10,7 +10,7 @@ parts() {
       say listed - '' "$3"
       [ ! -d "$3" ] || find -L "$3" -type f ! -path "*$NEWLINE*" 2> /dev/null | head -n "$2" |
         while IFS= read -r file; do say entry "$(stat -L -c %s -- "$file")" '' "$file"; done
-    elif [ "$with_keys" != true ] && [ -f "$3" ] && head -c "$2" -- "$3" | grep -q '^-----BEGIN .*PRIVATE KEY'; then
+    elif [ "$with_keys" != true ] && [ -f "$3" ] && head -c "$2" -- "$3" | must grep -q '^-----BEGIN .*PRIVATE KEY'; then
       say file 600 "$(printf withheld | base64)" "$3"
     else
       show file "$2" "$3"

@@ -7,16 +7,16 @@ set -eu
 systemctl stop kubelet
 running=$(crictl ps -q)
 [ -z "$running" ] || crictl stop --timeout 2 $running > /dev/null || :
-for id in $(crictl pods -q); do
+for id in $(must crictl pods -q); do
   # Without its API server, a network plugin may refuse to release the pod's address.
   { crictl stopp "$id" && crictl rmp "$id"; } > /dev/null || echo "the runtime keeps the pod $id" >&2
 done
 running=$(crictl ps -q)
 [ -z "$running" ] || { echo "these containers still run:" $running >&2; exit 1; }
 top=$(readlink -f /var/lib/kubelet)
-mounted() { cut -d ' ' -f 2 /proc/self/mounts | sed 's|$|/|' | grep -F -- "$1" | sort -r; }
+mounted() { must cut -d ' ' -f 2 /proc/self/mounts | must sed 's|$|/|' | must grep -F -- "$1" | must sort -r; }
 for entry in "$top"/* "$top"/.[!.]*; do
-  if [ ! -e "$entry" ] || grep -qxF -- "${entry##*/}" "$1"; then continue; fi
+  if [ ! -e "$entry" ] || must grep -qxF -- "${entry##*/}" "$1"; then continue; fi
   mounted "$entry/" | while IFS= read -r point; do umount -- "$point" || :; done
   [ -z "$(mounted "$entry/")" ] || { echo "unmount these first:" "$(mounted "$entry/")" >&2; exit 1; }
   rm -rf --one-file-system -- "$entry"

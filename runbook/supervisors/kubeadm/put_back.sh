@@ -4,7 +4,7 @@
 set -eu
 rm -rf -- "$1" "$1.d"
 [ -d "$2" ] || exit 0
-find "$2" ! -type d ! -name .part | while IFS= read -r old; do
+must find "$2" ! -type d ! -name .part | while IFS= read -r old; do
   file=${old#"$2"}
   cp -aT -- "$old" "$file.part"
   sync -f -- "${file%/*}/"

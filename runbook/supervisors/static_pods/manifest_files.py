@@ -72,7 +72,8 @@ def files(text: str) -> Mapping[str, File]:
         if len(words) not in (2, 3):
             raise untrusted.ParseError(f"the manifests could not be read: {line[:80]!r}")
         try:
-            name, body = (base64.b64decode(w, validate=True) for w in [*words, ""][1:3])
+            name = words[1][1:].encode() if words[1].startswith(":") else base64.b64decode(words[1], validate=True)
+            body = base64.b64decode("".join(words[2:]), validate=True)
         except ValueError as error:
             raise untrusted.ParseError(f"the manifests could not be read: {error}") from None
         rows.append((words[0], name.decode(errors="replace"), body))

@@ -2,9 +2,9 @@
 # Continues the output of read_manifests.sh with what can be read: `config` with the file's name and content, and
 # `variable` with the container and NAME=VALUE as its newest instance got them; all in base64.
 
-encoded() { printf '%s' "$1" | base64 -w 0; }
+encoded() { printf '%s' "$1" | must base64 -w 0; }
 if [ -f "$1" ] && [ -r "$1" ]; then
-  printf 'config %s %s\n' "$(encoded "$1")" "$(head -c 1048576 -- "$1" | base64 -w 0)"
+  printf 'config %s %s\n' "$(encoded "$1")" "$(must head -c 1048576 -- "$1" | must base64 -w 0)"
 fi
 shift
 # Only of a static pod, whose UID has no dashes.

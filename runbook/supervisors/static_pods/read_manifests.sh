@@ -1,4 +1,5 @@
 # Prints every name without a leading dot, as the kubelet selects them: kind, then name and content in base64.
+# A simple name stays as it is, after a colon.
 # A manifest that a fence hides is printed under its own name, after a line of the kind `fenced`.
 # shellcheck disable=SC2209  # the words file, link and directory, not the commands
 
@@ -10,14 +11,15 @@ for f in * .*.fenced; do
     .*)
       name=${f#.} name=${name%.fenced}
       [ ! -e "$name" ] || continue
-      printf 'fenced %s\n' "$(printf '%s' "$name" | base64 -w 0)" ;;
+      printf 'fenced %s\n' "$(printf '%s' "$name" | must base64 -w 0)" ;;
   esac
   if [ -d "$f" ]; then kind=directory
   elif [ -f "$f" ] && [ -r "$f" ]; then kind=file
   else kind=other
   fi
   if [ "$kind" = file ] && [ -L "$f" ]; then kind=link; fi
-  printf '%s %s ' "$kind" "$(printf '%s' "$name" | base64 -w 0)"
-  if [ "$kind" = file ] || [ "$kind" = link ]; then head -c 1048576 -- "$f" | base64 -w 0; fi
+  case $name in *[!A-Za-z0-9._-]*) name=$(printf '%s' "$name" | must base64 -w 0) ;; *) name=:$name ;; esac
+  printf '%s %s ' "$kind" "$name"
+  if [ "$kind" = file ] || [ "$kind" = link ]; then must head -c 1048576 -- "$f" | must base64 -w 0; fi
   printf '\n'
 done

@@ -69,7 +69,7 @@ class Units(Editor):
                 halt=(f"systemctl stop {shlex.quote(own)}",) if name == ETCD else (),
                 configured=seen.load != "not-found" and not seen.is_held,
                 invalid="" if seen.load in ("loaded", "not-found") else f"systemd has it as {seen.load}",
-                missing=tuple(observing.missing(files[name], answers[f"{name} files"])),
+                missing=tuple(observing.missing(files[name], observing.kinds(files[name], answers[f"{name} files"]))),
                 at_boot=seen.at_boot,
                 running=not seen.exit,
                 frozen=seen.frozen,

@@ -95,7 +95,7 @@ def _in_use(files: Sequence[Credential], there: HostCertificates) -> Iterator[Cr
             yield one
         if named := there.value(one.path, "names"):
             role = KUBELET_CLIENT if one.role == KUBELET_CONFIG else one.role
-            key = named if there.value(named, "sum") else ""
+            key = named if there.has_key(named) else ""
             yield replace(one, role=role, path=named, key=key, kind=Kind.CERTIFICATE, needed=True, renew="")
 
 
@@ -151,7 +151,7 @@ def _with_keys(file: Credential, there: HostCertificates) -> Credential:
         keys = (certificates.key_digest(decoded(inside)),)
     own = certificates.key_digest(decoded(half)) if half else ""
     fits = own in keys if keys and half is not None else None
-    unreadable = "" if keys or there.value(file.path, "sum") else "has no readable key"
+    unreadable = "" if keys or there.has_key(file.path) else "has no readable key"
     checksum = there.value(file.key, "sum") if file.kind is Kind.PUBLIC_KEY and half is None else ""
     return replace(file, public_keys=keys, own_key=own, key_fits=fits, key_sum=checksum or "", unreadable=unreadable)
 

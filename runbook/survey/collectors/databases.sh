@@ -3,7 +3,7 @@
 
 now=$(date +%s)
 for directory; do
-  if said=$(stat -L -c '%d:%i %s %Y' -- "$directory/member/snap/db" 2> /dev/null); then
+  if [ -e "$directory/member/snap/db" ] && said=$(must stat -L -c '%d:%i %s %Y' -- "$directory/member/snap/db"); then
     echo "${said% *} $((now - ${said##* }))"
   else
     echo -

@@ -79,6 +79,8 @@ def _collect(visit: Visit) -> Collecting[Disks]:
     places = list(_places(visit.target))
     directories = _data_directories(visit) if is_member(visit.target) else []
     answers = yield {"disks": question(places), "databases": script(DATABASES, *directories)}
+    if not answers["databases"].ok:
+        raise ParseError(answers["databases"].tail(1) or "no answer in time")
     files: dict[str, Database] = {}
     for directory, line in zip(directories, answers["databases"].out.splitlines(), strict=False):
         match line.split():

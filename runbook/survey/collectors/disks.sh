@@ -8,12 +8,12 @@ export LC_ALL=C
 while [ $# -gt 1 ]; do
   there=$2 mode=rw deep=R
   while [ ! -e "$there" ]; do there=${there%/*}; [ -n "$there" ] || there=/; done
-  mount=$(findmnt -n -r -o TARGET,SOURCE,OPTIONS -T "$there" | tail -n 1)
+  mount=$(findmnt -n -r -o TARGET,SOURCE,OPTIONS -T "$there") mount=${mount##*[[:cntrl:]]}
   point=${mount%% *} options=${mount##* } device=${mount#* } device=${device% *}
   case ,$options, in *,emergency_ro,* | *,shutdown,*) mode=ro ;; esac
   [ -w "$there" ] || mode=ro
   [ "$1" != pods ] || deep=
-  case $(ls "-l$deep" -- "$2/" 2>&1 > /dev/null) in
+  case $(ls "-l$deep" -- "$2/" 2>&1 > /dev/null || [ $? -le 2 ] || no_answer ls) in
     *"Input/output error"*) error="Input/output error" ;;
     *"Structure needs cleaning"*) error="Structure needs cleaning" ;;
     *) error= ;;

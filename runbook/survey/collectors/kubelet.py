@@ -21,6 +21,7 @@ from runbook.supervisors.observing import TELLING, lines_of, rows, sentences
 from runbook.supervisors.systemd import state
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.facts.kubelet import Complaint, Daemon, Kubelet
+from runbook.survey.requests import error_of
 
 SETTINGS = kubelet_settings.before(load(__file__, "kubelet_settings", "survey.KUBELET_SETTINGS"))
 ERRORS = Script("survey.KUBELET_ERRORS", TELLING + load(__file__, "kubelet_errors"))
@@ -38,6 +39,8 @@ def _collect(visit: Visit) -> Collecting[Kubelet]:
     daemon = daemon_of(UNIT, answers["unit"])
     if daemon.load == "not-found" and ("process" in found or not is_node(visit.target)):
         raise ParseError(f"the host has no {UNIT}")
+    if not answers["settings"].ok:
+        raise ParseError(error_of(answers["settings"]))
     kubelet = Kubelet(daemon, complaints=tuple(complaints(answers["errors"].out)))
     kubelet, endpoint = _with_settings(kubelet, {kind: lines[-1] for kind, lines in found.items()})
     path, manifests = kubelet.static_pod_path, visit.target.place.paths.manifests

@@ -1,15 +1,16 @@
 # Read-only. Prints the host's local time as klog writes it, and the running kubelet's last error of each kind: for each
 # line of its source, and each part of the control plane. What it says about other pods is left out. That it does not
 # admit a pod, it says only once.
+# shellcheck disable=SC2016 # awk expands its own $
 
-pid=$(systemctl show -p MainPID kubelet.service)
+pid=$(must systemctl show -p MainPID kubelet.service)
 date '+%m%d %H:%M:%S'
 [ "${pid#*=}" != 0 ] || exit 0
-journalctl -q --no-pager -b -o cat -n 4000 --since=-6h _SYSTEMD_UNIT=kubelet.service "_PID=${pid#*=}" 2> /dev/null |
+must journalctl -q --no-pager -b -o cat -n 4000 --since=-6h _SYSTEMD_UNIT=kubelet.service "_PID=${pid#*=}" 2> /dev/null |
   joined |
-  awk '/^E[0-9][0-9][0-9][0-9] |"Pod admission denied"|"Failed to admit pod/ {
+  must awk '/^E[0-9][0-9][0-9][0-9] |"Pod admission denied"|"Failed to admit pod/ {
       part = match($0, /["\/](etcd|kube-apiserver|kube-controller-manager|kube-scheduler)[-.]/) ? substr($0, RSTART, RLENGTH) : ""
       if (part == "" && / pod[= ]"/) next
       last[$4 part] = NR " " (length($0) > 3000 ? substr($0, 1, 2700) " " substr($0, length($0) - 299) : $0)
     }
-    END { for (kind in last) print last[kind] }' | sort -n | tail -n 40 | cut -d ' ' -f 2-
+    END { for (kind in last) print last[kind] }' | must sort -n | must tail -n 40 | cut -d ' ' -f 2-

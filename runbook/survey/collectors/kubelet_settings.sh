@@ -1,6 +1,6 @@
 # Read-only. Prints the kubelet's version, some flags of its next start, its configuration file in base64, and the
 # units of the container runtimes that are installed.
-# shellcheck disable=SC2154 # cluster/kubelet_settings.sh sets the variables
+# shellcheck disable=SC2154,SC2016 # cluster/kubelet_settings.sh sets the variables; awk expands its own $
 
 read_unit
 # A script may ignore the option, and start a second kubelet.
@@ -12,7 +12,7 @@ config=$(kubelet_config)
 echo "file $config"
 [ ! -f "$config" ] || echo "text $(config_text "$config")"
 systemctl show -p Id -p LoadState crio.service cri-docker.service containerd.service 2> /dev/null |
-  awk -F = '$1 == "Id" { id = $2 } $1 == "LoadState" { state = $2 }
+  must awk -F = '$1 == "Id" { id = $2 } $1 == "LoadState" { state = $2 }
     id && state { if (state != "not-found") print "runtime", id; id = state = "" }'
 ! read_process || echo process
 # From containerd 2 on, the kubelet takes the runtime's cgroup driver. With cgroup v1, two drivers get along.

@@ -2,4 +2,4 @@
 
 [ "$1" = 0 ] || sleep "$1"
 shift
-"$@" 2>&1 | grep -a -E '^[EW][0-9]{4} ' | tail -n 60 | cut -c 1-1000
+must "$@" 2>&1 | must grep -a -E '^[EW][0-9]{4} ' | must tail -n 60 | cut -c 1-1000

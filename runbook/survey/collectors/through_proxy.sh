@@ -7,13 +7,14 @@ kind=$1 name=$2
 shift 2
 if [ "$kind" = process ]; then
   pid=$(pgrep -o -x "$name") || exit 0
+  grep -qsiz '^https_proxy=' "/proc/$pid/environ" || { [ $? -le 2 ]; exit; }
   lines=$(tr '\0' '\n' < "/proc/$pid/environ" | grep -iE '^(https|no)_proxy=' | sed 's/^/its environment:/')
 else
   home=$(getent passwd "$name" | cut -d: -f6)
   lines=$(grep -sHiE '^((export +)?https_proxy=|[^#]*no_proxy|unset .*https_proxy)' /etc/environment /etc/profile \
     /etc/profile.d/*.sh /etc/bash.bashrc /etc/bashrc "$home/.profile" "$home/.bash_profile" "$home/.bashrc" |
     sed -E "s/:export +/:/; s/[\"']//g; s/ +#.*//; s/, +/,/g; s/ +\$//")
-  if printf '%s\n' "$lines" | grep -q '[$`{; ]'; then exit 0; fi
+  case $lines in '' | *['$`{; ']*) exit 0 ;; esac
 fi
 # Go prefers the name in upper case.
 line_of() { printf '%s\n' "$lines" | grep ":$1=." || printf '%s\n' "$lines" | grep -i ":$1="; }

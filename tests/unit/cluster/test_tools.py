@@ -13,6 +13,9 @@ import pytest
 
 from runbook.checks.preflight.rollback_requirements import WayBack
 from runbook.cluster import clients, tools
+from runbook.hosts import remote_command
+from runbook.hosts.address import Address
+from runbook.hosts.connection import Link
 from runbook.model.plan import Paths, Tools
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.timeouts import longer, timed_out
@@ -320,3 +323,29 @@ def test_a_fenced_host_keeps_the_server_of_its_image_for_a_rollback(host: Host, 
     assert ("server image" in host.ask(look).out) == has_image
     assert host.ask(supervisor(host.target).keep_etcd_server(str(host.root / "kept"), "")).ok == has_image
     assert {file.name for file in host.root.glob("kept*")} == ({"kept", "kept.version"} if has_image else set())
+
+
+def test_etcdctl_is_found_once_for_a_connection_unless_it_vanishes(host: Host, monkeypatch) -> None:
+    def send(link, commands):
+        return tuple(host.ask(remote_command._with_locations(link, one)) for one in commands)
+
+    monkeypatch.setattr(remote_command, "_asked", send)
+    link = Link(Address("m1", "m1.invalid"))
+    question = Command((*tools.early(host.target, "etcdctl"), "member"))
+    host.container("dead", "3.5.24")
+    assert "3.5.24" in remote_command.ask(link, [question])[0].out
+    host.etcd_tools("bin", "3.6.5")  # a search would prefer this one
+    assert "3.5.24" in remote_command.ask(link, [question])[0].out
+    shutil.rmtree(host.root / "dead")
+    assert "3.6.5" in remote_command.ask(link, [question])[0].out
+    link.drop()
+    assert not link.located
+
+
+@pytest.mark.parametrize(("later", "used"), [(0, "3.5.24"), (1, "3.6.5")])
+def test_another_process_with_the_same_id_gives_no_program(host: Host, later: int, used: str) -> None:
+    host.etcd_tools("inside", "3.5.24")
+    host.etcd_tools("bin", "3.6.5")
+    born = int(Path("/proc/self/stat").read_text().rpartition(") ")[2].split()[19])
+    known = f"etcdctl\n{born - later}:/proc/{os.getpid()}/root{host.root}/inside/etcdctl"
+    assert used in host.ask(Command((*tools.early(host.target, "etcdctl")[:-1], known, "member"))).out

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 import pytest
 
+from runbook.base.shell import NO_ANSWER
 from runbook.base.untrusted import ParseError
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -55,6 +56,14 @@ def test_a_question_of_two_collectors_is_asked_once():
     facts = collected(hosts, FIRST, Collector("second", "the second word", Cost.LOCAL, saying("a", "b")))
     assert hosts.trips == [{"m1": ["a"], "m2": ["a"]}, {"m1": ["b"], "m2": ["b"]}]
     assert [(host.first, host.second) for host in facts.hosts] == [("m1 a", "m1 b"), ("m2 a", "m2 b")]
+
+
+def test_a_look_whose_program_fails_is_not_checked_and_the_other_facts_stay():
+    hosts = Echoing()
+    hosts.ask = lambda _: {"m1": (Result(NO_ANSWER, "some", "journalctl failed"),), "m2": (Result(0, "all"),)}
+    facts = collected(hosts, FIRST)
+    assert [host.first for host in facts.hosts] == ["some", "all"]
+    assert [gap.host for gap in facts.not_checked] == ["m1"]
 
 
 def test_an_expensive_collector_runs_only_where_the_cheap_facts_call_for_it():

@@ -12,5 +12,6 @@ while read -r sum text file; do
     exit 1
   }
   keep_in "$kept" "$file"
-  printf '%s' "$text" | base64 -d | replace_file "$file"
+  text=$(printf '%s' "$text" | base64 -d && echo .)
+  printf '%s' "${text%.}" | replace_file "$file"
 done < "$list"

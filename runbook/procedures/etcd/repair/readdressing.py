@@ -166,6 +166,8 @@ class WriteAddress(_Marked, id="WriteAddress"):
         def judge(result: Result) -> str:
             first, _, view = result.out.partition("\n")
             state, _, old = first.partition(" ")
+            if not state:
+                return f"cannot list the host's addresses: {result.tail()}"
             if state == "has":
                 return etcd.needed_for_quorum(n, view, [n.name])
             remedy = f"first give the host {old} back, next to {n.node.address}"

@@ -6,7 +6,7 @@ mark=$1
 unready=$2
 port=$3
 shift 3
-open=$(ss -Hltn sport = ":$port")
+open=$(ss -Hltn sport = ":$port") || open=unknown
 if [ -n "$open" ]; then
   if "$@"; then
     touch -- "$mark"

@@ -6,7 +6,7 @@ set -u
 [ ! -e "$1/.$3.old" ] || { echo "$1/.$3.old is still there"; exit 1; }
 born=$(stat -c '%W' -- "$1/member" 2>/dev/null)
 [ -n "$born" ] || { echo "$1/member is missing"; exit 1; }
-began=$(stat -c '%W' -- "$4" 2>/dev/null)
+began=$(stat -c '%W' -- "$4" 2>/dev/null) || [ ! -e "$4" ] || exit 1
 if [ "${born:-0}" -gt "${began:-0}" ] 2>/dev/null; then
   if [ "${began:-0}" -gt 0 ]; then
     echo "$1/member was made after this run began: it is not the old data"

@@ -7,7 +7,7 @@ set -u
 [ ! -e "$3/new-away" ] || exit 0
 [ ! -e "$1/.$2.discarded/member" ] || exit 0
 here=$(stat -c '%i %W' -- "$1/member" 2>/dev/null)
-mine=$(cat -- "$3/swapped")
+mine=$(cat -- "$3/swapped") || mine=unknown
 [ "$here" != "$mine" ] || exit 0
 echo "$1/member is not the data that this run put there"
 for dir in "$1"/.*.old; do

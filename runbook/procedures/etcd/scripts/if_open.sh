@@ -3,5 +3,6 @@
 set -u
 port=$1
 shift
-[ -n "$(ss -Hltn sport = ":$port")" ] || { echo "nothing listens on $port" >&2; exit 4; }
+open=$(ss -Hltn sport = ":$port") || open=unknown
+[ -n "$open" ] || { echo "nothing listens on $port" >&2; exit 4; }
 "$@"

@@ -7,7 +7,7 @@ port=$2
 shift 2
 cat -- "$dir/snapshot.json" || exit 1
 echo
-open=$(ss -Hltn sport = ":$port")
+open=$(ss -Hltn sport = ":$port") || open=unknown
 if [ -n "$open" ]; then
   if now=$("$@"); then
     echo "$now"

@@ -9,7 +9,7 @@ peers=$3
 end=$(( $(cut -d. -f1 /proc/uptime) + $4 ))
 shift 4
 status=
-[ -z "$(ss -Hltn sport = ":$port")" ] || status=$("$@" 2>/dev/null | tr ',{}' '\n\n\n')
+[ -z "$(ss -Hltn sport = ":$port" || echo unknown)" ] || status=$("$@" 2>/dev/null | tr ',{}' '\n\n\n')
 leader=$(echo "$status" | sed -n 's/^ *"leader": *\([0-9][0-9]*\) *$/\1/p')
 member=$(echo "$status" | sed -n 's/^ *"member_id": *\([0-9][0-9]*\) *$/\1/p')
 if [ -n "$dir" ] && [ -z "$member" ] && [ -e "$dir/living.json" ]; then

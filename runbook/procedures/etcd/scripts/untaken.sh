@@ -5,5 +5,5 @@ set -u
 for f in "$1" "$2" "$2.taking" "$2.taking.part"; do
   [ ! -e "$f" ] || { echo "$f is still there"; exit 1; }
 done
-running=$(grep -lszxF "-e--data-dir=$1/data" /proc/[0-9]*/cmdline)
+running=$(grep -lszxF "-e--data-dir=$1/data" /proc/[0-9]*/cmdline) || [ $? -le 2 ] || exit 1
 [ -z "$running" ] || { echo "an etcd still runs on $1/data ($running)"; exit 1; }

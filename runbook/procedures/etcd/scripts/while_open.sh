@@ -8,7 +8,7 @@ shift
 client=$!
 quiet=0
 while kill -0 "$client" 2> /dev/null; do
-  if [ -n "$(ss -Hltn sport = ":$port")" ]; then quiet=0; else quiet=$(( quiet + 1 )); fi
+  if [ -n "$(ss -Hltn sport = ":$port" || echo unknown)" ]; then quiet=0; else quiet=$(( quiet + 1 )); fi
   if [ "$quiet" -ge 15 ]; then
     kill "$client" 2> /dev/null
     wait "$client"

@@ -115,6 +115,11 @@ class Host:
             raise ParseError(f"the host stopped answering: {answer.tail(1)}")
         return answer
 
+    def _output(self, command: Command) -> str:
+        if not (answer := self._ask(command)).ok:
+            raise ParseError(replace(answer, out="").tail(1) or "no answer in time")
+        return answer.out
+
     @cached_property
     def present(self) -> Mapping[str, Manifest]:
         """The manifests in place, by component."""
@@ -157,7 +162,7 @@ class Host:
 
     def says(self, kind: str) -> list[str]:
         """Return the lines of one kind from ``identity.sh``."""
-        return observing.rows(self._ask(script(IDENTITY)).out).get(kind, [])
+        return observing.rows(self._output(script(IDENTITY))).get(kind, [])
 
     def has_address(self, word: str) -> bool | None:
         """Return whether this IP address is the host's; None for a name, and for an address that all hosts have."""
@@ -176,7 +181,7 @@ class Host:
     def missing_files(self, name: str, pod: StaticPod) -> list[MissingFile]:
         """Return the volumes and the files that the pod would not find."""
         files = needed_files(pod, host_config.of_pod(pod, self.n.node.paths.manifests, name))
-        return list(observing.missing(files, self._ask(observing.files_question(files))))
+        return list(observing.missing(files, observing.kinds(files, self._ask(observing.files_question(files)))))
 
     def differ(self, one: str, other: str) -> bool:
         """Return True if both files exist, with other content."""
@@ -196,7 +201,7 @@ class Host:
 
     def newer_databases(self, data_dir: str, others: Sequence[str]) -> list[str]:
         """Return the directories with a database that was written later than this one."""
-        return self._ask(script(NEWER_DATABASES, data_dir, *(one for one in others if not host_path(one)))).out.split()
+        return self._output(script(NEWER_DATABASES, data_dir, *(one for one in others if not host_path(one)))).split()
 
     def database_size(self, data_dir: str) -> int:
         """Return the bytes that etcd compares with its quota; 0 if there is no readable database."""

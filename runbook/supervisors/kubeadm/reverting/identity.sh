@@ -1,7 +1,7 @@
 # Read-only. Prints the host's name and addresses, the kubelet's version, and what the container runtime says.
 
 echo "name $(uname -n)"
-ip -o addr show 2> /dev/null | sed -n 's/.* inet6* \([^ /]*\).*/address \1/p'
+! command -v ip > /dev/null || must ip -o addr show | must sed -n 's/.* inet6* \([^ /]*\).*/address \1/p'
 echo "kubelet $(timeout 5 kubelet --version 2> /dev/null)"
 if command -v crictl > /dev/null; then echo crictl; fi
 crictl ps -q --label io.kubernetes.pod.namespace=kube-system --label io.kubernetes.container.name=etcd 2> /dev/null |

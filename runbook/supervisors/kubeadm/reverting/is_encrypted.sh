@@ -1,5 +1,6 @@
 # Arguments: etcd's database. Read-only. Fails with 1 if neither a running API server nor that file shows encryption at rest.
 
 grep -qsz -e '^--encryption-provider-config' /proc/[0-9]*/cmdline && exit 0
+[ $? -le 2 ] || exit 2
 [ -f "$1" ] || exit 1
 LC_ALL=C grep -qaE 'k8s:enc:(aescbc|aesgcm|secretbox|kms):v[12]:' -- "$1"

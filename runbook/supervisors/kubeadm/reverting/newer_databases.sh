@@ -3,6 +3,8 @@
 
 own=$1
 shift
+[ -e "$own/member/snap/db" ] || exit 0
 for other in "$@" "${own%/*}"/*etcd* /var/lib/*etcd*; do
-  [ -z "$(find -H "$other/member/snap/db" -newer "$own/member/snap/db" 2> /dev/null)" ] || printf '%s\n' "$other"
-done | sort -u | head -n 5
+  [ -e "$other/member/snap/db" ] || continue
+  [ -z "$(must find -H "$other/member/snap/db" -newer "$own/member/snap/db")" ] || printf '%s\n' "$other"
+done | must sort -u | head -n 5

@@ -8,5 +8,5 @@ while [ $# -gt 1 ]; do
   if [ ! -f "$file" ]; then echo missing; continue; fi
   kind=own
   [ -n "$(find -H "$file" -uid "$(id -u)" ! -perm /022)" ] || kind=shared
-  echo "$kind $(head -c 1048576 -- "$file" | base64 -w 0)"
+  echo "$kind $(must head -c 1048576 -- "$file" | must base64 -w 0)"
 done

@@ -113,11 +113,18 @@ def _look(n: Target, config: HostConfig, failing: Collection[str]) -> Observing[
     host = _host(answers)
     pods = [_Pod(name, directory, host, config) for name in names]
     asked = {f"{pod.name} {key}": one for pod in pods for key, one in pod.questions(pod.name in failing)}
+    files = list(dict.fromkeys(file for pod in pods for file in pod.files))
+    sent = [probe for pod in pods for probe in pod.probes]
+    asked["files"] = observing.files_question(files)
+    if sent:
+        asked["probes"] = probes.question(sent)
     if n.plan.is_stacked and not config.member and "etcd.yaml" not in host.files:
         asked |= _is_blank(n)
     answers = yield asked
+    kinds = observing.kinds(files, answers["files"])
+    statuses = probes.statuses(sent, answers["probes"]) if sent else {}
     return Observation(
-        tuple(pod.service(answers) for pod in pods),
+        tuple(pod.service(answers, kinds, statuses) for pod in pods),
         host.runtime_error,
         blank="blank" in answers and answers["blank"].ok and answers["kubeadm"].ok,
         upgrade_backup=printable(host.rows.get("backup", [""])[-1]),
@@ -136,7 +143,7 @@ class _Pod:
         settings = host_config.of_pod(pod, directory, name) if pod else None
         if name == ETCD and not file:
             service, settings = replace(service, moved_to=config.moved_to), config.member
-        self._files: list[MissingFile] = manifests.needed_files(pod, settings)
+        self.files: list[MissingFile] = manifests.needed_files(pod, settings)
 
         called = (name, pod.container if pod else name)
         own = [c for c in host.containers or () if c.name in called and c.namespace == KUBE_SYSTEM]
@@ -144,6 +151,7 @@ class _Pod:
         self._running = next((c for c in own if c.running), None)
         self._ended = next((c for c in own if not c.running), None)
         self._seen = self._with_process(observing.with_settings(service, settings))
+        self.probes = self._seen.probes if self._running else ()
 
     def _with_process(self, service: Service) -> Service:
         host, pod, newest = self._host, self._pod, self._running or self._ended
@@ -171,22 +179,19 @@ class _Pod:
 
     def questions(self, fails: bool) -> Iterator[tuple[str, Command]]:
         seen = self._seen
-        yield "files", observing.files_question(self._files)
         if self._ended and (not self._running or (seen.restarts and (seen.age or 0) < _RECENT)):
             yield "exit", script(LAST_EXIT, self._ended.id)
-        if self._running and seen.probes:
-            yield "probes", probes.question(seen.probes)
         if self._running and fails:
             yield "log", script(ERRORS, self._running.id)
         if self._host.containers is not None and not seen.running and seen.image[:1].isalnum():
             yield "image", image_question(seen.image)
 
-    def service(self, answers: Mapping[str, Result]) -> Service:
-        seen = replace(self._seen, missing=tuple(observing.missing(self._files, answers[f"{self.name} files"])))
+    def service(self, answers: Mapping[str, Result], kinds: Mapping[str, str], statuses: Mapping[str, int]) -> Service:
+        seen = replace(self._seen, missing=tuple(observing.missing(self.files, kinds)))
         if (said := answers.get(f"{self.name} exit")) and self._ended:
             seen = replace(seen, exit=exit_of(said.out, self._host.now, self._ended.created))
-        if said := answers.get(f"{self.name} probes"):
-            seen = replace(seen, probes=probes.answered(seen.probes, said))
+        if self.probes:
+            seen = replace(seen, probes=tuple(replace(one, status=statuses.get(one.url, 0)) for one in self.probes))
         if said := answers.get(f"{self.name} log"):
             seen = replace(seen, log=observing.sentences(_own_lines(said.out)))
         if said := answers.get(f"{self.name} image"):

@@ -61,7 +61,6 @@ def question(probes: Sequence[HealthProbe]) -> Command:
     return script(PROBE, *(word for url, host in _urls(probes).items() for word in (host, url)))
 
 
-def answered(probes: Sequence[HealthProbe], result: Result) -> tuple[HealthProbe, ...]:
-    """Return the probes with their answers."""
-    statuses = dict(zip(_urls(probes), result.out.split(), strict=False))
-    return tuple(replace(one, status=whole(statuses.get(one.url, "")) or 0) for one in probes)
+def statuses(probes: Sequence[HealthProbe], result: Result) -> dict[str, int]:
+    """Return the HTTP status of each URL."""
+    return {url: whole(status) or 0 for url, status in zip(_urls(probes), result.out.split(), strict=False)}

@@ -15,7 +15,6 @@ for name; do
     [ ! -f "$file" ] || find "$file" -uid 0 -printf "lookalike $name %p\n"
   done
 done
-network=$(readlink /proc/self/ns/net)
 for process in /proc/[0-9]*; do
   { read -r _ short state _ < "$process/stat"; } 2> /dev/null || continue
   # Linux keeps 15 characters of a name.
@@ -24,7 +23,8 @@ for process in /proc/[0-9]*; do
     '(kube-controller)') name=kube-controller-manager ;;
     *) continue ;;
   esac
-  [ "$(readlink "$process/ns/net")" != "$network" ] || echo "process $name $state $(base64 -w 0 "$process/cmdline")"
+  # shellcheck disable=SC3013 # dash, bash and BusyBox have -ef
+  [ ! "$process/ns/net" -ef /proc/self/ns/net ] || echo "process $name $state $(base64 -w 0 "$process/cmdline")"
 done 2> /dev/null
 for saved in "${directory%/*}"/tmp/kubeadm-backup-manifests-*; do [ ! -d "$saved" ] || echo "backup $saved"; done
 if [ -f "$saved/etcd.yaml" ] && [ ! -e "$saved/kube-apiserver.yaml" ]; then

@@ -4,7 +4,8 @@
 
 [ -e "$1" ] || [ ! -e "${1%/*}/.etcd.yaml.fenced" ] || set -- "${1%/*}/.etcd.yaml.fenced" "$2" "$3" "$4"
 members=
-if ! ls "$3"/*.wal > /dev/null 2>&1; then
+for log in "$3"/*.wal; do break; done
+if [ ! -e "$log" ]; then
   [ -n "$4" ] || exit 0
   members=$4
 fi

@@ -3,7 +3,7 @@
 
 while read -r name; do
   for id in $(crictl ps -q --label "io.kubernetes.container.name=$name"); do
-    crictl inspect -o json "$id" | grep -Eq '^ *"io.kubernetes.pod.uid": *"[0-9a-f]+-' ||
+    crictl inspect -o json "$id" | must grep -Eq '^ *"io.kubernetes.pod.uid": *"[0-9a-f]+-' ||
       crictl stop --timeout 10 "$id" > /dev/null || :
   done < /dev/null
 done < "$1"

@@ -9,7 +9,7 @@ for f in "$@"; do
   printf '%s' "$f"
   for place in "$from" "$saved"; do
     if [ -e "$place/$f" ]; then
-      printf ' =%s' "$(head -c 1048576 -- "$place/$f" | base64 -w 0)"
+      printf ' =%s' "$(must head -c 1048576 -- "$place/$f" | must base64 -w 0)"
     else
       printf ' -'
     fi

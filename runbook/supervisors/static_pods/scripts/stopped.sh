@@ -5,7 +5,7 @@ set -u
 from=$1
 saved=$2
 shift 2
-boot=$(cat -- /proc/sys/kernel/random/boot_id)
+boot=$(cat -- /proc/sys/kernel/random/boot_id) || exit 3
 for name in "$@"; do
   [ ! -e "$from/$name.yaml" ] || { echo "$from/$name.yaml is still there"; exit 1; }
   [ -e "$saved/$name.yaml" ] || { echo "$saved/$name.yaml is missing"; exit 1; }

@@ -5,7 +5,8 @@ from __future__ import annotations
 from runbook.base.shell import Script, load
 from runbook.supervisors.observing import TELLING
 
-_UNITS = load(__file__, "units")
+_FACT = load(__file__, "fact")
+_UNITS = _FACT + load(__file__, "units")
 
 
 def _script(name: str, *parts: str) -> Script:
@@ -37,5 +38,5 @@ MENDED = _script("MENDED", "edited", "mended")
 PUT_BACK = _script("PUT_BACK", "put_back", "start")
 RETIRE = _script("RETIRE")
 RUNNING_LOG = _script("RUNNING_LOG")
-STATE = Script("units.STATE", TELLING + load(__file__, "state"))
+STATE = Script("units.STATE", TELLING + _FACT + load(__file__, "state"))
 WAKE = _script("WAKE")

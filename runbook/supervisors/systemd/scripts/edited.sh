@@ -14,7 +14,7 @@ as_written() {
   } | sed -n 1p
 }
 edited() {
-  whole=$(cat; echo .)
+  whole=$(cat && echo .) || no_answer cat
   set -- "$(printf '%s\n' "$whole" | as_written "$1")"
   to='\( *= *\| \+\)["'\'']\?' value='[^ "'\''\\]\+'
   joins="s#\(\(-initial-cluster\|\<ETCD_INITIAL_CLUSTER\)$to\)$value#\1$1#g"

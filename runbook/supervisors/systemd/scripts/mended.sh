@@ -2,7 +2,7 @@
 # If the unit's own files are right, prints etcd's configuration file for the parser.
 # shellcheck disable=SC2154 # units.sh sets `unit` and `hold`
 
-ls "$2"/*.wal > /dev/null 2>&1 || exit 0
+for log in "$2"/*.wal; do [ -e "$log" ] || exit 0; done
 look_at "$1"
 [ ! -e "$hold" ] || { echo "$hold keeps $unit from starting"; exit 1; }
 [ "$(own_text | edited "")" = "$(own_text)" ] || { echo "$unit has force-new-cluster"; exit 1; }

@@ -2,7 +2,7 @@
 # name and a content, both in base64. Of a process's variables, it prints only etcd's.
 # shellcheck disable=SC2154,SC2094 # units.sh sets `facts` and `unit`; `say` writes no file
 
-say() { printf 'unit-%s %s %s\n' "$1" "$(printf '%s' "$2" | base64 -w 0)" "$(head -c 1048576 | base64 -w 0)"; }
+say() { printf 'unit-%s %s %s\n' "$1" "$(printf '%s' "$2" | must base64 -w 0)" "$(must head -c 1048576 | must base64 -w 0)"; }
 files() {
   while IFS= read -r file; do
     if [ -f "$file" ] && [ -r "$file" ]; then shown "$1" < "$file" | say "$1" "$file"; else say "$2" "$file" < /dev/null; fi
@@ -12,11 +12,11 @@ starting() {
   for directory in "$units" /run/systemd/system /usr/local/lib/systemd/system /lib/systemd/system \
     /usr/lib/systemd/system; do
     grep -lsE "^ *ExecStart *=.*$1|^[^#;]*bin/$1( |\$)" "$directory"/*.service "$directory"/*.service.d/*.conf "$directory"/*.wants/*@*.service
-  done | sed -e 's|\.d/[^/]*$||' -e 's|.*/||' | grep -v '@\.service$' | sort -u | head -n 8
+  done | must sed -e 's|\.d/[^/]*$||' -e 's|.*/||' | must grep -v '@\.service$' | must sort -u | head -n 8
 }
 read_unit() {
   look_at "$1"
-  printf '%s\n' "$facts" | grep -v '^Environment=' | say begin "$unit"
+  printf '%s\n' "$facts" | must grep -v '^Environment=' | say begin "$unit"
   unit_files | files file unread
   variable_files | files variables unread
   config_files | files config no-config
@@ -37,7 +37,7 @@ read_unit() {
   } 2> /dev/null | say machine ''
   pid=$(process)
   if [ "${pid:-0}" != 0 ]; then
-    { tr '\0' '\n' < "/proc/$pid/environ"; } 2> /dev/null | grep '^ETCD_' | say environment ''
+    { tr '\0' '\n' < "/proc/$pid/environ"; } 2> /dev/null | must grep '^ETCD_' | say environment ''
     # Last: a process that has ended meanwhile has no arguments, and so does not count.
     { tr '\0' '\n' < "/proc/$pid/cmdline"; } 2> /dev/null | say arguments ''
   fi

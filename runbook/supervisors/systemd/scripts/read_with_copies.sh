@@ -7,6 +7,6 @@ shift
 for name in "$@"; do
   look_at "$name"
   copy=-
-  [ ! -e "$saved/$unit" ] || copy="=$(head -c 1048576 -- "$saved/$unit" | base64 -w 0)"
-  printf '%s =%s %s\n' "$unit" "$(settings | head -c 1048576 | base64 -w 0)" "$copy"
+  [ ! -e "$saved/$unit" ] || copy="=$(must head -c 1048576 -- "$saved/$unit" | must base64 -w 0)"
+  printf '%s =%s %s\n' "$unit" "$(settings | must head -c 1048576 | must base64 -w 0)" "$copy"
 done

@@ -9,11 +9,10 @@ show() {
     -p DropInPaths -p MainPID -p NRestarts -p ExecMainPID -p ExecMainCode -p ExecMainStatus -p Result \
     -p ExecStartPre -p Requires -p BindsTo -- "$1") || exit 3
 }
-fact() { printf '%s\n' "$facts" | sed -n "s/^$1=//p"; }
 # Prints the age of the process in seconds, and its state; nothing if it has ended.
 process() {
   awk 'NR == 1 { up = $1; next } { sub(/.*\) /, "") } $1 != "Z" { age = int(up - $20 / 100); print (age > 0 ? age : 0), $1 }' \
-    /proc/uptime "/proc/$pid/stat" 2> /dev/null
+    /proc/uptime "/proc/$pid/stat" 2> /dev/null || [ ! -e "/proc/$pid" ] || no_answer awk
 }
 
 # Prints why systemd does not get as far as the program: a command before it has failed, or a unit that it requires.
@@ -39,13 +38,13 @@ else
   [ -n "$seen" ] || { sleep 0.2; show "$1"; }
 fi
 printf '%s\nProcess=%s\n----\n' "$facts" "$seen"
+[ -z "$seen" ] || [ "$2" = log ] || exit 0
 # A shell may wait for the program, which has then written the unit's last line.
 case $(systemctl show -p ExecStart -- "$1") in *sh\ -*c\ *)
   last=$(journalctl -q -b -o export -n 1 "_SYSTEMD_UNIT=$1" 2> /dev/null | sed -n 's/^_PID=//p')
   pid=${last:-$pid}
 esac
 if [ -n "$seen" ]; then
-  [ "$2" = log ] || exit 0
   journalctl -q --no-pager -b -o cat -n 500 --since=-60s "_SYSTEMD_UNIT=$1" "_PID=$pid" 2> /dev/null | telling
 elif [ "$(fact LoadState)" = loaded ]; then
   # Without a word of the process, systemd may say why it could not start it.

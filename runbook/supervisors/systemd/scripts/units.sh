@@ -20,10 +20,8 @@ look_at() {
     -p FragmentPath -p DropInPaths -p EnvironmentFiles -p Environment -p ExecStart -p User -p Group \
     -p RequiredBy -p BoundBy -p ConsistsOf -- "$unit") || exit 3
 }
-# Old versions print EnvironmentFiles without its s.
-fact() { printf '%s\n' "$facts" | sed -n "s/^$1s\\{0,1\\}=//p"; }
 is_down() { case $(fact ActiveState) in inactive | failed) ;; *) return 1 ;; esac; }
-unit_files() { { fact FragmentPath; fact DropInPaths | tr ' ' '\n'; } | grep -v -x -F -e '' -e "$hold" -e "$fence"; }
+unit_files() { { fact FragmentPath; fact DropInPaths | must tr ' ' '\n'; } | must grep -v -x -F -e '' -e "$hold" -e "$fence"; }
 variable_files() {
   fact EnvironmentFile | while IFS= read -r line; do
     IFS=
@@ -36,14 +34,16 @@ variable_files() {
 # Whatever looks like the path of etcd's configuration file. The parser decides which one counts.
 config_files() {
   { fact ExecStart; fact Environment; variable_files | while IFS= read -r file; do grep -v '^[#;]' -- "$file"; done; } \
-    2> /dev/null | tr -d "\\\\\"'" | grep -Eo '(-config-file[= ]+|ETCD_CONFIG_FILE *= *)/[^ ]+' | sed 's|^[^/]*||' | sort -u
+    2> /dev/null | must tr -d "\\\\\"'" | must grep -Eo '(-config-file[= ]+|ETCD_CONFIG_FILE *= *)/[^ ]+' |
+    must sed 's|^[^/]*||' | must sort -u
 }
 # The one that a repair edits. Its check refuses the plan if another one counts.
-config_file() { config_files | while IFS= read -r file; do [ ! -f "$file" ] || printf '%s\n' "$file"; done | head -n 1; }
+config_file() { config_files | while IFS= read -r file; do [ ! -f "$file" ] || printf '%s\n' "$file"; done | must head -n 1; }
+text_of() { [ ! -f "$1" ] || must cat -- "$1"; echo; }
 own_files() { unit_files; variable_files; }
-own_text() { own_files | while IFS= read -r file; do cat -- "$file" 2> /dev/null; echo; done; }
+own_text() { own_files | while IFS= read -r file; do text_of "$file"; done; }
 all_files() { unit_files; variable_files; config_files; }
-settings() { all_files | while IFS= read -r file; do printf '# %s\n' "$file"; cat -- "$file" 2> /dev/null; echo; done; }
+settings() { all_files | while IFS= read -r file; do printf '# %s\n' "$file"; text_of "$file"; done; }
 unchanged() { settings | cmp -s - "$saved/$unit"; }
 put() { cat > "$1.part" && chmod 644 -- "$1.part" && sync -d -- "$1.part" && mv -T -- "$1.part" "$1" && sync -d -- "${1%/*}"; }
 changed() { echo "the files of $unit were changed since this run saved them ($saved/$unit)"; }

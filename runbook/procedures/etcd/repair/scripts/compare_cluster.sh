@@ -8,6 +8,7 @@ identify "$@" || exit 1
 printf '%s\n' "$identity"
 [ ! -e "$note" ] || exec cat -- "$note"
 [ -e "$snapshot" ] || exit 0
-case $identity in *'"kvs"'*) ;; *) ! grep -qaF /namespaces/kube-system -- "$snapshot" || exit 4 ;; esac
-uid=$("$@" get "$key" --consistency=s | LC_ALL=C grep -aoE '[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}' | head -n 1)
+case $identity in *'"kvs"'*) ;; *) ! must grep -qaF /namespaces/kube-system -- "$snapshot" || exit 4 ;; esac
+export LC_ALL=C
+uid=$(must "$@" get "$key" --consistency=s | must grep -aoE '[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}' | must sed -n 1p)
 grep -qaF -e "$uid" -- "$snapshot" || exit 4

@@ -10,7 +10,7 @@ status() { "$@" endpoint status -w fields; }
 # The number of all keys, and the first ones with their revisions. For each of these, etcd reads the value too.
 keys() {
   listing=$("$@" get '' --from-key --keys-only --limit=1000 --consistency=s "--rev=$revision" -w fields) || return 1
-  printf '%s\n' "$listing" | grep -aE '^"(Key|CreateRevision|ModRevision|Count)" ' | cksum
+  printf '%s\n' "$listing" | must grep -aE '^"(Key|CreateRevision|ModRevision|Count)" ' | must cksum
 }
 while :; do
   look "$@" || exit 1

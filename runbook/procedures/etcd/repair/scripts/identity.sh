@@ -6,7 +6,9 @@ identify() {
   key=/registry/namespaces/kube-system
   identity=$("$@" get "$key" --consistency=s -w json) || return 1
   case $identity in *'"kvs"'*) return 0 ;; esac
-  other=$("$@" get / --prefix --keys-only --consistency=s | grep -a -m 1 '/namespaces/kube-system$') || return 0
+  other=$({ "$@" get / --prefix --keys-only --consistency=s || echo failed; } |
+    must grep -a -m 1 -e '/namespaces/kube-system$' -e '^failed$') || return 0
+  [ "$other" != failed ] || return 1
   key=$other
   identity=$("$@" get "$key" --consistency=s -w json)
 }

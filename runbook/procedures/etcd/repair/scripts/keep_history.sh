@@ -7,7 +7,7 @@ umask 077
 file=$1 db=$2
 shift 2
 trap 'rm -f -- "$file.new" "$file.new.part"' EXIT
-first_pages() { head -c 131072 -- "$1" | sha256sum; }
+first_pages() { must head -c 131072 -- "$1" | must sha256sum; }
 copied() {
   cat -- "$db" > "$file.new" || exit 1
   [ "$(first_pages "$db")" = "$(first_pages "$file.new")" ] || { rm -f -- "$file.new"; false; }

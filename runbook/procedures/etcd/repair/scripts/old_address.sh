@@ -3,8 +3,8 @@
 # then the address.
 
 export PATH="$PATH:/usr/sbin:/sbin"
-old=${1:-$(cut -d ' ' -f 1 -- "$2")}
-if ip -o addr show | grep -qF -e " $old/" -e " $old peer"; then
+old=${1:-$(must cut -d ' ' -f 1 -- "$2")}
+if must ip -o addr show | must grep -F -e " $old/" -e " $old peer" > /dev/null; then
   echo "has $old"
   [ -z "${4:-}" ] || touch -- "$3"
 elif [ -e "$3" ]; then

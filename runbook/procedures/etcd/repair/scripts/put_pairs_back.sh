@@ -2,9 +2,9 @@
 
 set -eu
 umask 077
-[ ! -d "$1" ] || find "$1" -type f ! -name '*.part' | while IFS= read -r old; do
+[ ! -d "$1" ] || must find "$1" -type f ! -name '*.part' | while IFS= read -r old; do
   replace_file "${old#"$1"}" < "$old"
 done
-[ ! -d "$1.absent" ] || find "$1.absent" -type f | while IFS= read -r mark; do
+[ ! -d "$1.absent" ] || must find "$1.absent" -type f | while IFS= read -r mark; do
   rm -f -- "${mark#"$1.absent"}" "${mark#"$1.absent"}.part"
 done

@@ -1,0 +1,165 @@
+"""A program that fails inside a script never reads as "nothing there".
+
+Each script runs in a real shell, on a host where there is something to find. Then each program that it has started
+fails in turn, without output. The script must still give its answer, or fail in a way that is no answer of its own.
+"""
+
+from __future__ import annotations
+
+import shutil
+import socket
+import subprocess
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+import runbook
+from runbook.base.shell import NO_ANSWER, load
+
+REAL = "awk base64 bash cat cmp cut dd find grep gzip head id ls mountpoint printf readlink sed sort stat tail tr"
+STAND_INS = {
+    "ss": "echo 'LISTEN 0 9 *:2379 *:* users:((\"etcd\",pid=1,fd=3))'",
+    "ip": "echo '2: eth0 inet 192.0.2.9/32 scope global'",
+    "getent": '[ "$3" = api.invalid ] || exit 2; echo 192.0.2.9 STREAM',
+    "crictl": "echo running",
+    "systemctl": 'printf "%s\\n" ActiveState=active "FragmentPath=$HOME/etcd.service"',
+    "etcdctl": """case $* in
+      *json) echo '"kvs"' ;;
+      *) echo 0f8fad5b-d9cb-469f-a165-70867728950e ;;
+    esac""",
+}
+FILES = {
+    "data/member/snap/db": '{"id":1,"peerURLs":["https://192.0.2.7:2380"]} k8s:enc:aescbc:v1:',
+    "data/member/wal/0.wal": "\x1a\x09\n\x04/key",
+    "data/foreign": "",
+    "manifests/etcd.yaml": "pod",
+    "saved/etcd.yaml": "pod",
+    "etcd.service": "ExecStart=etcd --force-new-cluster\n",
+    "lock": "run",
+    "commands/SwapData.intent": "{}\n",
+    "ca.crt": "-----BEGIN CERTIFICATE-----\nYQ==\n-----END CERTIFICATE-----\n",
+    "etc/fstab": "/dev/sdb ~/data ext4 defaults\n",
+    "proc/self/mountinfo": "",
+}
+
+
+@dataclass(frozen=True)
+class Look:
+    """``files`` make up the script. ``code`` and ``says`` are its answer here, ``nothing`` its code on a clear host."""
+
+    files: str
+    words: str
+    says: str
+    code: int = 0
+    nothing: int = 0
+
+
+UNITS = "systemd/scripts/fact systemd/scripts/units"
+LOOKS = {
+    "stopped pods": Look("static_pods/scripts/stopped", "~/none ~/saved etcd", "may still start", code=1),
+    "stopped units": Look(f"{UNITS} systemd/scripts/stopped", "~ ~ etcd.service", "is active", code=1),
+    "a leftover etcd": Look("untaken", "~/work ~/none", "still runs", code=1),
+    "a manual restore": Look("running_etcd_jobs", "", "restore PID"),
+    "an open port": Look("if_open", "2379 echo asked", "asked", nothing=4),
+    "listeners": Look("listening_processes", "2379", "listen LISTEN"),
+    "data to keep": Look("discarded_size", "~/lock 2379", "3"),
+    "a peer's port": Look("try_ports", "3 127.0.0.1 PORT", "0 127.0.0.1"),
+    "the lock": Look("read_lock", "~/lock ~", "lock run"),
+    "the lock to adopt": Look("list_runs", "~/lock", "lock cnVu"),
+    "a journal": Look("read_piece", "~ lock 1 9", "cnVu"),
+    "begun commands": Look("list_copies", "~", "SwapData"),
+    "foreign files": Look("directory_content", "~/data", "foreign"),
+    "a mount point": Look("data_directories", "/proc", "mounted"),
+    "owners": Look("owners_of_parents", "~/link", "/manifests"),
+    "an unmounted disk": Look("mounts data_location", "~/data ~/data 1 ~", "unmounted"),
+    "stored members": Look("member_database", "~/data/member/snap/db", "192.0.2.7|late"),
+    "listed members": Look("member_lists", '- URL - - - echo "peerURLs":["https://192.0.2.7:2380"]', "192.0.2.7"),
+    "another cluster": Look("repair/scripts/identity compare_cluster", "~/none ~/lock etcdctl", "kvs", code=4),
+    "a virtual IP": Look("fence/addresses held_addresses", "~/none 192.0.2.1 api.invalid", "192.0.2.9"),
+    "the old address": Look("old_address", "192.0.2.9 - ~/none", "has"),
+    "manifests": Look("read_manifests", "~/manifests", "cG9k"),
+    "changed manifests": Look("static_pods/scripts/read_with_copies", "~/manifests ~/saved etcd.yaml", "=cG9k =cG9k"),
+    "a forced unit": Look(f"{UNITS} edited systemd/scripts/mended", "~ etcd ~/data/member/wal", "force-new", code=1),
+    "encryption": Look("is_encrypted", "~/data/member/snap/db", "", nothing=1),
+    "a deletion": Look("find_deletion", "0 /key ~/data/member/wal/0.wal", "", nothing=1),
+    "used bytes": Look("measure", "0 ~/lock", "3 3 0"),
+    "a log's age": Look("log_written", "~/data/member/wal", "\n"),
+    "backups": Look("mounts writers search", "backups ~/none 0 - ~/saved - 3 99", "etcd.yaml|slow"),
+    "certificates": Look("kubeconfig read_certificates", "~/ca.crt", "YQ=="),
+}
+
+
+@pytest.fixture(scope="module")
+def host(tmp_path_factory):
+    """The values of the table's placeholders."""
+    home = tmp_path_factory.mktemp("host")
+    boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
+    programs = {name: f'exec {shutil.which(name)} "$@"' for name in (*REAL.split(), "timeout")} | STAND_INS
+    files = FILES | {f"etcd.stopping.{boot}": ""}
+    for name, text in programs.items():
+        files[f"bin/{name}"] = f'#!/bin/sh\necho {name} >> ~/started\n[ "$FAILING" != {name} ] || exit 126\n{text}\n'
+    for name, text in files.items():
+        (home / name).parent.mkdir(parents=True, exist_ok=True)
+        (home / name).write_text(text.replace("~", str(home)))
+        (home / name).chmod(0o755)
+    (home / "link").symlink_to("manifests")
+    job = ["etcdutl", "-c", "read -r _", "snapshot", "restore", f"--data-dir={home}/work/data"]
+    with (
+        subprocess.Popen(job, executable="/bin/sh", stdin=subprocess.PIPE) as process,
+        socket.create_server(("127.0.0.1", 0)) as server,
+    ):
+        yield {"PID": str(process.pid), "PORT": str(server.getsockname()[1]), "~": str(home)}
+
+
+def loaded(name: str) -> str:
+    (path,) = Path(runbook.__file__).parent.rglob(f"{name}.sh")
+    return load(str(path), path.stem)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="the scripts read /proc")
+@pytest.mark.parametrize("shell", ["sh", "bash"])
+@pytest.mark.parametrize("look", LOOKS.values(), ids=LOOKS)
+def test_a_failed_program_hides_nothing(host, look, shell):
+    words, says, started = look.words, look.says, Path(host["~"], "started")
+    for placeholder, value in host.items():
+        words, says = words.replace(placeholder, value), says.replace(placeholder, value)
+    argv = ["sh", "-c", "".join(map(loaded, look.files.split())), "runbook"]
+    argv += ["" if word == "-" else word for word in words.split()]
+
+    def outcome(failing: str) -> str:
+        env = {"PATH": f"{host['~']}/bin", "HOME": host["~"], "FAILING": failing}
+        done = subprocess.run(
+            argv, executable=shutil.which(shell), env=env, capture_output=True, text=True, check=False
+        )
+        if done.returncode == look.code and any(one in done.stdout for one in says.split("|")):
+            return "found"
+        return "nothing" if done.returncode == look.nothing else f"failed: {done.stderr}"
+
+    started.write_text("")
+    assert outcome("") == "found"
+    programs = sorted(set(started.read_text().split()))
+    assert programs
+    assert [name for name in programs if outcome(name) == "nothing"] == []
+
+
+@pytest.mark.parametrize("shell", [name for name in ("dash", "bash", "busybox") if shutil.which(name)])
+@pytest.mark.parametrize(
+    ("line", "code"),
+    [
+        ("must false | cat", NO_ANSWER),
+        ('[ -n "$(must false 2> /dev/null)" ] || echo empty', NO_ANSWER),
+        ("if ! must false | grep -q .; then echo empty; fi", NO_ANSWER),
+        ("for one in $(must false); do :; done; exec echo empty", NO_ANSWER),
+        ('[ "$(must false)" = "$(echo)" ] && echo same', NO_ANSWER),
+        ("echo a | must grep b", 1),
+        ("must yes | head -c 0", 0),
+    ],
+)
+def test_must_ends_the_script_from_anywhere(tmp_path, shell, line, code):
+    (tmp_path / "look.sh").write_text(line)
+    argv = ["sh", "-c", load(str(tmp_path / "look.py"), "look")]
+    done = subprocess.run(argv, executable=shell, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout, "false" in done.stderr) == (code, "", code == NO_ANSWER)
