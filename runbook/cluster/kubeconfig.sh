@@ -19,18 +19,18 @@ in_kubeadms_layout() {
       usual = usual "users:\n- name: X\n  user:\n    client-certificate" data ": X\n    client-key" data ": X\n"
       if (layout != usual || is[1] != "v1" || is[13] != "Config") exit 1
       if (is[6] != is[9] || is[10] != is[15] || is[11] != is[12]) exit 1
-      print is[6] "|" is[5] "|" (data ? "" : is[17]) "|" is[4] "|" (data ? is[17] : "")
+      print is[5] "|" (data ? "" : is[17]) "|" is[4] "|" (data ? is[17] : "") "|" is[6]
     }' 2> /dev/null < "$1"
 }
 # Sets `cluster`, `server`, `trusts` (the CA), and `embedded` or `named` (the certificate or its file); "" if unknown.
 read_kubeconfig() {
   [ -f "$1" ] && fields=$(in_kubeadms_layout "$1") ||
-    fields=$(in_kubeconfig "$1" ".clusters[0].name}|{.clusters[0].cluster.server}|{.users[0].user.client-certificate}|{\
-.clusters[0].cluster.certificate-authority-data}|{.users[0].user.client-certificate-data")
-  cluster=${fields%%|*} fields=${fields#*|}
+    fields=$(in_kubeconfig "$1" ".clusters[0].cluster.server}|{.users[0].user.client-certificate}|{\
+.clusters[0].cluster.certificate-authority-data}|{.users[0].user.client-certificate-data}|{.clusters[0].name")
   server=${fields%%|*} fields=${fields#*|}
   named=${fields%%|*} fields=${fields#*|}
-  trusts=${fields%%|*} embedded=${fields#*|}
+  trusts=${fields%%|*} fields=${fields#*|}
+  embedded=${fields%%|*} cluster=${fields#*|}
   case $named in "" | /*) ;; *) named=${1%/*}/$named ;; esac
 }
 embedded_certificate() (read_kubeconfig "$1" && printf %s "$embedded")

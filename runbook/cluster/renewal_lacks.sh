@@ -24,4 +24,4 @@ printf '%s\n' "$files" | while IFS= read -r file; do
   elif ! why=$(renewed "$was" "$ca"); then
     echo "cannot renew $file: $why"
   fi
-done | sort -u
+done | must sort -u

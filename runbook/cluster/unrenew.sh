@@ -3,7 +3,7 @@
 
 set -eu
 if [ -d "$1" ]; then
-  find "$1" -type f ! -name '*.part' | while IFS= read -r old; do
+  must find "$1" -type f ! -name '*.part' | while IFS= read -r old; do
     real=${old#"$1"}
     rm -f -- "$real.part" "$real.part.lock"
     if cmp -s -- "$old" "$real" || ! lasts "$old" 0; then continue; fi

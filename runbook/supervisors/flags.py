@@ -65,7 +65,6 @@ etcd-prefix etcd-servers etcd-servers-overrides secure-port storage-backend tls-
 """
 KUBERNETES_VALUES = frozenset(_KUBERNETES_VALUES.split())
 TRUE = frozenset({"1", "t", "T", "TRUE", "true", "True"})
-FROM_ELSEWHERE = "valueFrom"
 LONGEST = 256 * 1024
 """Maximum characters of one word after its references are resolved."""
 
