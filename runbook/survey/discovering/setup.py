@@ -8,10 +8,11 @@ import time
 from collections.abc import Mapping
 from dataclasses import replace
 
-from runbook.base.shell import load
+from runbook.base.shell import Script, load
 from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError, Untrusted, from_yaml
 from runbook.cluster import distributions, k3s_server, kubelet_settings
+from runbook.cluster.kubeadm_certificates import KUBECONFIG
 from runbook.hosts.commands import script
 from runbook.model import host_lock
 from runbook.model.plan import Paths
@@ -25,7 +26,7 @@ from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.discovering import units
 from runbook.survey.facts.setup import HostSetup
 
-LOOK = k3s_server.before(kubelet_settings.before(load(__file__, "setup", "survey.SETUP")))
+LOOK = k3s_server.before(kubelet_settings.before(Script("survey.SETUP", KUBECONFIG + load(__file__, "setup"))))
 READ_LOCK = load(__file__, "read_lock", "locks.READ")
 MOST_LOOKS = 10
 """How often a host gets the first question at most: once more for each stray manifest."""

@@ -32,7 +32,9 @@ say manifests "$dir"
 for f in /etc/kubernetes/admin.conf /etc/kubernetes/super-admin.conf /root/.kube/config /root/admin.kubeconfig; do
   [ -r "$f" ] || continue
   say kubeconfig "$f"
-  say cluster "$(kubectl config view --kubeconfig "$f" -o 'jsonpath={.clusters[0].name}' 2> /dev/null)"
+  name=$(in_kubeadms_layout "$f") && name=${name##*|} ||
+    name=$(kubectl config view --kubeconfig "$f" -o 'jsonpath={.clusters[0].name}' 2> /dev/null)
+  say cluster "$name"
   break
 done
 # Beside an external etcd, the kubelet has no API server, and the host has none of Kubernetes' certificates.
@@ -53,7 +55,7 @@ done
 left_over() {
   volumes=$(for pair in "$@"; do [ "${pair#"$1="}" = "$pair" ] || printf '%s\n' "${pair#"$1="}"; done)
   [ -n "$volumes" ] && [ -z "$(printf '%s\n' "$volumes" | while IFS= read -r volume; do
-    LC_ALL=C find -H "$volume" ! -type d 2>&1 | grep -v 'No such file' | head -n 1
+    LC_ALL=C find -H "$volume" ! -type d 2>&1 | must grep -v 'No such file' | must head -n 1
   done)" ]
 }
 if [ ! -e "$dir/etcd.yaml" ] && [ ! -e "$dir/.etcd.yaml.fenced" ]; then
