@@ -257,8 +257,9 @@ def test_a_mounted_disk_of_the_same_name_is_not_touched(host: Path) -> None:
     """Its server may be dead."""
     (host / "sbin/readlink").write_text(f'#!/bin/sh\necho "$3" >> {host}/touched; echo "$3"\n')
     (host / "sbin/readlink").chmod(0o755)
-    assert not missing_disks(host, "nas:/ /e/backup nfs hard", "/e/backup rw - nfs4", "/d/backup")
-    assert set((host / "touched").read_text().split()) == {"/d/backup"}
+    (link := host / "backup").symlink_to("/d/backup")  # any other path needs no readlink
+    assert not missing_disks(host, "nas:/ /e/backup nfs hard", "/e/backup rw - nfs4", str(link))
+    assert set((host / "touched").read_text().split()) == {str(link)}
 
 
 def test_the_search_for_snapshots_fails_without_awk(host: Path) -> None:
