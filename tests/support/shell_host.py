@@ -13,7 +13,8 @@ from runbook.snapshots.copying.host_files import SEND, HostFiles
 from runbook.snapshots.recovery.disks import HostDisk
 from tests.fake.sessions import plan
 
-ALWAYS = ("sh", "awk", "base64", "cat", "cmp", "cut", "dd", "grep", "head", "od", "sha256sum", "stat", "tail", "tr", "wc")
+ALWAYS = ("sh", "awk", "base64", "cat", "cmp", "cut", "dd", "grep", "head", "od", "sha256sum")
+ALWAYS += ("stat", "tail", "tr", "wc")
 EQUIPMENT = {"all": ("python3", "gzip", "zstd"), "no-zstd": ("python3", "gzip"), "no-python": ("gzip",), "bare": ()}
 
 
