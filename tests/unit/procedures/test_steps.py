@@ -15,6 +15,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from runbook.base import shell
 from runbook.cluster import clients, file_edits, tools
 from runbook.model.plan import Cluster, Node, Paths, Plan, RestorePlan, Snapshot, Tools, Verify, Worker
 from runbook.model.services import COMPONENTS
@@ -349,4 +350,4 @@ def test_a_script_stops_at_an_unset_word(name: str) -> None:
     text: str = all_scripts()[name]
     if name == "DIGEST":
         return  # read-only, one word
-    assert text.lstrip().startswith(("set -eu", "set -u"))
+    assert text.removeprefix(shell.load(shell.__file__, "must")).lstrip().startswith(("set -eu", "set -u"))

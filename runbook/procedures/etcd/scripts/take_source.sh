@@ -20,7 +20,7 @@ calm=
 [ "$gently" != yes ] || calm='nice -n 10 ionice -c 2 -n 7'
 etcd=
 own() {
-  grep -lszxF "-e--data-dir=$work/data" /proc/[0-9]*/cmdline || [ $? -le 2 ] || no_answer grep
+  grep -lszxF "-e--data-dir=$work/data" /proc/[0-9]*/cmdline || :
 }
 stop() {
   [ -z "$etcd" ] || kill -9 "$etcd" 2>/dev/null || :

@@ -2,7 +2,7 @@
 # shellcheck disable=SC2062 # the pattern is quoted; the paths after it are meant to expand
 
 set -eu
-while left=$(grep -lszxF "-e--data-dir=$1/data" /proc/[0-9]*/cmdline || [ $? -le 2 ] || no_answer grep) && [ -n "$left" ]; do
+while left=$(grep -lszxF "-e--data-dir=$1/data" /proc/[0-9]*/cmdline || :) && [ -n "$left" ]; do
   for found in $left; do
     pid=${found%/*}
     kill -9 "${pid##*/}" 2>/dev/null || :
