@@ -91,6 +91,6 @@ def _settled(problem: Problem, facts: Facts) -> Problem:
     problem = replace(problem, evidence=_masked(problem.evidence), quote=_masked(problem.quote))
     if not facts.is_worker(problem.host):
         return problem
-    severity = problem.severity if facts.nodes.most_workers_are_down else Severity.RISK
+    severity = problem.severity if facts.most_workers_fail else Severity.RISK
     shared = tuple(id_ for id_ in problem.consequences if id_ not in _OF_THE_CONTROL_PLANE)
     return replace(problem, severity=severity, prevents=frozenset(), cured_by=(), consequences=shared)

@@ -177,6 +177,10 @@ class Problem:
     """The IDs of the causes that it explains. A wrong flag of etcd has others than one of the scheduler."""
     may_be_over: bool = False
     """Only the log of the last attempt shows it, and the next attempt may be minutes away."""
+    of_unit: bool = False
+    """Its service is a systemd unit, which needs neither the kubelet nor the runtime."""
+    is_only_retried: bool = False
+    """A restart tries whether the remedy was carried out, and does not carry it out."""
     quote: str = ""
     """The part of the evidence that another program has said. Only this part may be shortened."""
     margin: float = 0
@@ -199,6 +203,8 @@ class Problem:
     def explains(self, other: Problem) -> bool:
         """Return True if the other problem merely follows from this one. A risk explains no fault."""
         if other is self or (other.is_fault and not self.is_fault):
+            return False
+        if other.of_unit and self.cause.layer is Layer.KUBELET and not self.of_unit:
             return False
         effect = other.consequences[0] if other.cause.is_fallback and not self.cause.is_fallback else other.id
         if effect in self.consequences and (not self.host or other.host in ("", self.host)):

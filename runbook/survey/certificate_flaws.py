@@ -177,13 +177,17 @@ def remedy(place: Node | Worker, flaw: Flaw, node_name: str = "") -> str:
     return f"{back}; without certificate and key, `kubeadm init phase {phase}` with the cluster's --config makes both"
 
 
+def new_kubelet_config(place: Node | Worker, subject: str) -> str:
+    """Return how a person gives a kubelet a certificate for this subject."""
+    issue = f"kubeadm kubeconfig user --org system:nodes --client-name {shlex.quote(subject)}"
+    return f"make a new kubelet.conf for {place.name} with `{issue}` on a control plane, and restart its kubelet"
+
+
 def _renewal(place: Node | Worker, file: Credential) -> str:
     if file.kind is Kind.AUTHORITY:
         return "replace the CA; kubeadm does not renew CAs"
     if file.service == KUBELET:
-        name = shlex.quote(file.subject or "system:node:NAME")
-        issue = f"kubeadm kubeconfig user --org system:nodes --client-name {name}"
-        return f"make a new kubelet.conf for {place.name} with `{issue}` on a control plane, and restart its kubelet"
+        return new_kubelet_config(place, file.subject or "system:node:NAME")
     if not file.renew:
         return BY_INSTALLER
     renew = ssh_command(place, "kubeadm", "certs", "renew", file.renew)

@@ -33,6 +33,7 @@ class Process:
     is_switched_off: bool = False
     """Whether nothing tries to start etcd again."""
     stopped_daemons: tuple[str, ...] = ()
+    has_pods: bool = True
     halt: tuple[str, ...] = ()
     """The shell lines that stop etcd until a repair starts it."""
 
@@ -62,5 +63,6 @@ def process_of(facts: Facts, name: str) -> Process:
         is_stopped=etcd.running is False,
         is_switched_off=etcd.switched_off if etcd.is_unit else KUBELET in stopped,
         stopped_daemons=stopped,
+        has_pods=not all(one.is_unit for one in services.services),
         halt=etcd.halt if etcd.configured or etcd.moved_to else (),
     )

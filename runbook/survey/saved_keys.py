@@ -89,8 +89,8 @@ FORMS: Forms = {
     ),
     member.Usage: Form("kinds complete"),
     member.KindUsage: Form("prefix keys size written"),
-    nodes.Nodes: Form("nodes leaders watched"),
-    nodes.NodeState: Form("name host control_plane ready since why pressures lease addresses placeholder"),
+    nodes.Nodes: Form("nodes leaders watched pods_error"),
+    nodes.NodeState: Form("name host control_plane ready since why pressures lease addresses placeholder ignored_pod"),
     nodes.Leader: Form("service lease renewed"),
     services.Services: Form(
         "services runtime_error blank upgrade_backup upgrade_left fenced dangers forces_new_cluster config_file"

@@ -71,7 +71,7 @@ class ServiceView:
         own, host = self.service, self.host
         log = Look(ssh_command(host.place, *own.show_log), f"shows the log of {own.name} on {host.name}")
         settings = self.all.config_file if own.name == ETCD and self.all.config_file else own.origin
-        return cause.seen(
+        found = cause.seen(
             host.name,
             evidence,
             service=own.name,
@@ -81,6 +81,7 @@ class ServiceView:
             steps=(log_of_unit(host, KUBELET) if in_kubelet_log and not own.is_unit else log,),
             explains=tuple(one for one in (*cause.explains, *OF_SERVICE[own.name]) if one != cause.id),
         )
+        return replace(found, of_unit=own.is_unit)
 
     def at_next_start(self, cause: Cause, evidence: str, remedy: str = "") -> Problem:
         """Return a problem with which the service cannot start. While it still works, that is only a risk."""

@@ -316,6 +316,8 @@ def _remedy(one: Problem, way: Way) -> str:
     if one.is_fault and one.cured_by and not one.prevents:
         if way.source and way.id in one.cured_by:
             return ""
+        if way.plan and one.is_only_retried:
+            return f"{one.remedy}, unless that is done; the plan does not do that"
         if way.plan:  # by hand, it would lack a plan's checks
             return one.remedy + ("; the plan does that" if way.id in one.cured_by else "; first run the plan")
     if way.plan and way.id is Cure.REVERT and one.is_fault and one.service in COMPONENTS:

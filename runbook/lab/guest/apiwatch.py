@@ -26,9 +26,9 @@ Json = dict[str, Any]
 
 
 class Selector:
-    """A field selector: `metadata.name`, `metadata.namespace` and, for pods, `spec.nodeName`; each with `=` or `==`."""
+    """A field selector: name and namespace, and a pod's Node and phase; each with `=` or `==`."""
 
-    FIELDS = ("metadata.name", "metadata.namespace", "spec.nodeName")
+    FIELDS = ("metadata.name", "metadata.namespace", "spec.nodeName", "status.phase")
 
     def __init__(self, wanted: dict[str, str]) -> None:
         self.wanted = wanted

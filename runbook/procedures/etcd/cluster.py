@@ -122,6 +122,14 @@ def restart_kubelet(n: Target) -> Command:
     return _if_kubelet(n, script(scripts.RESTART_KUBELET, marker, timeout=n.plan.timeouts.command), marker)
 
 
+def start_kubelet_beside_units(n: Target) -> list[Command]:
+    """Start the kubelet of a control plane without static pods, if it has one."""
+    if _needs_kubelet(n) or not n.node.is_api_host:
+        return []
+    start = Command(("systemctl", "start", "--no-block", "kubelet"), n.plan.timeouts.command)
+    return [_if_kubelet(n, start, in_generation(n, "no-kubelet"))]
+
+
 def _needs_kubelet(n: Target) -> bool:
     """A control plane of units may have none."""
     return not isinstance(n.place, Node) or bool(n.plan.pods(n.place))

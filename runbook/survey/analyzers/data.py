@@ -33,7 +33,7 @@ def unusable_data(facts: Facts) -> Iterator[Problem]:
     """Yield the members whose data must not be used again."""
     if not (c := facts.etcd):
         return
-    remedy = "replace that member while the others serve" if c.viable else "restore the best data that is left"
+    remedy = causes.REPLACE_IT if c.viable else "restore the best data that is left"
     if c.viable and not c.quorum:
         remedy = "replace that member once the others serve; restore only if their data is lost too"
     elif not c.viable and any(m.silent and not m.broken for m in c.members):

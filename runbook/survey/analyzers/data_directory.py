@@ -9,6 +9,7 @@ from runbook.base.text import duration, size
 from runbook.model.services import ETCD
 from runbook.survey.analyzing import Analyzer
 from runbook.survey.cause import Cure, Problem, Severity
+from runbook.survey.causes.data import REPLACE_IT
 from runbook.survey.causes.services import DATA_DIRECTORY_CHANGED
 from runbook.survey.facts import Facts
 from runbook.survey.facts.etcd import Cluster, Data
@@ -52,9 +53,10 @@ def data_directory(facts: Facts) -> Iterator[Problem]:
             "server; if that data is outdated, rename its directory instead"
         )
         found = replace(view.fault(DATA_DIRECTORY_CHANGED, says, remedy), steps=())
+        if len([m for m in cluster.sound if m.name not in lacking]) >= cluster.majority:
+            if not any(m.name == host.name and m.id and m.started for m in cluster.members):
+                continue  # that database is of a member that was removed
+            found = replace(found, cured_by=(Cure.REPLACE,), prevents=frozenset(), remedy=REPLACE_IT)
         if _is_left_over(cluster, former.ago):
-            yield replace(found, severity=Severity.RISK, prevents=frozenset())
-        elif len([m for m in cluster.sound if m.name not in lacking]) >= cluster.majority:
-            yield replace(found, cured_by=(Cure.REPLACE,), prevents=frozenset())
-        else:
-            yield found
+            found = replace(found, severity=Severity.RISK, prevents=frozenset(), cured_by=())
+        yield found

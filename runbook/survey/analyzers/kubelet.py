@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import posixpath
+import re
 from collections.abc import Iterator
 from dataclasses import replace
 
 from runbook.base.errors import NextStep
 from runbook.base.text import listed, plural
+from runbook.cluster.certificates import BACKDATED
 from runbook.hosts.commands import ssh_command
 from runbook.model.services import API_SERVER, ETCD
 from runbook.supervisors.observation import Service
@@ -17,12 +19,15 @@ from runbook.survey.cause import Cause, Log, Need, Problem, Severity
 from runbook.survey.causes import kubelet as causes
 from runbook.survey.causes.consequences import OF_KUBELET
 from runbook.survey.causes.machine import HOSTNAME_CHANGED, NO_SPACE
+from runbook.survey.certificate_flaws import new_kubelet_config
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts.certificates import KUBELET_CLIENT, KUBELET_CONFIG
 from runbook.survey.facts.kubelet import KUBELET, RUNTIME, Daemon, Kubelet
 from runbook.survey.service_view import log_of_unit
 
 _STARTS = {ETCD: Need.START_ETCD, API_SERVER: Need.START_API}
+_ASKS_AGAIN = 16 * 60
+"""Seconds. A kubelet waits 15 minutes for a new certificate, logs an error, and asks again."""
 
 
 def _pods(host: HostFacts) -> list[Service]:
@@ -154,10 +159,10 @@ def _complaints(facts: Facts, host: HostFacts, kubelet: Kubelet) -> Iterator[Pro
     lacks_pod = any(pod.configured and not pod.running for pod in _pods(host))
     lines = kubelet.current
     for found in logs.search(lines, Log.KUBELET):
-        if down or found.cause is HOSTNAME_CHANGED or (lacks_pod and found.cause.prevents):
+        if found.cause is HOSTNAME_CHANGED:
+            yield _other_name(facts, host, kubelet, found.line)
+        elif down or (lacks_pod and found.cause.prevents):
             says = f"the kubelet on {host.name} says: {found.line}"
-            if found.cause is HOSTNAME_CHANGED and host.machine:
-                says = f"the hostname of {host.name} is {host.machine.hostname}, and its kubelet says: {found.line}"
             problem = _problem(host, found.cause, says).quoting(found.line)
             yield replace(
                 problem,
@@ -169,6 +174,47 @@ def _complaints(facts: Facts, host: HostFacts, kubelet: Kubelet) -> Iterator[Pro
         says = f"the Node of {host.name} is not Ready{why}, and its kubelet logs: {error}"
         steps = (log_of_unit(host, KUBELET),)
         yield causes.KUBELET_COMPLAINS.seen(host.name, says, service=KUBELET, steps=steps).quoting(error)
+
+
+def _other_name(facts: Facts, host: HostFacts, kubelet: Kubelet, line: str) -> Problem:
+    """The log only shows that the kubelet's name and its certificate's differ. The Nodes show which one is wrong."""
+    hostname = host.machine.hostname.lower() if host.machine else ""
+    rotated = host.certificates.of(KUBELET_CLIENT) if host.certificates else None
+    certified = host.certificates.node_name if host.certificates else ""
+    if rotated and rotated.subject and certified == hostname:  # a kubelet prefers it to its kubelet.conf
+        certified = rotated.subject.removeprefix("system:node:")
+    nodes = {node.name for node in facts.nodes.nodes}
+    cause, remedy = HOSTNAME_CHANGED, HOSTNAME_CHANGED.remedy
+    says = f"the hostname of {host.name} is {hostname or 'unknown'}, and its kubelet says: {line}"
+    reissue = new_kubelet_config(host.place, f"system:node:{hostname}")
+    if rotated and rotated.exists:
+        reissue = f"move {rotated.path} away; then {reissue}"
+    if certified and certified != hostname and (hostname in nodes or hostname == host.name):
+        says = f"the kubelet of the Node {hostname} has a certificate for system:node:{certified}"
+        cause, remedy = causes.KUBELET_NAME, reissue
+        if certified in nodes and hostname != host.name:
+            remedy = f"set the hostname back to {certified} and restart the kubelet if it is that Node; else {reissue}"
+    elif not certified or certified == hostname or kubelet.has_own_name:
+        says = f"the kubelet on {host.name} uses another name than its certificate has: {line}"
+        remedy = "make the certificate agree with --hostname-override, or else the hostname; then restart the kubelet"
+    found = replace(_problem(host, cause, says), remedy=f"on {host.name}, {remedy}", prevents=frozenset())
+    return replace(found, consequences=_consequences(host, *cause.explains), quote=line if line in says else "")
+
+
+@Analyzer
+def rotation(facts: Facts) -> Iterator[Problem]:
+    """Yield the kubelets of working Nodes that have asked for a client certificate in vain, and have got none since."""
+    working = {node.host for node in facts.nodes.nodes if not node.is_down}
+    for host, kubelet in _kubelets(facts):
+        if host.name not in working or not (found := host.certificates):
+            continue
+        own = found.of(KUBELET_CLIENT)
+        age = found.now - BACKDATED - (own.not_before if own else 0)
+        recent = (one.line for one in reversed(kubelet.complaints) if one.ago < min(age, _ASKS_AGAIN))
+        failed = [line for line in recent if re.search(causes.CANNOT_ROTATE.pattern, line)]
+        if line := next((logs.quoted(line) for line in failed if "kubelet-serving" not in line), ""):
+            says = f"the kubelet on {host.name} works, but cannot rotate its certificate: {line}"
+            yield causes.CANNOT_ROTATE.seen(host.name, says, service=KUBELET).quoting(line)
 
 
 @Analyzer

@@ -56,6 +56,22 @@ def not_ready(facts: Facts) -> Iterator[Problem]:
 
 
 @Analyzer
+def idle_kubelets(facts: Facts) -> Iterator[Problem | NotChecked]:
+    """After a restore to a lower revision, a kubelet waits for a revision that is yet to come, and logs nothing."""
+    if facts.nodes.pods_error:
+        yield NotChecked("pods", "", f"whether the kubelets take new pods: {facts.nodes.pods_error}")
+    starting = {host.name for host in facts.hosts if host.kubelet and not host.kubelet.daemon.has_settled}
+    idle = [node for node in facts.nodes.nodes if node.is_idle and node.host not in starting]
+    for host in dict.fromkeys(node.host for node in idle):
+        first, *others = own = [node for node in idle if node.host == host]
+        said = f"the Node {first.name} is Ready, but its kubelet has not taken up the Pending pod {first.ignored_pod}"
+        if others:
+            said += f"; likewise {_named([node.name for node in others])}"
+        is_fault = facts.most_workers_fail or any(node.control_plane for node in own)
+        yield causes.KUBELET_IDLE.seen(host, said, service=KUBELET, severity=None if is_fault else Severity.RISK)
+
+
+@Analyzer
 def placeholders(facts: Facts) -> Iterator[Problem]:
     """Such a Node is Ready, but only a person knows what the lost one had."""
     if names := [node.name for node in facts.nodes.nodes if node.placeholder]:

@@ -196,7 +196,7 @@ def _failed(view: ServiceView, failure: Match) -> Problem:
         says = f"{own.name} on {host} ended for a reason that may be gone: {failure.line}"
         return replace(startable, evidence=says, quote=failure.line, remedy=f"start {own.name} on {host} again")
     if cause is of_machine.NO_SPACE or (view.is_left_alone and not own.is_unit):
-        return startable
+        return replace(startable, is_only_retried=True)
     if re.search(of_exits.OF_FIRST_START, failure.line):  # with data, it starts as it is
         return replace(found, prevents=frozenset())
     if view.is_left_alone:

@@ -9,6 +9,7 @@ from runbook.survey.cause import Cause, Cure, Layer, Need, Problem, Severity
 from runbook.survey.causes.quorum import CORRUPT_ALARM, NO_LEADER, NO_QUORUM, WITHOUT_ETCD, ends_without_etcd
 
 DIFFERS_FROM_PEERS = "differs-from-peers"
+REPLACE_IT = "replace that member while the others serve"
 NEW_DATA = (Cure.REPLACE, Cure.SURVIVOR, Cure.SNAPSHOT)
 _WITHOUT_OBJECTS = (*WITHOUT_ETCD, "admin-forbidden", "node-missing")
 

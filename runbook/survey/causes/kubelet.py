@@ -130,6 +130,22 @@ KUBELET_CREDENTIALS = Cause(
         "unable to load bootstrap kubeconfig: stat /etc/kubernetes/bootstrap-kubelet.conf: no such file or directory",
     ),
 )
+KUBELET_NAME = Cause(
+    id="kubelet-certificate-name",
+    layer=Layer.KUBELET,
+    title="The kubelet's certificate is for another Node",
+    remedy="give the kubelet a kubelet.conf for its own Node",
+    explains=(*OF_NODE, "node-missing"),
+)
+CANNOT_ROTATE = Cause(
+    id="kubelet-cannot-rotate",
+    layer=Layer.KUBELET,
+    title="A kubelet works, but cannot rotate its certificate",
+    remedy="see its request with `kubectl get csr`; if it is Pending, approve it with `kubectl certificate approve`, "
+    "and check the ClusterRoleBinding kubeadm:node-autoapprove-certificate-rotation; otherwise correct that error",
+    severity=Severity.RISK,
+    pattern="Failed while requesting a signed certificate|ertificate request was not signed|Unable to store the new",
+)
 KUBELET_CHECKPOINT = Cause(
     id="kubelet-checkpoint",
     layer=Layer.KUBELET,

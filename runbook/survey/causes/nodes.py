@@ -29,6 +29,12 @@ WORKERS_NOT_READY = Cause(
     title="Most workers are not Ready",
     remedy="check their power and their network, and name one with --host, so that triage looks at its kubelet",
 )
+KUBELET_IDLE = Cause(
+    id="kubelet-idle",
+    layer=Layer.NODES,
+    title="A Node is Ready, but its kubelet starts no new pods",
+    remedy="type `systemctl restart kubelet` there; if etcd was restored without --bump-revision, do so on every Node",
+)
 NETWORK_NOT_READY = Cause(
     id="network-plugin-not-ready",
     layer=Layer.NODES,

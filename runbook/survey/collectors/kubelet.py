@@ -13,7 +13,7 @@ from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, Untrusted, from_yaml, syntax_error
 from runbook.cluster import kubelet_settings
 from runbook.cluster.host_config import is_true
-from runbook.hosts.commands import ask, has_pods, is_node, script
+from runbook.hosts.commands import ask, has_pods, is_api_host, is_node, script
 from runbook.model.services import COMPONENTS
 from runbook.model.step import Command, Result
 from runbook.supervisors import log_lines
@@ -33,16 +33,21 @@ _OF_THE_API = re.compile(r"mirror|event\.go|status_manager\.go")
 """Such lines name a static pod, but only say that the API server did not hear of it."""
 
 
-def _collect(visit: Visit) -> Collecting[Kubelet]:
+def _collect(visit: Visit) -> Collecting[Kubelet | None]:
     answers = yield {"unit": state.question(UNIT), "settings": script(SETTINGS), "errors": script(ERRORS)}
     found = rows(answers["settings"].out)
     daemon = daemon_of(UNIT, answers["unit"])
+    is_optional = is_node(visit.target) and not has_pods(visit.target)
+    if is_optional and not daemon.is_active and (daemon.load, daemon.at_boot) != ("loaded", "enabled"):
+        return None
     if daemon.load == "not-found" and ("process" in found or not is_node(visit.target)):
         raise ParseError(f"the host has no {UNIT}")
     if not answers["settings"].ok:
         raise ParseError(error_of(answers["settings"]))
     kubelet = Kubelet(daemon, complaints=tuple(complaints(answers["errors"].out)))
     kubelet, endpoint = _with_settings(kubelet, {kind: lines[-1] for kind, lines in found.items()})
+    if is_optional:  # a package enables its kubelet before anybody has configured it
+        return None if kubelet.config_error and not daemon.is_active else kubelet
     path, manifests = kubelet.static_pod_path, visit.target.place.paths.manifests
     if path and path != manifests and (yield {"link": _is_same(path, manifests)})["link"].ok:
         kubelet = replace(kubelet, static_pod_path=manifests)
@@ -129,6 +134,6 @@ KUBELET = Collector(
     "the kubelet",
     Cost.LOCAL,
     _collect,
-    lambda visit: has_pods(visit.target) or not is_node(visit.target),
+    lambda visit: has_pods(visit.target) or is_api_host(visit.target) or not is_node(visit.target),
     lambda n: [_is_same("$STATIC_POD_PATH", n.place.paths.manifests), state.question("$RUNTIME")],
 )

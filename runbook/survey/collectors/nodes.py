@@ -24,7 +24,7 @@ from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.certificates import ADMIN, KUBELET_CONFIG
 from runbook.survey.facts.nodes import Leader, Nodes, NodeState, Pulse
-from runbook.survey.requests import error_of, kubectl, may_run, speaks_for_cluster
+from runbook.survey.requests import PATIENT, error_of, kubectl, may_run, speaks_for_cluster
 
 OF_NODES = "kube-node-lease"
 PAUSES = (2, 2, 2, 3, 3, 4, 3, 3, 3, 5, 6)
@@ -37,12 +37,21 @@ TAKEOVER, ALIVE = 25, 6
 """Seconds to wait instead if the candidates have long been running, and if each of them is seen to fail."""
 DURATION = {OF_NODES: 40, KUBE_SYSTEM: 15}
 """The usual seconds for which a Lease holds. One that holds longer is renewed less often."""
+FIRST_STATUS = 30
+"""Seconds in which a kubelet reports on a new pod. It does that before it mounts a volume or pulls an image."""
 
 # Only a few words of each object travel, because a cluster may have 5,000 Nodes.
 _LEASES = (
     '{{range .items}}{{if eq .metadata.namespace "kube-node-lease" "kube-system"}}'
     "{{.metadata.namespace}}/{{.metadata.name}} {{.spec.renewTime}}"
     '{{"\\t"}}{{.spec.leaseDurationSeconds}}{{"\\n"}}{{end}}{{end}}'
+)
+_WITHOUT_STATUS = (
+    "{{range .items}}{{if and .spec.nodeName (not .status.startTime) (not .status.containerStatuses) "
+    "(not .metadata.deletionTimestamp)}}{{.spec.nodeName}} {{.metadata.namespace}}/{{.metadata.name}} "
+    '{{range .metadata.ownerReferences}}{{if eq .kind "Node"}}mirror {{end}}{{end}}{{.metadata.creationTimestamp}}'
+    '{{range .status.conditions}}{{if eq .type "PodScheduled"}} {{.lastTransitionTime}}{{end}}{{end}}'
+    '{{"\\n"}}{{end}}{{end}}'
 )
 _PRESSURES = ("DiskPressure", "MemoryPressure", "PIDPressure", "NetworkUnavailable")
 _STARTING = ("status check may not have completed yet", "has yet to be successful", "CSINode is not yet initialized")
@@ -84,7 +93,9 @@ def _collect(visit: Visit) -> Collecting[Nodes]:
     alone = ask("pgrep", "-l", "-f", "^[^ ]*kube-.* --leader-elect(=false|-resource-name)")
     words = ("get", "leases", "--all-namespaces", f"--output=go-template={_LEASES}")
     renewals = replace(kubectl(n, node_listing.ALL, *words), large=True)
-    asked = {"now": ask("date", "+%s"), "leases": renewals, "alone": alone}
+    pending = ("get", "pods", "--all-namespaces", "--field-selector=status.phase=Pending")
+    pods = kubectl(n, PATIENT, *pending, f"--output=go-template={_WITHOUT_STATUS}")
+    asked = {"now": ask("date", "+%s"), "leases": renewals, "alone": alone, "pods": pods}
     known = _just_listed(visit)
     got = yield (asked if known else asked | {"nodes": listing})
     if not (known or got["nodes"].ok or timed_out(got["nodes"])):
@@ -121,11 +132,26 @@ def _collect(visit: Visit) -> Collecting[Nodes]:
         return Pulse.STALE if lease in waits and waits[lease] <= watched else Pulse.UNKNOWN
 
     leases = {service: f"{KUBE_SYSTEM}/{service}" for service in elected}
+    ignored = dict(_ignored_pods(got["pods"].out, first.now))
+    if ignored and watched:  # a kubelet may have come back meanwhile
+        ignored = dict(_ignored_pods((yield {"pods": pods})["pods"].out, first.now))
     return Nodes(
-        tuple(replace(node, lease=pulse(_lease_of(node))) for node in nodes.nodes),
+        tuple(
+            replace(node, lease=pulse(_lease_of(node)), ignored_pod=ignored.get(node.name, "")) for node in nodes.nodes
+        ),
         tuple(Leader(name, pulse(lease), printable(first.renewed.get(lease, ""))) for name, lease in leases.items()),
         watched,
+        error_of(got["pods"]),
     )
+
+
+def _ignored_pods(text: str, now: int) -> Iterator[tuple[str, str]]:
+    """Yield Node and name of the pods whose status is overdue. The mirror of a static pod may lack one for good."""
+    for line in text.splitlines():
+        with contextlib.suppress(ValueError):
+            node, pod, *more, bound = printable(line).split()
+            if "mirror" not in more and now - datetime.fromisoformat(bound).timestamp() > FIRST_STATUS:
+                yield node, pod
 
 
 def _lease_of(node: NodeState) -> str:

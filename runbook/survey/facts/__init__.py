@@ -152,6 +152,13 @@ class Facts:
         """The Nodes, from the one host that has asked for them; empty if none has."""
         return next((host.nodes for host in self.hosts if host.nodes), Nodes())
 
+    @property
+    def most_workers_fail(self) -> bool:
+        """Whether more than half of them do no work. A Node stays Ready for a while after its kubelet has stopped."""
+        stopped = {host.name for host in self.hosts if host.kubelet and not host.kubelet.daemon.is_active}
+        failing = [node for node in self.nodes.workers if node.is_down or node.is_idle or node.host in stopped]
+        return 2 * len(failing) > len(self.nodes.workers)
+
     def works(self, host: HostFacts, service: str) -> bool | None:
         """Return whether a service does its work on this host; None if no request shows that."""
         if service == ETCD:

@@ -31,6 +31,13 @@ class NodeState:
     """They are only kept for a control plane."""
     placeholder: bool = False
     """A salvage has put it in the place of the lost one."""
+    ignored_pod: str = ""
+    """A pod that has long been bound to it, and has no status from its kubelet."""
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether its kubelet takes no new pods, although it can write to the API."""
+        return bool(self.ignored_pod) and self.ready == "True" and self.lease is Pulse.FRESH
 
     @property
     def is_down(self) -> bool:
@@ -56,6 +63,8 @@ class Nodes:
     nodes: tuple[NodeState, ...] = ()
     leaders: tuple[Leader, ...] = ()
     watched: int = 0
+    pods_error: str = ""
+    """Why the pending pods could not be listed."""
 
     @property
     def workers(self) -> list[NodeState]:

@@ -159,7 +159,7 @@ def preparation(s: Situation, *, starts_kubelets: bool) -> Work:
         daemons = [name for name in process.stopped_daemons if not (name == KUBELET and starts_kubelets)]
         work.by_hand += s.obstacles(m, Restore.needs)
         if process.unit or not m.node.is_member:
-            work.by_hand += [_to_start(s, m, name) for name in reversed(daemons)]
+            work.by_hand += [_to_start(s, m, name) for name in reversed(daemons) if process.has_pods]
             if process.forces_new_cluster:
                 work.by_hand.append(f"remove force-new-cluster from {process.unit} on {m.name}, and type {_RELOAD}")
         elif process.moved_manifest or process.forces_new_cluster or daemons:

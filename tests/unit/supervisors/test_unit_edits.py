@@ -20,9 +20,9 @@ FORMS = {
 OTHERS = "# ETCD_INITIAL_CLUSTER=old\nETCD_INITIAL_CLUSTER_TOKEN=k8s\n --initial-cluster-token k8s\n"
 
 
-def edited(text: str, members: str) -> str:
-    script = load(scripts.__file__, "edited") + 'edited "$1"'
-    return subprocess.check_output(["sh", "-c", script, "edit", members], input=text, text=True)
+def edited(text: str, members: str, other_file: str = "/dev/null") -> str:
+    script = load(scripts.__file__, "edited") + 'other=$2; own_files() { echo "$other"; }; edited "$1"'
+    return subprocess.check_output(["sh", "-c", script, "edit", members, other_file], input=text, text=True)
 
 
 @pytest.mark.parametrize("form", FORMS)
@@ -45,3 +45,21 @@ def test_the_flag_is_turned_off(value: str) -> None:
 def test_the_same_members_in_another_order_need_no_edit(form: str) -> None:
     text = OTHERS + FORMS[form].format(",".join(reversed(MEMBERS.split(","))), "existing", "false")
     assert edited(text, MEMBERS) == text
+
+
+@pytest.mark.parametrize(
+    ("form", "added"),
+    [
+        ("{1}ETCD_INITIAL_CLUSTER={0}", "ETCD_INITIAL_CLUSTER_STATE=existing\n"),
+        ('{1}Environment=A=b "ETCD_INITIAL_CLUSTER={0}"\n', "Environment=ETCD_INITIAL_CLUSTER_STATE=existing\n"),
+        ("ExecStart=etcd \\\n {1}--initial-cluster {0} \\\n --name a\n", "--initial-cluster-state=existing "),
+    ],
+)
+def test_a_missing_state_is_added_unless_another_file_has_it(form, added, tmp_path):
+    form = OTHERS + "#ETCD_INITIAL_CLUSTER_STATE=new\n" + form
+    text = form.format("a=https://a:2380", "")
+    joins = edited(text, MEMBERS)
+    assert joins == edited(joins, MEMBERS) == form.format(MEMBERS, added)
+    assert edited(text, "") == text
+    (other := tmp_path / "etcd.env").write_text("ETCD_INITIAL_CLUSTER_STATE=new\n")
+    assert edited(text, MEMBERS, str(other)) == form.format(MEMBERS, "")

@@ -18,7 +18,7 @@ def listed(name, ready):
     return {"metadata": {"name": name}, "status": {"conditions": [{"type": "Ready", "status": ready}]}}
 
 
-def watch(worker, *, ready="True", scheduler=lambda now: now, differences=None, alone="", duration=""):
+def watch(worker, *, ready="True", scheduler=lambda now: now, differences=None, alone="", duration="", pods=""):
     """Return the Nodes. ``worker`` and ``scheduler`` return the time in their Leases at the host's time."""
     facts = facts_of({"control_planes": 1, "hosts": {"m1": differences or {}}})
     node, now = facts.hosts[0].place, NOW
@@ -38,6 +38,7 @@ def watch(worker, *, ready="True", scheduler=lambda now: now, differences=None, 
             "now": f"{now}\n",
             "pause": "",
             "alone": alone,
+            "pods": pods,
         }
         try:
             asked = running.send({name: Result(0, said[name]) for name in asked})
@@ -94,3 +95,12 @@ def test_a_leader_is_awaited_only_as_long_as_it_may_take():
     assert (found.watched, found.leaders[1].lease) == (6, "stale")
     assert watch(int, scheduler=lambda _: 1).watched == 25
     assert watch(int, scheduler=lambda now: now if now > NOW + 15 else 1).watched == 16
+
+
+@pytest.mark.parametrize(
+    ("times", "idle"), [("{old}", True), ("{old} {old}", True), ("{old} {new}", False), ("mirror {old}", False)]
+)
+def test_a_pod_without_a_status_counts_from_its_binding(times, idle):
+    old, new = (f"{datetime.fromtimestamp(NOW - ago, UTC):%FT%TZ}" for ago in (36, 3))
+    found = watch(int, pods=f"w1 default/fresh {times.format(old=old, new=new)}\n")
+    assert [node.is_idle for node in found.nodes] == [False, idle]

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from runbook.model.services import COMPONENTS
 from runbook.model.step import NOTHING, Action, Probe, Step, Target
+from runbook.procedures.etcd import cluster
 from runbook.procedures.etcd.repair import host
 from runbook.procedures.etcd.repair.base import Group, RepairStep
 from runbook.supervisors.registry import editor, editors, supervisor
@@ -53,6 +54,7 @@ class StartServices(RepairStep, id="StartServices"):
 
     def do(self, n: Target) -> Sequence[Action]:
         starts = [one for each in editors(n) for one in (*each.start_runtime(), each.wake(*COMPONENTS))]
+        starts += cluster.start_kubelet_beside_units(n)
         return [host.with_data(n, one) if n.node.is_member else one for one in (*starts, self.mark(n))]
 
     def done(self, n: Target) -> Probe:

@@ -1,6 +1,6 @@
 # Defines `edited MEMBERS`, which copies one of a unit's files with force-new-cluster turned off. If MEMBERS is not
 # empty, an etcd without data then joins these members. Only values change, wherever the installer has put the setting:
-# as a flag or as a variable. Read-only.
+# as a flag or as a variable. A missing initial-cluster-state is added beside initial-cluster. Read-only.
 
 # Prints MEMBERS in the order that the text has them in, if it has the same: the installer would put its order back,
 # and restart the member for that.
@@ -13,8 +13,17 @@ as_written() {
     printf '%s\n' "$1"
   } | sed -n 1p
 }
+sets() { grep -qi "^[^#;]*initial.$1[= ]"; }
+# etcd refuses a setting that is both a flag and a variable, so a state in a file of its own must stay the only one.
+state_files() { own_files | while IFS= read -r one; do sets cluster < "$one" || ! sets cluster.state < "$one" || echo "$one"; done; }
 edited() {
   whole=$(cat && echo .) || no_answer cat
+  if [ -n "$1" ] && ! printf '%s\n' "$whole" | sets cluster.state && [ -z "$(state_files 2> /dev/null)" ]; then
+    whole=$(printf '%s\n' "$whole" | sed -e '/^[[:space:]]*[#;]/b' \
+      -e 's/^ETCD_INITIAL_CLUSTER *=/ETCD_INITIAL_CLUSTER_STATE=existing\n&/' \
+      -e 's/^ *Environment=.*\<ETCD_INITIAL_CLUSTER=/Environment=ETCD_INITIAL_CLUSTER_STATE=existing\n&/' \
+      -e 's/\(^\|[[:space:]]\)\(--\?initial-cluster[= ]\)/\1--initial-cluster-state=existing \2/') || no_answer sed
+  fi
   set -- "$(printf '%s\n' "$whole" | as_written "$1")"
   to='\( *= *\| \+\)["'\'']\?' value='[^ "'\''\\]\+'
   joins="s#\(\(-initial-cluster\|\<ETCD_INITIAL_CLUSTER\)$to\)$value#\1$1#g"
