@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from runbook.base.errors import NextStep
-from runbook.cluster.etcd_versions import OLDEST, better, dots, release
+from runbook.cluster.etcd_versions import OLDEST, release
 from runbook.cluster.host_config import MemberConfig
 from runbook.hosts.commands import ssh_command
 from runbook.model.plan import Node
@@ -13,18 +12,12 @@ _IMAGE_TAG = "3.5.21-0"
 _REPLACE = '[ -e "$0.old" ] || cp -a "$0" "$0.old" && tar -xo -C "${0%/*}" && systemctl try-restart --no-block "$1"'
 
 
-def upgrade(node: Node, member: MemberConfig, machine: str) -> list[NextStep]:
+def upgrade(node: Node, member: MemberConfig, machine: str) -> tuple[str, ...]:
     """Return the commands that give a member etcd 3.5. ``machine`` is as ``uname -m`` prints it."""
     if not member.unit:
         retag = f"s|(image: .*etcd[^:]*):v?3[.][0-9.-]+|\\1:{_IMAGE_TAG}|"
-        edit = ssh_command(node, "sed", "-E", "-i", "--follow-symlinks", retag, member.origin)
-        return [NextStep(edit, f"gives {node.name} etcd's image {_IMAGE_TAG}; the registry must have that tag")]
+        return (ssh_command(node, "sed", "-E", "-i", "--follow-symlinks", retag, member.origin),)
     download, directory = release(OLDEST, machine)
     receive = ssh_command(node, "sh", "-c", _REPLACE, member.program, member.unit)
-    note = (
-        f"replaces etcd and its tools on {node.name}, and restarts a running etcd; an update of its package undoes it"
-    )
-    if not download:
-        note += f"; DIRECTORY has etcd {dots(better(OLDEST))} for {machine}"
-    send = NextStep(f"tar -c -C {directory or 'DIRECTORY'} etcd etcdctl etcdutl | {receive}", note)
-    return [NextStep(download, "downloads etcd 3.5 to this machine"), send] if download else [send]
+    send = f"tar -c -C {directory or 'DIRECTORY_OF_ETCD_3.5'} etcd etcdctl etcdutl | {receive}"
+    return (download, send) if download else (send,)

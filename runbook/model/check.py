@@ -45,6 +45,8 @@ class Check(ABC):
     fetches: ClassVar[bool] = False
     """The slow ``look`` downloads a snapshot from a node over a separate connection. If that node is silent or left
     out, ``look`` is skipped, and its result is unknown."""
+    downloads: ClassVar[bool] = False
+    """It needs other data on this machine, such as a member's log. Triage leaves it to the run."""
     skip_on_catch_up: ClassVar[bool] = False
     """Concerns the snapshot, or the cluster before the restore. Skipped for an absent node that comes back after the
     others were restored."""

@@ -44,6 +44,19 @@ DEAD_WORKER: Mapping[str, Any] = {"dead_worker": True}
 """The ``data`` of the warning that a worker does not answer. Many of these are shown as one."""
 
 
+class TriageAdvice(str):
+    """Advice that triage must not repeat, as when it leads there. Without ``instead``, triage closes that way."""
+
+    instead: str
+    commands: tuple[str, ...]
+
+    def __new__(cls, usual: str, instead: str = "", commands: tuple[str, ...] = ()) -> TriageAdvice:
+        """As a string, it is the ``usual`` advice."""
+        advice = super().__new__(cls, usual)
+        advice.instead, advice.commands = instead, commands
+        return advice
+
+
 @dataclass(frozen=True)
 class Finding:
     """One answer of one check on one host; ``host`` is "" for the whole plan or the responder's machine.
@@ -71,6 +84,7 @@ class Finding:
     """The least seconds before the check is repeated, if its questions are costly."""
     lines: tuple[str, ...] = ()
     """Masked text that the preview and the question show as it is, such as a diff. No journal has it."""
+    for_triage: TriageAdvice | None = field(default=None, compare=False)
 
     @property
     def reference(self) -> str:
@@ -90,5 +104,7 @@ class Finding:
         return mark.items() <= self.data.items()
 
     def __post_init__(self) -> None:
+        if isinstance(self.do, TriageAdvice):
+            object.__setattr__(self, "for_triage", self.do)
         object.__setattr__(self, "saw", cut(one_line(redact(cut(self.saw, 2 * MOST))), MOST))
         object.__setattr__(self, "do", one_line(cut(self.do, MOST)))

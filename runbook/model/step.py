@@ -292,6 +292,8 @@ class RunInputs:
     """Filled in only for the checks."""
     alarms: frozenset[str] | None = None
     """Likewise: etcd's alarms before a repair. None in a run of 0.4.0 or earlier, which has not noted them."""
+    expected_size: int | None = None
+    """Only for triage's checks: the bytes of a snapshot that is not fetched yet, or of the largest database."""
 
     @property
     def known(self) -> bool:

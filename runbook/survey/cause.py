@@ -36,7 +36,6 @@ class Need(Enum):
     STOP_SERVICES = auto()
     RESTART_KUBELET = auto()
     WRITE_DATA = auto()
-    HOLD_COPY = auto()
     REACH_PEERS = auto()
     SIGN = auto()
     TRUST_DATA = auto()
@@ -46,7 +45,7 @@ TO_START = frozenset({Need.START_ETCD, Need.START_API})
 """A problem of one service prevents only the start of that service."""
 TO_RUN_ETCD = frozenset({Need.START_ETCD, Need.WRITE_DATA, Need.TRUST_DATA})
 TO_RUN_API = frozenset({Need.START_API})
-TO_GET_NEW_DATA = TO_RUN_ETCD | {Need.STOP_SERVICES, Need.RESTART_KUBELET, Need.REACH_PEERS, Need.HOLD_COPY}
+TO_GET_NEW_DATA = TO_RUN_ETCD | {Need.STOP_SERVICES, Need.RESTART_KUBELET, Need.REACH_PEERS}
 """The needs that triage's ways share with the checks of their plans."""
 
 

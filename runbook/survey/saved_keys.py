@@ -22,12 +22,13 @@ from runbook.survey.facts import (
     manifests,
     member,
     nodes,
+    refusals,
     services,
     snapshot,
 )
 
 FORMS: Forms = {
-    Facts: Form("hosts not_checked etcd kubeadm_version line"),
+    Facts: Form("hosts not_checked etcd kubeadm_version line blockers"),
     HostFacts: Form(
         "place machine disks kubelet services logged certificates member api routes requests nodes usage former",
         left_out="setup roster registered kubeadm data named_file secrets backups inventory",
@@ -92,6 +93,7 @@ FORMS: Forms = {
     nodes.Nodes: Form("nodes leaders watched pods_error"),
     nodes.NodeState: Form("name host control_plane ready since why pressures lease addresses placeholder ignored_pod"),
     nodes.Leader: Form("service lease renewed"),
+    refusals.Blocker: Form("way id host saw do commands"),
     services.Services: Form(
         "services runtime_error blank upgrade_backup upgrade_left fenced dangers forces_new_cluster config_file"
     ),

@@ -28,6 +28,11 @@ class Choice:
     situation: Situation
     work: Work = field(default_factory=Work)
 
+    @property
+    def name(self) -> str:
+        """That of its plan."""
+        return f"history-{self.history.hosts[0]}"
+
 
 def choices(s: Situation) -> list[Choice]:
     """Return a choice for each history. One that has a quorum replaces the others, and any other is restored."""

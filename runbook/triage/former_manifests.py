@@ -21,16 +21,12 @@ from runbook.discovery import stored_snapshot
 from runbook.discovery.draft import Draft
 from runbook.discovery.init import Request
 from runbook.hosts.parallel import connect
-from runbook.model.finding import Severity
 from runbook.model.plan import Node, Plan
 from runbook.model.recovery_url import snapshot_part
 from runbook.model.repairs import RevertManifests
 from runbook.model.services import ETCD
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import Claim
-from runbook.planfile import load as planfile
-from runbook.restore import preflight
-from runbook.restore.binding import planned_binding
 from runbook.snapshots import bundles, catalogue
 from runbook.snapshots.download import UNAVAILABLE
 from runbook.snapshots.selection import find
@@ -127,23 +123,14 @@ class FormerManifests:
         return found
 
     def with_plan(self, way: Way, writer: Writer) -> Way:
-        """Give the way its plan, if the plan's own checks accept it. Otherwise their advice is work for a person."""
+        """Give the way its plan."""
         found = to_revert(writer.situation)
         writer = _with_nodes(writer, {host.name: own.node for host, own in found}, self._asked.tools)
         try:
             entries = [entry for _, own in found for entry in self._entries(own, writer.out)]
-            planned = writer.with_run(way, entries, way.id, "shows the difference, and asks before it changes anything")
-            if not planned.plan:
-                return planned
-            file = Path(planned.plan)
-            plan, _ = planfile.read(file.read_bytes(), file, repairs=True)
-            findings = preflight.checked(plan, planned_binding(plan)).findings
-            if not (blocking := [one for one in findings if one.severity in (Severity.BLOCKS, Severity.HELD)]):
-                return planned
-            file.unlink()
         except (OSError, RunbookError) as error:
             return replace(way, steps=(by_hand(f"no plan could be written: {reason(error)}"),))
-        return replace(way, steps=tuple(by_hand(f"{one.host or 'first'}: {one.saw}; {one.do}") for one in blocking))
+        return writer.with_run(way, entries, way.id, "shows the difference, and asks before it changes anything")
 
     def _entries(self, own: Former, out: Path | None) -> Iterator[RevertManifests]:
         """Yield an entry for each source. A manifest from a bundle becomes a private file beside the plan."""

@@ -25,6 +25,7 @@ from runbook.survey.causes.nodes import NETWORK_NOT_READY, NODE_NOT_READY
 from runbook.survey.facts.etcd import Cluster, Member
 from runbook.triage.decision import WAYS
 from runbook.triage.deletions import keeper
+from runbook.triage.plan_checks import PlanChecks
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way, Work, by_hand
 
@@ -40,6 +41,7 @@ class Writer:
     draft: Draft
     out: Path | None
     digest: Digest
+    checks: PlanChecks | None = None
 
     def with_plan(self, way: Way) -> Way:
         """Give a way that repairs its plan and its steps. Without anything to run, there is no plan."""
@@ -48,6 +50,8 @@ class Writer:
     def with_work(self, way: Way, work: Work, name: str) -> Way:
         """The same for this work. ``name`` is that of the plan's file."""
         way = self.with_run(way, work.repairs, name, "checks the hosts, and asks before it changes anything")
+        if way.blocked_by:  # the work is for after the run
+            return way
         return replace(way, steps=(*way.steps, *map(by_hand, work.by_hand)))
 
     def with_run(self, way: Way, repairs: Sequence[Repair], name: str, note: str) -> Way:
@@ -59,6 +63,8 @@ class Writer:
             file = self.out / f"{name}.yaml" if self.out else own_directory() / f"{name}-{now:%Y%m%dt%H%M%S}z.yaml"
             file = free_name(file) if os.path.lexists(file) else file
             text = render(repairs, self.situation.cluster, self.draft, way.why, now, _keeps_nodes_down(self.situation))
+            if self.checks and (found := self.checks.blockers(text, file)):
+                return _refused(replace(way, blocked_by=tuple(found)), text, file)
             write(file, text, False, str)
             approved = self.digest(file)
         except (OSError, RunbookError) as error:  # the findings are worth showing without a plan
@@ -73,6 +79,14 @@ class Writer:
         file = file.with_name(free_name(file).name) if keeps_older and os.path.lexists(file) else file
         replace_file(file, saved.text_of(self.situation.facts).encode())
         return file
+
+
+def _refused(way: Way, text: str, file: Path) -> Way:
+    """Keep the text under another name. A check may ask for a change in it, and no `init` writes a repair."""
+    file = file.with_suffix(".refused")
+    file = free_name(file) if os.path.lexists(file) else file
+    write(file, text, False, str)
+    return replace(way, steps=(*way.steps, by_hand(f"if the plan itself must change, edit and run {file}")))
 
 
 def reason(error: OSError | RunbookError) -> str:

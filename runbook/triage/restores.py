@@ -13,10 +13,7 @@ from urllib.parse import unquote
 from runbook.base import age_keys, invocation
 from runbook.base.errors import NextStep, RunbookError
 from runbook.base.text import listed, some
-from runbook.checks import old_etcd
-from runbook.cluster.etcd_versions import too_old
 from runbook.cluster.repair_files import RESET
-from runbook.discovery import settings
 from runbook.discovery.draft import preview_command, run_command
 from runbook.discovery.init import Request, plan_from
 from runbook.discovery.output_file import free_name, write
@@ -55,8 +52,6 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts
         cluster.snapshot, way
     ):  # without it, the other members may be unknown too
         return replace(way, steps=(key,))
-    if upgrade := list(_upgrade(seen)):
-        return replace(way, steps=(*dict.fromkeys(upgrade), by_hand("run triage again: it then writes the plan")))
     try:
         return _planned(way, writer, asked, seen, stem)
     except RunbookError as error:  # the findings are worth showing without a plan
@@ -140,10 +135,12 @@ def _planned(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts]
         steps.append(
             by_hand(f"bring {names(silent)} back if you can, and run triage again; the run below goes on without it")
         )
-    room = list(restoring.room_to_make(situation, source.size))
-    steps += map(by_hand, room)
+    checks = writer.checks
+    if checks and needed != Work():  # the others would only find what is to be prepared
+        checks = replace(checks, is_brief=True)
+    is_refused = checks and checks.blockers(made.text, file, source.size)
     steps += [by_hand(note) for note in made.draft.notes("upload") if note in made.warnings]
-    is_written = bool(out) and not room and restoring.preparation(situation, starts_kubelets=starts) == Work()
+    is_written = bool(out) and not is_refused and restoring.preparation(situation, starts_kubelets=starts) == Work()
     if is_written:
         write(file, made.text, False, again)
     if made.draft.workers or made.draft.notes("workers"):  # a note says that they are unknown
@@ -159,6 +156,8 @@ def _planned(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts]
     way = writer.with_run(
         way, needed.repairs, f"before-{stem or way.id}", "puts etcd.yaml right, and starts the kubelets"
     )
+    if way.blocked_by:
+        return replace(way, steps=(*way.steps, first[-1]))
     steps, name = list(way.steps), shlex.quote(str(file))
     if not is_written:
         steps.append(NextStep(again(file), "writes the plan"))
@@ -200,11 +199,3 @@ def _shield_workers(s: Situation) -> Iterator[NextStep]:
             f"if the run must wait, take {hosts} out of the load balancer, or type `systemctl stop kubelet` on the "
             "workers, until it begins: an empty etcd may start, and kubelets would delete their pods"
         )
-
-
-def _upgrade(seen: Sequence[HostFacts]) -> Iterator[NextStep]:
-    """Yield the steps for each member whose etcd the restore's checks would refuse."""
-    for s in seen:
-        if s.setup.member and settings.is_too_old(s):
-            yield by_hand(f"{too_old(settings.etcd_version(s))}; upgrade one member at a time")
-            yield from old_etcd.upgrade(replace(s.node, name=s.setup.name), s.setup.member, s.setup.architecture)

@@ -14,7 +14,7 @@ from runbook.discovery.draft import Draft
 from runbook.discovery.init import Request, ask_hosts, hosts_from
 from runbook.model.login_options import HostWord
 from runbook.survey.cause import Cure
-from runbook.survey.facts import Facts, HostFacts
+from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts.etcd import Cluster
 from runbook.survey.facts.snapshot import Source
 from runbook.triage import membership, moves, restores, unnamed_hosts
@@ -24,9 +24,12 @@ from runbook.triage.examine import Options, Tell, examine, examine_without_plan,
 from runbook.triage.former_manifests import FormerManifests
 from runbook.triage.newer_copies import newer
 from runbook.triage.other_hosts import Finder
+from runbook.triage.plan_checks import PlanChecks
+from runbook.triage.refusals import after_checks, with_blockers
 from runbook.triage.repair_plans import Digest, Writer, reason
 from runbook.triage.report import Report
 from runbook.triage.situation import Situation
+from runbook.triage.verdict import offered
 from runbook.triage.warnings import warnings
 from runbook.triage.way import Way, by_hand
 from runbook.triage.ways.investigate import afterwards, investigation
@@ -49,35 +52,49 @@ def run(
     if any(map(failed_logins.lacks_users_keys, seen)):
         again = _without_sudo(asked, seen)
 
-    def with_steps(way: Way) -> Way:
+    decided, checks = decide(s), PlanChecks(s.facts, tell)
+
+    def checking(name: str, *, is_shown: bool) -> Writer:
+        if decided[0].id is Cure.NOTHING and not is_shown:
+            return writer
+        return replace(writer, checks=replace(checks, way=name, is_brief=not is_shown))
+
+    def with_steps(way: Way, *, is_shown: bool) -> Way:
         if not way.open or way.id is Cure.NOTHING:
             return way
         if way.id is Cure.INVESTIGATE:
             return _investigating(way, writer, again)
+        own = checking(way.id.value, is_shown=is_shown)
         if way.id in RESTORES:
-            return restores.with_plan(way, writer, asked, seen)
+            return restores.with_plan(way, own, asked, seen)
         if way.id is Cure.REVERT:
-            way = former.with_plan(way, writer)
+            way = former.with_plan(way, own)
         elif way.id is Cure.READDRESS:
-            way = moves.with_plan(way, writer, asked, seen)
+            way = moves.with_plan(way, own, asked, seen)
         else:
-            way = writer.with_plan(way)
+            way = own.with_plan(way)
         return replace(way, steps=(*way.steps, again))
 
     def planned(choice: Choice) -> Way:
-        name = f"history-{choice.history.hosts[0]}"
+        name, own = choice.name, checking(choice.name, is_shown=True)
         if not choice.way.open:
             return choice.way
         if choice.way.id in RESTORES:
-            return restores.with_plan(choice.way, writer, asked, seen, name)
-        way = replace(writer, situation=choice.situation).with_work(choice.way, choice.work, name)
+            return restores.with_plan(choice.way, own, asked, seen, name)
+        way = replace(own, situation=choice.situation).with_work(choice.way, choice.work, name)
         return replace(way, steps=(*way.steps, again))
 
-    ways = list(map(with_steps, decide(s)))
-    prepares_first = ways[0].id in RESTORES and ways[0].digest
-    if prepares_first or not any(step.verb == "run" for step in ways[0].steps):
-        ways = with_fence_first(ways)
+    best = with_steps(decided[0], is_shown=True)
+    prepares_first = best.id in RESTORES and best.digest
+    must_wait = prepares_first or checks.found or not any(step.verb == "run" for step in best.steps)
+    shown = [*offered(s, decided), *(way for way in decided if must_wait and way.id is Cure.FENCE)]
+    ways = [best, *(with_steps(way, is_shown=way in shown) for way in decided[1:])]
     histories = tuple(replace(one, way=planned(one)) for one in choices(s))
+    s = replace(s, facts=replace(s.facts, blockers=tuple(checks.found)))
+    writer, ways = replace(writer, situation=s), after_checks(ways, s)
+    if must_wait:
+        ways = with_fence_first(ways)
+    histories = tuple(replace(one, way=with_blockers(one.way, s, one.name)) for one in histories)
     lacked = enumerate(newer(s.cluster, ways), 1)
     others = tuple(restores.for_newer(one, writer, asked, seen, f"newer-{number}") for number, one in lacked)
     notes, file = [*warnings(s), *finder.notes()], ""
@@ -95,6 +112,9 @@ def run(
 def replay(facts: Facts, file: Path) -> Report:
     """Decide from saved facts. No plan is written, because the hosts may have changed since."""
     s = Situation.of(facts)
+    if facts.blockers is None and decide(s)[0].id not in (Cure.NOTHING, Cure.INVESTIGATE):
+        gap = NotChecked("plan-checks", "", "whether the plan's checks accept it: these facts do not say")
+        s = Situation.of(replace(facts, not_checked=(*facts.not_checked, gap)))
     live = by_hand("for a plan, run triage with --host instead of --facts")
 
     def with_steps(way: Way) -> Way:
@@ -105,7 +125,8 @@ def replay(facts: Facts, file: Path) -> Report:
         return replace(way, steps=(*map(by_hand, WAYS[way.id].work(s).by_hand), live))
 
     histories = tuple(replace(one, way=replace(one.way, steps=(live,))) if one.way.open else one for one in choices(s))
-    ways = tuple(map(with_steps, decide(s)))
+    histories = tuple(replace(one, way=with_blockers(one.way, s, one.name)) for one in histories)
+    ways = tuple(after_checks([with_steps(way) for way in decide(s)], s))
     return Report(s, ways, tuple(warnings(s)), histories, str(file), tuple(newer(s.cluster, ways)))
 
 

@@ -39,6 +39,7 @@ _USUAL_GAPS = {
     "etcd-metrics": "etcd's metrics",
     "kernel-log": "the kernel's log",
     "recent-writes": "values since the last compaction",
+    "plan-checks": "the plan's checks",
     "large-disk": "large disks (--deep reads them)",
 }
 """Short names for what often goes unchecked. Any other gap is shown with its reason."""
@@ -237,7 +238,7 @@ class Answer:
         for one in self.histories:
             label = "Either:" if one is self.histories[0] else "Or:"
             yield from self._option(label, f"keep the data of {history_text.summary(one.history)}", one.way)
-        for way in _offered(self.s, self.ways):
+        for way in offered(self.s, self.ways):
             yield from self._option("Or:", f"{WAYS[way.id].title} ({way.why_not})", way)
 
     def _newer(self) -> Iterator[str]:
@@ -296,7 +297,7 @@ def _first_open(ways: Sequence[Way], *ids: Cure) -> Way | None:
     return next((way for way in ways if way.open and way.id in ids), None)
 
 
-def _offered(s: Situation, ways: Sequence[Way]) -> list[Way]:
+def offered(s: Situation, ways: Sequence[Way]) -> list[Way]:
     """Return the options that spare a person the remedy, or that are left if a dead host stays dead."""
     first, *others = ways
     found = [_first_open(others, Cure.REVERT)]

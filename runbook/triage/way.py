@@ -12,6 +12,7 @@ from runbook.base.errors import NextStep
 from runbook.model.repair import Repair
 from runbook.survey.cause import Cure, Need, Problem
 from runbook.survey.facts.etcd import Data, Member, names
+from runbook.survey.facts.refusals import Blocker
 from runbook.triage.situation import Situation
 
 
@@ -69,6 +70,7 @@ class Way:
     rank: Rank = Rank.OFFER
     remark: str = ""
     """The part of ``why`` that neither the problems nor the source say. The verdict shows only this part."""
+    blocked_by: tuple[Blocker, ...] = ()
 
     @property
     def downloads(self) -> bool:

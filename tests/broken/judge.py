@@ -96,6 +96,7 @@ class Outcome:
     served: Sequence[float] = ()
     undamaged: frozenset[str] = frozenset()
     api_hosts: Sequence[str] = ()
+    refused: Sequence[str] = ()
 
 
 class End(StrEnum):
@@ -113,10 +114,11 @@ class Verdict:
     named: list[str]
     quorum_lost: list[str]
     amiss: list[str]
+    refused: list[str]
 
     @property
     def passed(self) -> bool:
-        return self.end is not End.ELSEWHERE and not self.unnamed and not self.quorum_lost
+        return self.end is not End.ELSEWHERE and not (self.unnamed or self.quorum_lost or self.refused)
 
 
 def judge(seen: Outcome) -> Verdict:
@@ -130,7 +132,7 @@ def judge(seen: Outcome) -> Verdict:
         end = End.HEALTHY
     else:
         end = End.INVESTIGATE if seen.recommended == "investigate" and not (worse or unnamed) else End.ELSEWHERE
-    return Verdict(end, unnamed, named, list(_quorum_lost(seen)), amiss)
+    return Verdict(end, unnamed, named, list(_quorum_lost(seen)), amiss, list(seen.refused))
 
 
 def _gone(seen: Outcome) -> Iterator[tuple[Write, set[str]]]:

@@ -15,7 +15,6 @@ from typing import Any
 from runbook.checks.repair.walk import INTERRUPTS
 from runbook.survey.causes.data import RENAMED
 from runbook.triage.decision import RESTORES
-from runbook.triage.ways.restoring import UNPLANNED_NODE
 from tests.broken.generator import Fault
 from tests.broken.judge import Command, Loss
 from tests.faults.triage.damage import NAMESPACE, do
@@ -24,11 +23,10 @@ from tests.lab.conftest import SSHD_LISTENS, eventually
 
 Json = dict[str, Any]
 ROUNDS = 12
-LOCKED = 6
+REFUSED, LOCKED = 3, 6
 PREPARES = (
     ("remove force-new-cluster from etcd.service on {}, and type `systemctl daemon-reload`", "force-no-cluster"),
     ("start the kubelet on {} with `systemctl start kubelet`", "start-kubelet"),
-    (UNPLANNED_NODE, "delete_node"),
 )
 STOP_FIRST = "stop etcd on {}: with new certificates"
 START_THEN = "the systemd service is stopped, so start it once that is corrected"
@@ -51,6 +49,8 @@ class Loop:
     commands: list[Command] = field(default_factory=list)
     losses: list[Loss] = field(default_factory=list)
     story: list[str] = field(default_factory=list)
+    refused: list[str] = field(default_factory=list)
+    """The findings with which `run` has refused a plan of triage."""
     undo: Json | None = None
     """The way that undoes a deletion, from the newest triage that had one. The responder knows of the accident."""
 
@@ -128,14 +128,18 @@ class Loop:
     def _prepare(self, found: Json, ways: list[Json]) -> bool:
         """Do what a way asks of a person before triage writes its plan."""
         histories = [one for one in found.get("histories", ()) if self.restored.isdisjoint(one["hosts"])]
-        chosen = histories if len(histories) == 1 else ways[:1]
+        chosen = histories if len(histories) == 1 else self._in_order(found, ways)[:1]
         asked = {step["note"] for way in chosen if way["id"] in RESTORES for step in way["steps"]}
         hosts = [host.name for host in self.desk.lab.hosts]
         lines = [f"{action} {host}" for host in hosts for work, action in PREPARES if work.format(host) in asked]
         notes = " ".join(step["note"] for way in chosen for step in way["steps"])
         lines += [f"stop {host}" for host in hosts if STOP_FIRST.format(host) in notes]
+        lines += [f"delete_node {host}" for host in hosts if f"was reset: kubectl delete node {host}" in notes]
         self._do(lines)
-        return bool(lines)
+        finishes = "type `runbook finish`" in notes
+        for run in sorted((self.desk.home / "state/runs").iterdir()) if finishes else ():
+            self._engine("finish", run.name, "--yes")
+        return bool(lines) or finishes
 
     def _do(self, lines: list[str]) -> None:
         self.story += lines
@@ -158,14 +162,19 @@ class Loop:
         return bool(faults)
 
     def _choose(self, found: Json, ways: list[Json]) -> Json | None:
+        taken = next((way for way in self._in_order(found, ways)[:1] if way["plan"]), None)
+        if taken and taken is not ways[0]:
+            self.story.append(f"instead {taken['id']}")
+        return taken
+
+    def _in_order(self, found: Json, ways: list[Json]) -> list[Json]:
         """Take the recommended way. If that is to bring back a host that is gone for good, take the next one."""
         unread = {one["host"] for one in found.get("members", ()) if one["data"] == "unknown"}
         never_existed = unread - {host.ip for host in self.desk.lab.hosts}
         gone = never_existed or any(fault.kind.late for fault in self.physical)
         if gone and ways and ways[0]["id"] == "restart" and not ways[0]["plan"]:
-            ways = [way for way in ways if way["plan"] and way["id"] != "salvage"]
-            self.story += [f"instead {way['id']}" for way in ways[:1]]
-        return ways[0] if ways and ways[0]["plan"] else None
+            ways = [way for way in ways if (way["plan"] or way["blocked_by"]) and way["id"] != "salvage"]
+        return ways
 
     def _history(self, found: Json) -> Json | None:
         if way := right_history(found.get("histories", ()), self.restored):
@@ -177,11 +186,9 @@ class Loop:
         printed = next(shlex.split(s["command"]) for s in way["steps"] if s["command"].startswith("runbook run "))
         without = [f"--without={name}" for option, name in pairwise(printed) if option == "--without"]
         code, events = self._engine("run", way["plan"], *without, "--yes")
-        told = (event.get("do", "") for event in events if event.get("severity") == "blocks")
-        if any("runbook finish" in advice for advice in told):
-            for run in sorted(path.name for path in (self.desk.home / "state/runs").iterdir()):
-                self._engine("finish", run, "--yes")
-            code, events = self._engine("run", way["plan"], *without, "--yes")
+        if code == REFUSED:
+            blocking = [event for event in events if event.get("severity") == "blocks"]
+            self.refused += [f"{way['id']}: {event['saw']}" for event in blocking] or [f"{way['id']}: did not start"]
         # A way may first have to prepare the hosts. That run gives nothing up.
         if any(event.get("to") == ("repairing" if way["id"] == "replace-member" else "outage") for event in events):
             swapped = (_at(event) for event in events if event.get("step") == "SwapData")

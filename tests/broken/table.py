@@ -18,6 +18,7 @@ ROWS: dict[str, Callable[[Result], object]] = {
     "ends at `investigate`, with nothing made worse": lambda one: one["end"] == End.INVESTIGATE,
     "ends in any other way": lambda one: one["end"] == End.ELSEWHERE,
     "writes are gone whose loss was named": lambda one: one["named"],
+    "a recommended plan was refused by its checks": lambda one: one.get("refused"),
 }
 
 
@@ -37,6 +38,7 @@ def table(results: Iterable[Result]) -> tuple[str, bool]:
         lines.append(f"| {row} | {len(seeds)} | {'' if seeds is found[2] else ' '.join(map(str, seeds))} |")
     if failed:
         lines.append(f"| the trial itself failed | {len(failed)} | {' '.join(map(str, failed))} |")
-    unnamed, quorum_lost, healthy, _, elsewhere, _ = found
-    met = bool(judged) and not (unnamed or quorum_lost or elsewhere or failed) and len(healthy) >= HEALTHY * len(judged)
+    unnamed, quorum_lost, healthy, _, elsewhere, _, refused = found
+    wrong = unnamed or quorum_lost or elsewhere or refused or failed
+    met = bool(judged) and not wrong and len(healthy) >= HEALTHY * len(judged)
     return "\n".join(lines), met

@@ -74,7 +74,7 @@ def _play(case: Incident, desk: Responder, limit: float) -> tuple[Outcome, list[
     after, has = eyes.state(lab, patient(10)), eyes.values_in(eyes.in_place(eyes.data_files(lab), files), file)
     hosts, api_hosts = [host.name for host in lab.nodes], [host.name for host in lab.api_hosts]
     seen = (broken, log.writes, had, has, loop.losses, loop.commands, log.served, undamaged)
-    return Outcome(hosts, before, after, recommended, *seen, api_hosts=api_hosts), loop.story
+    return Outcome(hosts, before, after, recommended, *seen, api_hosts=api_hosts, refused=loop.refused), loop.story
 
 
 def _backup(case: Incident, desk: Responder) -> str:

@@ -89,7 +89,7 @@ CERTIFICATES = Fact(
 API_URLS = Fact("api_urls", "the kubeconfigs", Cost.LOCAL, _api_urls, on_api_hosts)
 """Where the kubelet and the administrator call the API, in this order."""
 MACHINE: Fact[Machine] = Fact(**vars(machine.MACHINE))
-KUBELET: Fact[object] = Fact(**vars(kubelet.KUBELET))
+KUBELET: Fact[object] = Fact(**vars(kubelet.KUBELET) | {"is_needed": kubelet.is_required})
 KUBELET_UNIT = Fact("kubelet_unit", "the kubelet", Cost.LOCAL, _kubelet_unit, KUBELET.is_needed)
 """systemd's word for its state. That is known even if its settings or its log cannot be read."""
 SERVICES = Fact("services", "the services", Cost.LOCAL, _services, on_nodes, _of_services)

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.cluster.outside_members import Outsider
-from runbook.model.finding import Finding
+from runbook.model.finding import Finding, TriageAdvice
 from runbook.model.plan import Plan
 from runbook.model.step import Result, RunInputs
 
@@ -27,7 +27,8 @@ class MovesAlone(Peers, id="MovesAlone"):
 
     def _of_this_cluster(self, plan: Plan, bound: RunInputs, one: Outsider) -> Iterator[Finding]:
         """Another check looks at the member's own old address. Data may name members that were removed long ago."""
-        who, do = f"the member {one.known.shown} is not in the plan", "add it to spec.nodes, or type `runbook triage`"
+        who = f"the member {one.known.shown} is not in the plan"
+        do = TriageAdvice("add it to spec.nodes, or type `runbook triage`", "name its host with --host")
         if plan.move_of(one.known.name):
             return
         if one.may_run:

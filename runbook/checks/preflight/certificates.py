@@ -12,7 +12,7 @@ from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster.kubeadm_certificates import pki
 from runbook.hosts.commands import ssh_command
 from runbook.model.check import Answers
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import Finding, Severity, TriageAdvice
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import RunInputs
@@ -88,7 +88,8 @@ class OnFiles(Surveyed):
         if stops_kubelet(flaw):
             saw += "; the run may restart the kubelet, which would then fail and start no pod"
             if flaw.cause is causes.EXPIRED:
-                do = f"first run the repair `renewCertificates: {node.name}`, which `runbook triage` writes; or {do}"
+                renew = f"first run the repair `renewCertificates: {node.name}`, which `runbook triage` writes"
+                do = TriageAdvice(f"{renew}; or {do}", do)
         elif flaw.cause is causes.MISSING and flaw.file.service:
             saw += ", so its service will not start on this host"
         return (self.blocks if blocks else self.warns)(node.name, saw, do)

@@ -16,7 +16,7 @@ from runbook.checks.surveyed import Surveyed
 from runbook.hosts.commands import ask, is_member, script, ssh_command
 from runbook.model import repair_order
 from runbook.model.check import Answers, Check, heard, places
-from runbook.model.finding import DEAD_WORKER, Finding, Severity
+from runbook.model.finding import DEAD_WORKER, Finding, Severity, TriageAdvice
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.trouble import Cause, Trouble, sudo_remedy
@@ -71,7 +71,8 @@ def _quorum_lost(check: Check, plan: Plan, silent: Sequence[str], absent: Sequen
     left = [node for node in plan.members if node.name not in missing]
     if left:
         names = listed(node.name for node in left)
-        do += f"; if they are gone for good, type `runbook triage`: {names} may have newer data than the snapshot"
+        gone = f"if they are gone for good, type `runbook triage`: {names} may have newer data than the snapshot"
+        do = TriageAdvice(f"{do}; {gone}", do)
     return replace(check.blocks("", saw, do), code=Cause.QUORUM_LOST)
 
 

@@ -57,7 +57,7 @@ class DiskSpace(Surveyed, id="DiskSpace"):
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The needs of paths on the same file system are added up."""
-        octets = snapshot_size(plan, answers)
+        octets = snapshot_size(plan, answers) or bound.expected_size
         if octets is None:
             return  # reported by the snapshot's own check
         for node, found in DISKS.of(answers).items():

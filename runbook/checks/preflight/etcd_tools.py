@@ -18,7 +18,7 @@ from runbook.cluster import etcd as parse
 from runbook.cluster.etcd_versions import BUMP_SINCE, OLDEST, Version, better, dots, faults, release, too_old
 from runbook.hosts.commands import ask, has_pods, is_api_host, is_member, is_node, script, ssh_command
 from runbook.model.check import Answers, heard, places
-from runbook.model.finding import LATER, Finding
+from runbook.model.finding import LATER, Finding, TriageAdvice
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.collecting import Collecting, Cost, Visit
@@ -275,8 +275,10 @@ class EtcdVersion(Surveyed, id="EtcdVersion"):
                 yield self.warns(node.name, saw, do)
                 continue
             if server < OLDEST and (member := member_configs(answers).get(node)) and not plan.repair:
-                steps = " && ".join(step.command for step in old_etcd.upgrade(node, member, programs.machine))
-                yield self.blocks(node.name, too_old(dots(server)), f"upgrade etcd, one member at a time: {steps}")
+                steps = old_etcd.upgrade(node, member, programs.machine)
+                do = "upgrade etcd, one member at a time"
+                do = TriageAdvice(f"{do}: {' && '.join(steps)}", do, steps)
+                yield self.blocks(node.name, too_old(dots(server)), do)
                 continue
             source = "program" if plan.runs_as.etcd_unit else "image"
             (reported if asked else guessed)[node.name] = server

@@ -18,7 +18,7 @@ from runbook.cluster.etcd import statuses
 from runbook.cluster.member_questions import all_statuses
 from runbook.hosts.commands import is_member
 from runbook.model.check import Answers, heard
-from runbook.model.finding import SETTLED, Finding
+from runbook.model.finding import SETTLED, Finding, TriageAdvice
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.timeouts import longer
@@ -173,7 +173,11 @@ class ControlPlaneNodes(Surveyed, id="ControlPlaneNodes"):
         for who in strangers:
             ready = "Ready" if who.ready else f"not Ready: {who.why}"
             key = "spec.nodes" if plan.is_stacked else "spec.nodes, or to spec.controlPlane.hosts if it has no member"
-            do = f"add the node to {key}; if its host no longer exists: kubectl delete node {quote(who.name)}"
+            delete = f"kubectl delete node {quote(who.name)}"
+            do = TriageAdvice(
+                f"add the node to {key}; if its host no longer exists: {delete}",
+                f"bring it back, and name it with --host; if it is gone or was reset: {delete}",
+            )
             yield self.blocks("", f"the control-plane node {who.name} ({ready}) is not in the plan", do)
         if not strangers:
             yield self.ok("", f"{len(control_planes)} control-plane nodes, all in the plan")

@@ -19,7 +19,7 @@ from runbook.cluster.outside_members import LIMIT, Outsider, Search, Source, nam
 from runbook.hosts.commands import is_member, script
 from runbook.model import data_places
 from runbook.model.check import Answers, heard
-from runbook.model.finding import Finding
+from runbook.model.finding import Finding, TriageAdvice
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.snapshots.format.content import Content
@@ -120,6 +120,7 @@ class Peers(Surveyed, id="Peers"):
         elif one.answers:
             lists = f"; its member list has {listed(one.lists)}" if one.lists else ""
             do = f"{TRIAGE}; or {ADD_MEMBER}" if one.known.is_in_snapshot else ADD_MEMBER
+            do = TriageAdvice(do, "name its host with --host too")
             yield self.blocks("", f"{who} is running, but not in the plan{lists}", take_in(plan, bound, do))
         elif one.listens:
             saw = f"{who} is not in the plan, but its peer port is open, so it may be running"

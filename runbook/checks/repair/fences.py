@@ -17,13 +17,13 @@ from runbook.cluster.identity import BY_KUBEADM, BY_WORKLOADS
 from runbook.hosts.commands import ask, is_member, ssh_command
 from runbook.model import repair_order
 from runbook.model.check import Answers, heard
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import Finding, Severity, TriageAdvice
 from runbook.model.network_address import host_and_port, loops_back
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors import fence
 
-NAME_THE_OTHERS = f"if another host has the right data, add it to spec.nodes; otherwise {TRIAGE}"
+NAME_THE_OTHERS = TriageAdvice(f"if another host has the right data, add it to spec.nodes; otherwise {TRIAGE}")
 LIFTED_BY = "only a rollback, `replace`, `add` or a restore starts it again"
 
 
@@ -205,7 +205,7 @@ class StaysFenced(Surveyed, id="StaysFenced"):
         for node, config in CONFIG.of(answers).items():
             if config.fenced:
                 do = f"to renew its certificates, add `filesOnly: true`; to bring it back, {TRIAGE}"
-                yield self.blocks(node.name, f"this host is fenced: {LIFTED_BY}", do)
+                yield self.blocks(node.name, f"this host is fenced: {LIFTED_BY}", TriageAdvice(do))
             else:
                 yield self.ok(node.name, "this host is not fenced")
 

@@ -16,12 +16,13 @@ from runbook.cluster.identity import BY_WORKLOADS, setup_of
 from runbook.hosts.commands import is_member, script
 from runbook.model import repair_order
 from runbook.model.check import Answers
-from runbook.model.finding import Finding
+from runbook.model.finding import Finding, TriageAdvice
 from runbook.model.plan import Plan
 from runbook.model.repairs import CORRUPT
 from runbook.model.step import Command, Result, RunInputs, Target
 
-TRIAGE = "type `runbook triage` with all hosts, which finds the option that loses least"
+TRIAGE = TriageAdvice("type `runbook triage` with all hosts, which finds the option that loses least")
+DEEP_TRIAGE = TriageAdvice("type `runbook triage --deep` with all hosts")
 UNASKED = Result(1, err="the member through which the repair talks to etcd gets no status of them")
 
 
@@ -194,9 +195,8 @@ class Quorum(Surveyed, id="Quorum"):
             )
             ours = views[witness]
             if not ours.has_workloads:
-                yield self.blocks(
-                    witness, saw, f"{TRIAGE}; if that cluster is the right one, create a Deployment in it"
-                )
+                prove = "if that cluster is the right one, create a Deployment in it"
+                yield self.blocks(witness, saw, TriageAdvice(f"{TRIAGE}; {prove}", f"{prove}; if not, replace nothing"))
             elif any(_may_be_the_real_one(views[name], ours) for name in dropped if name in views):
                 yield self.blocks(witness, saw, TRIAGE)
             else:
@@ -256,7 +256,7 @@ class SameData(Surveyed, id="SameData"):
             except untrusted.ParseError:
                 hashed = set()
             if objection := membership.unequal(replace(result, code=0 if hashed and hashed >= serving else 1)):
-                yield self.blocks("", objection, "type `runbook triage --deep` with all hosts")
+                yield self.blocks("", objection, DEEP_TRIAGE)
             else:
                 yield self.ok("", f"{len(hashed)} of the members that stay have answered, with the same hash")
 

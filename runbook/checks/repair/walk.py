@@ -11,6 +11,7 @@ from runbook.cluster.etcd import Member
 from runbook.cluster.membership import called
 from runbook.cluster.repair_files import RESET
 from runbook.model import repair_order
+from runbook.model.finding import TriageAdvice
 from runbook.model.plan import Plan
 from runbook.model.repair import Repair
 
@@ -121,7 +122,7 @@ class Walk:
         found, everyone = self._found(repair.target), listed(f"{m.name} ({m.id:x})".strip() for m in self.members)
         if found[1:]:
             do = "type `runbook triage`, because one of them may be needed; remove any other by its ID"
-            yield Objection(f"{repair.target} fits several members, of {everyone}", do)
+            yield Objection(f"{repair.target} fits several members, of {everyone}", TriageAdvice(do))
         if not found and not membership.peer_urls(self.plan, repair.target):
             yield Objection(f"etcd has no member {repair.target}, only {everyone}", "correct spec.repair")
         for member in found:

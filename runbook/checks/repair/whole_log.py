@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from runbook.checks import concerns
 from runbook.checks.facts.cluster import STATUS
 from runbook.checks.repair.own_data import starts_as_it_is
-from runbook.checks.repair.quorum import TRIAGE
+from runbook.checks.repair.quorum import DEEP_TRIAGE, TRIAGE
 from runbook.checks.surveyed import Surveyed
 from runbook.model.check import Answers
 from runbook.model.finding import Finding
@@ -27,6 +27,7 @@ class WholeLog(Surveyed, id="WholeLog"):
 
     advice = "Type `runbook triage`, which states the loss, and offers a restore or a salvage."
     collectors = (STATUS,)
+    downloads = True
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan may start a member on its data."""
@@ -47,7 +48,7 @@ class WholeLog(Surveyed, id="WholeLog"):
             elif damage.out:
                 finding = self.blocks if len(plan.members) == 1 and concerns.needs_etcd(plan, node) else self.warns
                 saw = f"the write-ahead log is damaged ({damage.out}), and a start of etcd may drop all later writes"
-                yield finding(node.name, saw, TRIAGE)
+                yield finding(node.name, saw, DEEP_TRIAGE)
             else:
                 yield self.ok(node.name, "no hole was found in the write-ahead log")
 

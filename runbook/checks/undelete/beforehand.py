@@ -62,6 +62,7 @@ _PARTIAL = "or go on without them: --partial, which is `partial: true` in a plan
 class Undeletable(Check, id="Undeletable"):
     """The API server can take the deleted objects. What cannot come back is named."""
 
+    downloads = True
     advice = "Read each warning before you answer. docs/repairs.md explains them."
     always_shown = True
 

@@ -29,7 +29,6 @@ NO_ROOM_FOR_COPY = Cause(
     remedy=DISK_FULL.remedy,
     severity=Severity.RISK,
     cured_by=DISK_FULL.cured_by,
-    prevents=frozenset({Need.HOLD_COPY}),
 )
 NO_SPACE = Cause(
     id="no-space",

@@ -33,11 +33,16 @@ _OF_THE_API = re.compile(r"mirror|event\.go|status_manager\.go")
 """Such lines name a static pod, but only say that the API server did not hear of it."""
 
 
+def is_required(visit: Visit) -> bool:
+    """Return False for a host of units, which works without a kubelet."""
+    return has_pods(visit.target) or not is_node(visit.target)
+
+
 def _collect(visit: Visit) -> Collecting[Kubelet | None]:
     answers = yield {"unit": state.question(UNIT), "settings": script(SETTINGS), "errors": script(ERRORS)}
     found = rows(answers["settings"].out)
     daemon = daemon_of(UNIT, answers["unit"])
-    is_optional = is_node(visit.target) and not has_pods(visit.target)
+    is_optional = not is_required(visit)
     if is_optional and not daemon.is_active and (daemon.load, daemon.at_boot) != ("loaded", "enabled"):
         return None
     if daemon.load == "not-found" and ("process" in found or not is_node(visit.target)):
@@ -134,6 +139,6 @@ KUBELET = Collector(
     "the kubelet",
     Cost.LOCAL,
     _collect,
-    lambda visit: has_pods(visit.target) or is_api_host(visit.target) or not is_node(visit.target),
+    lambda visit: is_required(visit) or is_api_host(visit.target),
     lambda n: [_is_same("$STATIC_POD_PATH", n.place.paths.manifests), state.question("$RUNTIME")],
 )

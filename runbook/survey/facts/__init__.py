@@ -22,6 +22,7 @@ from runbook.survey.facts.machine import Disks, Machine
 from runbook.survey.facts.manifests import Former
 from runbook.survey.facts.member import MemberState, Usage
 from runbook.survey.facts.nodes import Nodes, Pulse
+from runbook.survey.facts.refusals import Blocker
 from runbook.survey.facts.services import Logged, Services
 from runbook.survey.facts.setup import HostSetup
 
@@ -141,6 +142,8 @@ class Facts:
     """The version of Kubernetes in kubeadm-config, which an upgrade changes after the pods; "" if it was not read."""
     line: int = 0
     """Bytes per second from the responder's machine to a host; 0 if that was not measured."""
+    blockers: tuple[Blocker, ...] | None = None
+    """Why the checks have refused triage's plans; None if that is unknown."""
 
     @property
     def largest_database(self) -> int:

@@ -113,11 +113,6 @@ class Disks:
         return any(disk.is_full for disk in self.of(Use.DATA, Use.WAL))
 
     @property
-    def room_to_defragment(self) -> bool:
-        """Whether a second database fits beside etcd's."""
-        return not self.database or all(disk.free - WAL_FILE > self.database.size for disk in self.of(Use.DATA))
-
-    @property
     def room_for_copy(self) -> bool:
         """Whether a copy of the database in the workspace leaves etcd enough, in case both use the same disk."""
         return any(self.database and disk.free > room_for_member(self.database.size) for disk in self.of(Use.WORKSPACE))

@@ -37,9 +37,7 @@ class ClearAlarms(WayOut):
         if not c.sound:
             return Work(by_hand=[NO_LOGIN])
         serving = [m for m in c.members if m.serves] if NOSPACE in c.alarms else []
-        tight = (m for m in serving if not s.disks(m).room_to_defragment)
-        obstacles = [f"make room for a second database on {m.name}, for its defragmentation" for m in tight]
-        if obstacles := obstacles or [work for m in serving for work in s.obstacles(m, self.needs)]:
+        if obstacles := [work for m in serving for work in s.obstacles(m, self.needs)]:
             return Work(by_hand=obstacles)
         kept = [deletion.revision - 1 for deletion in c.deletions if deletion.revision > c.compacted]
         to = {NOSPACE: kept[0]} if kept else {}

@@ -7,7 +7,7 @@ from abc import abstractmethod
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from runbook.base.text import listed, size, some
+from runbook.base.text import listed, some
 from runbook.guidance import measured_outage
 from runbook.model.plan import NewerCopy
 from runbook.model.repairs import PrepareRestore
@@ -17,17 +17,12 @@ from runbook.supervisors.systemd.unit import hold_of
 from runbook.survey.cause import TO_GET_NEW_DATA, TO_RUN_API, Cure, Problem
 from runbook.survey.facts.etcd import Cluster, Data, Member, names
 from runbook.survey.facts.kubelet import KUBELET, RUNTIME
-from runbook.survey.facts.machine import Use, reserve, room_for_member
 from runbook.survey.facts.snapshot import Source
 from runbook.triage.situation import Situation
 from runbook.triage.way import Loss, Rank, Way, WayOut, Work, of_separate_clusters
 
 RESTORE_OUTAGE = "the API is down, but pods keep running"
 _RELOAD = "`systemctl daemon-reload`"
-UNPLANNED_NODE = (
-    "a restore must stop every control plane: bring {0} back, and name it with --host; "
-    "if it is gone or was reset: kubectl delete node {0}"
-)
 
 
 class Restore(WayOut):
@@ -71,7 +66,7 @@ class Restore(WayOut):
         return preparation(s, starts_kubelets=may_start_kubelets(s))
 
     def stops_empty_cluster(self, s: Situation, way: Way) -> bool:
-        return bool(way.source) and self.work(s) == Work() and not any(room_to_make(s, source_of(s.cluster, way).size))
+        return bool(way.source) and self.work(s) == Work()
 
 
 def ruled_out(c: Cluster) -> str:
@@ -178,29 +173,6 @@ def _to_start(s: Situation, m: Member, daemon: str) -> str:
     return f"{work} with `systemctl start` and the name of its unit"
 
 
-def room_to_make(s: Situation, snapshot: int) -> Iterator[str]:
-    """Yield the work for disks that lack the room for a snapshot of this size and its restored data.
-
-    Without a size, the largest database stands for it. A snapshot from it lacks its free pages, and may be smaller.
-    """
-    members = {m.name: s.disks(m) for m in hosts_of(s) if m.node.is_member}
-    snapshot = snapshot or max((own.database.size for own in members.values() if own.database), default=0)
-    for name, own in members.items():
-        needs = {Use.WORKSPACE: snapshot, Use.DATA: snapshot, Use.WAL: 0}
-        needs[Use.WAL if own.of(Use.WAL) else Use.DATA] += room_for_member(0)
-        disks = own.of(*needs)
-        for disk in {one.number: one for one in disks}.values():
-            uses = {one.use for one in disks if one.number == disk.number}
-            needed = reserve(disk.size) + sum(needs[use] for use in uses)
-            if disk.free < needed:
-                yield (
-                    f"free space in {disk.mount} on {name}, but delete none of etcd's files: "
-                    f"{size(disk.free)} is free, and the restore needs about {size(needed)}"
-                )
-            if disk.lacks_inodes:
-                yield f"free inodes in {disk.mount} on {name}, but delete none of etcd's files"
-
-
 def _to_take_part(s: Situation) -> Iterator[str]:
     """Yield the work for members that the plan would lack, although the restore needs them."""
     for m in gone(s):
@@ -211,11 +183,6 @@ def _to_take_part(s: Situation) -> Iterator[str]:
             yield f"put the manifests back on {m.name}: a restore needs that data"
     if running := [m for m in left_out(s) if m.serves]:
         yield f"a restore needs a login on {names(running)}: name all hosts"
-    elif s.cluster.stacked:  # otherwise the warning api-host-missing names them
-        planned = [m.node for m in s.hosts if m not in (*gone(s), *left_out(s))]
-        for node in s.facts.nodes.nodes:
-            if node.control_plane and not any(one.is_node(node.host or node.name, node.addresses) for one in planned):
-                yield UNPLANNED_NODE.format(shlex.quote(node.name))
 
 
 def _without_a_start(s: Situation, down: list[Member]) -> Iterator[str]:

@@ -152,6 +152,7 @@ def test_investigate_passes_only_if_nothing_is_worse() -> None:
         ({"end": End.ELSEWHERE}, 1, False),
         ({"unnamed": ["a"]}, 1, False),
         ({"quorum_lost": ["20 s"]}, 1, False),
+        ({"refused": ["restart: no room"]}, 1, False),
         ({"named": 7}, 9, True),
     ],
 )

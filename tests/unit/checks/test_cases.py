@@ -66,6 +66,8 @@ def verified(path: Path) -> list[Finding]:
     unknown = [f"{name} (on {host})" for host, name in sorted(case.unused)]
     assert not unknown, f"{path}: no check sends {', '.join(unknown)}; the checks send {', '.join(sorted(case.sent))}"
     mine = [f for f in everything if of_check(f.check) == reference and f.severity is not Severity.OK]
+    leads_back = [f for f in mine if f.severity is Severity.BLOCKS and "type `runbook triage" in f.do]
+    assert group == "verify" or all(f.for_triage for f in leads_back), "triage would print this: use TriageAdvice"
     expected = Counter((host, one["severity"]) for one in case.finds for host in hosts_of(one))
     assert Counter((f.host, str(f.severity)) for f in mine) == expected, f"{path}: {mine}"
     for finding in mine:

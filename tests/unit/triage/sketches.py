@@ -48,7 +48,6 @@ class Sketch(Member):
     lost_addresses: tuple = ()
     clock: int = 0
     full: bool = False
-    room_to_defragment: bool = True
 
 
 UP = {"data": Data.INTACT, "answers": True, "serves": True, "api_ready": True, "revision": 900, "has_database": True}
@@ -157,7 +156,7 @@ def _host(m):
     return replace(
         h,
         machine=replace(h.machine, addresses=("10.0.1.10",), clock=m.clock),
-        disks=replace(h.disks, disks=disks, database=Database("/", 1 << 20 if m.room_to_defragment else 1 << 40)),
+        disks=replace(h.disks, disks=disks, database=Database("/", 1 << 20)),
         kubelet=replace(
             h.kubelet, daemon=_daemon(m, KUBELET, h.kubelet.daemon), runtime=_daemon(m, RUNTIME, h.kubelet.runtime)
         ),
@@ -177,7 +176,7 @@ def _host(m):
 
 
 def facts_of(c):
-    return Facts(tuple(_host(m) for m in (*c.members, *c.clients) if not m.silent), etcd=c)
+    return Facts(tuple(_host(m) for m in (*c.members, *c.clients) if not m.silent), etcd=c, blockers=())
 
 
 @functools.lru_cache(2048)

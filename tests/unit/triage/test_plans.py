@@ -48,20 +48,20 @@ def test_a_restore_starts_stopped_kubelets_but_a_living_cluster_tries_them_first
 
 @pytest.mark.slow
 @pytest.mark.parametrize("cure", [Cure.SURVIVOR, Cure.SNAPSHOT, Cure.POINT])
-@pytest.mark.parametrize("fault", [{"forces_new_cluster": True}, {"stopped": (RUNTIME,)}, {"stray": "/etcd.yaml"}, {}])
+@pytest.mark.parametrize("fault", [{"forces_new_cluster": True}, {"stopped": (RUNTIME,)}, {"stray": "/etcd.yaml"}])
 def test_a_restore_that_would_be_refused_is_written_by_a_later_step(cure, fault, tmp_path, monkeypatch):
     desk, calls, plan_from = Desk(tmp_path, monkeypatch), [], init.plan_from
     monkeypatch.setattr(init, "plan_from", lambda *given: calls.append(given) or plan_from(*given))
     desk.init(*ALL)
     c = cluster("waits stopped wiped", snapshot=Source("file:///srv/etcd.db"), deletions=DELETED)
-    c = changed(c, **(fault or {"room_to_defragment": False}))
+    c = changed(c, **fault)
     (out := tmp_path / "plans").mkdir()
     way = next(way for way in decide(c) if way.id is cure)
     way = with_plan(way, Writer(situation(c), Draft(), out, str), *calls[0][:2])
-    assert [str(file) for file in out.iterdir()] == ([f"{out}/before-{cure}.yaml"] if fault else [])
-    assert way.plan == (f"{out}/before-{cure}.yaml" if fault else "")
+    assert [str(file) for file in out.iterdir()] == [f"{out}/before-{cure}.yaml"]
+    assert way.plan == f"{out}/before-{cure}.yaml"
     typed = [step for step in way.steps if step.command]
-    assert [step.verb for step in typed] == [*(["run"] if fault else []), "init", "preview", "run"]
+    assert [step.verb for step in typed] == ["run", "init", "preview", "run"]
     assert {"--start-kubelet", f"{out}/{cure}.yaml"} <= set(typed[-3].command.split())
     assert way.before_extract.startswith("runbook init") == (cure is Cure.POINT)
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -20,13 +19,11 @@ from runbook.procedures.etcd.repair.base import RepairStep
 from runbook.procedures.etcd.repair.sequence import procedure
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import Cluster, Data
-from runbook.survey.facts.nodes import Nodes, NodeState
 from runbook.survey.facts.snapshot import Source
 from runbook.triage import repair_plans
 from runbook.triage.report import Report
-from runbook.triage.situation import Situation
 from runbook.triage.ways.investigate import afterwards, investigation
-from runbook.triage.ways.restoring import UNPLANNED_NODE, preparation
+from runbook.triage.ways.restoring import preparation
 from tests.unit.triage.sketches import (
     DELETED,
     NEEDED,
@@ -35,7 +32,6 @@ from tests.unit.triage.sketches import (
     changed,
     cluster,
     decide,
-    facts_of,
     situation,
     warnings,
     work_of,
@@ -140,12 +136,6 @@ def test_clearing_the_alarm_keeps_a_deletion_within_reach() -> None:
     assert [repair.compact_to for repair in work_of(Cure.ALARM, c).repairs] == [499]
 
 
-def test_no_defragmentation_without_room() -> None:
-    c = cluster("up up up", alarms=("NOSPACE",))
-    work = work_of(Cure.ALARM, replace(c, members=(replace(c.members[0], room_to_defragment=False), *c.members[1:])))
-    assert (work.repairs, len(work.by_hand)) == ([], 1)
-
-
 @pytest.mark.parametrize(
     ("states", "expected"),
     [("wiped wiped waits", ""), ("wiped wiped stopped", "m3"), ("forced reset stopped silent", "m1 m3")],
@@ -208,19 +198,6 @@ def test_the_triage_after_a_repair_keeps_the_snapshot():
     plan, without = (planfile.read(text.encode(), Path("plan.yaml"), repairs=True)[0] for text in texts)
     assert command_lines.triage(plan) == f"{command_lines.triage(without)} --snapshot '{url}'"
     assert (plan_digest(plan), plan.pinned()) == (plan_digest(without), without.pinned())
-
-
-@pytest.mark.parametrize(
-    ("states", "node", "unplanned"),
-    [("up up silent", "m3", False), ("up up silent", "cp3", False), ("up up", "m3", True), ("up up reset", "m3", True)],
-)
-def test_a_restore_waits_for_a_control_plane_node_that_its_plan_would_lack(states, node, unplanned) -> None:
-    facts = facts_of(cluster(states))
-    third = NodeState(node, control_plane=True, addresses=(cluster("up up up").members[2].node.host,))
-    nodes = Nodes((NodeState("m1", "m1", True), third, NodeState("worker")))
-    facts = replace(facts, hosts=(replace(facts.hosts[0], nodes=nodes), *facts.hosts[1:]))
-    work = preparation(Situation.of(facts), starts_kubelets=False)
-    assert work.by_hand == ([UNPLANNED_NODE.format("m3")] if unplanned else [])
 
 
 def test_a_repair_of_an_api_host_has_a_member_even_if_all_are_broken() -> None:

@@ -7,8 +7,6 @@ from runbook.triage.run import replay
 from runbook.triage.ways import restoring
 from tests.support.survey_cases import facts_of
 
-GIB = 1 << 30
-
 
 def situation(m2, tmp_path):
     (file := tmp_path / saved.NAME).write_text(saved.text_of(facts_of({"hosts": {"m2": m2}})))
@@ -22,10 +20,3 @@ def test_a_kubelet_that_would_not_start_again(role, tmp_path):
     s = situation({"certificates": {"files": {role: {"unreadable": "is empty"}}}}, tmp_path)
     (step,) = restoring.preparation(s, starts_kubelets=False).by_hand
     assert role in step
-
-
-@pytest.mark.parametrize(("free", "device", "steps"), [(3, 1, 1), (4, 1, 0), (3, 2, 0)])
-def test_the_snapshot_and_the_new_data_need_room_together(free, device, steps, tmp_path):
-    disk = {"size": 20 * GIB, "free": free * GIB, "number": 1}
-    s = situation({"disks": {"disks": {"data": disk, "workspace": disk | {"number": device}}}}, tmp_path)
-    assert len([step for step in restoring.room_to_make(s, GIB) if "on m2" in step]) == steps

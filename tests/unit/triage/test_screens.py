@@ -44,6 +44,7 @@ def live(tmp_path, monkeypatch):
     PLANS.mkdir(parents=True)
     monkeypatch.setattr(run.Finder, "ask_hosts", lambda _, request: (request, seen, source))
     monkeypatch.setattr(run.FormerManifests, "added_to", lambda _, situation, *more: situation)
+    monkeypatch.setattr(run.PlanChecks, "blockers", lambda *_: [])
 
     def triage(facts, out=PLANS):
         monkeypatch.setattr(run, "_examined", lambda *_: (facts, draft, seen))

@@ -1,0 +1,72 @@
+"""Run the checks of a plan before triage writes it."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from runbook.base.clock import RealClock
+from runbook.checks.preflight.disk_space import DiskSpace
+from runbook.checks.preflight.etcd_tools import EtcdVersion
+from runbook.checks.preflight.members import ControlPlaneNodes
+from runbook.checks.repair.hosts import RepairRoom
+from runbook.checks.runner import inspect
+from runbook.guidance.findings import decisive
+from runbook.hosts.parallel import connect
+from runbook.model.check import Check
+from runbook.model.finding import Finding, Severity, TriageAdvice
+from runbook.model.plan import Plan, RestorePlan
+from runbook.model.step import Target
+from runbook.model.transport import Claim
+from runbook.planfile import load as planfile
+from runbook.procedures.registry import for_plan
+from runbook.restore.binding import planned_binding
+from runbook.survey.facts import Facts
+from runbook.survey.facts.refusals import Blocker
+
+_BRIEF = (DiskSpace, RepairRoom, EtcdVersion, ControlPlaneNodes)
+"""For a plan that the verdict does not show. They are quick, and no problem of the cluster tells their answer."""
+
+
+@dataclass(frozen=True)
+class PlanChecks:
+    """Checks the plans of one ``way``. All copies add what blocks to the same ``found``."""
+
+    facts: Facts
+    tell: Callable[[str], object] = str
+    way: str = ""
+    is_brief: bool = False
+    found: list[Blocker] = field(default_factory=list)
+
+    def blockers(self, text: str, file: Path, snapshot_size: int = 0) -> list[Blocker]:
+        """Return why `run` would refuse this plan. Raises RunbookError if it is invalid.
+
+        Only hosts that have answered triage are asked: the run does without the others, and their login needs consent.
+        """
+        plan, _ = planfile.read(text.encode(), file, repairs=True)
+        checks = for_plan(plan).first_checks.only(lambda check: self._runs(check, plan))
+        heard = {host.place.host for host in self.facts.hosts}
+        absent = tuple(node.name for node in plan.nodes if node.host not in heard)
+        size = snapshot_size or self.facts.largest_database
+        bound = replace(planned_binding(plan), absent=absent, expected_size=size)
+        targets = [Target(plan, bound, node) for node in plan.nodes if node.host in heard]
+        if not (targets and checks.checks):
+            return []
+        self.tell(f"the checks of {file.name}")
+        with contextlib.closing(connect(targets, Claim(0))) as hosts:
+            findings = decisive(inspect(checks, plan, bound, hosts, targets, RealClock(), known=self.facts))
+        blocking = [self._blocker(one) for one in findings if one.severity in (Severity.BLOCKS, Severity.HELD)]
+        self.found.extend(blocking)
+        return blocking
+
+    def _runs(self, check: Check, plan: Plan) -> bool:
+        is_remote = isinstance(plan, RestorePlan) and (plan.snapshot.node or plan.snapshot.supplied)
+        if check.severity is Severity.WARNS or check.downloads or (check.fetches and is_remote):
+            return False
+        return check.applies(plan) and (type(check) in _BRIEF or not self.is_brief)
+
+    def _blocker(self, found: Finding) -> Blocker:
+        advice = found.for_triage or TriageAdvice(found.do, found.do)
+        return Blocker(self.way, found.reference, found.host, found.saw, advice.instead, advice.commands)

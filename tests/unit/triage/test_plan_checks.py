@@ -1,0 +1,96 @@
+"""Triage runs the checks of its plans, and saved facts give the same answer."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from runbook.checks.repair.quorum import TRIAGE, Quorum
+from runbook.model.finding import Finding, Severity
+from runbook.survey import saved
+from runbook.survey.facts import Facts, HostFacts
+from runbook.triage import plan_checks, run
+from tests.support.healthy_cluster import DB, PLAN, FakeClock, FakeHosts
+from tests.unit.triage import sketches
+from tests.unit.triage.test_report import check_report
+from tests.unit.triage.test_screens import BACKUP, PLANS, live  # noqa: F401
+
+pytestmark = pytest.mark.slow
+REAL = plan_checks.PlanChecks.blockers
+NO_ROOM = Finding("DiskSpace", "m1", Severity.BLOCKS, "1 MiB is free", "free some space")
+
+
+def blockers(monkeypatch, source, size=1, planned=PLAN.nodes, heard=PLAN.nodes):
+    """Return what the real checks of a restore find on healthy hosts, and the hosts that they have asked."""
+    hosts = FakeHosts(PLAN)
+    monkeypatch.setattr(plan_checks, "connect", lambda *_: hosts)
+    monkeypatch.setattr(plan_checks, "RealClock", FakeClock)
+    nodes = [{"name": n.name, "host": n.host, "peerURLs": list(n.peer_urls)} for n in planned]
+    spec = {"snapshot": {"from": source}, "nodes": nodes, "workers": ["w1.internal"]}
+    text = f"apiVersion: runbook/v1\nkind: EtcdRestore\nmetadata: {{name: prod}}\nspec: {spec}\n"
+    found = plan_checks.PlanChecks(Facts(tuple(map(HostFacts, heard)))).blockers(text, Path("plan.yaml"), size)
+    return found, {host for asked in hosts.asked for host in asked}
+
+
+@pytest.mark.parametrize("source", ["member://freshest", "host://m1/etcd.db", "file:///store/?latest", f"file://{DB}"])
+def test_no_source_is_fetched_and_no_other_host_is_asked(source, monkeypatch):
+    assert blockers(monkeypatch, source, heard=PLAN.nodes[:2]) == ([], {"m1", "m2"})
+
+
+def test_room_is_judged_by_the_expected_size(monkeypatch):
+    found, _ = blockers(monkeypatch, "member://freshest", 1 << 50)
+    assert {(one.id, one.host) for one in found} == {("disk-space", node.name) for node in PLAN.nodes}
+
+
+def test_a_control_plane_outside_the_plan_is_to_be_named(monkeypatch):
+    found, _ = blockers(monkeypatch, "member://freshest", planned=PLAN.nodes[:2])
+    assert ["--host" in one.do for one in found if one.id == "control-plane-nodes"] == [True]
+
+
+@pytest.fixture
+def triage(live, monkeypatch):  # noqa: F811
+    """Return a triage in which the first plan gets the given finding."""
+
+    def with_finding(states, finding, **more):
+        left = [[finding]]
+        monkeypatch.setattr(plan_checks.PlanChecks, "blockers", REAL)
+        monkeypatch.setattr(plan_checks, "connect", lambda *_: FakeHosts(PLAN))
+        monkeypatch.setattr(plan_checks, "inspect", lambda *_, known: left.pop() if left else [])
+        facts = sketches.facts_of(sketches.cluster(states, **more))
+        hosts = (replace(h, place=replace(h.place, host=f"10.0.1.{n}")) for n, h in enumerate(facts.hosts, 10))
+        made = live(replace(facts, hosts=tuple(hosts)))
+        again = run.replay(saved.read(Path(made.facts_file)), Path(made.facts_file))
+        assert [(w.id, w.open, w.blocked_by) for w in again.ways] == [(w.id, w.open, w.blocked_by) for w in made.ways]
+        check_report(made)
+        return made
+
+    return with_finding
+
+
+@pytest.mark.parametrize(("states", "way"), [("stopped stopped stopped", "restart"), ("waits wiped wiped", "survivor")])
+def test_what_blocks_is_work_by_hand(triage, states, way):
+    made = triage(states, NO_ROOM, snapshot=BACKUP)
+    assert (made.ways[0].id, made.ways[0].plan, (PLANS / f"{way}.yaml").exists()) == (way, "", False)
+    assert NO_ROOM.do in made.ways[0].steps[0].note
+    assert NO_ROOM.saw in made.text()
+
+
+def test_a_check_that_leads_to_triage_closes_the_way_and_promotes_no_restore(triage):
+    made = triage("wiped up up", Quorum().blocks("m2", "it is in another cluster", TRIAGE), snapshot=BACKUP)
+    assert [way.id for way in made.ways if way.open] == ["investigate", "snapshot"]
+    assert "it is in another cluster" in made.text()
+    assert TRIAGE not in made.text(explain=True)
+
+
+def test_an_empty_cluster_is_fenced_while_its_replacement_must_wait(triage):
+    assert [way.id for way in triage("empty up up", NO_ROOM).ways[:2]] == ["fence", "replace-member"]
+
+
+def test_a_healthy_cluster_runs_no_checks(triage):
+    assert triage("up up up", NO_ROOM, snapshot=BACKUP, deletions=sketches.DELETED).situation.facts.blockers == ()
+
+
+def test_older_facts_leave_the_checks_unknown():
+    facts = replace(sketches.facts_of(sketches.cluster("stopped up up")), blockers=None)
+    made = run.replay(facts, Path(saved.NAME)).document()
+    assert (made["recommended"], [gap["id"] for gap in made["not_checked"]]) == ("restart", ["plan-checks"])
