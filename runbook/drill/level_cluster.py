@@ -30,7 +30,7 @@ from runbook.planfile.load import load
 from runbook.procedures.registry import for_plan
 from runbook.procedures.replay import replay
 from runbook.runs import journal
-from runbook.runs.run_state import at
+from runbook.runs.entries import StepChange
 from runbook.snapshots.opening.opener import Opened
 
 LARGE = 1 << 30
@@ -132,12 +132,12 @@ def _failure(box: Sandbox) -> Refused:
 def _figures(file: Path) -> Json:
     """Return the outage and each step in seconds, and the head of the journal's chain."""
     past = replay(journal.read(file)[0])
-    changes = [line for line in past.lines if line["event"] == Event.STEP]
-    began = {line["step"]: at(line) for line in reversed(changes)}
+    changes = past.entries(StepChange)
+    began = {entry.step: entry.time for entry in reversed(changes)}
     return {
         "id": past.run,
         "outage_seconds": round(sum(between(down, up) for down, up in past.outages if up), 3),
-        "steps": {line["step"]: round(between(began[line["step"]], at(line)), 3) for line in changes},
+        "steps": {entry.step: round(between(began[entry.step], entry.time), 3) for entry in changes},
         "journal_head": journal.head(past.lines),
     }
 

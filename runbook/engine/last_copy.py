@@ -16,6 +16,7 @@ from runbook.model.events import Event
 from runbook.model.plan import Node
 from runbook.model.states import NOT_BEGUN, Verdict, View
 from runbook.model.step import Effect, Target
+from runbook.runs.entries import HostCommand
 from runbook.runs.run_state import RunState
 from runbook.supervisors.registry import supervisor
 
@@ -52,7 +53,7 @@ def _to_ask(live: LiveRun, past: RunState, targets: Mapping[str, Target]) -> Seq
     stopped = any(s.step.phase.changes_cluster and s.state not in NOT_BEGUN for s in live.steps)
     if not stopped:
         return ()
-    begun = {line.get("host") for line in past.lines if ".sweep." in line.get("key", "")}
+    begun = {command.host for command in past.entries(HostCommand) if ".sweep." in command.key}
     left_out = {*past.absent, *_consented(past)}
     nodes = [n for n in targets.values() if isinstance(n.place, Node) and n.name not in left_out]
     gone = {n.name: live.procedure.swept(n) for n in nodes if n.name in live.executor.hosts_without_run_dir}

@@ -11,7 +11,6 @@ from collections.abc import Sequence
 from runbook.base.text import listed, plural
 from runbook.cluster.identity import setup_of
 from runbook.model import data_places
-from runbook.model.events import Event
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.reason import NEWER_WRITES, NO_ANSWER, Reason
 from runbook.model.recovery_url import FRESHEST
@@ -19,6 +18,7 @@ from runbook.model.states import Verdict, View
 from runbook.model.step import Effect, Step, Target
 from runbook.model.transport import Hosts
 from runbook.procedures.kept_data import place_in_use
+from runbook.runs.entries import Absence, StateChange
 from runbook.runs.run_state import RECOVERED, RunState
 from runbook.snapshots.recovery.later_writes import Later, later_writes
 
@@ -57,8 +57,5 @@ def _view(later: Later) -> View:
 
 def _left_out_since_a_halt(past: RunState) -> list[str]:
     """``resume --without`` must not hide the only host that has the writes."""
-    halts = [
-        at for at, line in enumerate(past.lines) if line["event"] == Event.STATE and line.get("reason") == NEWER_WRITES
-    ]
-    since = past.lines[halts[0] :] if halts else ()
-    return [name for line in since if line["event"] == Event.ABSENT for name in line["hosts"]]
+    halt = next((change for change in past.entries(StateChange) if change.reason == NEWER_WRITES), None)
+    return [name for absence in past.entries(Absence) if halt and absence.seq > halt.seq for name in absence.hosts]

@@ -13,7 +13,8 @@ from runbook.model.finding import LATER, Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.states import Verdict
 from runbook.model.workers import FURTHER, NOT_READY, UNFIT, WORKING, WorkersBefore
-from runbook.runs.journal import Journal, Line
+from runbook.runs.entries import CheckResult, HostCommand, StateChange, StepChange, entry_of
+from runbook.runs.journal import Journal
 from runbook.runs.run_state import RunState
 
 
@@ -22,29 +23,24 @@ def before(past: RunState) -> WorkersBefore:
     planned = set(past.header.get("workers", ()))
     generations = [WorkersBefore(at=past.lines[0]["at"] if past.lines else "")]
     lacking: list[str] = []  # a rollback checks only the login again
-    for line in past.lines:
-        if line["event"] == Event.STATE and "back_to" in line:
-            generations.append(WorkersBefore(tuple(lacking), at=line["at"]))
-        elif line["event"] == Event.STATE and "abandoned" in line and generations[1:]:
+    for entry in map(entry_of, past.lines):
+        if isinstance(entry, StateChange) and entry.back_to:
+            generations.append(WorkersBefore(tuple(lacking), at=entry.at))
+        elif isinstance(entry, StateChange) and entry.abandoned and generations[1:]:
             generations.pop()
-        elif line["event"] == Event.FINDING:
-            known, data = generations[-1], _data(line)
+        elif isinstance(entry, CheckResult):
+            known, data = generations[-1], entry.data
             # Journals of 0.3.0 do not mark a worker without a login.
-            no_login = line.get("check") == Reachable.id() and line.get("host") in planned
+            no_login = entry.check == Reachable.id() and entry.host in planned
             if no_login or UNFIT.items() <= data.items():
-                generations[-1] = replace(known, unfit=(*known.unfit, line.get("host", "")))
+                generations[-1] = replace(known, unfit=(*known.unfit, entry.host))
                 if not no_login:
-                    lacking.append(line.get("host", ""))
-            elif line.get("check") == Workers.id() and FURTHER in data:
+                    lacking.append(entry.host)
+            elif entry.check == Workers.id() and FURTHER in data:
                 generations[-1] = replace(known, unfit=(*known.unfit, *_names(data[FURTHER])))
-            elif line.get("check") == Workers.id() and WORKING in data:
+            elif entry.check == Workers.id() and WORKING in data:
                 generations[-1] = replace(known, working=_names(data[WORKING]), not_ready=_names(data.get(NOT_READY)))
     return generations[-1]
-
-
-def _data(line: Line) -> dict[str, object]:
-    data = line.get("data")
-    return data if isinstance(data, dict) else {}
 
 
 def _names(value: object) -> tuple[str, ...]:
@@ -83,13 +79,13 @@ def many_by_hand(plan: Plan, why: Mapping[str, str]) -> Finding:
 def left_by_hand(past: RunState) -> set[str]:
     """Return the workers whose step was left to a person, unless a later command has succeeded there."""
     left, further = set[str](), set[str]()
-    for line in past.lines:
-        if line["event"] == Event.FINDING and line.get("check") == Workers.id() and _data(line) == LATER:
-            left.add(line.get("host", ""))
-        elif line["event"] == Event.FINDING and line.get("check") == Workers.id():
-            further.update(_names(_data(line).get(FURTHER)))
-        elif line["event"] == Event.STEP:
-            further -= {host for host, saw in line["saw"].items() if saw == Verdict.YES}
-        elif line["event"] == Event.END and line.get("code") == 0:
-            left.discard(line.get("host", ""))
+    for entry in map(entry_of, past.lines):
+        if isinstance(entry, CheckResult) and entry.check == Workers.id() and entry.data == LATER:
+            left.add(entry.host)
+        elif isinstance(entry, CheckResult) and entry.check == Workers.id():
+            further.update(_names(entry.data.get(FURTHER)))
+        elif isinstance(entry, StepChange):
+            further -= {host for host, saw in entry.saw.items() if saw == Verdict.YES}
+        elif isinstance(entry, HostCommand) and entry.code == 0:
+            left.discard(entry.host)
     return left | further

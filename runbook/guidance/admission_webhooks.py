@@ -22,9 +22,9 @@ def suspensions(past: RunState) -> list[NextStep]:
     on, kubeconfig, failed = f"on {past.members[0]}", Paths().kubeconfig, admission.FAILED.search(past.why)
     note = f"{on}: suspends the webhook; {UNTIL}" if failed else f"{on}, only if this webhook is the cause; {UNTIL}"
     commands = []
-    for line in (line for line in past.lines if line.get("check") == AdmissionWebhooks.id()):
+    for result in (result for result in past.results if result.check == AdmissionWebhooks.id()):
         with contextlib.suppress(ParseError):
-            data = Untrusted(line.get("data"), "finding")
+            data = Untrusted(result.data, "finding")
             if not failed or failed[1] in data.texts("webhooks"):
                 commands.append(
                     admission.suspend_command(kubeconfig, data.text("configuration"), data.texts("webhooks"))

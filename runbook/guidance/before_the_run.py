@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from runbook.checks.repair.alarms import noted
 from runbook.checks.repair.newer_data import NewerData
 from runbook.checks.repair.quorum import Quorum
-from runbook.model.events import Event
 from runbook.model.finding import NO_OLD_DATA, NO_WAY_BACK, Finding, Severity
 from runbook.runs.run_state import RunState
 
@@ -21,26 +20,22 @@ class Voters:
     saw: str
 
 
-def _findings(past: RunState) -> list[Finding]:
-    return [Finding.of_line(line) for line in past.lines if line["event"] == Event.FINDING]
-
-
 def alarms(past: RunState) -> frozenset[str] | None:
     """Return etcd's alarms before a repair; None if the run has not noted them."""
-    return noted(_findings(past))
+    return noted(past.findings)
 
 
 def had_no_data(past: RunState) -> bool:
     """Return True if a restore found etcd's data on none of the members, so that there is nothing to go back to."""
     if past.repairs or past.back.number:
         return False
-    bare = {found.host for found in _findings(past) if found.has(NO_OLD_DATA)}
+    bare = {found.host for found in past.findings if found.has(NO_OLD_DATA)}
     return bool(bare) and bare >= set(past.members)
 
 
 def was_salvaged(past: RunState) -> bool:
     """Return True if the old data is a damaged disk, from which the restored data was salvaged."""
-    return not past.back.number and any(found.data.get("salvaged") for found in _findings(past))
+    return not past.back.number and any(found.data.get("salvaged") for found in past.findings)
 
 
 def has_no_way_back(past: RunState) -> bool:
@@ -49,12 +44,12 @@ def has_no_way_back(past: RunState) -> bool:
         return False
     if past.restorable is not None:  # a rollback has looked, and knows more than the checks
         return not past.restorable
-    return had_no_data(past) or was_salvaged(past) or any(found.has(NO_WAY_BACK) for found in _findings(past))
+    return had_no_data(past) or was_salvaged(past) or any(found.has(NO_WAY_BACK) for found in past.findings)
 
 
 def voters(past: RunState) -> Voters | None:
     """Return the members before a repair; None if the journal does not have them."""
-    for found in reversed(_findings(past)):
+    for found in reversed(past.findings):
         serving, down = found.data.get("serving"), found.data.get("down")
         if found.check == Quorum.id() and isinstance(serving, list) and isinstance(down, list):
             return Voters(frozenset(map(str, serving)), frozenset(map(str, down)), found.saw)
@@ -63,7 +58,7 @@ def voters(past: RunState) -> Voters | None:
 
 def with_other_data(past: RunState) -> set[str]:
     """Return the hosts of which a repair's checks have warned that their data may differ from the cluster's."""
-    return {found.host for found in _findings(past) if is_of_other_data(found)}
+    return {found.host for found in past.findings if is_of_other_data(found)}
 
 
 def is_of_other_data(found: Finding) -> bool:

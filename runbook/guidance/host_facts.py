@@ -14,6 +14,7 @@ from runbook.model.services import API_SERVER, ETCD
 from runbook.model.states import FINISHED, StepState, journalled_view
 from runbook.model.step import Effect, Phase, Scope
 from runbook.procedures.registry import of_run
+from runbook.runs.entries import CheckResult, Entry, HostCommand, Serving, StateChange, StepChange, entry_of
 
 if TYPE_CHECKING:
     from runbook.model.procedure import Procedure
@@ -77,7 +78,7 @@ def gather(lines: Sequence[Line], past: RunState) -> dict[str, Fact]:
     only = dict.fromkeys(past.etcd_only, ETCD) | dict.fromkeys(past.api_hosts, API_SERVER)
     reader = _Reader(procedure, {name: Fact() for name in names}, only, past.header.get("workers", ()))
     for line in lines:
-        reader.take(line)
+        reader.take(entry_of(line))
     facts = reader.facts
     if not _verified(past, procedure):
         for fact in facts.values():
@@ -104,40 +105,39 @@ class _Reader:
         self.procedure, self.facts, self.back, self.undoing = procedure, facts, FORWARD, False
         self.before: list[tuple[Generation, dict[str, Fact]]] = []
 
-    def take(self, line: Line) -> None:
-        """Process one line."""
-        facts, event = self.facts, line["event"]
-        if event == Event.STATE and "back_to" in line:
+    def take(self, entry: Entry) -> None:
+        """Process one entry."""
+        facts = self.facts
+        if isinstance(entry, StateChange) and entry.back_to:
             self.before.append((self.back, {host: replace(fact) for host, fact in facts.items()}))
-            self.back = Generation(line["generation"], line["back_to"])
-        elif event == Event.STATE and "abandoned" in line and self.before:
+            self.back = Generation(entry.generation, entry.back_to)
+        elif isinstance(entry, StateChange) and entry.abandoned and self.before:
             self.back, earlier = self.before.pop()
             self.facts = {host: _still_true(fact, facts[host]) for host, fact in earlier.items()}
-        elif event == Event.STEP:
-            self.undoing = line["to"] == StepState.UNDOING
-            self._take_step(line)
-        elif event == Event.PRESENT and facts.get(line["host"], Fact()).by == self.procedure.steps[0].id():
-            facts[line["host"]].become(
-                ("", OLD_AND_WHOLE, "")
-            )  # catching up undoes every step but the first, which is a check
-        elif event == Event.FINDING and line.get("check") == Workers.id() and line.get("host") in facts:
-            facts[line["host"]] = Fact("the kubelet was not restarted; that is work by hand")
-        elif event == Event.SERVING:
-            _take_serving(line, facts)
-        elif ".sweep." in line.get("key", "") and line.get("host"):
-            _take_removal(line, facts.setdefault(line["host"], Fact()))
-        elif event in (Event.BEGIN, Event.BEGUN, Event.END) and line.get("host"):
-            self._take_action(line, facts.setdefault(line["host"], Fact()))
+        elif isinstance(entry, StepChange):
+            self.undoing = entry.to == StepState.UNDOING
+            self._take_step(entry)
+        elif entry.event == Event.PRESENT and facts.get(entry.host, Fact()).by == self.procedure.steps[0].id():
+            # Catching up undoes every step but the first, which is a check.
+            facts[entry.host].become(("", OLD_AND_WHOLE, ""))
+        elif isinstance(entry, CheckResult) and entry.check == Workers.id() and entry.host in facts:
+            facts[entry.host] = Fact("the kubelet was not restarted; that is work by hand")
+        elif isinstance(entry, Serving):
+            _take_serving(entry, facts)
+        elif isinstance(entry, HostCommand) and ".sweep." in entry.key and entry.host:
+            _take_removal(entry, facts.setdefault(entry.host, Fact()))
+        elif isinstance(entry, HostCommand) and entry.host:
+            self._take_action(entry, facts.setdefault(entry.host, Fact()))
 
-    def _take_step(self, line: Line) -> None:
-        step, to = line["step"], line["to"]
-        for host, answer in (line.get("saw") or {}).items():
+    def _take_step(self, entry: StepChange) -> None:
+        step, to = entry.step, entry.to
+        for host, answer in entry.saw.items():
             if not host:
                 continue
             fact = self.facts.setdefault(host, Fact())
             verdict, why = journalled_view(answer)
             fact.silent = verdict == "unknown"
-            fact.at = fact.at if fact.silent else line["at"]
+            fact.at = fact.at if fact.silent else entry.at
             # What a check leaves behind describes the control plane, not a worker.
             if verdict == "yes" and not (host in self.workers and isinstance(self.procedure.find(step), CheckStep)):
                 undone = to in (StepState.UNDONE, StepState.STUCK)
@@ -146,21 +146,21 @@ class _Reader:
             reason = why or ("no answer" if fact.silent else "not done")
             fact.amiss = f"{step}: {reason}" if verdict in ("no", "unknown") else ""
 
-    def _take_action(self, line: Line, fact: Fact) -> None:
-        step = line.get("step", "")
-        if line["event"] in (Event.BEGIN, Event.BEGUN):
+    def _take_action(self, entry: HostCommand, fact: Fact) -> None:
+        step = entry.step
+        if entry.event in (Event.BEGIN, Event.BEGUN):
             acting = self.procedure.find(step)
             said = (acting.undoing if self.undoing else acting.doing) if acting else ""
             fact.begun = worded(said, self.back) or fact.begun
-            when = f" at {line['at']}" if line["event"] == Event.BEGIN else ""  # the host did not record the time
+            when = f" at {entry.at}" if entry.event == Event.BEGIN else ""  # the host did not record the time
             fact.amiss = f"{step}: a command was started{when}, and its result is unknown"
             return
-        fact.silent = line.get("code") is None
-        fact.at = fact.at if fact.silent else line["at"]
-        if line.get("code") == 0:
+        fact.silent = entry.code is None
+        fact.at = fact.at if fact.silent else entry.at
+        if entry.code == 0:
             fact.amiss = ""
             return
-        said = f": {why}" if (why := line.get("cause") or line.get("said")) else ""
+        said = f": {why}" if (why := entry.cause or entry.said) else ""
         failed = "it is unknown whether the last command succeeded" if fact.silent else "a command failed"
         fact.amiss = f"{step}: {failed}{said}"
 
@@ -195,8 +195,8 @@ def together(by_host: Iterable[tuple[str, str]]) -> list[str]:
     return [f"{', '.join(h for h in names if h)}: {said}" if any(names) else said for said, names in hosts.items()]
 
 
-def _take_serving(line: Line, facts: dict[str, Fact]) -> None:
-    for host, answer in line["saw"].items():
+def _take_serving(entry: Serving, facts: dict[str, Fact]) -> None:
+    for host, answer in entry.saw.items():
         fact = facts.setdefault(host, Fact())
         verdict, why = journalled_view(answer)
         fact.silent = verdict == "unknown"
@@ -204,14 +204,14 @@ def _take_serving(line: Line, facts: dict[str, Fact]) -> None:
             continue
         serves = SERVED if verdict == "yes" else NOT_SERVING.format(why=why)
         fact.become(("", serves, fact.kept or fact.true))
-        fact.at, fact.begun, fact.amiss = line["at"], "", ""
+        fact.at, fact.begun, fact.amiss = entry.at, "", ""
 
 
-def _take_removal(line: Line, fact: Fact) -> None:
+def _take_removal(entry: HostCommand, fact: Fact) -> None:
     """Data that `finish` removes counts as gone, also during the removal or if it was interrupted."""
-    done = line["event"] == Event.END and line.get("code") == 0
+    done = entry.event == Event.END and entry.code == 0
     fact.kept = f"the data kept by this run {'was removed' if done else 'is being removed, or was removed already'}"
-    fact.at, fact.amiss = line["at"], ""
+    fact.at, fact.amiss = entry.at, ""
 
 
 def after(step: str, procedure: Procedure, back: Generation, only: str = "") -> State:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from runbook.base.clock import between
 from runbook.base.text import duration, stamp
-from runbook.model.events import Event
 from runbook.model.states import FINISHED, StepState, Verdict
 from runbook.model.step import Effect
 from runbook.runs.run_state import RunState
@@ -89,11 +88,6 @@ def _ready(past: RunState) -> list[str]:
     """Hosts on which the API server was ready when the step that starts it failed, if it was not on others."""
     if past.steps.get(past.step_that(Effect.ENDS_OUTAGE)) not in (StepState.FAILED, StepState.UNKNOWN):
         return []
-    steps = (
-        line
-        for line in reversed(past.lines)
-        if line["event"] == Event.STEP and line["step"] == past.step_that(Effect.ENDS_OUTAGE)
-    )
-    saw = next(steps, {}).get("saw", {})
+    saw = past.last_change(past.step_that(Effect.ENDS_OUTAGE)).saw
     ready = [host for host, view in saw.items() if view == Verdict.YES]
     return ready if len(ready) < len(saw) else []

@@ -17,9 +17,9 @@ from runbook.base.errors import NextStep, UsageError
 from runbook.guidance import next_steps, repairs, run_commands
 from runbook.guidance.lost_plan import plan_file
 from runbook.model.absent import refuse_for_fresh_hosts
-from runbook.model.events import Event
 from runbook.model.generation import OLD, RESTORED
 from runbook.runs import first_release, program_source
+from runbook.runs.entries import EngineStart
 from runbook.runs.run_state import RunState
 
 ELSEWHERE = "this run was ended on another machine, and its files were removed from the hosts"
@@ -219,7 +219,7 @@ def known_version(past: RunState, run: str, verb: str) -> None:
             means="there is nothing to resume or roll back",
             next=("runbook runs",),
         )
-    engines = [line for line in past.lines if line["event"] in (Event.ENGINE, Event.ADOPTED)]
+    engines = [engine.line for engine in past.entries(EngineStart)]
     later = next((line for line in (past.build, *engines) if formats.later_writer(line.get("version"))), None)
     if not later and formats.release(past.build["version"]) >= CONTINUED:
         return

@@ -12,7 +12,6 @@ from runbook.checks.undelete.afterwards import NOT_BACK
 from runbook.guidance import before_the_run, host_facts
 from runbook.guidance.approved_plan import known_plan
 from runbook.model import command_lines, repair_order
-from runbook.model.events import Event
 from runbook.model.finding import Finding
 from runbook.model.reason import LEARNER_DIFFERS
 from runbook.model.repairs import of_header
@@ -20,6 +19,7 @@ from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, Phase, Scope, Step
 from runbook.procedures.registry import of_run
 from runbook.runs.directory import Run, state_dir
+from runbook.runs.entries import StepChange
 from runbook.runs.run_state import RunState
 
 UNCHANGED = "the cluster was not changed"
@@ -39,8 +39,8 @@ def _steps(past: RunState) -> list[Step]:
 
 def _acted(past: RunState, step: Step) -> bool:
     """A step that was found done has changed nothing, whatever a rollback has made of its state since."""
-    own = (line for line in past.lines if line["event"] == Event.STEP and line["step"] == step.id())
-    return any(line["to"] in (StepState.ACTING, StepState.DONE, StepState.FAILED, StepState.UNKNOWN) for line in own)
+    own = (change for change in past.entries(StepChange) if change.step == step.id())
+    return any(change.to in (StepState.ACTING, StepState.DONE, StepState.FAILED, StepState.UNKNOWN) for change in own)
 
 
 def _undone(past: RunState, step: Step) -> bool:
@@ -56,7 +56,7 @@ def changed(past: RunState) -> bool:
 
 def what_stays(past: RunState) -> list[str]:
     """Return what no rollback can take back. A step that has begun may have acted."""
-    done = {line["step"] for line in past.lines if line["event"] == Event.STEP and line["to"] == StepState.DONE}
+    done = {change.step for change in past.entries(StepChange) if change.to == StepState.DONE}
     final = {step.until for step in _steps(past) if past.begun(step.until)}  # also if somebody else has done that
     lasting = (step for step in _steps(past) if step.stays and (_acted(past, step) or step.id() in final))
     return [step.stays if step.id() in done else f"perhaps: {step.stays}" for step in lasting]
@@ -167,13 +167,7 @@ def _leaves_a_fault(past: RunState) -> bool:
 
 
 def _last_verification(past: RunState) -> list[Finding]:
-    found: list[Finding] = []
-    for line in (line for line in past.lines if line.get("step") == past.step_that(Effect.VERIFIES)):
-        if line["event"] == Event.STEP and line["to"] not in FINISHED:
-            found = []
-        elif line["event"] == Event.FINDING:
-            found.append(Finding.of_line(line))
-    return found
+    return [result.finding for result in past.results if result.step == past.step_that(Effect.VERIFIES)]
 
 
 def _triage(past: RunState, note: str) -> NextStep:

@@ -91,14 +91,6 @@ class Finding:
         """The stable reference of the finding."""
         return self.code or reference(self.check)
 
-    @classmethod
-    def of_line(cls, line: Mapping[str, Any]) -> Finding:
-        """Return the finding in a line of the journal. An adopted journal is from a host, and may have any data."""
-        severity = {"ok": Severity.OK, "warns": Severity.WARNS}.get(line.get("severity", ""), Severity.BLOCKS)
-        check, host, saw, do = (str(line.get(key, "")) for key in ("check", "host", "saw", "do"))
-        data = line.get("data")
-        return cls(check, host, severity, saw, do, data=data if isinstance(data, dict) else {})
-
     def has(self, mark: Mapping[str, Any]) -> bool:
         """Return True if the finding's data has a mark, such as ``LATER``."""
         return mark.items() <= self.data.items()

@@ -21,7 +21,7 @@ from runbook.undelete import account, parcel, sight, volumes
 from runbook.undelete.item import some
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.undelete.scopes import Purpose
-from runbook.view.report.undeletion import ENDED, findings_of
+from runbook.view.report.undeletion import ENDED
 
 
 def sources(findings: Iterable[Finding]) -> dict[str, KeptCopy]:
@@ -34,7 +34,7 @@ def settle(plan: Plan, past: RunState) -> None:
     """Record which objects nobody waits for any more, or that a rollback has taken them away again."""
     if not sight.entries(plan):
         return
-    findings = findings_of(past)
+    findings = past.findings
     done = _names(findings, "uids")
     if not _names(findings, NOT_BACK):  # or else the new namespace may be deleted to make room for the old one
         done |= _names(findings, "existing")
@@ -57,7 +57,7 @@ def count(plan: Plan, bound: RunInputs, past: RunState, hosts: Hosts) -> None:
     """Ask the cluster what is back, while the host still has the run's list. Without an answer, the copies stay."""
     if not sight.entries(plan):
         return
-    findings, n = findings_of(past), sight.host_of(plan, bound)
+    findings, n = past.findings, sight.host_of(plan, bound)
     if not (copies := _of_run(plan, findings)) or n.name in past.absent:
         return
     ask = sight.through(hosts, n)
@@ -85,7 +85,7 @@ def release(plan: Plan, past: RunState) -> Iterator[str]:
     """Remove the copies that a closed run has no more to give from. Yield what has become of each."""
     if not (sight.entries(plan) and past.closed):
         return
-    findings = findings_of(past)
+    findings = past.findings
     for copy in (copies := _of_run(plan, findings)):
         with copy.recording() as record:
             record.runs = [run for run in record.runs if run != past.run]

@@ -35,7 +35,6 @@ from runbook.supervisors.registry import supervisor
 from runbook.undelete import sight
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.undelete.reading import Reader
-from runbook.view.report.undeletion import findings_of
 
 _NEEDS_BACKUP = (
     "etcd forgets a deleted object at its next compaction, after five to ten minutes. If the name is right, take it "
@@ -79,7 +78,7 @@ def for_resume(plan: Plan, past: RunState, again: str, stream: TextIO) -> Plan:
     if past.steps.get(past.step_that(Effect.STAGES_OBJECTS)) in FINISHED:
         return plan
     try:
-        return secured(plan, again, stream, agreed=deleted_copies.sources(findings_of(past)))
+        return secured(plan, again, stream, agreed=deleted_copies.sources(past.findings))
     except Refused as error:
         raise Halted(error.message, reference=error.reference, **next_steps.remembered(past, past.run)) from error
 

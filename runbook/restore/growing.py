@@ -20,7 +20,6 @@ from runbook.planfile.yaml_tree import Scalar, as_text, parse, text_at
 from runbook.runs.directory import Run
 from runbook.runs.run_state import RunState
 from runbook.view.report import aftercare
-from runbook.view.report.newest_findings import newest
 
 KEPT = ("ssh", "tools", "paths", "timeouts")
 LOCAL_PATHS = ("identityFile", "knownHostsFile", "upload")
@@ -32,11 +31,11 @@ def write_plan(run: Run, past: RunState, plan: Plan) -> None:
     With ``new-directory``, the members have no common data directory that a newcomer could be given. With external
     etcd, a missing control plane is no member. Those that a copy lacks belong to the original.
     """
-    found = (line.get("data") for line in (newest(past.lines) if aftercare.restored(past) else ()))
-    outside = next((data[OUTSIDE] for data in found if isinstance(data, dict) and data.get(OUTSIDE)), None)
+    results = past.results if aftercare.restored(past) else ()
+    outside = next((result.data[OUTSIDE] for result in results if result.data.get(OUTSIDE)), None)
     if not isinstance(outside, dict) or plan.moves or plan.fresh_hosts or not plan.is_stacked:
         return
-    if run.growing_path.exists() or any(line.get("data") == COPY for line in past.lines):
+    if run.growing_path.exists() or any(result.data == COPY for result in results):
         return
     file, base = run.plan_path, past.header["plan_base"]
     if past.settings_base:

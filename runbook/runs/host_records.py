@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from runbook.model.events import Event
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, Phase, Step, Target
+from runbook.runs.entries import HostCommand
 from runbook.runs.run_state import ADOPTED, RunState
 
 KEY = re.compile(r"([A-Za-z]+(?:-[0-9]{1,3})?)(?:@([0-9]{1,6}))?\.(do|undo)\.[0-9]{1,19}\.[0-9]{1,9}\.[0-9]{1,9}")
@@ -122,9 +123,7 @@ def records(commands: Mapping[str, Sequence[str]], past: RunState) -> list[Found
     which = f"{past.current}@{past.back.number}" if past.back.number else past.current
     mine = re.compile(rf"{which}[.](do|undo)[.][0-9]{{1,19}}[.][0-9]{{1,9}}[.][0-9]{{1,9}}")
     found_on = {name: [key for key in begun if mine.fullmatch(key)][:MOST] for name, begun in commands.items()}
-    announced = {
-        (line.get("host"), line.get("key")) for line in past.lines if line["event"] in (Event.BEGIN, Event.BEGUN)
-    }
+    announced = {(command.host, command.key) for command in past.entries(HostCommand)}
     return [
         Found(Event.BEGUN, {"key": key}, past.current, name)
         for name, keys in found_on.items()

@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from runbook.base.clock import between
-from runbook.model.events import Event
+from runbook.model.finding import Finding
 from runbook.model.generation import FORWARD, OLD, Generation
 from runbook.model.reason import PREPARING_FAILED
 from runbook.model.repair import Repair
@@ -16,6 +16,7 @@ from runbook.model.repairs import of_header
 from runbook.model.states import FINISHED, NOT_BEGUN, StepState
 from runbook.model.step import Effect
 from runbook.runs import first_release
+from runbook.runs.entries import CheckResult, EngineStart, Kind, StepChange, entries_of, entry_of
 from runbook.runs.journal import Line
 
 ADOPTED = "adopt"
@@ -116,6 +117,34 @@ class RunState:
     outages: list[tuple[datetime, datetime | None]] = field(default_factory=list)
     lines: Sequence[Line] = field(default=(), repr=False, compare=False)
     """The replayed lines."""
+
+    def entries(self, kind: type[Kind]) -> list[Kind]:
+        """Return the journal's entries of one kind, in order."""
+        return entries_of(self.lines, kind)
+
+    def last_change(self, step: str, generation: int | None = None) -> StepChange:
+        """Return the step's newest change on all participating hosts; a pending one if there is none."""
+        changes = [change for change in self.entries(StepChange) if change.step == step and not change.joining]
+        return next((one for one in reversed(changes) if generation in (None, one.generation)), StepChange({}))
+
+    @property
+    def results(self) -> list[CheckResult]:
+        """The results that still count. A step or a single check that runs again replaces only its own."""
+        found: dict[tuple[str, str], list[CheckResult]] = {}
+        fresh: dict[tuple[str, str], list[CheckResult]] = {}
+        for entry in map(entry_of, self.lines):
+            if isinstance(entry, CheckResult):
+                fresh.setdefault((entry.step, entry.check), []).append(entry)
+            elif isinstance(entry, StepChange | EngineStart):
+                found, fresh = found | fresh, {}
+            if isinstance(entry, StepChange) and entry.to == StepState.ACTING and not entry.joining:
+                found = {(step, check): kept for (step, check), kept in found.items() if step != entry.step}
+        return [result for kept in (found | fresh).values() for result in kept]
+
+    @property
+    def findings(self) -> list[Finding]:
+        """The findings of :attr:`results`."""
+        return [result.finding for result in self.results]
 
     @property
     def procedure(self) -> str:
@@ -305,23 +334,15 @@ class RunState:
         if self.fresh_hosts:
             return ""
         if self.back.number:
-            stopped = [
-                s for s in self.lines if s["event"] == Event.STEP and s["step"] == self.step_that(Effect.STOPS_ETCD)
-            ]
-            mine = [s for s in stopped if s.get("generation") == self.back.number and "joining" not in s]
-            return next(iter(mine[-1].get("saw") or {}), "") if mine and mine[-1]["to"] == StepState.DONE else ""
-        undone = [
-            s
-            for s in self.lines
-            if s["event"] == Event.STEP and s["step"] == self.step_that(Effect.STARTS_ETCD) and "joining" not in s
-        ]
-        seen = (undone[-1].get("saw") or {}) if undone and undone[-1]["to"] == StepState.UNDONE else {}
-        return next(iter(seen), "") if self.served else ""
+            stop = self.last_change(self.step_that(Effect.STOPS_ETCD), self.back.number)
+            return next(iter(stop.saw), "") if stop.to == StepState.DONE else ""
+        start = self.last_change(self.step_that(Effect.STARTS_ETCD))
+        return next(iter(start.saw), "") if start.to == StepState.UNDONE and self.served else ""
 
     def done_at(self, step: str) -> str:
         """Return when the step was last seen done on all participating hosts (RFC 3339); "" if it is not done."""
-        seen = [s for s in self.lines if s["event"] == Event.STEP and s["step"] == step and "joining" not in s]
-        return str(seen[-1]["at"]) if seen and seen[-1]["to"] in FINISHED else ""
+        change = self.last_change(step)
+        return change.at if change.to in FINISHED else ""
 
     @property
     def current(self) -> str:

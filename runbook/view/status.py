@@ -17,6 +17,7 @@ from runbook.guidance.run_selection import unreadable
 from runbook.model.events import Event
 from runbook.model.states import StepState
 from runbook.procedures.registry import of_run
+from runbook.runs.entries import HostCommand
 from runbook.runs.run_state import FOUND, shown_state
 from runbook.view.preview.follow_up import sentence
 from runbook.view.progress import sentences
@@ -186,12 +187,8 @@ def silent_hosts(engine: Mapping[str, Any] | None, past: RunState) -> list[str]:
     now = datetime.now(UTC)
     silent = {host: between(datetime.fromisoformat(at), now) for host, at in (engine or {}).get("silent", {}).items()}
     silent = {host: seconds for host, seconds in silent.items() if host not in past.absent}
-    last = {
-        line["host"]: line["event"]
-        for line in past.lines
-        if line["event"] in (Event.BEGIN, Event.END) and "host" in line
-    }
-    said = sentences.silence(silent, acting=any(last.get(host) == "begin" for host in silent))
+    last = {command.host: command.event for command in past.entries(HostCommand)}
+    said = sentences.silence(silent, acting=any(last.get(host) == Event.BEGIN for host in silent))
     return [said] if said else []
 
 

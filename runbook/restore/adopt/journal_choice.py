@@ -26,6 +26,7 @@ from runbook.procedures import registry
 from runbook.procedures.replay import replay
 from runbook.restore.adopt.host_copies import GONE, MOST, PLAN, SETTINGS, AdoptRequest, HostCopy
 from runbook.runs import first_release, program_source
+from runbook.runs.entries import EngineStart, entries_of, entry_of
 from runbook.runs.journal import Line, first_line
 from runbook.runs.replicas import JOURNAL
 from runbook.runs.run_state import RunState
@@ -229,12 +230,8 @@ def _plan(past: RunState, known: Mapping[str, HostCopy], run: str) -> bytes:
 
 def engines(lines: Sequence[Line]) -> list[Word]:
     """Return the engines of a journal in order; if it names none, only its last epoch."""
-    found = [(int(line["epoch"]), str(line["owner"])) for line in lines if _begins(line) and line.get("owner")]
+    found = [(engine.epoch, engine.owner) for engine in entries_of(lines, EngineStart) if engine.owner]
     return found or [(int(lines[-1]["epoch"]), "")] * bool(lines)
-
-
-def _begins(line: Line) -> bool:
-    return line["event"] in (Event.ENGINE, Event.ADOPTED)
 
 
 def _accepted(useful: Mapping[str, HostCopy], known: Mapping[str, HostCopy]) -> Accepted:
@@ -275,13 +272,14 @@ def _unrefused(held: HostCopy) -> HostCopy:
     """
     if not held.here:
         return held
-    since = next((i for i in reversed(range(len(held.lines))) if held.lines[i]["event"] == Event.ADOPTED), 0)
-    refused = next((i for i in range(since, len(held.lines)) if held.lines[i]["event"] == Event.SUPERSEDED), None)
+    entries = [entry_of(line) for line in held.lines]
+    since = next((i for i in reversed(range(len(held.lines))) if entries[i].event == Event.ADOPTED), 0)
+    refused = next((i for i in range(since, len(held.lines)) if entries[i].event == Event.SUPERSEDED), None)
     if refused is None:
         return held
-    began = max((i for i in range(refused) if _begins(held.lines[i])), default=0)
-    worked = any(line["event"] == Event.BEGIN for line in held.lines[began:refused])
-    keep = refused if worked or held.lines[began]["event"] != Event.ENGINE else began
+    began = max((i for i in range(refused) if isinstance(entries[i], EngineStart)), default=0)
+    worked = any(entry.event == Event.BEGIN for entry in entries[began:refused])
+    keep = refused if worked or entries[began].event != Event.ENGINE else began
     return _first(held, keep)
 
 

@@ -11,9 +11,9 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
 from runbook.base.text import duration
-from runbook.model.events import Event
+from runbook.runs.entries import Entry, StateChange, entry_of
 from runbook.runs.replay import update
-from runbook.runs.run_state import RunState, at
+from runbook.runs.run_state import RunState
 
 if TYPE_CHECKING:
     from runbook.model.step import Effect
@@ -86,23 +86,24 @@ class Events:
         """Add one line of the journal. Return the notification for a new event."""
         self._lines.append(line)
         update(self._past, line)
-        event = self._event(line)
+        entry = entry_of(line)
+        event = self._event(entry)
         key = (event, len(self._past.outages), self._past.outage_from)
         if not event or (key in self._seen and event != "halted"):  # each halt needs a new decision
             return None
         self._seen.add(key)
-        return self._notification(event, line)
+        return self._notification(event, entry)
 
-    def _event(self, line: Line) -> str:
+    def _event(self, entry: Entry) -> str:
         past = self._past
-        if line["event"] == Event.STATE:  # a run that a check refused has changed nothing
+        if isinstance(entry, StateChange):  # a run that a check refused has changed nothing
             return "" if past.refused else BY_STATE.get(past.state, "")
         return OUTAGE if past.in_outage else ""
 
-    def _notification(self, event: str, line: Line) -> Notification:
-        seconds = self._past.outage_seconds(at(line))
+    def _notification(self, event: str, entry: Entry) -> Notification:
+        seconds = self._past.outage_seconds(entry.time)
         down = f"; API outage {'so far ' if self._past.in_outage else ''}{duration(seconds)}" if seconds else ""
         means = MEANS | OF_REPAIR if self._past.repairs else MEANS
         means = means | {"rolled-back": "the new machines were emptied again"} if self._past.fresh_hosts else means
         message = f"{self._plan}: {means[event]}{down}. Details: runbook status {self._run}"
-        return Notification(event, self._plan, self._run, str(line["at"]), seconds, message)
+        return Notification(event, self._plan, self._run, entry.at, seconds, message)

@@ -16,12 +16,12 @@ from runbook.base.text import duration, size
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole, summed_up
 from runbook.guidance.measured_outage import FASTER
 from runbook.hosts import packing
-from runbook.model.events import Event
 from runbook.model.states import StepState
 from runbook.model.step import Effect
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
-from runbook.runs.run_state import RunState, at
+from runbook.runs.entries import CheckResult, EngineStart, StepChange
+from runbook.runs.run_state import RunState
 from runbook.snapshots.copying import progress
 from runbook.snapshots.opening import held_copy
 
@@ -71,20 +71,13 @@ def measured(plan: Plan) -> Measured | None:
 
 def _figures(past: RunState) -> Measured | None:
     """Only the first engine's lines count: the time of a halt is no measurement."""
-    first = next((line["epoch"] for line in past.lines if line["event"] == Event.ENGINE), None)
-    lines = [line for line in past.lines if line["epoch"] == first]
-    times = {(x["step"], x["to"]): at(x) for x in lines if x["event"] == Event.STEP and "joining" not in x}
-    data = (line.get("data") for line in lines if line.get("check") == SnapshotWhole.id())
-    octets = next((one.get("bytes") for one in data if isinstance(one, dict)), None)
-    began, ended = (
-        times.get((past.step_that(Effect.STAGES_SNAPSHOT), StepState.ACTING)),
-        times.get((past.step_that(Effect.RESTORES_DATA), StepState.DONE)),
-    )
-    down, up = (
-        past.outages[0]
-        if past.outages and (past.step_that(Effect.ENDS_OUTAGE), StepState.DONE) in times
-        else (None, None)
-    )
+    first = next((engine.epoch for engine in past.entries(EngineStart)), None)
+    times = {(one.step, one.to): one.time for one in past.entries(StepChange) if one.epoch == first and not one.joining}
+    octets = snapshot_bytes([result.finding for result in past.entries(CheckResult) if result.epoch == first])
+    began = times.get((past.step_that(Effect.STAGES_SNAPSHOT), StepState.ACTING))
+    ended = times.get((past.step_that(Effect.RESTORES_DATA), StepState.DONE))
+    served = (past.step_that(Effect.ENDS_OUTAGE), StepState.DONE) in times
+    down, up = past.outages[0] if past.outages and served else (None, None)
     if not (began and ended and down and up and began < ended and isinstance(octets, int) and 0 < octets < 2**63):
         return None
     return Measured(past.run, octets, between(began, ended), between(down, up))

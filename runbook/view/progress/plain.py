@@ -13,6 +13,7 @@ from runbook.base.layout import Screen
 from runbook.base.text import duration, listed, printable, utc
 from runbook.model.events import Event
 from runbook.model.states import FINISHED
+from runbook.runs.entries import CheckResult, EngineStart, StepChange, entry_of
 from runbook.runs.run_state import RunState
 from runbook.view.progress.activity import activity, answering, away, unanswered
 from runbook.view.progress.listener import LONG_SILENCE, ending, not_shown, timer
@@ -70,12 +71,13 @@ class Plain:
     def __call__(self, line: Line) -> None:
         """Print the messages for this line."""
         with self._mutex, contextlib.suppress(Exception):
-            self._heard |= line["event"] in (Event.BEGIN, Event.END, Event.STEP)
-            if line["event"] == Event.ENGINE and line.get("command") == "run":
+            entry = entry_of(line)
+            self._heard |= entry.event in (Event.BEGIN, Event.END, Event.STEP)
+            if isinstance(entry, EngineStart) and entry.command == "run":
                 self._held = []
-            elif line["event"] == Event.STEP and line["to"] in FINISHED:
+            elif isinstance(entry, StepChange) and entry.to in FINISHED:
                 self._release()
-            if self.board and line["event"] != Event.FINDING and self._held is not None:
+            if self.board and not isinstance(entry, CheckResult) and self._held is not None:
                 self._warnings += [f for f in self.board.found if f.severity == "warns"]
             for sentence in self.board.take(line) if self.board else ():
                 if self._held is None:

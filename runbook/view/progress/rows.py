@@ -15,7 +15,7 @@ from runbook.model.states import StepState, journalled_view
 from runbook.model.step import Command, Probe, Step, Target
 
 if TYPE_CHECKING:
-    from runbook.runs.journal import Line
+    from runbook.runs.entries import HostCommand
 
 
 class Mark(StrEnum):
@@ -100,13 +100,13 @@ def objections(row: Row, saw: Mapping[str, str]) -> list[str]:
     return lines
 
 
-def waits(row: Row, begin: Line) -> str:
+def waits(row: Row, begin: HostCommand) -> str:
     """Return what a running command waits for; "" if its own text is enough.
 
     The line's key is ``STEP.do.EPOCH.LINE.NUMBER``, or ``undo``; the number counts the step's commands.
     """
-    target = next((n for n in row.targets if n.name == begin.get("host")), None)
-    key = str(begin.get("key", "")).split(".")
+    target = next((n for n in row.targets if n.name == begin.host), None)
+    key = begin.key.split(".")
     if target is None or len(key) != 5 or not key[4].isdecimal():
         return ""
     actions = row.step.way_back(target) if key[1] == "undo" else row.step.do(target)

@@ -18,7 +18,7 @@ from runbook.view.progress.rows import Row, objections
 
 if TYPE_CHECKING:
     from runbook.model.finding import Finding
-    from runbook.runs.journal import Line
+    from runbook.runs.entries import StepChange
     from runbook.runs.run_state import RunState
 
 STOPS = "this run stops"
@@ -46,23 +46,23 @@ def patience(then: str = STOPS, seconds: float = 0.0) -> str:
     )
 
 
-def of_step(row: Row, line: Line, label: str, title: str, *, with_absent: bool) -> list[str]:
+def of_step(row: Row, entry: StepChange, label: str, title: str, *, with_absent: bool) -> list[str]:
     """Return the messages about a step's new state. ``label`` is its number; ``with_absent``: some nodes are absent."""
-    saw: Mapping[str, str] = line.get("saw") or {}
+    saw = entry.saw
     seconds = between(row.began, row.ended) if row.began and row.ended else 0.0
     took, after = (f" {word} {duration(seconds)}" if seconds >= 0.05 else "" for word in ("in", "after"))
     where = f" on {', '.join(saw) if with_absent or row.step.phase is Phase.REPAIR else 'every host'}"
     left = [n.name for n in row.targets if isinstance(n.place, Worker) and n.name not in saw]
     if left and not with_absent:
         where += f" except {'the workers that are left out' if len(left) > FEW else ', '.join(left)}"
-    if "joining" in line:  # a single node catches up on the step
-        label, title, where = f"{label} on {line['joining']} alone:", row.step.name(), ""
+    if entry.joining:  # a single node catches up on the step
+        label, title, where = f"{label} on {entry.joining} alone:", row.step.name(), ""
     done = [host for host, v in saw.items() if v == "yes"]
     already = f" (already done on {', '.join(done)})" if done else ""
     left_out = with_absent and row.step.phase is Phase.REPAIR and not saw
     undone = "left as it is, because its host is absent" if left_out else f"undone{took}{row.late()}"
     sentences = {
-        StepState.ACTING: f"{label} {'again: ' if line['trigger'] == 'resume' else ''}{title}{already}",
+        StepState.ACTING: f"{label} {'again: ' if entry.trigger == 'resume' else ''}{title}{already}",
         StepState.PENDING: f"{label} checking again before the start: {title}",
         StepState.DONE: f"{label} done{where}{took}{row.late()}"
         if saw
@@ -73,7 +73,7 @@ def of_step(row: Row, line: Line, label: str, title: str, *, with_absent: bool) 
         StepState.BLOCKED: f"{label} cannot start: {title}",
         StepState.FAILED: f"{label} FAILED{after}: {title}",
         StepState.UNKNOWN: f"{label} must be done again: {title}"
-        if line["trigger"] == ADOPTED
+        if entry.trigger == ADOPTED
         else f"{label} UNKNOWN{after}, because a host does not answer: {title}",
         StepState.UNDOING: f"{label} {row.title} ({row.step.name()})" if row.changes() else "",
         StepState.UNDONE: f"{label} {undone}" if row.changes() else "",

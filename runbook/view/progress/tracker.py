@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
@@ -22,8 +23,19 @@ from runbook.model.states import FINISHED, UNDER_WAY, StepState, Verdict, journa
 from runbook.model.step import Command, Effect, Result, RunInputs, Target
 from runbook.model.webhook import MEANINGS
 from runbook.model.workers import AT_ONCE
+from runbook.runs.entries import (
+    Absence,
+    CheckResult,
+    EngineStart,
+    Entry,
+    HostCommand,
+    Serving,
+    StateChange,
+    StepChange,
+    entry_of,
+)
 from runbook.runs.replay import update
-from runbook.runs.run_state import RunState, at
+from runbook.runs.run_state import RunState
 from runbook.runs.signing import MECHANICS
 from runbook.view.progress.rows import EVERYWHERE, SAW, Mark, Row, waits
 from runbook.view.progress.sentences import of_findings, of_outage, of_step, patience
@@ -38,6 +50,17 @@ _SLOW = 10.0
 """Seconds from which on a single command gets a message."""
 PHRASE, ANSWER = 80, 60
 """Maximum characters of the reason for a wait, and of a host's answer in it, which else names the condition."""
+SENTENCES: Mapping[str, str] = {
+    Event.RUN: "run {run}, started by {holder}",
+    Event.BEGUN: "",  # started before this view; the step's next line reports the result
+    Event.CARD: "",  # the error that follows shows the lines
+    Event.COPY: "  ! {host} did not save its copy of the journal: {said}",
+    Event.COUNTING: "counting the lost changes in the old data; the cluster serves meanwhile",
+    Event.LOCAL: "the plan's local checks, which came from a host, were approved",
+    Event.MANIFEST: "{host}: the changed {file} is accepted (sha256 {is}, was {was})",
+    Event.PROVEN: "the hosts were asked how the run ended",
+    Event.SUPERSEDED: "the hosts refuse commands from this machine: {said}",
+}
 
 
 class Tracker:
@@ -60,7 +83,7 @@ class Tracker:
         self.hosts = [n.name for n in plan.nodes] + [w.name for w in plan.workers[:AT_ONCE]] if plan else []
         self.rows = self._rows(FORWARD)
         self.lines: list[Line] = []
-        self.open: dict[str, Line] = {}
+        self.open: dict[str, HostCommand] = {}
         """The ``begin`` lines of running commands, by host."""
         self.lacking: dict[str, tuple[str, str]] = {}
         """The last unmet condition on each host, and the answer instead: the reason for a wait."""
@@ -110,8 +133,9 @@ class Tracker:
         self.lines.append(line)
         outages, down = len(self.past.outages), self.past.in_outage
         update(self.past, line)
-        findings = [] if line["event"] == Event.FINDING else self._findings()
-        words = getattr(self, f"_{line['event']}", self._other)(line)
+        entry = entry_of(line)
+        findings = [] if isinstance(entry, CheckResult) else self._findings()
+        words = getattr(self, f"_{entry.event}", self._other)(entry)
         return [_indented(w) for w in [*findings, *words, *of_outage(self.past, outages, down=down)]]
 
     def current(self) -> Row | None:
@@ -147,7 +171,7 @@ class Tracker:
         row = self.current()
         if row and self.open:
             return _first({host: f": {waits(row, begin) or row.work}" for host, begin in self.open.items()})
-        if row and isinstance(row.step, CheckStep):
+        if awaited() or (row and isinstance(row.step, CheckStep)):  # under the lock, checks run between two steps
             return clipped(awaited() or "the results of the checks", PHRASE)
         if self.lacking:
             return _first(
@@ -166,29 +190,26 @@ class Tracker:
         """Return the step's number and the number of steps."""
         return f"[{row.number:2}/{len(self.rows)}]"
 
-    # One method for each event; each returns messages.
+    # One method for each event that is not in `SENTENCES`; each returns messages.
 
-    def _run(self, line: Line) -> list[str]:
-        return [f"run {line.get('run', '')}, started by {line.get('holder', '?')}"]
+    def _engine(self, entry: EngineStart) -> list[str]:
+        self.open, self.lost, self.command = {}, {}, entry.command
+        who = f", started by {entry.holder}" if entry.holder else ""
+        return [f"`runbook {entry.command}`{who}" if entry.command else f"a runbook process{who}"]
 
-    def _engine(self, line: Line) -> list[str]:
-        self.open, self.lost, self.command = {}, {}, str(line.get("command", ""))
-        who = f", started by {line['holder']}" if line.get("holder") else ""
-        return [f"`runbook {line['command']}`{who}" if line.get("command") else f"a runbook process{who}"]
+    def _build(self, entry: Entry) -> list[str]:
+        return [f"  ! {explanation.other_steps(entry.line['previewed'], entry.line['running'])}"]
 
-    def _build(self, line: Line) -> list[str]:
-        return [f"  ! {explanation.other_steps(line['previewed'], line['running'])}"]
-
-    def _adopted(self, line: Line) -> list[str]:
-        source = f", with the journal from {line['from']}" if line.get("from") else ""
-        differs = line.get("differs")
+    def _adopted(self, entry: Entry) -> list[str]:
+        source = f", with the journal from {entry.line['from']}" if entry.line.get("from") else ""
+        differs = entry.line.get("differs")
         amiss = [f"  {said}" for said in differs] if isinstance(differs, list) else []
-        return [f"taken over by {line.get('holder') or 'an unknown user'}{source}", *amiss]
+        return [f"taken over by {entry.line.get('holder') or 'an unknown user'}{source}", *amiss]
 
-    def _source(self, line: Line) -> list[str]:
+    def _source(self, entry: Entry) -> list[str]:
         self._learned()
-        said = [f"the {self.past.back.incoming} data comes from {line['source']}"]
-        if why := line.get("unverified"):
+        said = [f"the {self.past.back.incoming} data comes from {entry.line['source']}"]
+        if why := entry.line.get("unverified"):
             said.append(f"  ! its database was not compared with the log or another member: {why}")
         if self.past.only_copy:
             said.append(
@@ -196,78 +217,77 @@ class Tracker:
             )
         return said
 
-    def _election(self, line: Line) -> list[str]:
-        return [f"the {self.past.back.incoming} data on {name}: {shown}" for name, shown in line["figures"].items()]
+    def _election(self, entry: Entry) -> list[str]:
+        return [
+            f"the {self.past.back.incoming} data on {name}: {shown}" for name, shown in entry.line["figures"].items()
+        ]
 
-    def _generation(self, line: Line) -> list[str]:
+    def _generation(self, entry: Entry) -> list[str]:
         self._learned()
         back = self.past.back
         lifted = f"its revision, {back.revision}, is raised by {back.bump}, above all revisions that clients have seen"
-        return [f"the snapshot of the {back.incoming} data has the sha256 {line['sha256']}; {lifted}"]
+        return [f"the snapshot of the {back.incoming} data has the sha256 {entry.line['sha256']}; {lifted}"]
 
-    def _state(self, line: Line) -> list[str]:
-        if "back_to" in line:
+    def _state(self, entry: StateChange) -> list[str]:
+        if entry.back_to:
             self._take_up()
-            return [
-                f"── {line['to']}: restoring the {line['back_to']} data, above all revisions that clients have seen ──"
-            ]
-        if "abandoned" in line:
+            return [f"── {entry.to}: restoring the {entry.back_to} data, above all revisions that clients have seen ──"]
+        if entry.abandoned:
             self._take_up()
-            return [f"── the rollback was cancelled; the run is {line['to']}, as before ──"]
+            return [f"── the rollback was cancelled; the run is {entry.to}, as before ──"]
         if self.past.refused:
             return [] if self.brief else ["── refused: nothing was changed ──"]
-        if line.get("reason") == PREPARING_FAILED and not self.past.began(Effect.LOCKS) and self.brief:
+        if entry.reason == PREPARING_FAILED and not self.past.began(Effect.LOCKS) and self.brief:
             return []  # only checks ran, so there is nothing to undo
-        why = str(line.get("why", ""))
-        if line.get("reason"):  # a step's own message was printed before
-            why = "the preparation failed" if line["reason"] == PREPARING_FAILED else ""
-        return [f"── {line['to']}{f': {why}' if why else ''} ──"]
+        why = entry.why
+        if entry.reason:  # a step's own message was printed before
+            why = "the preparation failed" if entry.reason == PREPARING_FAILED else ""
+        return [f"── {entry.to}{f': {why}' if why else ''} ──"]
 
-    def _begin(self, line: Line) -> list[str]:
-        self.open[line.get("host", "")] = line
-        row = self.rows.get(line.get("step", ""))
+    def _begin(self, entry: HostCommand) -> list[str]:
+        self.open[entry.host] = entry
+        row = self.rows.get(entry.step)
         if row and row.state in (StepState.ACTING, StepState.UNDOING):
-            row.marks[line.get("host", "")] = Mark.ACTING
+            row.marks[entry.host] = Mark.ACTING
         return []
 
-    def _end(self, line: Line) -> list[str]:
-        host, code = line.get("host", ""), line.get("code")
+    def _end(self, entry: HostCommand) -> list[str]:
+        host, code = entry.host, entry.code
         begun = self.open.pop(host, None)
         self.lost.pop(host, None)
-        row = self.rows.get(line.get("step", ""))
+        row = self.rows.get(entry.step)
         if row and row.state in (StepState.ACTING, StepState.UNDOING):
-            row.finished[host] = at(line)
-            if code != 0 and not line.get("optional"):
+            row.finished[host] = entry.time
+            if code != 0 and not entry.optional:
                 row.marks[host] = Mark.UNKNOWN if code is None else Mark.NO
-        action = _short(begun.get("action", "")) if begun else "a command"
-        why = str(line.get("cause") or line.get("said", ""))
+        action = _short(begun.action) if begun else "a command"
+        why = entry.cause or entry.said
         said = f": {why}" if why else ""
         if code != 0 and row:
             row.said[host] = why
-        if line.get("cause"):
-            return [f"  {'!' if line.get('optional') else '?' if code is None else '✗'} {host}{said}"]
+        if entry.cause:
+            return [f"  {'!' if entry.optional else '?' if code is None else '✗'} {host}{said}"]
         if code is None:
             return [f"  ? {host}: result unknown{said} ({action})"]
-        if line.get("optional"):
+        if entry.optional:
             return [f"  ! {host}: a command that the step does not need failed{said} ({action})"]
         if code != 0:
             return [f"  ✗ {host}: exit code {code}{said} ({action})"]
-        took = between(at(begun), at(line)) if begun else 0.0
+        took = between(begun.time, entry.time) if begun else 0.0
         return [f"  {host}: {duration(took)} to {row.work if row else action}"] if took >= _SLOW else []
 
-    def _step(self, line: Line) -> list[str]:
-        row = self.rows.get(line["step"])
+    def _step(self, entry: StepChange) -> list[str]:
+        row = self.rows.get(entry.step)
         if row is None:
-            return [f"{line['step']}: {line['from']} → {line['to']}"]
-        row.state, self.lacking, self.met, self.joining = line["to"], {}, set(), line.get("joining", "")
-        saw: Mapping[str, str] = line.get("saw") or {}
-        self._mark(row, saw, line.get("joining", ""))
+            return [f"{entry.step}: {entry.from_} → {entry.to}"]
+        row.state, self.lacking, self.met, self.joining = entry.to, {}, set(), entry.joining
+        self._mark(row, entry.saw, entry.joining)
         if row.state in (StepState.ACTING, StepState.UNDOING):
-            row.began, row.ended, row.finished, row.said, self.open = at(line), None, {}, {}, {}
+            row.began, row.ended, row.finished, row.said, self.open = entry.time, None, {}, {}, {}
         else:
-            row.ended = at(line)
+            row.ended = entry.time
         label, title = self.label(row), row.step.name() if self.brief else row.step.title()
-        return of_step(row, line, label, title, with_absent=bool(self.past.absent))
+        return of_step(row, entry, label, title, with_absent=bool(self.past.absent))
 
     def _mark(self, row: Row, saw: Mapping[str, str], joining: str) -> None:
         """Update the marks of the hosts that take part: all but the absent, or only the one that catches up."""
@@ -285,8 +305,8 @@ class Tracker:
             verdict = journalled_view(saw.get(host, ""))[0]
             row.marks[host] = EVERYWHERE.get(row.state, SAW.get(verdict, mark))
 
-    def _finding(self, line: Line) -> list[str]:
-        self.found.append(Finding.of_line(line))
+    def _finding(self, entry: CheckResult) -> list[str]:
+        self.found.append(entry.finding)
         return []
 
     def _findings(self) -> list[str]:
@@ -296,39 +316,33 @@ class Tracker:
         found, self.found = self.found, []
         return of_findings(found, brief=self.brief)
 
-    def _finishing(self, _: Line) -> list[str]:
+    def _finishing(self, _: Entry) -> list[str]:
         return ["removing this run's files from the hosts"] if self.past.began(Effect.LOCKS) else []
 
-    def _manifest(self, line: Line) -> list[str]:
-        return [f"{line['host']}: the changed {line['file']} is accepted (sha256 {line['is']}, was {line['was']})"]
-
-    def _serving(self, line: Line) -> list[str]:
-        bad = [(host, answer) for host, answer in line["saw"].items() if answer != "yes"]
+    def _serving(self, entry: Serving) -> list[str]:
+        bad = [(host, answer) for host, answer in entry.saw.items() if answer != "yes"]
         if not bad:
-            return [f"the cluster serves on {', '.join(line['saw'])}"]
-        accepted = " (accepted)" if line.get("accepted") else ""
+            return [f"the cluster serves on {', '.join(entry.saw)}"]
+        accepted = " (accepted)" if entry.accepted else ""
         return ["the cluster does not serve on every host:", *(f"  ✗ {said}{accepted}" for said in together(bad))]
 
-    def _begun(self, _: Line) -> list[str]:
-        return []  # started before this view; the step's next line reports the result
-
-    def _bound(self, line: Line) -> list[str]:
+    def _bound(self, entry: Entry) -> list[str]:
         """Update the steps' questions: from here on, the run knows the snapshot's SHA-256."""
-        self.bound = replace(self.bound, sha256=line["snapshot_sha256"])
+        self.bound = replace(self.bound, sha256=entry.line["snapshot_sha256"])
         self._learned()
-        return [f"the snapshot has the sha256 {line['snapshot_sha256']}"]
+        return [f"the snapshot has the sha256 {entry.line['snapshot_sha256']}"]
 
-    def _settings(self, line: Line) -> list[str]:
-        file = str(line.get("file", "another file"))
+    def _settings(self, entry: Entry) -> list[str]:
+        file = str(entry.line.get("file", "another file"))
         return [f"now using the settings {'that `runbook adopt` found' if file == 'adopt' else f'in {file}'}"]
 
-    def _closed(self, _: Line) -> list[str]:
+    def _closed(self, _: Entry) -> list[str]:
         return [] if self.brief and self.past.refused else [explanation.closed(self.past)]
 
-    def _lost(self, line: Line) -> list[str]:
-        said = str(line.get("said", ""))
-        host = str(line.get("host", ""))
-        self.lost[host] = at(line)
+    def _lost(self, entry: Entry) -> list[str]:
+        said = str(entry.line.get("said", ""))
+        host = entry.host
+        self.lost[host] = entry.time
         nodes = [n.name for n in self.plan.members] if self.plan else []
         needed = self.past.repairs or self.past.fresh_hosts
         few = host in nodes and not needed and len({host, *self.past.absent}) <= (len(nodes) - 1) // 2
@@ -338,47 +352,31 @@ class Tracker:
         later = "" if self.brief else f"; {patience()}; Ctrl-C is safe"  # the view itself says so
         return [f"  ? {host}: connection lost ({said}){later}{again}"]
 
-    def _copy(self, line: Line) -> list[str]:
-        return [f"  ! {line.get('host', '')} did not save its copy of the journal: {line.get('said', '')}"]
+    def _absent(self, entry: Absence) -> list[str]:
+        return [f"continuing without {', '.join(entry.hosts)}; the steps there stay pending"]
 
-    def _absent(self, line: Line) -> list[str]:
-        return [f"continuing without {', '.join(line['hosts'])}; the steps there stay pending"]
-
-    def _present(self, line: Line) -> list[str]:
+    def _present(self, entry: Entry) -> list[str]:
         self.joining = ""
-        return [f"{line.get('host', '')} is back, and its pending steps are done"]
+        return [f"{entry.host} is back, and its pending steps are done"]
 
-    def _counting(self, _: Line) -> list[str]:
-        return ["counting the lost changes in the old data; the cluster serves meanwhile"]
+    def _loss(self, entry: Entry) -> list[str]:
+        return [f"the loss could not be counted again: {entry.line.get('why')}"] if entry.line.get("failed") else []
 
-    def _loss(self, line: Line) -> list[str]:
-        return [f"the loss could not be counted again: {line.get('why')}"] if line.get("failed") else []
-
-    def _proven(self, _: Line) -> list[str]:
-        return ["the hosts were asked how the run ended"]
-
-    def _local(self, _: Line) -> list[str]:
-        return ["the plan's local checks, which came from a host, were approved"]
-
-    def _evidence(self, line: Line) -> list[str]:
-        step, hosts = line.get("step", ""), ", ".join(line["hosts"])
+    def _evidence(self, entry: Entry) -> list[str]:
+        step, hosts = entry.step, ", ".join(entry.line["hosts"])
         return [f"  ! {hosts}: {step} may have been started there; no other host confirms it"]
 
-    def _card(self, _: Line) -> list[str]:
-        return []  # the error that follows shows the lines
-
-    def _superseded(self, line: Line) -> list[str]:
-        return [f"the hosts refuse commands from this machine: {line.get('said', '')}"]
-
-    def _undelivered(self, line: Line) -> list[str]:
-        reason, status = str(line.get("reason", "")), line.get("status")
+    def _undelivered(self, entry: Entry) -> list[str]:
+        reason, status = str(entry.line.get("reason", "")), entry.line.get("status")
         means = f"{MEANINGS.get(reason, (reason, ''))[0]}{f' HTTP status: {status}.' if status else ''}"
-        return [f"  ! {line.get('webhook')} did not get the event {line.get('about')}. {means}"]
+        return [f"  ! {entry.line.get('webhook')} did not get the event {entry.line.get('about')}. {means}"]
 
-    def _other(self, line: Line) -> list[str]:
+    def _other(self, entry: Entry) -> list[str]:
+        if (sentence := SENTENCES.get(entry.event)) is not None:
+            return [sentence.format_map(defaultdict(lambda: "?", entry.line))] if sentence else []
         plain = ("seq", "at", "epoch", "event", *MECHANICS)
-        said = line.get("text") or ", ".join(f"{k}: {v}" for k, v in line.items() if k not in plain)
-        return [f"{line['event']}: {said}"]
+        said = entry.line.get("text") or ", ".join(f"{k}: {v}" for k, v in entry.line.items() if k not in plain)
+        return [f"{entry.event}: {said}"]
 
 
 def _first(reasons: Mapping[str, str]) -> str:

@@ -39,7 +39,6 @@ from runbook.snapshots.recovery.account import SALVAGED
 from runbook.view.preview.follow_up import Found, follow_up, sentence
 from runbook.view.report import undeletion
 from runbook.view.report.data_loss import NOTHING, OPEN, REPAIR, SINCE_RESTORE, SINCE_SNAPSHOT, lost
-from runbook.view.report.newest_findings import newest
 from runbook.view.report.verified import verified
 
 if TYPE_CHECKING:
@@ -105,7 +104,7 @@ def _after_a_salvage(past: RunState) -> Iterator[dict[str, str]]:
     for note in _salvage_notes(past, "kubeadm", "placeholder"):
         for task in note["data"].get("tasks") or [{"why": f"{note['saw']}; {note['do']}", "command": ""}]:
             yield {"why": printable(task["why"]), "on": "", "command": printable(task["command"]), "when": ""}
-    if (found := lost(past.lines, past)).get("salvaged"):
+    if (found := lost(past)).get("salvaged"):
         why = "go through what the salvage lacks, doubts and has changed"
         command = f"cat {quote(found['list'])}" if found["list"] else f"runbook report {past.run}"
         yield {"why": why, "on": "", "command": command, "when": ""}
@@ -113,7 +112,7 @@ def _after_a_salvage(past: RunState) -> Iterator[dict[str, str]]:
 
 def _revoke_again(past: RunState) -> list[dict[str, str]]:
     """Return the item about access that the restore has brought back; without names if the loss is not known."""
-    found = lost(past.lines, past)
+    found = lost(past)
     if found["what"] != SINCE_SNAPSHOT or not (found["access"]["count"] or (found["why"] and found["created"] is None)):
         return []
     which = some(found["access"], 8) if found["access"]["count"] else "accounts, bindings and Secrets"
@@ -130,17 +129,16 @@ def _grow(past: RunState) -> Iterator[dict[str, str]]:
 
 def _found(past: RunState) -> Found:
     """Return the add-ons that the newest check found; nothing if the run has not looked."""
-    data = next((line.get("data") for line in newest(past.lines) if line.get("check") == WorkByHand.id()), None)
-    pairs = data.items() if isinstance(data, dict) else ()
-    return {key: list(map(str, names)) for key, names in pairs if isinstance(names, list)}
+    data = next((result.data for result in past.results if result.check == WorkByHand.id()), {})
+    return {key: list(map(str, names)) for key, names in data.items() if isinstance(names, list)}
 
 
 def _from_checks(past: RunState) -> Iterator[dict[str, str]]:
     """Yield the advice of the newest checks, with all hosts that it is for."""
     hosts: dict[str, dict[str, None]] = {}
-    for line in newest(past.lines):
-        if Finding.of_line(line).has(LATER):
-            hosts.setdefault(str(line.get("do", "")), {})[str(line.get("host", ""))] = None
+    for found in past.findings:
+        if found.has(LATER):
+            hosts.setdefault(found.do, {})[found.host] = None
     for advice, on in hosts.items():
         yield {"why": advice, "on": listed(host for host in on if host), "command": "", "when": ""}
 
@@ -157,21 +155,21 @@ def warnings(past: RunState) -> list[dict[str, str]]:
     The loss and the work by hand have their own lists. What the run has settled is left out.
     """
     left_out = {WhatIsLost.id(), *OVER, *(OF_ROLLBACK if had_no_data(past) or was_salvaged(past) else ())}
-    hosts: dict[tuple[str, str, str], list[Mapping[str, Any]]] = {}
-    for line in newest(past.lines) if restored(past) else ():
-        found = Finding.of_line(line)
+    hosts: dict[tuple[str, str, str], list[Finding]] = {}
+    for result in past.results if restored(past) else ():
+        found = result.finding
         if found.severity == "warns" and not (found.has(LATER) or found.has(SETTLED) or found.check in left_out):
-            seen = "after" if line.get("step") == past.step_that(Effect.VERIFIES) else "before"
-            hosts.setdefault((found.check, found.saw, seen), []).append(line)
+            seen = "after" if result.step == past.step_that(Effect.VERIFIES) else "before"
+            hosts.setdefault((found.check, found.saw, seen), []).append(found)
     return [
         {
             "reference": reference(check),
-            "on": listed(str(line["host"]) for line in lines if line.get("host")),
+            "on": listed(found.host for found in alike if found.host),
             "saw": saw,
-            "do": str(lines[0].get("do", "")),
+            "do": alike[0].do,
             "seen": seen,
         }
-        for (check, saw, seen), lines in hosts.items()
+        for (check, saw, seen), alike in hosts.items()
     ]
 
 
@@ -186,7 +184,7 @@ def warning(found: Mapping[str, str]) -> str:
 
 def document(past: RunState, plan: Plan | None) -> dict[str, Any]:
     """Return the loss, the work by hand and the open warnings, for programs."""
-    return {"lost": lost(past.lines, past), "follow_up": to_do(past, plan), "open_warnings": warnings(past)}
+    return {"lost": lost(past), "follow_up": to_do(past, plan), "open_warnings": warnings(past)}
 
 
 def text(past: RunState, plan: Plan | None) -> list[str]:
@@ -233,7 +231,7 @@ def essentials(past: RunState, plan: Plan | None) -> list[str]:
     """Return the lines about the loss, which come last."""
     if not restored(past):
         return [*_lost_history(past), *_not_back(past)]
-    found = lost(past.lines, past)
+    found = lost(past)
     lines = _wrapped("You lost:", "; ".join(filter(None, (loss(found), _kept(past, plan)))))
     for missing in _salvage_notes(past, "kubeadm", "placeholder"):
         lines += _wrapped("", printable(missing["saw"]))

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from runbook.base.clock import between
 from runbook.model.events import Event
 from runbook.model.states import StepState
-from runbook.runs.run_state import at
+from runbook.runs.entries import HostCommand, StepChange, entry_of
 
 if TYPE_CHECKING:
     from runbook.runs.journal import Line
@@ -93,40 +93,40 @@ def read(lines: Sequence[Line]) -> Work:
     work = Work([], [])
     acting: dict[str, int] = {}
     running: dict[tuple[str, str], Ran] = {}
-    for line in lines:
-        event, step, host, key = line["event"], line.get("step", ""), line.get("host", ""), line.get("key", "")
-        if event == Event.STEP:
-            _take(line, work.attempts, acting)
-        elif event == Event.BEGIN:
-            action = str(line.get("action", ""))
-            ran = Ran(step, host, int(line["epoch"]), key, action, began=line["at"], attempt=acting.get(step))
+    for entry in map(entry_of, lines):
+        if isinstance(entry, StepChange):
+            _take(entry, work.attempts, acting)
+        if not isinstance(entry, HostCommand):
+            continue
+        step, host, key = entry.step, entry.host, entry.key
+        if entry.event == Event.BEGIN:
+            ran = Ran(step, host, entry.epoch, key, entry.action, began=entry.at, attempt=acting.get(step))
             running[(host, key)] = ran
             work.commands.append(ran)
-        elif event == Event.END:
+        elif entry.event == Event.END:
             ended = running.pop((host, key), None)
             if ended is None:
-                ended = Ran(step, host, int(line["epoch"]), key, attempt=acting.get(step))
+                ended = Ran(step, host, entry.epoch, key, attempt=acting.get(step))
                 work.commands.append(ended)
-            ended.ended, ended.code, ended.said = line["at"], line.get("code"), str(line.get("said", ""))
+            ended.ended, ended.code, ended.said = entry.at, entry.code, entry.said
             if ended.began and ended.attempt is not None:
                 work.attempts[ended.attempt].commands.append(ended.times)
     return work
 
 
-def _take(line: Line, found: list[Attempt], acting: dict[str, int]) -> None:
+def _take(entry: StepChange, found: list[Attempt], acting: dict[str, int]) -> None:
     """Add a step's change of state. ``acting``: by step, the number of the attempt that has not ended."""
-    step, to, now, joining = line["step"], line["to"], at(line), str(line.get("joining", ""))
-    number = int(line.get("generation", 0))
+    step, to, now, joining = entry.step, entry.to, entry.time, entry.joining
     if to in (StepState.ACTING, StepState.UNDOING):
         if step in acting:
             found[acting[step]].result = "cut off"
         acting[step] = len(found)
         what = "do" if to == StepState.ACTING else "undo"
-        found.append(Attempt(step, what, int(line["epoch"]), now, joining=joining, generation=number))
+        found.append(Attempt(step, what, entry.epoch, now, joining=joining, generation=entry.generation))
     elif to != StepState.PENDING:
         open_ = acting.pop(step, None)
         if open_ is None:
-            found.append(Attempt(step, "look", int(line["epoch"]), now, joining=joining, generation=number))
+            found.append(Attempt(step, "look", entry.epoch, now, joining=joining, generation=entry.generation))
         attempt = found[-1 if open_ is None else open_]
-        attempt.saw = {host: str(said) for host, said in (line.get("saw") or {}).items()}
+        attempt.saw = {host: str(said) for host, said in entry.saw.items()}
         attempt.ended, attempt.result = now, to

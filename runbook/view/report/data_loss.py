@@ -14,10 +14,8 @@ from runbook.model.step import Effect
 from runbook.runs.run_state import RECOVERED
 from runbook.snapshots import newer_copies
 from runbook.snapshots.changes import VERBS
-from runbook.view.report import newest_findings
 
 if TYPE_CHECKING:
-    from runbook.runs.journal import Line
     from runbook.runs.run_state import RunState
 
 SINCE_SNAPSHOT, SINCE_RESTORE, NOTHING, OPEN = "since-snapshot", "since-restore", "nothing", "open"
@@ -26,7 +24,7 @@ REPAIR = "repair"
 """The run keeps the cluster's data. A member that it drops may have had other writes, which nobody counts."""
 
 
-def lost(lines: Sequence[Line], past: RunState) -> dict[str, Any]:
+def lost(past: RunState) -> dict[str, Any]:
     """Return what was lost: as counted in the old data if that was done (``final``), else as the first checks saw it.
 
     ``created``, ``changed`` and ``deleted`` count objects since the snapshot, None if they were not counted. With
@@ -39,9 +37,9 @@ def lost(lines: Sequence[Line], past: RunState) -> dict[str, Any]:
     These are there only if they apply: ``newer_copies``, as in the plan; ``dated``, if ``taken`` is only the file's
     date; ``estimate``, while the final count is still to come.
     """
-    seen = [line for line in newest_findings.newest(lines) if line.get("check") == WhatIsLost.id()]
-    newest = [line for line in seen if line["epoch"] == seen[-1]["epoch"]]
-    data = [_mapping(line.get("data")) for line in newest]
+    seen = [result for result in past.results if result.check == WhatIsLost.id()]
+    newest = [result for result in seen if result.epoch == seen[-1].epoch]
+    data = [result.data for result in newest]
     checked = next(filter(None, data), {})
     what = _what(past)
     # If the old data is gone, an etcd that the checks could still ask knows more, unless it had started empty.
@@ -63,11 +61,11 @@ def lost(lines: Sequence[Line], past: RunState) -> dict[str, Any]:
         "estimate": not (past.loss or past.state in ENDED) and bool(counts["created"] or counts["changed"]),
     }
     start, end = _served(past) if what == SINCE_RESTORE else ("", "")
-    notes = [line for line, one in zip(newest, data, strict=True) if not final or {"note", "newer_copies"} & {*one}]
+    notes = [result.saw for result in newest if not final or {"note", "newer_copies"} & {*result.data}]
     dropped = list(dict.fromkeys(one.target for one in past.repairs if one.changes_members))
     return {
         "what": what,
-        "at": past.loss["at"] if final else newest[0]["at"] if newest else "",
+        "at": past.loss["at"] if final else newest[0].at if newest else "",
         "taken": str(checked.get("taken", "")),
         **counts,
         "final": final,
@@ -81,7 +79,7 @@ def lost(lines: Sequence[Line], past: RunState) -> dict[str, Any]:
         **{key: value for key, value in optional.items() if value},
         "from": start,
         "to": end,
-        "saw": list(dict.fromkeys(map(str, [*_list(figures.get("details")), *(n.get("saw", "") for n in notes)]))),
+        "saw": list(dict.fromkeys(map(str, [*_list(figures.get("details")), *notes]))),
     }
 
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections import Counter
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from runbook.base import invocation
@@ -17,6 +18,7 @@ from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, RunInputs, Target
 from runbook.procedures.registry import of_run
 from runbook.runs import program_source
+from runbook.runs.entries import CheckResult, EngineStart, Entry, StateChange, StepChange, entry_of
 from runbook.runs.journal import head
 from runbook.runs.signing import MECHANICS, PUBLIC
 from runbook.view.preview.document import never_restored
@@ -72,19 +74,19 @@ def document(lines: Sequence[Line], past: RunState, plan: Plan | None = None) ->
             }
             for start, end in past.outages
         ],
-        "engines": engines(lines, past),
+        "engines": engines(past),
         "other_steps": bool(past.other_steps),
-        "states": [_pick(line, "at", "epoch", "from", "to", "why") for line in _all(lines, Event.STATE)],
+        "states": [_pick(entry, "at", "epoch", "from", "to", "why") for entry in past.entries(StateChange)],
         "steps": [_plain(a, of_run(past.header)) for a in work.attempts],
         "commands": [_command(c) for c in work.commands],
-        "hosts": _hosts(lines, past),
+        "hosts": _hosts(past, work.commands),
         "findings": [
-            _pick(line, "at", "check", "severity", "host", "saw", "do") for line in _all(lines, Event.FINDING)
+            _pick(entry, "at", "check", "severity", "host", "saw", "do") for entry in past.entries(CheckResult)
         ],
-        "lost": lost(lines, past),
+        "lost": lost(past),
         "failures": _failures(work.commands),
         "accepted_manifests": [dict(accepted) for accepted in past.manifests],
-        "proof": proof(lines, past, plan),
+        "proof": proof(past, plan),
         "remains": remains(past, plan),
         "timeline": timeline(lines, past),
         "follow_up": to_do(past, plan),
@@ -102,18 +104,16 @@ def markdown(lines: Sequence[Line], past: RunState, plan: Plan | None = None) ->
     return text(document(lines, past, plan))
 
 
-def engines(lines: Sequence[Line], past: RunState) -> list[dict[str, Any]]:
+def engines(past: RunState) -> list[dict[str, Any]]:
     """Return every process that worked on the run: command, holder, version and build, first and last line."""
     found: list[dict[str, Any]] = []
-    for line in lines:
-        if line["event"] == Event.ENGINE:
-            found.append(_pick(line, "epoch", "at", "command", "holder", "version"))
-        elif line["event"] == Event.ADOPTED:
-            found.append({**_pick(line, "epoch", "at", "holder", "version"), "command": "adopt"})
-        if line["event"] in (Event.ENGINE, Event.ADOPTED):
-            found[-1]["build"] = program_source.describe(past.build if line.get("command") == "run" else line)
+    for entry in map(entry_of, past.lines):
+        if isinstance(entry, EngineStart):
+            command = "adopt" if entry.event == Event.ADOPTED else entry.command
+            build = program_source.describe(past.build if command == "run" else entry.line)
+            found.append({**_pick(entry, "epoch", "at", "holder", "version"), "command": command, "build": build})
         if found:
-            found[-1]["last"] = line["at"]
+            found[-1]["last"] = entry.at
     return found
 
 
@@ -126,20 +126,20 @@ def _failures(commands: Sequence[Ran]) -> list[dict[str, Any]]:
     ]
 
 
-def proof(lines: Sequence[Line], past: RunState, plan: Plan | None = None) -> dict[str, Any] | None:
+def proof(past: RunState, plan: Plan | None = None) -> dict[str, Any] | None:
     """Return the cross-member check: its time, hosts and results; None if it never succeeded.
 
     A host that caught up later is included: it saw the same results then, together with the others.
     """
-    steps = [line for line in _all(lines, Event.STEP) if line["step"] == past.step_that(Effect.STARTS_ETCD)]
-    seen = [line for line in steps if line["to"] in FINISHED]
-    whole = [line for line in seen if "joining" not in line][-1:]
+    steps = [entry for entry in past.entries(StepChange) if entry.step == past.step_that(Effect.STARTS_ETCD)]
+    seen = [entry for entry in steps if entry.to in FINISHED]
+    whole = [entry for entry in seen if not entry.joining][-1:]
     if not whole:
         return None
-    later = [line for line in seen if "joining" in line and line["seq"] > whole[0]["seq"]]
-    hosts = [host for line in (*whole, *later) for host, saw in (line.get("saw") or {}).items() if saw == "yes"]
+    later = [entry for entry in seen if entry.joining and entry.seq > whole[0].seq]
+    hosts = [host for entry in (*whole, *later) for host, saw in entry.saw.items() if saw == "yes"]
     compacted = [COMPACTED] if not isinstance(plan, RestorePlan) or plan.cluster.mark_compacted else []
-    return {"at": whole[0]["at"], "hosts": list(dict.fromkeys(hosts)), "says": [*PROVEN, *compacted]}
+    return {"at": whole[0].at, "hosts": list(dict.fromkeys(hosts)), "says": [*PROVEN, *compacted]}
 
 
 def remains(past: RunState, plan: Plan | None) -> list[str]:
@@ -218,16 +218,11 @@ def timeline(lines: Sequence[Line], past: RunState) -> list[dict[str, Any]]:
     return [{"at": line["at"], "epoch": line["epoch"], "text": s.strip()} for line in lines for s in board.take(line)]
 
 
-def _hosts(lines: Sequence[Line], past: RunState) -> dict[str, dict[str, Any]]:
-    facts = host_facts.told_by(lines, past)
-    found: dict[str, dict[str, Any]] = {
-        host: {"true": fact, "commands": 0, "failed": 0} for host, fact in facts.items()
-    }
-    for line in _all(lines, Event.END):
-        host = found.setdefault(line.get("host", ""), {"true": "", "commands": 0, "failed": 0})
-        host["commands"] += 1
-        host["failed"] += line.get("code") != 0
-    return found
+def _hosts(past: RunState, commands: Sequence[Ran]) -> dict[str, dict[str, Any]]:
+    facts = host_facts.told_by(past.lines, past)
+    ended = Counter(c.host for c in commands if c.ended)
+    failed = Counter(c.host for c in commands if c.ended and c.code != 0)
+    return {host: {"true": fact, "commands": ended[host], "failed": failed[host]} for host, fact in facts.items()}
 
 
 def _plain(a: Attempt, procedure: Procedure) -> dict[str, Any]:
@@ -265,9 +260,5 @@ def _command(c: Ran) -> dict[str, Any]:
     }
 
 
-def _all(lines: Sequence[Line], event: Event) -> list[Line]:
-    return [line for line in lines if line["event"] == event]
-
-
-def _pick(line: Mapping[str, Any], *keys: str) -> dict[str, Any]:
-    return {key: line.get(key, "") for key in keys}
+def _pick(entry: Entry, *keys: str) -> dict[str, Any]:
+    return {key: entry.line.get(key, "") for key in keys}

@@ -6,22 +6,16 @@ from runbook.checks.undelete.afterwards import NOT_BACK
 from runbook.model.finding import Finding
 from runbook.runs.run_state import RunState
 from runbook.undelete.parcel import OTHER_CLUSTER, TWICE
-from runbook.view.report.newest_findings import newest
 
 ENDED = ("complete", "unverified")
 
 
-def findings_of(past: RunState) -> list[Finding]:
-    """Return the findings that still count."""
-    return [Finding.of_line(line) for line in newest(past.lines)]
-
-
 def shortfalls(past: RunState) -> list[Finding]:
     """Return the findings that name objects which are missing or differ, once the run has ended."""
-    return [one for one in findings_of(past) if one.data.get(NOT_BACK)] if past.state in ENDED else []
+    return [one for one in past.findings if one.data.get(NOT_BACK)] if past.state in ENDED else []
 
 
 def doubts(past: RunState) -> list[Finding]:
     """Return the warnings that the objects may be the wrong ones. With ``--yes``, nobody has read them."""
-    found = findings_of(past) if past.state in ENDED else []
+    found = past.findings if past.state in ENDED else []
     return list({one.saw: one for one in found if one.do and one.data.get("about") in (OTHER_CLUSTER, TWICE)}.values())

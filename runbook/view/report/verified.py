@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 from runbook.base.text import listed
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import Severity
 from runbook.procedures.registry import known_checks
 from runbook.runs.run_state import RunState
-from runbook.view.report.newest_findings import newest
 
 
 def verified(past: RunState) -> list[str]:
     """Return a few words for each check that has passed everywhere (``Check.proves``)."""
-    findings, checks = [Finding.of_line(line) for line in newest(past.lines)], known_checks()
+    findings, checks = past.findings, known_checks()
     doubted = {found.check for found in findings if found.severity is not Severity.OK}
     hosts: dict[tuple[str, str], list[str]] = {}
     for found in findings:

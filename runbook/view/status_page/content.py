@@ -16,8 +16,6 @@ from runbook.guidance import approved_plan, run_commands
 from runbook.guidance.findings import grouped, to_read
 from runbook.guidance.repairs import NOT_MEASURED, stops_services
 from runbook.guidance.run_selection import ENDED
-from runbook.model.events import Event
-from runbook.model.finding import Finding
 from runbook.model.states import StepState
 from runbook.model.step import Effect
 from runbook.procedures.registry import of_run
@@ -214,14 +212,8 @@ def _findings(past: RunState) -> list[Item]:
     The findings about lost data have their own place on the page. Warnings about the cluster's state before the run
     end with that state.
     """
-    found: dict[str, list[Finding]] = {}
-    for line in past.lines:
-        if line["event"] == Event.STEP and line["to"] in (StepState.PENDING, StepState.ACTING):
-            found.pop(line["step"], None)
-        elif line["event"] == Event.FINDING and line.get("check") != WhatIsLost.id():
-            found.setdefault(line.get("step", ""), []).append(Finding.of_line(line))
     over = aftercare.OVER if past.began(Effect.BEGINS_OUTAGE) else set()
-    problems = to_read([finding for findings in found.values() for finding in findings])
+    problems = to_read([found for found in past.findings if found.check != WhatIsLost.id()])
     groups = grouped(f for f in problems if not (f.severity == "warns" and f.check in over))
     kinds = {"warns": "open"}
     return [

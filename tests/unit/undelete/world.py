@@ -7,7 +7,6 @@ import tempfile
 import time
 import uuid
 from datetime import UTC, datetime
-from types import SimpleNamespace
 from urllib.parse import urlsplit
 
 from runbook.base.errors import NotFound
@@ -16,6 +15,7 @@ from runbook.checks.undelete.beforehand import Undeletable
 from runbook.model.step import Result, RunInputs
 from runbook.restore import deleted_copies, deleted_objects
 from runbook.restore.deleted_source import Sources
+from runbook.runs.run_state import RunState
 from runbook.snapshots.recovery.rebuild import opened
 from runbook.undelete import parcel, sight, work
 from runbook.undelete.history import History
@@ -132,7 +132,7 @@ class World:
             self.put(one)
         self.findings += [*self.judged(Undeleted(), self.plan), *self.judged(UndeletedWork(), self.plan)]
         lines = [{"event": "finding", **vars(one)} for one in self.findings]
-        self.past = SimpleNamespace(lines=lines, state="complete", run=str(uuid.uuid4()), closed=False, absent=())
+        self.past = RunState({}, lines=lines, state="complete", run=str(uuid.uuid4()))
         deleted_copies.settle(self.plan, self.past)
         return found
 

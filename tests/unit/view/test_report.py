@@ -253,10 +253,10 @@ def test_failures_have_their_last_words() -> None:
 
 def test_the_proof_is_told_only_where_it_was_seen() -> None:
     failed = [step(1, "FAILED", "StartEtcd", saw={"m1": "no: other data"})]
-    assert report.proof(failed, replay(failed)) is None
+    assert report.proof(replay(failed)) is None
     golden(report.markdown(failed, replay(failed)).partition("\n## Details")[0].rpartition("\n## ")[2])
     seen = [*failed, step(9, "DONE", "StartEtcd", saw={"m1": "yes", "m2": "yes"})]
-    proof = report.proof(seen, replay(seen))
+    proof = report.proof(replay(seen))
     assert proof is not None
     assert proof["hosts"] == ["m1", "m2"]
     assert report.COMPACTED in proof["says"]
@@ -267,7 +267,7 @@ def test_a_host_that_came_back_joins_those_that_saw_the_proof() -> None:
         step(1, "DONE", "StartEtcd", saw={"m1": "yes", "m2": "yes"}),
         step(9, "DONE", "StartEtcd", saw={"m3": "yes"}, joining="m3") | {"seq": 9},
     ]
-    proof = report.proof(seen, replay(seen))
+    proof = report.proof(replay(seen))
     assert proof is not None
     assert (proof["hosts"], proof["at"]) == (["m1", "m2", "m3"], seen[0]["at"])
 

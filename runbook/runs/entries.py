@@ -1,0 +1,158 @@
+"""The journal's lines as typed entries, for all who read a run.
+
+An adopted journal is from a host, and a later release may add to it. So an unknown key is ignored, and a field that is
+missing or of another type has its default. An event without a class here is a plain :class:`Entry`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from datetime import datetime
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from runbook.model.events import Event
+from runbook.model.finding import Finding, Severity
+from runbook.model.states import StepState
+
+if TYPE_CHECKING:
+    from runbook.runs.journal import Line
+
+
+@dataclass
+class Entry:
+    """Any line. Each field has the name of its key; ``line`` is the stored form."""
+
+    line: Line
+    event: str = ""
+    seq: int = 0
+    at: str = ""
+    epoch: int = 0
+    step: str = ""
+    host: str = ""
+
+    @property
+    def time(self) -> datetime:
+        """When the line was written."""
+        return datetime.fromisoformat(self.at)
+
+
+@dataclass
+class EngineStart(Entry):
+    """A process begins to work on the run, or adopts it."""
+
+    command: str = ""
+    holder: str = ""
+    owner: str = ""
+    version: str = ""
+
+
+@dataclass
+class StateChange(Entry):
+    """The run has a new state. With ``back_to``, a generation begins; with ``abandoned``, that one was undone."""
+
+    from_: str = ""
+    to: str = ""
+    why: str = ""
+    reason: str = ""
+    back_to: str = ""
+    generation: int = 0
+    abandoned: int = 0
+
+
+@dataclass
+class StepChange(Entry):
+    """A step has a new state: on all hosts, or only on the one that is ``joining``. ``saw`` has their views."""
+
+    from_: str = ""
+    to: StepState = StepState.PENDING
+    trigger: str = ""
+    saw: dict[str, str] = field(default_factory=dict)
+    joining: str = ""
+    generation: int = 0
+
+
+@dataclass
+class HostCommand(Entry):
+    """A command's start (``begin``, or ``begun`` if only its host has recorded that), or its ``end``."""
+
+    key: str = ""
+    action: str = ""
+    said: str = ""
+    cause: str = ""
+    optional: bool = False
+
+    @property
+    def code(self) -> int | None:
+        """The exit code; None until the end, and if the result is unknown."""
+        return self.line.get("code")
+
+
+@dataclass
+class CheckResult(Entry):
+    """A finding of one of the step's checks."""
+
+    check: str = ""
+    severity: str = ""
+    saw: str = ""
+    do: str = ""
+    data: dict[str, Any] = field(default_factory=dict)
+
+    @cached_property
+    def finding(self) -> Finding:
+        """The finding. Any severity but these two blocks."""
+        severity = {"ok": Severity.OK, "warns": Severity.WARNS}.get(self.severity, Severity.BLOCKS)
+        return Finding(self.check, self.host, severity, self.saw, self.do, data=self.data)
+
+
+@dataclass
+class Absence(Entry):
+    """The run continues without these nodes."""
+
+    hosts: list[str] = field(default_factory=list)
+
+
+@dataclass
+class Serving(Entry):
+    """The hosts have told `finish` whether the cluster serves."""
+
+    saw: dict[str, str] = field(default_factory=dict)
+    accepted: bool = False
+
+
+KINDS: Mapping[str, type[Entry]] = {
+    Event.ENGINE: EngineStart,
+    Event.ADOPTED: EngineStart,
+    Event.STATE: StateChange,
+    Event.STEP: StepChange,
+    Event.BEGIN: HostCommand,
+    Event.BEGUN: HostCommand,
+    Event.END: HostCommand,
+    Event.FINDING: CheckResult,
+    Event.ABSENT: Absence,
+    Event.SERVING: Serving,
+}
+Kind = TypeVar("Kind", bound=Entry)
+
+
+def entry_of(line: Line) -> Entry:
+    """Return a line as the entry of its event."""
+    return _read(KINDS.get(line["event"], Entry), line)
+
+
+def entries_of(lines: Iterable[Line], kind: type[Kind]) -> list[Kind]:
+    """Return the entries of one kind, in order."""
+    return [_read(kind, line) for line in lines if KINDS.get(line["event"]) is kind]
+
+
+def _read(kind: type[Kind], line: Line) -> Kind:
+    entry = kind({})
+    for name, default in vars(entry).items():
+        value = line.get(name.removesuffix("_"))
+        if isinstance(default, StepState):  # the journal's schema has checked it
+            value = StepState(line[name])
+        if isinstance(value, type(default)):
+            setattr(entry, name, value)
+    entry.line = line
+    return entry
