@@ -1,4 +1,4 @@
-"""Absent nodes: declare them, and let them catch up when they are back.
+"""Absent nodes: let them catch up when they are back.
 
 Absent nodes are a minority, so their data can never form a cluster. An absent node has to catch up on every step that
 the others have had. After a restore, it joins the restored cluster with the copy that was restored for it. After a
@@ -11,66 +11,24 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from runbook.base.errors import Halted, NextStep, UsageError
-from runbook.engine import changed_manifests, workers
+from runbook.base.errors import Halted
 from runbook.engine.executor import Executor
-from runbook.engine.lifecycle import StepRun
+from runbook.engine.lifecycle import StepRun, in_outage
 from runbook.engine.live_run import LiveRun
 from runbook.engine.locking import RunLock
 from runbook.engine.probing import ask_once
 from runbook.engine.undoing import may_roll_back, safe_to_undo_late
 from runbook.guidance import next_steps
 from runbook.guidance.findings import in_the_way, reason
-from runbook.model.absent import most_absent
-from runbook.model.check import CheckStep
+from runbook.model.check import CheckList, CheckStep
 from runbook.model.events import Event
 from runbook.model.finding import Finding, Severity
-from runbook.model.plan import Plan, RestorePlan
 from runbook.model.reason import HOST_LOCKED, Reason
 from runbook.model.states import FINISHED, StepState, Verdict, Views
-from runbook.model.step import Effect, Phase, Scope, Step, Target
-from runbook.procedures.replay import replay
-from runbook.runs.host_records import BACK
+from runbook.model.step import Phase, Scope, Step, Target
 
 if TYPE_CHECKING:
-    from runbook.runs.journal import Journal
-    from runbook.runs.run_state import RunState
-
-
-def declare(plan: Plan, journal: Journal, names: Sequence[str], *, resumes: bool = False) -> None:
-    """Journal that the run continues without these nodes. Raises UsageError if the run cannot do without them."""
-    past = replay(journal.lines)
-    given_up = [worker.name for worker in plan.workers if worker.name in names]
-    names = [name for name in names if name not in given_up]
-    most_absent(plan, [*past.away, *names], past.run)
-    for name in given_up:
-        workers.give_up(journal, name)
-    if new := [name for name in dict.fromkeys(names) if name not in past.away]:
-        if resumes:
-            refuse_running_api(plan, past, new)
-        journal.append(Event.ABSENT, {"hosts": new})
-
-
-def refuse_running_api(plan: Plan, past: RunState, names: Sequence[str]) -> None:
-    """Raise UsageError if one of these hosts has an API server that uses the other members, and may still run.
-
-    Until the hosts are locked, the first checks look for that. A rollback only brings back what that server had.
-    """
-    stopped = past.steps.get(past.step_that(Effect.BEGINS_OUTAGE)) in FINISHED
-    back = past.back.number or past.state in BACK or past.halted_from in BACK
-    if plan.is_stacked or stopped or back or not past.began(Effect.LOCKS):
-        return
-    if name := next((name for name in names if plan.node(name).is_api_host), ""):
-        raise UsageError(
-            f"--without {name}: this run has not stopped the API server there, and that server uses all members",
-            reference="node-needed",
-            true="this command changed nothing on any host",
-            means="that API server would write to the restored etcd before its data is verified",
-            next=(
-                NextStep(f"runbook resume {past.run}", f"once {name} answers again"),
-                NextStep(f"runbook rollback {past.run} --without {name}", f"or power {name} off, and begin a new run"),
-            ),
-        )
+    pass
 
 
 class CatchUp:
@@ -82,7 +40,7 @@ class CatchUp:
         others = tuple(n for n in past.away if n != name)
         bound = replace(live.bound, absent=others, joining=name)
         live.copies.names = tuple({*live.copies.names, name})
-        self.executor = Executor(live.context, live.plan, bound)
+        self.executor = Executor(live.context, live.operation, live.plan, bound)
         states = past.absent[name]
         own = (s for s in live.kinds if s.on in (Scope.ALL, Scope.NAMED) and not isinstance(s, CheckStep))
         steps = [s for s in own if self.executor.targets(s)]
@@ -98,15 +56,13 @@ class CatchUp:
     def catch_up(self) -> None:
         """Run the node's pending steps, then release its lock. Raises HostLocked, Halted."""
         self._has_company()
-        if any(Effect.STAGES_SNAPSHOT in s.step.effects and s.state not in FINISHED for s in self.steps):
-            self.live.plan = self.live.context.supply(self.live.plan)
-            self.executor.plan = self._with_source_node(self.live.plan.restore)
-            self.executor.bind(self.executor.bound)
+        self.executor.plan = self.live.operation.supply([s.step for s in self.steps if s.state not in FINISHED])
+        self.executor.bind(self.executor.bound)
         self._may_begin()
         self.lock.not_anothers()
         self._not_over(self.lock.claim())
-        if changed_manifests.concerns(self.steps):
-            changed_manifests.settle(self.live, self.executor, back=False)
+        if in_outage(self.steps):
+            self.live.operation.require_unchanged(self.executor.nodes, back=False)
         self.lock.hold()
         for current in self.steps:
             if current.state in FINISHED:
@@ -121,15 +77,6 @@ class CatchUp:
             self._stopped(kept, {})
         self._is_well()
         self._settled()
-
-    def _with_source_node(self, plan: RestorePlan) -> Plan:
-        """If the plan takes the snapshot from a node, take it from any node that has it: the first may be gone."""
-        live, from_ = self.live, plan.snapshot.node
-        staged = next(s.step for s in self.steps if Effect.STAGES_SNAPSHOT in s.step.effects)
-        for n in sorted(live.executor.members, key=lambda n: n.name != from_) if from_ else ():
-            if ask_once(live.hosts, {n.name: staged.done(n)})[n.name].verdict is Verdict.YES:
-                return replace(plan, snapshot=replace(plan.snapshot, node=n.name, path=live.back.snapshot(n.run_dir)))
-        return plan
 
     def _has_company(self) -> None:
         """Raises Halted if a later run has replaced the others' data: this node could then join no cluster."""
@@ -151,7 +98,7 @@ class CatchUp:
         if self.live.past.holds(self.name) or self.live.plan.repair:
             return
         everyone = [n for n in self._everyone() if n.name not in self.executor.bound.absent]
-        found = self.executor.look(self.live.procedure.first_checks, everyone)
+        found = self._look(self.live.procedure.first_checks, everyone)
         if held := {f.host: Reason(HOST_LOCKED, f.saw) for f in found if f.severity is Severity.HELD}:
             raise self.lock.anothers(held)
         self._journal_findings(found, f"{self.name} was not changed, because checks failed before its pending steps")
@@ -162,7 +109,7 @@ class CatchUp:
             return
         others = [n for n in self._everyone() if n.node.is_api_host and n.name not in self.executor.bound.absent]
         apart = [] if self.live.plan.node(self.name).is_api_host else others  # the host has no API server to ask
-        found = self.executor.look(self.live.procedure.last_checks, [*self.executor.nodes, *apart])
+        found = self._look(self.live.procedure.last_checks, [*self.executor.nodes, *apart])
         self._journal_findings(found, f"{self.name} ran its pending steps and joined the cluster, but checks failed")
 
     def _journal_findings(self, found: Sequence[Finding], what: str) -> None:
@@ -173,6 +120,9 @@ class CatchUp:
             self.live.journal.append(Event.FINDING, fields, step=self.live.procedure.lock.id(), host=f.host)
         if bad := in_the_way(mine):
             self._stopped(reason(what, bad), {})
+
+    def _look(self, checks: CheckList, on: Sequence[Target]) -> list[Finding]:
+        return self.live.operation.checks.for_catching_up(checks, self.executor.plan, self.executor.bound, on)
 
     def _everyone(self) -> list[Target]:
         return [Target(self.live.plan, self.executor.bound, node) for node in self.live.plan.nodes]
@@ -185,7 +135,7 @@ class CatchUp:
         if objection:
             self._stopped(f"{self.name} is back, but cannot be rolled back now", objection)
         if any(s.step.phase is Phase.OUTAGE and s.state != StepState.UNDONE for s in begun):
-            changed_manifests.settle(self.live, self.executor, back=True)
+            self.live.operation.require_unchanged(self.executor.nodes, back=True)
             may_roll_back(self.live, self.executor.nodes)
         self.lock.not_anothers()
         self._not_over(self.lock.claim())

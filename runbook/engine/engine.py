@@ -9,29 +9,23 @@ from __future__ import annotations
 from typing import NoReturn
 
 from runbook.base.errors import Halted, Refused, Unverified
-from runbook.engine import changed_manifests, finishing, outcome_check
+from runbook.engine import outcome_check
 from runbook.engine.absent_nodes import CatchUp
-from runbook.engine.context import RunContext
-from runbook.engine.counting import Counting
 from runbook.engine.generations import Generations
-from runbook.engine.lifecycle import StepRun
+from runbook.engine.lifecycle import StepRun, in_outage
 from runbook.engine.live_run import LiveRun
 from runbook.engine.undoing import may_undo, safe_to_undo, undo
 from runbook.guidance import findings, next_steps
 from runbook.guidance.foreign_lock import by_another
 from runbook.model.check import CheckStep
 from runbook.model.finding import Severity
-from runbook.model.reason import CHECK, HOST_LOCKED, NEWER_WRITES, PREPARING_FAILED, Reason
-from runbook.model.states import FINISHED, NOT_BEGUN, StepState, Verdict, View, first_code
+from runbook.model.reason import CHECK, HOST_LOCKED, PREPARING_FAILED, Reason
+from runbook.model.states import FINISHED, NOT_BEGUN, StepState, Verdict, first_code
 from runbook.model.step import Phase, Scope
 
 
 class Engine(LiveRun):
     """One run, driven by this process, which has locked the run's local directory."""
-
-    def __init__(self, context: RunContext, generations: type[Generations]) -> None:
-        super().__init__(context)
-        self.generations = generations(self)
 
     # Forward.
 
@@ -45,40 +39,34 @@ class Engine(LiveRun):
             return
         self.lock.not_anothers()
         self.not_over(self.lock.claim())
-        if changed_manifests.concerns(self.steps):
-            changed_manifests.settle(self, self.executor, back=False)
+        if in_outage(self.steps):
+            self.operation.require_unchanged(self.executor.nodes, back=False)
         if self.run.state in ("halted", "unverified", "stuck"):
             self.run.go("resume")
         self.lock.hold()
         past = self.past
         if past.undoing:
-            self.generations.refused(past.why or "resumed", "the rollback was cancelled")
+            Generations(self).refused(past.why or "resumed", "the rollback was cancelled")
         outcome_check.forward(self)
         self.carry_on()
 
     def carry_on(self) -> None:
         """Run all unfinished steps. The hosts must already be locked."""
         doubts: list[str] = []  # a lost worker must not keep the restored control plane from being checked
-        counting = Counting(self)
         for current in self.steps:
             if current.state in FINISHED:
                 continue
+            self._review(current)
             self._enter(current.step.phase)
-            if current.step.phase is Phase.VERIFY:
-                counting.begin()
-            if self.back.number:
-                self.generations.before(current)
-            elif not isinstance(current.step, CheckStep):
-                self.bind()
+            self.operation.before(current.step)
             current.carry_out()
             if current.state not in FINISHED and current.step.on is Scope.WORKERS:
                 doubts.append(f"{current.step.title()}: {next_steps.objections(current.views)}")
             elif current.state not in FINISHED:
                 if current.step.phase is Phase.VERIFY:
-                    counting.end()
+                    self.operation.conclude()
                 self._stopped_at(current)
-            self._review(current)
-        counting.end()
+        self.operation.conclude()
         kept = self.lock.release()
         if doubts:
             self._doubt("; ".join(doubts), "; ".join(doubts), kept)
@@ -93,13 +81,15 @@ class Engine(LiveRun):
         self.run.go("returned" if self.back.number else "complete")
         self._catch_up(patient=True)
 
-    def _review(self, done: StepRun) -> None:
-        """After the lock step, repeat the checks before it, if the context wants that. Undo the run if one blocks."""
-        if not self.context.review or done is not self.lock.run:
+    def _review(self, upcoming: StepRun) -> None:
+        """Between the lock step and any other, review the checks before the lock. Undo the run if one blocks."""
+        locked = self.steps.index(self.lock.run) + 1
+        later = self.steps[locked:]
+        if self.back.number or upcoming is not later[0] or any(s.state not in NOT_BEGUN for s in later):
             return
-        for step in (s.step for s in self.steps[: self.steps.index(done)] if isinstance(s.step, CheckStep)):
-            self.executor.check_again(step, self.context.review)
-            if blocking := findings.in_the_way(self.executor.findings):
+        for step in (s.step for s in self.steps[:locked] if isinstance(s.step, CheckStep)):
+            self.operation.checks.review(step)
+            if blocking := findings.in_the_way(self.operation.checks.findings):
                 why = "; ".join(group.said for group in blocking)
                 self._undo_preparing(why, findings.reason("checks failed", blocking))
 
@@ -146,27 +136,19 @@ class Engine(LiveRun):
 
     def _stopped_at(self, current: StepRun) -> None:
         objections = next_steps.objections(current.views)
-        why, halted = (
-            f"{current.step.title()}: {objections}",
-            f"halted in the step `{current.step.short}`: {objections}",
-        )
-        newer = {host: View(Verdict.NO, (r,)) for host, v in current.views.items() if (r := v.reason(NEWER_WRITES))}
-        if newer:
-            self.run.go("halt", why, NEWER_WRITES)
-            said = f"halted, because the restore would lose newer writes: {next_steps.objections(newer)}"
-            raise Halted(said, reference="newer-writes", **self.situation(current.views))
+        why = f"{current.step.title()}: {objections}"
+        halted = f"halted in the step `{current.step.short}`: {objections}"
         if log := self.log_note(current.views):
             halted = f"{objections}\nhalted in the step `{current.step.short}`; {log}"
         says_no = any(view.verdict is Verdict.NO for view in current.views.values())
         if current.step.phase is Phase.PREPARE and says_no and self.back.number:
-            self.generations.refused(why, self._reason(current, why))
+            Generations(self).refused(why, self._reason(current, why))
         if current.step.phase is Phase.PREPARE and says_no:
             self._undo_preparing(why, self._reason(current, why))
         if current.step.phase is Phase.VERIFY and current.state == StepState.FAILED:
             self._doubt(why, self._reason(current, why), self.lock.release())
         self.run.go("stick" if self.back.number else "halt", why, first_code(current.views))
-        outage = current.step.phase is Phase.OUTAGE
-        error = changed_manifests.halted(self, self.executor, current.views, halted) if outage else None
+        error = self.operation.explain(current.step, current.views, halted)
         raise error or Halted(halted, reference="step-failed", **self.situation(current.views))
 
     def _reason(self, current: StepRun, why: str) -> str:
@@ -175,7 +157,7 @@ class Engine(LiveRun):
             return f"{next_steps.objections(current.views)}\nthe step `{current.step.name()}` failed; {log}"
         if not isinstance(current.step, CheckStep):
             return why
-        return findings.reason("checks failed", findings.in_the_way(self.executor.findings))
+        return findings.reason("checks failed", findings.in_the_way(self.operation.checks.findings))
 
     def _doubt(self, why: str, shown: str, kept: str) -> None:
         self.run.go("doubt", f"{why}; {kept}" if kept else why, CHECK)
@@ -184,7 +166,7 @@ class Engine(LiveRun):
         raise Unverified(said, reference="not-verified", **self.situation())
 
     def _undo_preparing(self, why: str, message: str) -> NoReturn:
-        found = self.executor.findings
+        found = self.operation.checks.findings
         held = {f.host: Reason(HOST_LOCKED, f.saw) for f in found if f.severity is Severity.HELD}
         held |= {h: locked for s in self.steps for h, v in s.views.items() if (locked := v.reason(HOST_LOCKED))}
         self.backward(f"the preparation failed: {why}", PREPARING_FAILED)
@@ -214,7 +196,7 @@ class Engine(LiveRun):
         if self.back.number and self.back.to == to:
             self.forward()
         elif past.shown:
-            self.generations.begin(to, why, self.carry_on)
+            Generations(self).begin(to, why, self.carry_on)
         elif self.back.number:
             self._undo_generation(why)
         else:
@@ -244,7 +226,7 @@ class Engine(LiveRun):
         if self.run.state == "stuck":
             self.run.go("resume")
         self.lock.hold()
-        left = self.generations.abandon(why)
+        left = Generations(self).abandon(why)
         if self.run.state == "unverified":
             raise Unverified(
                 "the rollback was cancelled; the run is unverified, as it was before",
@@ -290,8 +272,4 @@ class Engine(LiveRun):
         past = self.past
         served = any(s.step.phase.changes_cluster and s.state == StepState.UNDONE for s in self.steps)
         if not (served or past.closed or any(past.holds(name) for name in past.absent)):
-            finishing.sweep(self)
-
-    def sweep(self, *, accept: bool = False) -> None:
-        """Remove everything that the run left on the hosts; see :func:`runbook.engine.finishing.sweep`."""
-        finishing.sweep(self, accept=accept)
+            self.operation.sweep()

@@ -11,26 +11,21 @@ from dataclasses import dataclass, replace
 from runbook.base import formats
 from runbook.base.clock import Clock
 from runbook.base.errors import Halted, HostLocked, NextStep, UsageError
-from runbook.checks.runner import inspect
-from runbook.engine import newer_writes, workers
-from runbook.engine.context import Review, RunContext
+from runbook.engine.context import RunContext
+from runbook.engine.operation import Operation
 from runbook.engine.probing import ask_before, ask_once, ask_until
-from runbook.guidance import before_the_run, explanation, run_commands
-from runbook.guidance.findings import decisive, recorded
+from runbook.guidance import explanation, run_commands
 from runbook.guidance.host_facts import together
 from runbook.model.absent import may_be_absent
-from runbook.model.check import CheckList, CheckStep
+from runbook.model.check import CheckStep
 from runbook.model.command_lines import adoption
 from runbook.model.events import Event
-from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
-from runbook.model.reason import CHECK, IRREVERSIBLE, Reason
+from runbook.model.reason import IRREVERSIBLE, Reason
 from runbook.model.recorded_words import words
-from runbook.model.services import ETCD
 from runbook.model.states import READY, StepState, Verdict, View, Views, cause, failure, output
-from runbook.model.step import Action, Command, Irreversible, Phase, Probe, Result, RunInputs, Scope, Step, Target
+from runbook.model.step import Action, Command, Irreversible, Probe, Result, RunInputs, Scope, Step, Target
 from runbook.model.transport import LATER_FORMAT, NO_DIRECTORY, SUPERSEDED
-from runbook.model.workers import further
 from runbook.runs import host_records
 from runbook.runs.journal import Journal
 
@@ -47,17 +42,17 @@ class Executor:
     ``nodes`` take part: all but the absent ones, or only the one that catches up (``bound.joining``).
     """
 
-    def __init__(self, context: RunContext, plan: Plan, bound: RunInputs, steps: Sequence[Step] = ()) -> None:
-        self.context, self.plan, self.steps = context, plan, steps
+    def __init__(
+        self, context: RunContext, operation: Operation, plan: Plan, bound: RunInputs, steps: Sequence[Step] = ()
+    ) -> None:
+        self.context, self.operation, self.plan, self.steps = context, operation, plan, steps
         self.hosts, self.journal = context.hosts, context.journal
         self.clock, self.copies = context.clock, context.copies
         self.bind(bound)
-        self._further = further(plan)
         self.trouble: dict[str, View] = {}
         self.unsettled: set[str] = set()
         self.idle_hosts: set[str] = set()
         self.hosts_without_run_dir: frozenset[str] = frozenset()
-        self.findings: list[Finding] = []
         self.recent_answers = RecentAnswers(self.clock)
         self.known_not_done = KnownNotDone(self.clock)
         self._passed_over: dict[str, View] = {}
@@ -97,21 +92,16 @@ class Executor:
                 else self._may_start(step, targets)
             )
         if isinstance(step, CheckStep):
-            return self._inspect(step)
+            return self.operation.checks.carry_out(step)
         if step.on is Scope.WORKERS:
             return self._done_on_workers(step, targets)
         return self._done(step, targets)
 
     def _done_on_workers(self, step: Step, targets: Sequence[Target]) -> Views:
-        """Return the workers' views. One that fails, and was not seen to work before the run, is left to a person."""
+        """Return the workers' views, without those that the operation excuses."""
         passed_over, self._passed_over = self._passed_over, {}
         views = {**self._done(step, [n for n in targets if n.name not in passed_over]), **passed_over}
-        spare = self._further.union(workers.before(self.context.past).unfit)
-        left = {host: view.saw for host, view in views.items() if host in spare and view.verdict is not Verdict.YES}
-        many = {host: why for host, why in left.items() if host in self._further}
-        self.record_findings(step, [workers.by_hand(self.plan, host, left[host]) for host in left if host not in many])
-        if many:
-            self.record_findings(step, [workers.many_by_hand(self.plan, many)])
+        left = self.operation.excuse(step, views)
         return {host: view for host, view in views.items() if host not in left}
 
     def _done(self, step: Step, targets: Sequence[Target]) -> Views:
@@ -143,7 +133,7 @@ class Executor:
         return views
 
     def _objections(self, step: Step, acting: Sequence[Target]) -> dict[str, View]:
-        """Return the views of those acting hosts that must wait, because of another node or of newer writes."""
+        """Return the views of those acting hosts that must wait, because of another node or the operation."""
         if not acting:
             return {}
         own = set() if step.asks_everywhere else {n.name for n in self.targets(step)}
@@ -151,9 +141,8 @@ class Executor:
         probes = {n.name: probe for n in others if (probe := step.elsewhere(n)).questions}
         views = ask_until(self.hosts, probes, self.clock) if probes else {}
         views = {host: view for host, view in views.items() if view.verdict is not Verdict.YES}
-        if not views and newer_writes.promises_all_writes(self.plan):
-            members = [n for n in {n.name: n for n in (*acting, *others)}.values() if n.runs(ETCD)]
-            views = newer_writes.objections(self.hosts, step, members, self.context.past)
+        if not views:
+            views = dict(self.operation.objections(step, list({n.name: n for n in (*acting, *others)}.values())))
         if not (apart := {host: view for host, view in views.items() if host not in own}):
             return views
         verdict = Verdict.NO if any(view.verdict is Verdict.NO for view in apart.values()) else Verdict.UNKNOWN
@@ -168,55 +157,6 @@ class Executor:
         trouble = self.trouble[host]
         verdict = Verdict.UNKNOWN if Verdict.UNKNOWN in (view.verdict, trouble.verdict) else Verdict.NO
         return View(verdict, (*view.reasons, *trouble.reasons))
-
-    def record_findings(self, step: Step, findings: Sequence[Finding]) -> None:
-        """Journal the problems, and the findings that a view or the result shows."""
-        worth = recorded()
-        for f in findings:
-            if f.severity is not Severity.OK or f.check in worth:
-                figures = {"data": f.data} if f.data else {}
-                found = {"check": f.check, "severity": f.severity, "saw": f.saw, "do": f.do, **figures}
-                self.journal.append(Event.FINDING, found, step=step.id(), host=f.host)
-
-    def check_again(self, step: CheckStep, review: Review) -> None:
-        """Repeat the step's checks, and let ``review`` add findings. Journal only the checks with another result."""
-        before = [(f.check, f.host, f.severity, f.data) for f in self.findings]
-        found = self._check(step)
-        self.findings = [*found, *review(found)]
-        changed = {f.check for f in self.findings if (f.check, f.host, f.severity, f.data) not in before}
-        self.record_findings(step, [f for f in self.findings if f.check in changed])
-
-    def _check(self, step: CheckStep) -> list[Finding]:
-        before = replace(workers.before(self.context.past), required=step.phase is Phase.VERIFY)
-        bound = replace(self.bound, workers=before, alarms=before_the_run.alarms(self.context.past))
-        found = inspect(step.checks, self.plan, bound, self.hosts, self._checked(step), self.clock)
-        return decisive(found)
-
-    def _checked(self, step: CheckStep) -> list[Target]:
-        """Return the hosts that the step's checks ask: not the workers that an earlier check has found unfit."""
-        unfit = workers.before(self.context.past).unfit if self.workers else ()
-        return [n for n in self.targets(step) if n.name not in self._further and n.name not in unfit]
-
-    def _inspect(self, step: CheckStep) -> Views:
-        self.findings = self._check(step)
-        self.record_findings(step, self.findings)
-        views: dict[str, View] = {n.name: View(Verdict.YES) for n in self._checked(step)}
-        # Once hosts are prepared, a silent host only halts the run (UNKNOWN). The responder waits for it or excludes
-        # it; the preparation is not undone.
-        waits = step.phase is Phase.PREPARE and self.bound.known and not (self.bound.back.number or self.plan.repair)
-        for f in self.findings:
-            if f.severity in (Severity.BLOCKS, Severity.HELD):
-                before = views.get(f.host, View(Verdict.YES)).reasons
-                verdict = Verdict.UNKNOWN if f.silent and waits else Verdict.NO
-                views[f.host] = View(verdict, (*before, Reason(CHECK, f.saw, {"check": f.check})))
-        return views
-
-    def look(self, checks: CheckList, targets: Sequence[Target]) -> list[Finding]:
-        """Return the findings of these checks, without those that a node which catches up skips."""
-        asked = checks.only(lambda check: not check.skip_on_catch_up)
-        # Here the joining node is asked and counted like any other.
-        bound = replace(self.bound, joining="", workers=workers.before(self.context.past))
-        return decisive(inspect(asked, self.plan, bound, self.hosts, targets, self.clock))
 
     def act(self, step: Step) -> None:
         """Settle the hosts, then run the step only on those that report it as not done."""
@@ -296,7 +236,7 @@ class Executor:
         self.copies.compare([host for host in self.copies.names if host in answered])
         self._behind()
         self._superseded(results)
-        self._learn({host: results[host].out.split() for host in settled - self._further})
+        self._learn({host: results[host].out.split() for host in settled - self.operation.unjournalled})
         return results
 
     def _readable(self, results: Mapping[str, Result]) -> None:
@@ -384,8 +324,8 @@ class Executor:
         number = self.bound.back.number
         which = f"{step.id()}@{number}" if number else step.id()
         key = f"{which}.{what}.{self.journal.epoch}.{len(self.journal.lines)}"
-        witness = _Witness(self.journal, step.id(), self.idle_hosts, self._generation(), self._further)
-        results = self.hosts.act(self.context.relay(actions), key, witness)
+        witness = _Witness(self.journal, step.id(), self.idle_hosts, self._generation(), self.operation.unjournalled)
+        results = self.hosts.act(self.operation.route(actions), key, witness)
         for host, result in results.items():
             if result.ok:
                 self.copies.deaf.discard(host)
@@ -401,7 +341,7 @@ class Executor:
 
     def record_step(self, step: Step, source: str, dest: str, trigger: str, views: Views) -> None:
         """Journal one transition of the step."""
-        saw = {h: str(v) for h, v in views.items() if h not in self._further or v.verdict is Verdict.YES}
+        saw = {h: str(v) for h, v in views.items() if h not in self.operation.unjournalled or v.verdict is Verdict.YES}
         joining = {"joining": self.bound.joining} if self.bound.joining else {}
         said = {"from": source, "to": dest, "trigger": trigger, "saw": saw, **joining, **self._generation()}
         self.journal.append(Event.STEP, said, step=step.id())
@@ -459,8 +399,7 @@ class _Witness:
     step: str
     idle_hosts: set[str]
     generation: Mapping[str, int]
-    further: frozenset[str]
-    """The workers for which the step's own lines must do. Their commands are recorded on their own disks."""
+    unjournalled: frozenset[str]
 
     def begins(self, host: str, key: str, action: Action) -> None:
         """Journal the action's start. If that fails, the action does not start."""
@@ -485,5 +424,5 @@ class _Witness:
         self._note(Event.LOST, {"key": key, "said": why}, host)
 
     def _note(self, event: Event, fields: Mapping[str, object], host: str) -> None:
-        if host not in self.further:
+        if host not in self.unjournalled:
             self.journal.append(event, fields, step=self.step, host=host)

@@ -9,13 +9,10 @@ still serves. If preparing fails, the run is unchanged.
 from __future__ import annotations
 
 import itertools
-from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from typing import NoReturn
 
 from runbook.base.errors import Halted, HostLocked, NextStep, Refused
-from runbook.engine import changed_manifests
-from runbook.engine.lifecycle import StepRun
 from runbook.engine.live_run import LiveRun
 from runbook.engine.probing import ask_once
 from runbook.engine.undoing import undo
@@ -26,15 +23,11 @@ from runbook.model.step import Effect, Step
 LEFT_ALONE = "the run is in the same state as before the rollback; the rollback's preparation was undone"
 
 
-class Generations(ABC):
+class Generations:
     """Begins and undoes the generations of one run."""
 
     def __init__(self, live: LiveRun) -> None:
         self.live = live
-
-    @abstractmethod
-    def before(self, current: StepRun) -> None:
-        """Determine what a step of this generation needs to know. Raises Refused; the run is then unchanged."""
 
     def begin(self, to: str, why: str, carry_on: Callable[[], None]) -> None:
         """Begin a generation that restores the data ``to`` (old or restored); ``carry_on`` then runs its steps.
@@ -43,7 +36,7 @@ class Generations(ABC):
         """
         live = self.live
         live.lock.not_anothers()
-        changed_manifests.settle(live, live.executor, back=True)
+        live.operation.require_unchanged(live.executor.nodes, back=True)
         self._may_begin()
         live.not_over(live.lock.claim())
         past = live.past

@@ -9,13 +9,14 @@ guard passes, a trigger silently returns False, so every source ends with an ung
 from __future__ import annotations
 
 import logging
+from collections.abc import Sequence
 from typing import Any, Protocol
 
 from transitions import EventData, Machine
 
 from runbook.model.generation import RESTORED, Generation
-from runbook.model.states import RUN_STATES, STEP_STATES, UNDER_WAY, StepState, Verdict, Views
-from runbook.model.step import Scope, Step
+from runbook.model.states import FINISHED, RUN_STATES, STEP_STATES, UNDER_WAY, StepState, Verdict, Views
+from runbook.model.step import Phase, Scope, Step
 
 logging.getLogger("transitions").setLevel(logging.ERROR)
 # It warns about every trigger that a model defines as a method, which StepRun does on purpose.
@@ -229,6 +230,12 @@ class StepRun:
     def a_host_says_no(self, _: EventData) -> bool:
         """A host answered, and the condition does not hold there."""
         return any(view.verdict is Verdict.NO for view in self.views.values())
+
+
+def in_outage(steps: Sequence[StepRun]) -> bool:
+    """Return True if an outage step was tried, and not all of them are done."""
+    outage = [s.state for s in steps if s.step.phase is Phase.OUTAGE]
+    return any(state != StepState.PENDING for state in outage) and not all(state in FINISHED for state in outage)
 
 
 class RunMachine:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from runbook.base import debug_log
@@ -11,6 +11,7 @@ from runbook.engine.context import RunContext
 from runbook.engine.executor import Executor
 from runbook.engine.lifecycle import RunMachine, StepRun
 from runbook.engine.locking import RunLock
+from runbook.engine.operation import Operation
 from runbook.engine.probing import ask_once
 from runbook.guidance import next_steps
 from runbook.model.events import Event
@@ -26,7 +27,7 @@ ENDS = ("complete", "halted", "unverified", "rolled-back", "stuck")
 class LiveRun:
     """The state that the rest of this package works on; implements :class:`runbook.engine.lifecycle.Recorder`."""
 
-    def __init__(self, context: RunContext) -> None:
+    def __init__(self, context: RunContext, operation: Callable[[LiveRun], Operation]) -> None:
         self.context = context
         self.hosts, self.journal, self.clock = context.hosts, context.journal, context.clock
         self.procedure, self.copies = context.procedure, context.copies
@@ -34,8 +35,7 @@ class LiveRun:
         self.options = Options()
         self.beside: Mapping[str, object] = {}
         """Extra fields for the next journal line of the run's state: the generation that it begins or undoes."""
-        self.accepting: frozenset[str] = frozenset()
-        """Nodes on which the responder accepts changed manifests."""
+        self.operation = operation(self)
         self.take_up()
 
     @property
@@ -49,7 +49,7 @@ class LiveRun:
         self.back = past.back
         self.kinds = self.procedure.steps_of(self.back)
         self._bind_to(past.back)
-        self.executor = Executor(self.context, self.plan, self.bound, self.kinds)
+        self.executor = Executor(self.context, self.operation, self.plan, self.bound, self.kinds)
         self.run = RunMachine(self, past.state, past.halted_from)
         # Until the snapshot is known, a run has only made checks, perhaps of another file. So it checks again.
         done = past.steps if self.first.known else {}
@@ -67,15 +67,6 @@ class LiveRun:
         """Update plan and binding after the journal has learned more about the newest generation."""
         self._bind_to(self.past.back)
         self.executor.plan = self.plan
-        self.executor.bind(self.bound)
-
-    def bind(self) -> None:
-        """Determine and journal which snapshot this run restores, before the first step that changes anything."""
-        if self.bound.known:
-            return
-        known = self.context.learn(self.bound, self.executor.findings)
-        self.journal.append(Event.BOUND, known)
-        self.bound = replace(self.bound, sha256=known["snapshot_sha256"])
         self.executor.bind(self.bound)
 
     def not_over(self, bare: Sequence[Target]) -> None:

@@ -6,7 +6,6 @@ from collections.abc import Container, Sequence
 from typing import NamedTuple, NoReturn
 
 from runbook.base.errors import Halted, Refused
-from runbook.engine import changed_manifests
 from runbook.engine.lifecycle import StepRun
 from runbook.engine.live_run import LiveRun
 from runbook.engine.probing import ask_once
@@ -77,7 +76,7 @@ def _objection(live: LiveRun, guards: Sequence[_Guard], may_be_silent: Container
 def may_undo(live: LiveRun, steps: Sequence[StepRun]) -> None:
     """Raises Refused or Halted if these steps must not be undone; only steps of the outage need the check."""
     if any(s.step.phase is Phase.OUTAGE and s.state not in (*NOT_BEGUN, StepState.UNDONE) for s in steps):
-        changed_manifests.settle(live, live.executor, back=True)
+        live.operation.require_unchanged(live.executor.nodes, back=True)
         may_roll_back(live, live.executor.nodes)
 
 

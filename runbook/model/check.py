@@ -51,6 +51,12 @@ class Check(ABC):
     """Concerns the snapshot, or the cluster before the restore. Skipped for an absent node that comes back after the
     others were restored."""
 
+    guards_lock: ClassVar[bool] = False
+    """Locking a host relies on it, so it is also repeated between the prompt and the lock."""
+    always_repeated: ClassVar[bool] = False
+    """It is repeated under the lock, although it only warns."""
+    unchanging: ClassVar[str] = ""
+    """Why its answer cannot change while the prompt waits. It is then not repeated under the lock."""
     _id: ClassVar[str]
 
     def __init_subclass__(cls, id: str = "") -> None:
@@ -78,6 +84,10 @@ class Check(ABC):
     def applies(self, plan: Plan) -> bool:
         """Return True if the plan needs this check."""
         return True
+
+    def is_repeated(self) -> bool:
+        """Return True if the check runs again under the lock."""
+        return self.always_repeated or not (self.severity is Severity.WARNS or self.unchanging)
 
     def within(self, plan: Plan) -> float:
         """Return for how many seconds a blocking check is repeated; 0 means once."""

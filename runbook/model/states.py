@@ -10,7 +10,7 @@ from runbook.base.text import duration
 from runbook.base.untrusted import brief, cut
 from runbook.model.host_fault import host_fault
 from runbook.model.host_lock import foreign
-from runbook.model.reason import COMMAND_FAILED, HOST_FAULT, LATE, NO_ANSWER, NOT_DONE, UNREADABLE, Reason
+from runbook.model.reason import COMMAND_FAILED, HOST_FAULT, LATE, NEWER_WRITES, NO_ANSWER, NOT_DONE, UNREADABLE, Reason
 from runbook.model.step import Question, Result
 from runbook.model.timeouts import TIMED_OUT
 from runbook.model.transport import LOCKED
@@ -106,8 +106,10 @@ UNDER_WAY = ("planned", "preparing", "outage", "repairing", "verifying")
 def first_code(views: Views) -> str:
     """Return the code of a host that says no, or else of one that does not answer; else "".
 
-    A special reason on any host says more than :data:`NOT_DONE` on another one.
+    A special reason on any host says more than :data:`NOT_DONE` on another one. Newer writes outweigh all else.
     """
+    if any(view.reason(NEWER_WRITES) for view in views.values()):
+        return NEWER_WRITES
     for verdict in (Verdict.NO, Verdict.UNKNOWN):
         codes = [view.reasons[0].code for view in views.values() if view.verdict is verdict and view.reasons]
         if codes:

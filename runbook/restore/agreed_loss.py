@@ -11,17 +11,18 @@ from runbook.model.finding import Finding
 
 
 @dataclass
-class AgreedLoss:
-    """``shown`` are the findings at the question. ``worse`` are newer ones, if only a worse loss stopped the run."""
+class Agreed:
+    """``shown`` are the findings at the prompt. ``worse``: only a worse loss has stopped the run."""
 
     shown: Sequence[Finding]
-    worse: Sequence[Finding] | None = None
+    any_loss: bool = False
+    worse: bool = False
 
     def review(self, found: Sequence[Finding]) -> Sequence[Finding]:
         """Return a finding that blocks if the loss is worse now."""
-        if in_the_way(found) or not _worse(_counts(self.shown), _counts(found)):
+        if self.any_loss or in_the_way(found) or not _worse(_counts(self.shown), _counts(found)):
             return ()
-        self.worse = found
+        self.worse = True
         saw = "you may lose more than the summary showed"
         return [WhatIsLost().blocks("", saw, "start the run again, and read the new summary")]
 

@@ -21,7 +21,7 @@ from runbook.model.plan import Plan, RestorePlan
 from runbook.model.step import Command, RunInputs
 from runbook.model.transport import Hosts
 from runbook.procedures.file_digest import DIGEST
-from runbook.restore.repair_hosts import require_needed
+from runbook.restore.absent_hosts import require_needed
 from runbook.snapshots.opening.flaws import Use
 from runbook.snapshots.opening.opener import open_snapshot
 from runbook.view.progress import waiting

@@ -10,18 +10,25 @@ import contextlib
 import functools
 import json
 from collections.abc import Mapping, Sequence
+from concurrent.futures import Future
 from pathlib import Path
 from typing import IO, Any
 
+from runbook.base.debug_log import logger
 from runbook.base.errors import RunbookError
 from runbook.base.files import replace_file
+from runbook.base.text import duration
+from runbook.engine.live_run import LiveRun
 from runbook.hosts.upload import SourceTrouble
 from runbook.model import data_places
+from runbook.model.events import Event
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.step import Target
 from runbook.runs.run_state import RECOVERED, RunState
 from runbook.snapshots import changes, scratch
 from runbook.snapshots.changes import Changes
+from runbook.snapshots.copying import progress
+from runbook.snapshots.format.reader import beside
 from runbook.snapshots.opening import held_copy
 from runbook.snapshots.opening.flaws import Use
 from runbook.snapshots.opening.opener import open_snapshot
@@ -118,3 +125,50 @@ def _written(path: Path, lines: Sequence[str]) -> Mapping[str, str]:
     except OSError:
         return {}
     return {"list": str(path)}
+
+
+class Counting:
+    """The count of one engine. It never stops a run: the cluster serves, whatever becomes of it."""
+
+    def __init__(self, live: LiveRun, directory: Path | None) -> None:
+        self._live, self._directory = live, directory
+        self._result: Future[Mapping[str, Any]] | None = None
+
+    def begin(self) -> None:
+        """Start to count, unless that is under way or done. Call it only after the outage."""
+        live = self._live
+        if self._result or not self._directory or live.back.number or live.plan.repair or live.plan.fresh_hosts:
+            return
+        past = live.past
+        if not past.loss or past.loss.get("failed"):
+            nodes = [Target(live.plan, live.bound, node) for node in live.plan.members]
+            self._result = beside(functools.partial(final_count, self._directory, nodes, past))
+
+    def end(self) -> None:
+        """Wait for the count, and journal it."""
+        self.begin()
+        if not self._result:
+            return
+        if not self._result.done():
+            self._live.journal.append(Event.COUNTING, {})
+        limit = self._live.plan.timeouts.restore  # the time for everything that grows with the data
+        try:
+            fields = _awaited(self._result, limit)
+        except TimeoutError:
+            why = f"reading the old data took longer than spec.timeouts.restore ({duration(limit)})"
+            fields = {"why": why, "failed": True}
+        except Exception:
+            logger().error("counting the loss failed", exc_info=True)
+            fields = {"why": "runbook has a bug; details are in the run's debug.log", "failed": True}
+        self._result = None
+        self._live.journal.append(Event.LOSS, fields)
+
+
+def _awaited(result: Future[Mapping[str, Any]], limit: float) -> Mapping[str, Any]:
+    """Raises TimeoutError, but not during a copy from a host, which ends by itself when its data stops."""
+    while True:
+        try:
+            return result.result(limit)
+        except TimeoutError:
+            if result.done() or not progress.current():
+                raise

@@ -46,7 +46,7 @@ def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress
             journal.append(Event.ACCEPTED, {"text": "finish --accept", **without})
         engine.lock.not_anothers()  # another run may be restoring here: keep its rollback possible
         deleted_copies.count(plan, bound, past, engine.hosts)
-        engine.sweep(accept=accept)
+        engine.operation.sweep(accept=accept)
 
     with run.locked() as journal:
         past = replay(journal.lines)

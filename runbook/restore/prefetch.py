@@ -2,23 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import replace
-from typing import TYPE_CHECKING
-
 from runbook.base import debug_log
 from runbook.base.background import Beside
 from runbook.checks.preflight.snapshot_content import begin_reading
-from runbook.checks.preflight.snapshot_integrity import summed_up
 from runbook.hosts.connecting import dial_ahead
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.step import RunInputs
 from runbook.restore.binding import planned_binding, preview_binding
-from runbook.view.preview import document as preview
-
-if TYPE_CHECKING:
-    from runbook.model.finding import Finding
-    from runbook.model.procedure import Procedure
 
 
 def bound_meanwhile(plan: Plan, *, agreed: bool = False) -> tuple[RunInputs, str]:
@@ -43,17 +33,8 @@ def bound_meanwhile(plan: Plan, *, agreed: bool = False) -> tuple[RunInputs, str
 
 
 def is_late(plan: Plan, bound: RunInputs) -> bool:
-    """Return True if a run that starts now gets the snapshot's SHA-256 only from its first checks (:func:`learned`)."""
+    """Return True if a run that starts now gets the snapshot's SHA-256 only from its first checks."""
     if bound.known:
         return False
     source = plan.restore.snapshot
     return not source.node and not source.supplied and source.path.exists()
-
-
-def learned(plan: Plan, bound: RunInputs, findings: Sequence[Finding], procedure: Procedure) -> Mapping[str, str]:
-    """Return the fields of the journal line ``bound``: the SHA-256 of the checked snapshot, and the run's digest.
-
-    The file is not read again: if it was replaced since, the new file is unchecked.
-    """
-    whole = replace(bound, sha256=summed_up(findings))
-    return {"snapshot_sha256": whole.sha256, "preview_digest": preview.digest(plan, whole, procedure)}

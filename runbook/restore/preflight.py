@@ -30,9 +30,9 @@ from runbook.model.step import Target
 from runbook.model.transport import Claim
 from runbook.procedures.registry import for_plan
 from runbook.restore import snapshot_supply
+from runbook.restore.absent_hosts import without_silent
 from runbook.restore.binding import check_again
 from runbook.restore.deleted_objects import secured
-from runbook.restore.repair_hosts import without_silent
 from runbook.snapshots.copying import shared_copy
 from runbook.view.preview import repair, restore
 from runbook.view.preview.stakes import Stakes

@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from runbook.base.errors import Refused, UsageError
-from runbook.engine import changed_manifests
 from runbook.guidance import next_steps, preconditions, run_commands
 from runbook.guidance.approved_plan import bound_plan, keep_settings, newer_settings
 from runbook.model.command_lines import again
@@ -17,7 +16,7 @@ from runbook.model.events import Event
 from runbook.model.reason import PREPARING_FAILED
 from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay
-from runbook.restore import deleted_objects
+from runbook.restore import changed_manifests, deleted_objects
 from runbook.restore import snapshot_supply as supply
 from runbook.restore.session import EngineSession, carry_out
 from runbook.runs import directory as runs
@@ -45,7 +44,6 @@ def resume(
     """
 
     def work(engine: Engine, journal: Journal) -> None:
-        engine.accepting = frozenset(accepting)
         if plan_file:
             keep_settings(run, plan_file, journal, engine.plan, replay(journal.lines))
         _go_on(engine, journal)
@@ -66,7 +64,8 @@ def resume(
         plan = deleted_objects.for_resume(plan, past, typed_, sys.stderr)
         with supply.Supply(past, bound.sha256, typed_) as bring:
             plan = bring.at_first(plan, of_run(past.header).steps, sys.stderr)
-            return carry_out(EngineSession("resume", run, journal, plan, bound, progress, without, bring), work), ""
+            on = EngineSession("resume", run, journal, plan, bound, progress, without, bring, accepting=accepting)
+            return carry_out(on, work), ""
 
 
 def _go_on(engine: Engine, journal: Journal) -> None:

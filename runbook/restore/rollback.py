@@ -9,14 +9,13 @@ from typing import TYPE_CHECKING
 from runbook.base.errors import UsageError
 from runbook.base.text import listed, stamp
 from runbook.base.untrusted import shown
-from runbook.engine import changed_manifests
 from runbook.guidance import preconditions
 from runbook.guidance.approved_plan import bound_plan
 from runbook.model.command_lines import again
 from runbook.model.events import Event
 from runbook.model.generation import OLD, RESTORED, Options
 from runbook.procedures.replay import replay
-from runbook.restore import discarded_writes
+from runbook.restore import changed_manifests, discarded_writes
 from runbook.restore.session import EngineSession, carry_out
 from runbook.runs import directory as runs
 from runbook.runs.run_state import RunState
@@ -63,7 +62,6 @@ def rollback(
     """
 
     def work(engine: Engine, journal: Journal) -> None:
-        engine.accepting = frozenset(back.accepting)
         if engine.plan.repair:
             if back.give_up:
                 journal.append(Event.CONSENT, {"text": "--give-up: the repair ends half-way"})
@@ -89,7 +87,8 @@ def rollback(
         typed_ = back.typed(run.id)
         plan, bound = bound_plan(run, past, typed_)
         changed_manifests.named(plan, back.accepting, typed_)
-        return carry_out(EngineSession("rollback", run, journal, plan, bound, progress, back.without), work), ""
+        on = EngineSession("rollback", run, journal, plan, bound, progress, back.without, accepting=back.accepting)
+        return carry_out(on, work), ""
 
 
 def _check_source(past: RunState, back: GoBack, run: str) -> None:

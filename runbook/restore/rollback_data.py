@@ -10,12 +10,11 @@ from runbook.base.errors import Halted, NextStep, Refused
 from runbook.base.untrusted import ParseError
 from runbook.cluster import etcd
 from runbook.engine.generations import Generations
-from runbook.engine.lifecycle import StepRun
 from runbook.engine.live_run import LiveRun
 from runbook.model.events import Event
 from runbook.model.generation import HIGHEST, MARGIN, OLD
 from runbook.model.states import FINISHED
-from runbook.model.step import Effect, Target
+from runbook.model.step import Effect, Step, Target
 from runbook.procedures import kept_data
 from runbook.restore import rollback_source
 from runbook.snapshots.recovery.election import Election
@@ -27,10 +26,10 @@ from runbook.snapshots.wal.writes import Uncertain
 class RollbackData(Generations):
     """The generations of a restore."""
 
-    def before(self, current: StepRun) -> None:
+    def before(self, step: Step) -> None:
         """Determine what a step of this generation needs to know. Raises Refused; the run is then unchanged."""
         live = self.live
-        if current.step in self.shared():
+        if step in self.shared():
             return
         source, absent = live.back.source, live.past.absent
         if source in absent and not self._staged():
@@ -42,7 +41,7 @@ class RollbackData(Generations):
             )
         if not live.back.source:
             self._choose()
-        if Effect.MAKES_SNAPSHOT not in current.step.effects and not live.back.sha256:
+        if Effect.MAKES_SNAPSHOT not in step.effects and not live.back.sha256:
             self._figures()
 
     def _staged(self) -> bool:

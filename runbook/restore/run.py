@@ -4,26 +4,28 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from runbook.base.errors import Refused
+from runbook.checks.preflight.snapshot_integrity import summed_up
 from runbook.checks.undelete.beforehand import NO_WORK
 from runbook.hosts.connecting import hosts_of
+from runbook.model.finding import Finding
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.plan_digest import plan_digest
 from runbook.model.repairs import as_journalled
 from runbook.model.transport import Claim
 from runbook.restore import builds, deleted_copies, kept_moment
 from runbook.restore import snapshot_supply as supply
-from runbook.restore.agreed_loss import AgreedLoss
+from runbook.restore.absent_hosts import without_silent
+from runbook.restore.agreed_loss import Agreed
 from runbook.restore.binding import full_binding
 from runbook.restore.deleted_objects import secured
 from runbook.restore.final_count import list_salvage
 from runbook.restore.prefetch import is_late
 from runbook.restore.preflight import checked, require_files, way_out
-from runbook.restore.repair_hosts import without_silent
 from runbook.restore.session import EngineSession, carry_out
 from runbook.runs import directory as runs
 from runbook.runs.run_state import FOUND, LEFT_OUT, RECOVERED, RunState
@@ -31,7 +33,6 @@ from runbook.view.preview import consent as consent_view
 from runbook.view.preview import repair as repair_view
 
 if TYPE_CHECKING:
-    from runbook.engine.context import Review
     from runbook.engine.engine import Engine
     from runbook.restore.prepare import Restore
     from runbook.view.progress.listener import Progress
@@ -68,18 +69,23 @@ def start(
     with supply.local_snapshot(restore.plan, f"runbook run {restore.typed}", sys.stderr) as here:
         if not consent:
             return _begin(restore, here, listener())
-        verdict = checked(here, restore.bound, measure=True)
-        if refusal := verdict.refusal():
-            raise refusal
-        agreed = AgreedLoss(verdict.findings)
-        consent(consent_view.render(here, restore.bound, restore.note, agreed.shown, verdict.rate))
+        agreed = Agreed(_ask(restore, here, consent))
         try:
-            return _begin(restore, here, listener(), agreed.review)
+            return _begin(restore, here, listener(), agreed)
         except Refused:
-            if agreed.worse is None or not ask_again:
+            if not (agreed.worse and ask_again):
                 raise
-        consent(AGAIN + consent_view.render(here, restore.bound, restore.note, agreed.worse, verdict.rate))
-        return _begin(restore, here, listener(), lambda _: ())
+        agreed = Agreed(_ask(restore, here, consent, AGAIN), any_loss=True)
+        return _begin(restore, here, listener(), agreed)
+
+
+def _ask(restore: Restore, plan: Plan, consent: Callable[[str], None], preface: str = "") -> Sequence[Finding]:
+    """Run all checks, and return their findings once the responder has agreed."""
+    verdict = checked(plan, restore.bound, measure=True)
+    if refusal := verdict.refusal():
+        raise refusal
+    consent(preface + consent_view.render(plan, restore.bound, restore.note, verdict.findings, verdict.rate))
+    return verdict.findings
 
 
 def _repair(
@@ -101,7 +107,7 @@ def _repair(
             )
         if consent:
             consent(repair_view.question(plan, repair.bound, repair.procedure, verdict.findings))
-    return _begin(repair, plan, listener(), (lambda _: ()) if consent else None, digest)
+    return _begin(repair, plan, listener(), Agreed(verdict.findings) if consent else None, digest)
 
 
 def _forward(engine: Engine) -> None:
@@ -111,13 +117,13 @@ def _forward(engine: Engine) -> None:
     except Refused as error:
         if not engine.lock.begun:
             error.message = f"refused: {error.message}"
-        if steps := way_out(engine.plan, engine.bound, engine.executor.findings):
+        if steps := way_out(engine.plan, engine.bound, engine.operation.checks.findings):
             error.next = (*error.next[:1], *steps)
         raise
 
 
 def _begin(
-    restore: Restore, plan: Plan, progress: Progress, review: Review | None = None, digest: str = ""
+    restore: Restore, plan: Plan, progress: Progress, agreed: Agreed | None = None, digest: str = ""
 ) -> RunState:
     """``plan`` is the restore's, with the snapshot on this machine.
 
@@ -125,6 +131,8 @@ def _begin(
     previewed one, if hosts were left out since.
     """
     bound = restore.bound
+    if agreed and not bound.known and plan.restore.snapshot.node:  # the consent is for the file that was checked
+        bound = replace(bound, sha256=summed_up(agreed.shown) or bound.sha256)
     connect = hosts_of(plan, Claim(0))
     require_files(plan, bound)
     late = restore.agreed and is_late(plan, bound)
@@ -161,7 +169,7 @@ def _begin(
     list_salvage(run.path, plan)
     with run.locked() as journal:
         kept_moment.hold(plan, run.id)
-        on = EngineSession("run", run, journal, plan, bound, progress, absent, review=review)
+        on = EngineSession("run", run, journal, plan, bound, progress, absent, agreed=agreed)
         return carry_out(on, lambda engine, _: _forward(engine))
 
 

@@ -5,8 +5,7 @@ from __future__ import annotations
 import contextlib
 import secrets
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
-from functools import partial
+from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -16,8 +15,7 @@ from runbook.base.clock import RealClock
 from runbook.base.errors import Halted, Interrupted, RunbookError, Unverified
 from runbook.base.process import polite_end
 from runbook.base.redaction import redact
-from runbook.engine.absent_nodes import declare
-from runbook.engine.context import Review, RunContext
+from runbook.engine.context import RunContext
 from runbook.engine.engine import Engine
 from runbook.guidance import findings, next_steps
 from runbook.hosts.connecting import hosts_of, missing_files
@@ -31,10 +29,9 @@ from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay
 from runbook.restore import builds, deleted_copies, growing, kept_moment
 from runbook.restore import snapshot_supply as supply
-from runbook.restore.final_count import final_count
-from runbook.restore.prefetch import learned
-from runbook.restore.relay import relayed
-from runbook.restore.rollback_data import RollbackData
+from runbook.restore.absent_hosts import declare
+from runbook.restore.agreed_loss import Agreed
+from runbook.restore.operation import EtcdOperation
 from runbook.runs import crash_log, program_source, silent_hosts
 from runbook.runs import directory as runs
 from runbook.runs.run_state import RunState
@@ -44,7 +41,6 @@ from runbook.view.progress.relay import Relay
 from runbook.view.report import aftercare
 
 if TYPE_CHECKING:
-    from runbook.engine.engine import Engine
     from runbook.model.procedure import Procedure
     from runbook.runs.journal import Journal, Line
     from runbook.view.progress.listener import Progress
@@ -65,8 +61,8 @@ class EngineSession:
     progress: Progress
     without: Sequence[str] = ()
     supply: Callable[[Plan], Plan] = supply.as_it_is
-    review: Review | None = None
-    """See :class:`runbook.engine.context.RunContext`."""
+    agreed: Agreed | None = None
+    accepting: Sequence[str] = ()
 
 
 def carry_out(on: EngineSession, work: Callable[[Engine, Journal], None]) -> RunState:
@@ -135,14 +131,10 @@ def _engine(on: EngineSession, procedure: Procedure, progress: Progress) -> Iter
     fleet = connect(on.bound)
     hosts = Watched(fleet, progress.answered)
     try:
-        learn = partial(learned, plan, procedure=procedure)
-        context = RunContext(
-            plan, on.bound, procedure, hosts, journal, RealClock(), run.files, on.without, learn, on.supply, on.review
-        )
-        if isinstance(fleet, Fleet):  # these open SSH connections of their own
-            context = replace(context, count=partial(final_count, run.path), relay=partial(relayed, plan))
+        context = RunContext(plan, on.bound, procedure, hosts, journal, RealClock(), run.files, on.without)
+        directory = run.path if isinstance(fleet, Fleet) else None
         with silent_hosts.noted(run.path):
-            yield Engine(context, RollbackData)
+            yield Engine(context, lambda live: EtcdOperation(live, on.agreed, on.accepting, on.supply, directory))
     finally:
         hosts.close()
 

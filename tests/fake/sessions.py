@@ -10,7 +10,6 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from runbook.base.errors import RunbookError
-from runbook.engine.absent_nodes import declare
 from runbook.engine.context import RunContext
 from runbook.engine.engine import Engine
 from runbook.guidance import host_facts
@@ -21,7 +20,8 @@ from runbook.model.step import RunInputs, Target
 from runbook.model.transport import LOCK
 from runbook.procedures.etcd.procedure import PROCEDURE
 from runbook.procedures.replay import replay
-from runbook.restore.rollback_data import RollbackData
+from runbook.restore.absent_hosts import declare
+from runbook.restore.operation import EtcdOperation
 from runbook.runs.journal import ZEROS, Journal, Line, now
 from tests.fake.hosts import EngineKilled, FakeHosts, Fuse
 from tests.fake.leftovers import created, leftovers
@@ -71,6 +71,13 @@ class Written(Line):
     """A journal line that is encoded once: the engine asks for the journal's bytes at each step."""
 
     text = functools.cached_property(encoded)
+
+
+class FakeOperation(EtcdOperation):
+    """No check reads the fake's snapshot."""
+
+    def learn(self) -> Mapping[str, str]:
+        return LEARNED
 
 
 class MemoryJournal(Journal):
@@ -149,11 +156,10 @@ class Life:
             host.reachable = host.name not in silent
         self.error = None
         try:
-            engine = self.engine(fuse, without)
-            engine.accepting = frozenset(accepting)
+            engine = self.engine(fuse, without, tuple(accepting))
             if what == "finish":
                 self.world.finishing = True
-                engine.sweep(accept=accept)
+                engine.operation.sweep(accept=accept)
             elif what in ("backward", "restored"):
                 engine.back_to(OLD if what == "backward" else RESTORED, "asked")
             elif engine.run.state in ("rolling-back", "stuck") and not engine.back.number:
@@ -184,7 +190,7 @@ class Life:
         if ended != "killed":
             raise AssertionError(f"{step} was never {to}: {ended}")
 
-    def engine(self, fuse: Fuse | None = None, without: Sequence[str] = ()) -> Engine:
+    def engine(self, fuse: Fuse | None = None, without: Sequence[str] = (), accepting: Sequence[str] = ()) -> Engine:
         """An engine of the next epoch."""
         fuse = fuse or Fuse()
         known = replay(self.lines).header.get("snapshot_sha256")  # learned after the first checks, and journalled
@@ -197,8 +203,8 @@ class Life:
         self.world.absent = set(replay(self.lines).absent)
         hosts = FakeHosts(self.world, targets, journal.epoch, fuse)
         return Engine(
-            RunContext(self.plan, bound, PROCEDURE, hosts, journal, self.world, dict, without, lambda *_: LEARNED),
-            RollbackData,
+            RunContext(self.plan, bound, PROCEDURE, hosts, journal, self.world, dict, without),
+            lambda live: FakeOperation(live, accepting=accepting),
         )
 
     def adopt(self) -> bool:

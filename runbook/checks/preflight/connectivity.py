@@ -113,6 +113,7 @@ def _reached(check: Check, plan: Plan, answers: Answers, absent: Sequence[str] =
 class Reachable(Check, id="Reachable"):
     """Every host is reachable by SSH, as root."""
 
+    guards_lock = True
     advice = "Fix the SSH login, the host key or sudo, as the message says."
     round = 0
 

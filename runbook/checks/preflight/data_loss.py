@@ -91,6 +91,7 @@ class _Source:
 class WhatIsLost(OfContent, id="WhatIsLost"):
     """Writes since the snapshot, which a restore loses."""
 
+    always_repeated = True
     advice = "Ask `runbook triage` for an option that loses less, or save the new objects first."
     severity, always_shown = Severity.WARNS, True
 

@@ -19,6 +19,7 @@ from runbook.survey.discovering.setup import READ_LOCK
 class Locks(Check, id="Locks"):
     """No other run has locked a host."""
 
+    guards_lock = True
     advice = "Ask the holder of the other run to finish it, or adopt that run."
     severity = Severity.HELD
     round = 1

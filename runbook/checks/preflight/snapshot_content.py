@@ -206,6 +206,7 @@ def _minor(text: str) -> tuple[int, int] | None:
 class KnownObjects(OfContent, id="KnownObjects"):
     """The snapshot contains the Secrets and roles in the plan."""
 
+    unchanging = "It compares the plan with the snapshot, and the run is bound to the checksums of both."
     advice = "Correct `spec.verify`, or use a snapshot that has the objects."
 
     def applies(self, plan: Plan) -> bool:

@@ -23,6 +23,7 @@ MAKE_PRIVATE = (
 class WorkspaceOwner(Check, id="WorkspaceOwner"):
     """Only root can write to the directory for runs."""
 
+    guards_lock = True
     advice = "Set `spec.paths.workspace` to a directory that belongs to root."
 
     def asks(self, n: Target) -> Sequence[Command]:

@@ -19,7 +19,7 @@ from runbook.model.host_fault import MAKE_ROOM
 from runbook.model.step import Result, Step, Target
 from runbook.model.transport import LOCK, Copy, Witness
 from runbook.procedures.replay import replay
-from runbook.restore.rollback_data import RollbackData
+from runbook.restore.operation import EtcdOperation
 from runbook.runs.journal import Journal, Line, read
 from tests.fake.hosts import FakeHosts, Fuse
 from tests.fake.sessions import BOUND, PROCEDURE, RUN, Life, after, plan
@@ -35,7 +35,7 @@ OTHER = '{"run": "other-1", "holder": "x@y", "since": "z"}\n'
 def findings(monkeypatch: pytest.MonkeyPatch) -> dict[str, list[Finding]]:
     """What the checks find, by their group; nothing at first."""
     found: dict[str, list[Finding]] = {"preflight": [], "verify": [], "return": []}
-    everywhere(monkeypatch, "runbook.engine.executor.inspect", lambda group, *_: found.get(group.name, []))
+    everywhere(monkeypatch, "runbook.restore.checking.inspect", lambda group, *_: found.get(group.name, []))
     return found
 
 
@@ -268,7 +268,7 @@ def test_a_lock_that_cannot_be_released_is_told(monkeypatch: pytest.MonkeyPatch)
     error = told(life, Halted, 4)
     golden(error.message)
     monkeypatch.undo()
-    everywhere(monkeypatch, "runbook.engine.executor.inspect", lambda *_: [])
+    everywhere(monkeypatch, "runbook.restore.checking.inspect", lambda *_: [])
     assert life.session("forward") == "complete"
     assert not life.faults(restored=True)
 
@@ -448,7 +448,7 @@ def engine_with(journal: Journal, life: Life) -> None:
 
     targets = [Target(life.plan, BOUND, node) for node in life.plan.nodes]
     hosts = FakeHosts(life.world, targets, 1, Fuse())
-    Engine(RunContext(life.plan, BOUND, PROCEDURE, hosts, journal, life.world), RollbackData).forward()
+    Engine(RunContext(life.plan, BOUND, PROCEDURE, hosts, journal, life.world), EtcdOperation).forward()
 
 
 @pytest.mark.parametrize("kind", ["begin", "step", "state"])

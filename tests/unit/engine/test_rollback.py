@@ -32,9 +32,9 @@ DATA = "/var/lib/etcd"
 @pytest.fixture
 def life(monkeypatch: pytest.MonkeyPatch) -> Life:
     """Three hosts, before the run; the checks, which the fake does not answer, find nothing."""
-    import runbook.engine.executor
+    import runbook.restore.checking
 
-    monkeypatch.setitem(vars(runbook.engine.executor), "inspect", vars(runbook.engine.executor)["inspect"])
+    monkeypatch.setitem(vars(runbook.restore.checking), "inspect", vars(runbook.restore.checking)["inspect"])
     no_checks()
     return Life(plan())
 

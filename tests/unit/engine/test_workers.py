@@ -4,11 +4,11 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.engine import executor, workers
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Worker
 from runbook.model.workers import AT_ONCE, UNFIT
 from runbook.procedures.replay import replay
+from runbook.restore import checking, workers
 from runbook.runs import journal
 from tests.fake.sessions import Life, encoded, plan
 
@@ -23,7 +23,7 @@ def life(monkeypatch):
             return [Finding("StillReachable", name, Severity.BLOCKS, "no answer") for name in dead]
         return [Finding("Tools", name, Severity.WARNS, "no answer", data=UNFIT) for name in dead]
 
-    monkeypatch.setattr(executor, "inspect", reachable)
+    monkeypatch.setattr(checking, "inspect", reachable)
     return made
 
 
@@ -66,7 +66,7 @@ def test_a_worker_that_dies_during_the_run_counts_until_it_is_left_out(life):
     "count", [pytest.param(40, marks=pytest.mark.slow), pytest.param(5000, marks=pytest.mark.long)]
 )
 def test_a_restore_and_a_rollback_with_many_workers_leave_room_in_the_journal(count, monkeypatch):
-    monkeypatch.setattr(executor, "inspect", lambda *_: [])
+    monkeypatch.setattr(checking, "inspect", lambda *_: [])
     names = [f"ip-10-0-{number}.eu-central-1.compute.internal" for number in range(count)]
     life, dead = Life(replace(plan(1), workers=tuple(map(Worker, names)))), names[AT_ONCE::2]
     assert life.session("forward", silent=dead) == "complete"

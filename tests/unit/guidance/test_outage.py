@@ -23,9 +23,9 @@ from tests.unit.runs.test_replay import OUTAGE, START, begin, book, state, step
 
 @pytest.fixture
 def life(monkeypatch: pytest.MonkeyPatch) -> Life:
-    import runbook.engine.executor
+    import runbook.restore.checking
 
-    monkeypatch.setitem(vars(runbook.engine.executor), "inspect", vars(runbook.engine.executor)["inspect"])
+    monkeypatch.setitem(vars(runbook.restore.checking), "inspect", vars(runbook.restore.checking)["inspect"])
     no_checks()
     return Life(plan())
 

@@ -49,7 +49,7 @@ def interrupted(desk: Desk) -> Run:
         raise KeyboardInterrupt
 
     with pytest.MonkeyPatch.context() as patch:
-        everywhere(patch, "runbook.restore.session.learned", interrupt)
+        everywhere(patch, "runbook.restore.operation.EtcdOperation.learn", interrupt)
         run = desk.restore(code=130)
     assert "bound" not in events(run)
     return run

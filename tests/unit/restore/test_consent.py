@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 
@@ -13,13 +15,17 @@ from runbook.base.errors import UsageError
 from runbook.base.text import size
 from runbook.model.check import CheckList
 from runbook.model.finding import Finding, Severity
+from runbook.model.step import RunInputs
 from runbook.model.trouble import Cause
+from runbook.procedures.registry import RESTORE
 from runbook.procedures.replay import replay_run
+from runbook.restore.checking import Checking
 from runbook.runs.directory import all_runs
 from runbook.view.preview import estimate
 from runbook.view.preview.restore import DOUBTFUL
 from tests.bench.cockpit import FULL
 from tests.fake.desk import Desk
+from tests.fake.sessions import SHA256
 from tests.support.patching import everywhere
 
 pytestmark = pytest.mark.slow
@@ -57,6 +63,10 @@ def test_the_question_names_the_loss_the_warnings_and_the_way_back(desk: Desk, q
     assert not all_runs()
 
 
+def ids(group: CheckList) -> set[str]:
+    return {check.id() for check in group}
+
+
 def loss(created: int | None, changed: int = 0) -> Finding:
     return replace(LOST, data={} if created is None else {"created": created, "changed": changed, "deleted": 0})
 
@@ -72,7 +82,7 @@ def under_the_lock(desk: Desk, first: Finding, *later: Finding, yes: int = 9) ->
     def inspect(group: CheckList, *_: Any, **__: Any) -> list[Finding]:
         if group.name == "preflight" and locked() and len(found) > 1:
             del found[0]
-        return found[:1] if group.name == "preflight" else []
+        return [one for one in found[:1] if one.check in ids(group)]
 
     def answer(question: str) -> None:
         assert not locked()
@@ -80,7 +90,7 @@ def under_the_lock(desk: Desk, first: Finding, *later: Finding, yes: int = 9) ->
         if len(asked) > yes:
             raise UsageError("declined", reference="not-confirmed")
 
-    everywhere(desk.patch, "runbook.engine.executor.inspect", inspect)
+    everywhere(desk.patch, "runbook.restore.checking.inspect", inspect)
     everywhere(desk.patch, "runbook.restore.preflight.inspect", inspect)
     everywhere(desk.patch, "runbook.cli.run.confirm", lambda *_, **__: answer)
     return asked
@@ -174,20 +184,70 @@ def test_without_a_question_nothing_is_checked_twice(desk: Desk, questions: list
     assert len(all_runs()) == 1
 
 
-@pytest.mark.parametrize("seconds", [1, 25])
-def test_even_slow_checks_run_again_under_the_lock(desk: Desk, seconds: int) -> None:
-    groups: list[str] = []
+def while_the_prompt_waits(desk: Desk, *then: Finding, before: Sequence[Finding] = ()) -> list[set[str]]:
+    """The findings change during the prompt, and only a check that runs sees its own. Returns each pass's checks."""
+    passes: list[set[str]] = []
+    true = list(before)
 
     def inspect(group: CheckList, *_: Any, **__: Any) -> list[Finding]:
-        groups.append(group.name)
-        desk.world.now += seconds
-        return []
+        if group.name != "preflight":
+            return []
+        passes.append(ids(group))
+        return [one for one in true if one.check in ids(group)]
 
-    everywhere(desk.patch, "runbook.engine.executor.inspect", inspect)
-    everywhere(desk.patch, "runbook.restore.preflight.inspect", inspect)
-    everywhere(desk.patch, "runbook.cli.run.confirm", lambda *_, **__: lambda _: None)
+    def answer(_: str) -> None:
+        true[:] = then
+
+    everywhere(desk.patch, "runbook.restore.checking.inspect", inspect)
+    everywhere(desk.patch, "runbook.cli.run.confirm", lambda *_, **__: answer)
+    return passes
+
+
+def test_a_run_has_one_full_pass_whose_findings_are_those_of_its_first_step(desk: Desk) -> None:
+    late = Finding("Clocks", "m2", Severity.WARNS, "9 s behind")
+    passes = while_the_prompt_waits(desk, late, LOST, before=[late, LOST])
     desk.type("run", str(desk.plan_path))
-    assert groups.count("preflight") == 3
+    blocking = ids(RESTORE.first_checks.only(lambda check: check.severity is not Severity.WARNS))
+    assert passes == [
+        ids(RESTORE.first_checks),
+        {"Reachable", "Locks", "WorkspaceOwner"},
+        blocking - {"KnownObjects"} | {"WhatIsLost"},
+    ]
+    first = [line for line in all_runs()[0].lines() if line.get("step") == "CheckEverything"]
+    assert [line.get("to") or line["check"] for line in first] == ["ACTING", "Clocks", "WhatIsLost", "DONE"]
+
+
+@pytest.mark.parametrize(
+    ("check", "locked"), [("Reachable", False), ("WorkspaceOwner", False), ("DiskSpace", True), ("Members", True)]
+)
+def test_a_fault_that_arises_during_the_prompt_refuses_the_run(desk: Desk, check: str, locked: bool) -> None:
+    while_the_prompt_waits(desk, Finding(check, "m2", Severity.BLOCKS, "a new fault", "mend it"))
+    assert "m2: a new fault" in desk.type("run", str(desk.plan_path), code=3).err
+    (past,) = map(replay_run, all_runs())
+    assert (past.refused, past.begun("LockHosts"), past.begun("SaveManifests")) == (True, locked, False)
+
+
+def test_a_warning_that_is_mended_during_the_prompt_no_longer_counts(desk: Desk) -> None:
+    while_the_prompt_waits(desk, before=[Finding("DiskSpace", "m2", Severity.WARNS, "little room", "free some")])
+    desk.type("run", str(desk.plan_path))
+    assert json.loads(desk.type("status", "--output", "json").out)["open_warnings"] == []
+
+
+@pytest.mark.parametrize(("silent", "code"), [(False, 3), (True, 4)])
+def test_an_interrupt_under_the_lock_skips_no_check(desk: Desk, silent: bool, code: int) -> None:
+    while_the_prompt_waits(desk, replace(FULL, silent=silent))
+    with mock.patch.object(Checking, "review", side_effect=KeyboardInterrupt):
+        desk.type("run", str(desk.plan_path), code=130)
+    desk.type("resume", code=code)
+    assert not replay_run(all_runs()[0]).begun("SaveManifests")
+
+
+def test_a_run_is_bound_to_the_snapshot_that_the_prompt_showed(desk: Desk) -> None:
+    desk.plan_path.write_text(desk.plan_path.read_text().replace("file://", "host://m1"))
+    everywhere(desk.patch, "runbook.restore.prefetch.preview_binding", lambda _: (RunInputs(), "on a node"))
+    while_the_prompt_waits(desk, before=[Finding("SnapshotWhole", "", Severity.OK, "whole", value=SHA256)])
+    desk.type("run", str(desk.plan_path))
+    assert replay_run(all_runs()[0]).header["snapshot_sha256"] == SHA256
 
 
 def test_a_doubtful_way_back_is_not_promised(desk: Desk, questions: list[str]) -> None:

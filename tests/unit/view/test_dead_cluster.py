@@ -4,7 +4,6 @@ import pytest
 
 from runbook.base.errors import Halted
 from runbook.base.layout import Screen
-from runbook.engine import workers
 from runbook.guidance import explanation, findings, run_commands
 from runbook.guidance.before_the_run import had_no_data
 from runbook.model.finding import DEAD_WORKER, NO_OLD_DATA, Finding, Severity
@@ -12,6 +11,7 @@ from runbook.model.reason import NOT_DONE, Reason
 from runbook.model.states import Verdict, View
 from runbook.model.step import Result
 from runbook.procedures.replay import replay
+from runbook.restore import workers
 from runbook.view.report import document, html
 from runbook.view.status_page import content, page
 from tests.support import healthy_cluster

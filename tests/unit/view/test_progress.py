@@ -44,7 +44,7 @@ HOSTILE = "\x1b[2J\x1b]0;owned\x07 [red]x[/red]\r\n| `rm` | \u202etxt"
 
 @pytest.fixture(autouse=True)
 def _no_checks(monkeypatch: pytest.MonkeyPatch) -> None:
-    everywhere(monkeypatch, "runbook.engine.executor.inspect", lambda *_a, **_k: [])
+    everywhere(monkeypatch, "runbook.restore.checking.inspect", lambda *_a, **_k: [])
 
 
 def halted_life() -> Life:

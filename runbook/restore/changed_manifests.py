@@ -16,16 +16,14 @@ from runbook.base.debug_log import redact
 from runbook.base.errors import Halted, NextStep, UsageError
 from runbook.base.text import plural, printable
 from runbook.checks.facts.host import of_changed_config
-from runbook.engine.executor import Executor
-from runbook.engine.lifecycle import StepRun
 from runbook.engine.live_run import LiveRun
 from runbook.guidance import next_steps, run_commands
 from runbook.model import data_places
 from runbook.model.events import Event
 from runbook.model.finding import Severity
 from runbook.model.plan import Plan
-from runbook.model.states import FINISHED, StepState, Verdict, Views, complaint
-from runbook.model.step import Phase, Result, Target
+from runbook.model.states import Verdict, Views, complaint
+from runbook.model.step import Result, Target
 from runbook.model.transport import Hosts
 from runbook.procedures.registry import for_plan
 from runbook.runs.run_state import RunState
@@ -114,28 +112,22 @@ def named(plan: Plan, names: Sequence[str], typed: str) -> None:
             )
 
 
-def concerns(steps: Sequence[StepRun]) -> bool:
-    """Return True if manifests matter now: an outage step was tried, and not all of them are done."""
-    outage = [s.state for s in steps if s.step.phase is Phase.OUTAGE]
-    return any(state != StepState.PENDING for state in outage) and not all(state in FINISHED for state in outage)
-
-
-def settle(live: LiveRun, executor: Executor, *, back: bool) -> None:
+def settle(live: LiveRun, targets: Sequence[Target], accepting: Sequence[str], *, back: bool) -> None:
     """Before the run continues or goes ``back``, accept the named manifests. Raises Halted if others differ."""
-    nodes = {n.name: n for n in executor.nodes}
-    found = look(live, list(nodes.values()))
-    for name in [name for name in live.accepting if name in found]:
+    nodes = {n.name: n for n in targets}
+    found = look(live, targets)
+    for name in [name for name in accepting if name in found]:
         changed = [m for m in found[name] if m.changed]
         if changed:
-            _accept(live, executor, nodes[name], changed, found[name], back=back)
+            _accept(live, nodes[name], changed, found[name], back=back)
             found |= look(live, [nodes[name]])
     if error := _objection(live, nodes, found, back=back):
         raise error
 
 
-def halted(live: LiveRun, executor: Executor, views: Views, why: str) -> Halted | None:
+def halted(live: LiveRun, views: Views, why: str) -> Halted | None:
     """Return the error for a failed step if a changed manifest on that host explains it; else None."""
-    nodes = {n.name: n for n in executor.nodes if n.name in views and views[n.name].verdict is Verdict.NO}
+    nodes = {n.name: n for n in live.executor.nodes if n.name in views and views[n.name].verdict is Verdict.NO}
     return _objection(live, nodes, look(live, list(nodes.values())), why, back=False)
 
 
@@ -180,16 +172,10 @@ def _objection(
 
 
 def _accept(
-    live: LiveRun,
-    executor: Executor,
-    n: Target,
-    changed: Sequence[Manifest],
-    everything: Sequence[Manifest],
-    *,
-    back: bool,
+    live: LiveRun, n: Target, changed: Sequence[Manifest], everything: Sequence[Manifest], *, back: bool
 ) -> None:
     """Journal the changed manifests, then save them as the run's copies. Raises Halted if a check refuses one."""
-    if bad := blocked(live.plan, n, everything, executor.hosts):
+    if bad := blocked(live.plan, n, everything, live.hosts):
         past, run = live.past, live.bound.run
         names = ", ".join(m.name for m in changed)
         sentences = next_steps.describe(past, run)
@@ -205,12 +191,12 @@ def _accept(
             **sentences,
             by_hand=card,
         )
-    executor.claim([n.name], live.plan.timeouts.command)
+    live.executor.claim([n.name], live.plan.timeouts.command)
     for m in changed:
         was, is_ = (hashlib.sha256(text or b"").hexdigest() for text in (m.saved, m.place))
         live.journal.append(Event.MANIFEST, {"file": m.name, "was": was, "is": is_}, host=n.name)
         todo = {n.name: [supervisor(n).accept_config(m.name, is_)]}
-        result = executor.carry_out(live.procedure.lock, todo, "accept")[n.name]
+        result = live.executor.carry_out(live.procedure.lock, todo, "accept")[n.name]
         if not result.ok:
             sentences = live.situation()
             raise Halted(

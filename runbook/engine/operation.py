@@ -1,0 +1,62 @@
+"""What an operation hands to the engine with its steps: all that depends on what runs on the hosts."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from typing import Protocol
+
+from runbook.base.errors import Halted
+from runbook.model.check import CheckList, CheckStep
+from runbook.model.finding import Finding
+from runbook.model.plan import Plan
+from runbook.model.states import Views
+from runbook.model.step import Action, RunInputs, Step, Target
+
+
+class Checks(Protocol):
+    """The checks of one engine. ``findings`` are those of the newest step that checks."""
+
+    findings: Sequence[Finding]
+
+    def carry_out(self, step: CheckStep) -> Views:
+        """Run the step's checks, journal their findings, and return the hosts' views."""
+
+    def review(self, step: CheckStep) -> None:
+        """Bring the findings of a step before the lock up to date, now that the hosts are locked. Raises Halted."""
+
+    def for_catching_up(self, checks: CheckList, plan: Plan, bound: RunInputs, on: Sequence[Target]) -> list[Finding]:
+        """Return the findings of those checks that concern a node which catches up."""
+
+
+class Operation(Protocol):
+    """The operation's part in one engine. The commands of ``unjournalled`` hosts are recorded only on their disks."""
+
+    checks: Checks
+    unjournalled: frozenset[str]
+
+    def before(self, step: Step) -> None:
+        """Find out and journal what the step needs to know. Raises Refused, Halted."""
+
+    def conclude(self) -> None:
+        """Wait for the work that has run beside the verification."""
+
+    def objections(self, step: Step, nodes: Sequence[Target]) -> Views:
+        """Return the views of the nodes on which the step must not begin, although its probes allow it."""
+
+    def excuse(self, step: Step, views: Views) -> Collection[str]:
+        """Return the hosts whose part of a step without a barrier is left to a person."""
+
+    def require_unchanged(self, nodes: Sequence[Target], *, back: bool) -> None:
+        """Before an outage continues or is undone, raise Halted if somebody has changed what the run has saved."""
+
+    def explain(self, step: Step, views: Views, said: str) -> Halted | None:
+        """Return a better error than ``said`` for a step that has halted the run, if there is one."""
+
+    def supply(self, pending: Sequence[Step]) -> Plan:
+        """Return the plan for a node that catches up on these steps, with their files at hand."""
+
+    def route(self, actions: Mapping[str, Sequence[Action]]) -> Mapping[str, Sequence[Action]]:
+        """Return the hosts' actions as they are to be sent."""
+
+    def sweep(self, *, accept: bool = False) -> None:
+        """Remove all that the run has left on the hosts, and close it. Raises Halted."""

@@ -1,0 +1,115 @@
+"""The checks of a run; see :class:`runbook.engine.operation.Checks`.
+
+All first checks run once. If that was before the prompt, their step repeats only those that make it safe to lock.
+Under the lock, findings from before a prompt or from an earlier engine are renewed (``Check.is_repeated``).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from runbook.base.errors import Halted
+from runbook.checks.preflight.connectivity import SILENT
+from runbook.checks.runner import inspect
+from runbook.engine.live_run import LiveRun
+from runbook.guidance import before_the_run
+from runbook.guidance.findings import decisive, in_the_way, reason, recorded
+from runbook.model.check import Check, CheckList, CheckStep
+from runbook.model.events import Event
+from runbook.model.finding import Finding, Severity
+from runbook.model.plan import Plan
+from runbook.model.reason import CHECK, NO_ANSWER, Reason
+from runbook.model.states import YES, Verdict, View, Views
+from runbook.model.step import Phase, RunInputs, Step, Target
+from runbook.model.workers import further
+from runbook.restore import workers
+from runbook.restore.agreed_loss import Agreed
+
+
+class Checking:
+    """The checks of one engine. ``agreed`` is set if the responder was asked."""
+
+    def __init__(self, live: LiveRun, agreed: Agreed | None) -> None:
+        self.live, self.agreed = live, agreed
+        self.findings: Sequence[Finding] = agreed.shown if agreed else ()
+        self._fresh = False
+
+    def carry_out(self, step: CheckStep) -> Views:
+        live = self.live
+        if self.agreed and step.checks is live.procedure.first_checks:
+            self._renew(step, lambda check: check.guards_lock, live.executor.nodes)
+        else:
+            self.findings, self._fresh = decisive(self._inspect(step, step.checks, self._asked(step))), True
+        record(live, step, _notable(self.findings))
+        views = {n.name: YES for n in self._asked(step)}
+        # Once hosts are prepared, a silent host only halts the run (UNKNOWN). The responder waits for it or excludes
+        # it; the preparation is not undone.
+        waits = step.phase is Phase.PREPARE and live.bound.known and not (live.back.number or live.plan.repair)
+        for f in self.findings:
+            if f.severity in (Severity.BLOCKS, Severity.HELD):
+                before = views.get(f.host, YES).reasons
+                verdict = Verdict.UNKNOWN if f.silent and waits else Verdict.NO
+                views[f.host] = View(verdict, (*before, Reason(CHECK, f.saw, {"check": f.check})))
+        return views
+
+    def review(self, step: CheckStep) -> None:
+        """Only a check with another result is journalled again, also if it passes now."""
+        if self._fresh:
+            return
+        live = self.live
+        before = self.findings = self.findings or [one.finding for one in live.past.results if one.step == step.id()]
+        self._renew(step, Check.is_repeated, self._asked(step))
+        if self.agreed:
+            self.findings = [*self.findings, *self.agreed.review(self.findings)]
+        elif silent := in_the_way(f for f in self.findings if f.silent or f.code in SILENT):
+            live.run.go("halt", "; ".join(group.said for group in silent), NO_ANSWER)
+            raise Halted(reason("the checks cannot be repeated", silent), reference="step-failed", **live.situation())
+        old, new = _notable(before), _notable(self.findings)
+        for check in dict.fromkeys(f.check for f in (*new, *old)):
+            if _outcome(old, check) != _outcome(new, check):
+                passes = [] if in_the_way(new) else [Finding(check, "", Severity.OK, "its finding no longer applies")]
+                record(live, step, [f for f in new if f.check == check] or passes)
+
+    def for_catching_up(self, checks: CheckList, plan: Plan, bound: RunInputs, on: Sequence[Target]) -> list[Finding]:
+        """The joining node is asked and counted like any other."""
+        asked = checks.only(lambda check: not check.skip_on_catch_up)
+        bound = replace(bound, joining="", workers=workers.before(self.live.past))
+        return decisive(inspect(asked, plan, bound, self.live.hosts, on, self.live.clock))
+
+    def _renew(self, step: CheckStep, wanted: Callable[[Check], bool], on: Sequence[Target]) -> None:
+        """Repeat some checks. The findings of the others stay, and so do those of workers that are not asked."""
+        checks = step.checks.only(wanted)
+        repeated = {check.id() for check in checks}
+        unasked = {worker.name for worker in self.live.plan.workers} - {n.name for n in on}
+        kept = [f for f in self.findings if f.check not in repeated or f.host in unasked]
+        self.findings = decisive([*self._inspect(step, checks, on), *kept])
+
+    def _inspect(self, step: Step, checks: CheckList, on: Sequence[Target]) -> list[Finding]:
+        live, past = self.live, self.live.past
+        before = replace(workers.before(past), required=step.phase is Phase.VERIFY)
+        bound = replace(live.bound, workers=before, alarms=before_the_run.alarms(past))
+        return inspect(checks, live.plan, bound, live.hosts, on, live.clock)
+
+    def _asked(self, step: Step) -> list[Target]:
+        """Return the hosts that the step's checks ask: not the workers that an earlier check has found unfit."""
+        spared = further(self.live.plan).union(workers.before(self.live.past).unfit)
+        return [n for n in self.live.executor.targets(step) if n.name not in spared]
+
+
+def _notable(findings: Sequence[Finding]) -> list[Finding]:
+    """Return the problems, and the findings that a view or the result shows."""
+    worth = recorded()
+    return [f for f in findings if f.severity is not Severity.OK or f.check in worth]
+
+
+def _outcome(findings: Sequence[Finding], check: str) -> list[object]:
+    return [(f.host, f.severity, f.data) for f in sorted(findings, key=lambda f: f.host) if f.check == check]
+
+
+def record(live: LiveRun, step: Step, findings: Sequence[Finding]) -> None:
+    """Journal findings of the step."""
+    for f in findings:
+        figures = {"data": f.data} if f.data else {}
+        found = {"check": f.check, "severity": f.severity, "saw": f.saw, "do": f.do, **figures}
+        live.journal.append(Event.FINDING, found, step=step.id(), host=f.host)
