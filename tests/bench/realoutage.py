@@ -2,6 +2,7 @@
 
 The cluster has to be up (`make real-up`), and this machine idle. Each round restores a healthy cluster, a dead one, and
 one after a power cut, with both in turn; who goes first alternates. A client measures when the API answers.
+`run` has a terminal, and its prompt is answered at once.
 After Ctrl-C or a failure, the figures so far are printed. Exits with 1 where a goal is missed.
 """
 
@@ -17,7 +18,7 @@ import sys
 import tempfile
 import time
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from statistics import median
 
@@ -40,9 +41,9 @@ ASKED_AFTER = 25.0
 STATES = ("healthy", "dead", "power-cut")
 GOALS = (
     ("dead cluster: command to first answer", "dead runbook outage", "dead script outage", 0.65),
-    ("healthy cluster: outage", "healthy runbook outage", "healthy script outage", 0.28),
+    ("healthy cluster: outage", "healthy runbook outage", "healthy script outage", 0.36),
     ("healthy cluster: until the command returns", "healthy runbook command", "healthy script command", 0.75),
-    ("power cut: command to first answer", "power-cut runbook outage", "power-cut script outage", 0.50),
+    ("power cut: command to first answer", "power-cut runbook outage", "power-cut script outage", 1.5),
     ("checks, dead against healthy", "dead checks", "healthy checks", 1.5),
     ("triage of a dead cluster against the healthy checks", "dead triage", "healthy checks", 3.0),
 )
@@ -58,16 +59,9 @@ def main(argv: list[str]) -> int:
     parser.add_argument("--rounds", type=int, default=5, help="default: %(default)s")
     parser.add_argument("--only", choices=STATES, help="restore only such a cluster")
     chosen = parser.parse_args(argv)
-    lab = Lab(NAME)
-    if not lab.is_up:
-        raise SystemExit("the real cluster is not up: `make real-up` boots it")
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     seen: dict[str, list[float]] = defaultdict(list)
     try:
-        with tempfile.TemporaryDirectory(dir="/var/tmp") as home:
-            desk = RealDesk(lab, Path(home))
-            with contextlib.redirect_stdout(io.StringIO()):
-                prepare(desk)
+        with prepared_desk() as desk:
             for number in range(chosen.rounds):
                 for state in [chosen.only] if chosen.only else STATES:
                     for way in (with_runbook, with_script)[:: -1 if number % 2 else 1]:
@@ -75,18 +69,31 @@ def main(argv: list[str]) -> int:
                             seen[what].append(seconds)
                             load = os.getloadavg()[0]
                             print(f"round {number + 1}: {seconds:6.1f} s  {what} (load {load:.1f})", flush=True)
-            on_nodes(lab, "rm", "-rf", "/opt/backup")
     finally:
         missed = summed_up(seen)
     return int(missed)
 
 
-def summed_up(seen: dict[str, list[float]]) -> bool:
+@contextlib.contextmanager
+def prepared_desk() -> Iterator[RealDesk]:
+    lab = Lab(NAME)
+    if not lab.is_up:
+        raise SystemExit("the real cluster is not up: `make real-up` boots it")
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as home:
+        desk = RealDesk(lab, Path(home))
+        with contextlib.redirect_stdout(io.StringIO()):
+            prepare(desk)
+        yield desk
+        on_nodes(lab, "rm", "-rf", "/opt/backup")
+
+
+def summed_up(seen: dict[str, list[float]], goals: Sequence[tuple[str, str, str, float]] = GOALS) -> bool:
     """Print the medians and their ratios; returns whether a goal is missed."""
     for what, all_ in sorted(seen.items()):
         print(f"{what}: {median(all_):.1f} s ({min(all_):.1f} to {max(all_):.1f}, median of {len(all_)})")
     missed = False
-    for title, ours, theirs, goal in GOALS:
+    for title, ours, theirs, goal in goals:
         if ours in seen and theirs in seen:
             ratio = median(seen[ours]) / median(seen[theirs])
             print(f"{title}: {ratio:.2f} (goal {goal})")
@@ -170,10 +177,11 @@ def with_runbook(desk: RealDesk, state: str) -> Figures:
     if state == "dead":
         figures = kill(desk, asked)
     elif state == "power-cut":
-        cut_power(desk.lab)
+        cut_power(desk.lab, DEAD_FOR)
     else:
         figures = {"healthy checks": timed(desk.warnings)}
-    figures |= restored(desk, f"{state} runbook", lambda: desk.runbook("run", desk.plan, "--yes"))
+    figures |= restored(desk, f"{state} runbook", lambda: desk.on_a_terminal(desk.plan))
+    figures[f"{state} runbook prompt"] = desk.asked_after
     print(seconds_by_step(desk.lines()), file=sys.stderr)
     desk.runbook("finish", "--yes")
     return figures
@@ -184,7 +192,7 @@ def with_script(desk: RealDesk, state: str) -> Figures:
     if state == "dead":
         kill(desk)
     elif state == "power-cut":
-        cut_power(lab)
+        cut_power(lab, DEAD_FOR)
     argv = [str(SCRIPT), str(lab.ssh_config), str(desk.snapshot), secrets.token_hex(8)]
     argv += [f"{host.name}={host.ip}" for host in lab.nodes]
 

@@ -43,6 +43,8 @@ class RealDesk(Keeper):
     figures: dict[str, float] = field(default_factory=dict)
     seen: int = 0
     over: datetime.datetime = datetime.datetime.min
+    asked_after: float = 0.0
+    """Seconds from typing the last `run` on a terminal to its prompt."""
 
     @property
     def api(self) -> Api:
@@ -143,6 +145,10 @@ class RealDesk(Keeper):
 
     def summary(self, plan: Path) -> str:
         """All that `run` shows on a terminal before it asks for the plan's name. The answer is no."""
+        return self.on_a_terminal(plan, agree=False)
+
+    def on_a_terminal(self, plan: Path, *, agree: bool = True) -> str:
+        """Type `run`, answer each prompt at once, and wait for the end. Return the text up to the first prompt."""
         name = yaml.safe_load(plan.read_text())["metadata"]["name"]
         question = re.compile(rf"\n\r*\n[^\n]* {name} [^\n]*: \Z".encode())
         ours, theirs = os.openpty()
@@ -151,20 +157,24 @@ class RealDesk(Keeper):
         argv, shown = [sys.executable, "-m", "runbook", "run", str(plan)], b""
         with subprocess.Popen(argv, env=env, stdin=theirs, stdout=theirs, stderr=theirs) as process:
             try:
-                limit = time.monotonic() + 600
-                while not question.search(shown):
-                    assert process.poll() is None, "it ended without a question"
-                    assert time.monotonic() < limit, "it does not ask"
-                    if select.select([ours], [], [], 1)[0]:
-                        shown += os.read(ours, 1 << 16)
-                os.write(ours, b"no\n")
-                assert process.wait(60) == 2
+                begun, first = time.monotonic(), b""
+                while process.poll() is None:
+                    assert time.monotonic() < begun + 900, "it does not end"
+                    if not select.select([ours], [], [], 0.1)[0]:
+                        continue
+                    shown += os.read(ours, 1 << 16)
+                    if question.search(shown[-1000:]):
+                        os.write(ours, f"{name if agree else 'no'}\n".encode())
+                        if not first:
+                            first, self.asked_after = shown, time.monotonic() - begun
+                assert first, f"it ended without a question: {shown[-2000:]!r}"
+                assert process.returncode == (0 if agree else 2), shown[-2000:]
             finally:
                 print("$ runbook run", plan, "\n", shown.decode(errors="replace"))
                 process.kill()
                 os.close(ours)
                 os.close(theirs)
-        return shown.decode()
+        return first.decode()
 
     def warnings(self) -> dict[str, str]:
         """What `preview --check` minds, by check; there must be nothing that blocks."""

@@ -12,7 +12,7 @@ BOOTED_FOR = 60.0
 RUIN_LOG = 'cd /var/lib/etcd/member/wal; for f in *.wal; do head -c 65536 /dev/urandom > noise; mv noise "$f"; done'
 
 
-def cut_power(lab: Lab) -> None:
+def cut_power(lab: Lab, booted_for: float = BOOTED_FOR) -> None:
     """The files are replaced under the running etcd, which keeps the old ones open until the power is gone."""
     for host in lab.nodes:
         lab.exec(host.name, ["sh", "-ec", f"{RUIN_DATABASE}; {RUIN_LOG}"], check=True)
@@ -20,4 +20,4 @@ def cut_power(lab: Lab) -> None:
         lab.crash(host.name)
     for host in lab.nodes:
         lab.boot(host.name)
-    time.sleep(BOOTED_FOR)
+    time.sleep(booted_for)

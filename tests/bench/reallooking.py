@@ -1,0 +1,95 @@
+"""Triage and the checks against four questions by hand, on the real cluster: `python -m tests.bench.reallooking`.
+
+The cluster has to be up (`make real-up`) and healthy, and this machine idle. The three take turns, and who goes first
+rotates. The programs are counted in a further round, because strace slows a host. Exits with 1 where a goal is missed.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import io
+import re
+import sys
+from collections import Counter, defaultdict
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+
+from runbook.lab import Lab
+from tests.bench.realoutage import prepared_desk, summed_up, timed
+from tests.real.judge import eventually
+
+QUESTIONS = """set -e; pki=/etc/kubernetes/pki/etcd
+crictl ps -a
+/opt/backup/etcdctl --endpoints=https://127.0.0.1:2379 --cacert=$pki/ca.crt --cert=$pki/server.crt \\
+  --key=$pki/server.key endpoint status
+kubectl --kubeconfig /etc/kubernetes/admin.conf get nodes
+kubeadm certs check-expiration"""
+GOALS = (
+    ("triage against the four questions", "triage", "by hand", 2.5),
+    ("preview --check against the four questions", "checks", "by hand", 2.0),
+)
+MOST_PROGRAMS = 400
+"""The goal for triage on one host."""
+TRACE = "/opt/backup/programs"
+
+
+def by_hand(lab: Lab) -> None:
+    """One ssh to each control plane, all at once."""
+
+    def ask(name: str) -> None:
+        lab.exec("operator", ["ssh", "-F", str(lab.ssh_config), f"root@{name}", QUESTIONS], check=True)
+
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(ask, [host.name for host in lab.nodes]))
+
+
+def programs(lab: Lab, command: Callable[[], object]) -> Counter[str]:
+    """Count the programs that start below the first host's sshd. A failed attempt along PATH starts none."""
+
+    def there(*argv: str) -> str:
+        return lab.exec(lab.nodes[0].name, argv, check=True).stdout
+
+    sshd = there("systemctl", "show", "--value", "-p", "MainPID", "ssh").strip()
+    strace = ("strace", "-fqq", "--successful-only", "-e", "trace=execve", "-o", TRACE, "-p", sshd)
+    there("systemd-run", "--collect", "--unit=count-programs", *strace)
+    try:
+        eventually("sshd is traced", lambda: "no" if "TracerPid:\t0" in there("cat", f"/proc/{sshd}/status") else "")
+        command()
+    finally:
+        there("systemctl", "stop", "count-programs")
+    found = Counter(re.findall(r'execve\("(?:[^"]*/)?([^"]*)"', there("cat", TRACE)))
+    assert found, "strace saw no program"
+    return found
+
+
+def main(argv: list[str]) -> int:
+    """Measure; print the medians, their ratios, and the programs."""
+    parser = argparse.ArgumentParser(prog="python -m tests.bench.reallooking", description=__doc__)
+    parser.add_argument("--rounds", type=int, default=6, help="default: %(default)s")
+    rounds = parser.parse_args(argv).rounds
+    seen: dict[str, list[float]] = defaultdict(list)
+    with prepared_desk() as desk:
+        ways: dict[str, Callable[[], object]] = {
+            "by hand": lambda: by_hand(desk.lab),
+            "triage": lambda: desk.runbook("triage", *desk.hosts()),
+            "checks": lambda: desk.runbook("preview", "--check", desk.plan),
+        }
+        order = list(ways)
+        with contextlib.redirect_stdout(io.StringIO()):
+            for _ in range(rounds):
+                for name in order:
+                    seen[name].append(timed(ways[name]))
+                order.append(order.pop(0))
+        missed = summed_up(seen, GOALS)
+        with contextlib.redirect_stdout(io.StringIO()):
+            counts = {name: programs(desk.lab, way) for name, way in ways.items()}
+    for name, found in counts.items():
+        goal = f" (goal {MOST_PROGRAMS})" if name == "triage" else ""
+        most = ", ".join(f"{program} {count}" for program, count in found.most_common(12))
+        print(f"{name}: {found.total()} programs on one host{goal}: {most}")
+    return int(missed or counts["triage"].total() > MOST_PROGRAMS)
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
