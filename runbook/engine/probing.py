@@ -110,10 +110,11 @@ class _Wait:
         self.view = view
         confirming = self.index >= len(self.rounds)
         if view.verdict is not Verdict.YES:
-            self.waited, self.index = True, 0 if confirming else self.index
+            self.index = 0 if confirming else self.index
+            self.waited = self.index > 0  # only then do earlier answers grow old
             return False
         self.index += 1
-        return confirming or (self.index >= len(self.rounds) and not (self.waited and len(self.rounds) > 1))
+        return confirming or (self.index >= len(self.rounds) and not self.waited)
 
 
 def ask_until(
@@ -126,8 +127,8 @@ def ask_until(
     """Ask until each host says yes or its probe's time is up; ask ``impatient`` hosts only once.
 
     ``at`` receives the time at which each host was last asked. While waiting, only the first round without a yes is
-    asked, because later rounds are often slow to fail. A host that had to be waited for is asked everything once more
-    at the end.
+    asked, because later rounds are often slow to fail. A host that had to be waited for in a later round is asked
+    everything once more at the end.
     """
     start = clock.monotonic()
     patient = {h: p for h, p in probes.items() if p.wait and h not in impatient}

@@ -484,10 +484,11 @@ class FakeHost(Files):
         if "exited" in argv or argv[1] == "rm":
             return 0  # containers leave nothing here
         if argv[1] in ("stop", "stopp"):
-            yield
-            self.containers.discard(argv[-1].partition("-")[2])
-            if argv[1] == "stopp":
-                self.pods.discard(argv[-1].partition("-")[2])
+            for name in (word.removeprefix("id-") for word in argv if word.startswith("id-")):
+                yield
+                self.containers.discard(name)
+                if argv[1] == "stopp":
+                    self.pods.discard(name)
             return 0
         found = self.containers if argv[1] == "ps" else self.pods
         labels = dict(word.partition("=")[::2] for before, word in itertools.pairwise(argv) if before == "--label")

@@ -202,6 +202,12 @@ def test_what_became_true_in_one_round_trip_is_not_asked_once_more() -> None:
     assert [asked["m1"] for asked in hosts.asked] == [["a", "b"]] * 2
 
 
+def test_rounds_that_pass_in_a_row_after_a_wait_are_not_asked_once_more() -> None:
+    hosts = Answers({("m1", "a"): [NO, OK]})
+    assert ask_until(hosts, {"m1": questions("a", "B", within=10)}, Clock()) == {"m1": YES}
+    assert [asked["m1"] for asked in hosts.asked] == [["a"], ["a"], ["B"]]
+
+
 def test_what_becomes_untrue_again_before_the_end_is_found() -> None:
     """``a`` was true while ``b`` was waited for, and is not any more."""
     clock, hosts = Clock(), Answers({("m1", "a"): [OK, NO], ("m1", "B"): [NO, OK]})

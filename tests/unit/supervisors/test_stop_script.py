@@ -124,8 +124,9 @@ class Runtime:
 
     def obeys(self) -> None:
         """The runtime ends what it is told to end; a sandbox stays until it is stopped itself."""
-        self.when("on-stop", 'grep -v "^$3" "$AT/ps" > "$AT/new"; mv "$AT/new" "$AT/ps"; exit 0')
-        self.when("on-stopp", 'grep -v "^$1" "$AT/pods" > "$AT/new"; mv "$AT/new" "$AT/pods"; exit 0')
+        ends = 'for id; do sed -i "/^$id /d" "$AT/{}"; done; exit 0'
+        self.when("on-stop", ends.format("ps"))
+        self.when("on-stopp", ends.format("pods"))
 
     def stop(self, *words: str, limit: int = 60) -> subprocess.CompletedProcess[str]:
         path = f"{self.place}:{os.environ['PATH']}"
@@ -464,3 +465,22 @@ def test_a_shutdown_delay_is_reported_in_each_form(runtime: Runtime, value: str,
     runtime.when("after", GOES.format("ports"))
     runtime.when("on-stop", ': > "$AT/ps"; : > "$AT/pods"; exit 0')
     assert re.findall(r"\d+", runtime.stop(API).stderr) == [str(seconds)]
+
+
+def test_the_runtime_ends_all_pods_with_few_calls(runtime: Runtime) -> None:
+    parkable(runtime, "etcd")
+    (runtime.place / "kubelet-refuses").touch()
+    runtime.has(pod("etcd") + pod("kube-scheduler"), container("etcd") + container("kube-scheduler"))
+    runtime.obeys()
+    assert runtime.stop("etcd", API, "kube-scheduler").returncode == 0
+    assert (runtime.asked("stopp"), runtime.asked("rm")) == (["stopp box-etcd box-kube-scheduler"], ["rm 0a1b 0a3b"])
+    assert "=kube-apiserver" not in (runtime.place / "log").read_text()
+
+
+def test_a_container_that_has_just_vanished_does_not_cost_etcd_its_grace_period(runtime: Runtime) -> None:
+    parkable(runtime, "etcd")
+    runtime.has("", container("etcd").replace("0a1b", "gone") + container("etcd"))
+    runtime.when("on-stop", 'sed -i "/^$3 /d" "$AT/ps"; [ "$3" = gone ] || exit 0')
+    assert runtime.stop().returncode == 0
+    log = (runtime.place / "log").read_text()
+    assert log.index("stop --timeout 30 0a1b") < log.index("rm gone")

@@ -10,6 +10,9 @@
 # are removed, in whatever state, until a listing shows none.
 #
 # ``kubelet-refuses`` spares the next stop its wait: without an API server, the new kubelet deletes no pods.
+#
+# Each crictl takes a busy host a while, so a component is asked for only if a listing has its name anywhere, or fails.
+# shellcheck disable=SC2086 # IDs are single words
 
 set -eu
 place=$1
@@ -24,7 +27,12 @@ late=0
 while :; do
   left=
   silent=
+  to_stop=
+  to_remove=
+  listed=$(crictl ps -a -o json --label io.kubernetes.pod.namespace=kube-system &&
+    crictl pods -o json --state ready --label io.kubernetes.pod.namespace=kube-system) || listed=
   for name in "$@"; do
+    case $listed in '' | *"\"$name\""*) ;; *) continue ;; esac
     containers=$(crictl ps -a -q --label io.kubernetes.pod.namespace=kube-system \
       --label "io.kubernetes.container.name=$name") || silent=yes
     sandboxes=$(crictl pods -q --state ready --label io.kubernetes.pod.namespace=kube-system \
@@ -34,10 +42,17 @@ while :; do
     grace=1
     if [ "$name" = etcd ]; then grace=30; fi
     if [ "$name" = kube-apiserver ] && [ -e "$place/api-unready" ]; then grace=0; fi
-    for id in $containers; do crictl stop --timeout "$grace" "$id" > /dev/null || :; done
-    for id in $sandboxes; do crictl stopp "$id" > /dev/null || :; done
-    for id in $containers; do crictl rm "$id" > /dev/null || :; done
+    if [ -n "$containers" ]; then
+      to_remove="$to_remove $containers"
+      if ! crictl stop --timeout "$grace" $containers > /dev/null; then
+        # crictl gives up at the first ID that is gone, and the others must still get their grace period.
+        for id in $containers; do crictl stop --timeout "$grace" "$id" > /dev/null || :; done
+      fi
+    fi
+    if [ -n "$sandboxes" ]; then to_stop="$to_stop $sandboxes"; fi
   done
+  if [ -n "$to_stop" ]; then crictl stopp $to_stop > /dev/null || :; fi
+  if [ -n "$to_remove" ]; then crictl rm $to_remove > /dev/null || :; fi
   if [ -z "$left" ]; then exit 0; fi
   now=$(cut -d. -f1 /proc/uptime)
   if [ "$(( now - begun ))" -ge "$limit" ]; then late=$(( late + 1 )); fi
