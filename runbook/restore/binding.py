@@ -12,9 +12,12 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from runbook.base import debug_log
+from runbook.base.background import Beside
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.checks.preflight.snapshot_content import begin_reading
 from runbook.cluster import tools
+from runbook.hosts.connecting import dial_ahead
 from runbook.model.absent import most_absent, refuse_for_fresh_hosts
 from runbook.model.command_lines import typed
 from runbook.model.plan import Plan, RestorePlan
@@ -159,3 +162,32 @@ def binding_for_checks(plan: Plan) -> tuple[RunInputs, str]:
         return preview_binding(plan)
     except Refused as error:
         return RunInputs(sha256=plan.snapshot.sha256 or "$SHA256", gathers_tools=True), error.message
+
+
+def bound_meanwhile(plan: Plan, *, agreed: bool = False) -> tuple[RunInputs, str]:
+    """Return the preview's binding. Hashing releases the interpreter lock, so other work continues meanwhile.
+
+    ``agreed``: the responder is not asked, and no digest is compared. Then connections are opened as well, and the
+    snapshot's SHA-256 may still be unknown: the first checks compare it with the plan's value, or compute it from the
+    plan's own file (see :func:`is_late`).
+    """
+    if not isinstance(plan, RestorePlan):
+        return preview_binding(plan)
+    bound = Beside(lambda: preview_binding(plan))
+    if agreed:
+        dial_ahead(plan)
+    debug_log.load()
+    planned = planned_binding(plan)
+    if agreed and (plan.snapshot.sha256 or is_late(plan, planned)):
+        return planned, ""
+    known = bound.result()
+    begin_reading(plan)  # only now: on two cores, hashing and logging in each need one
+    return known
+
+
+def is_late(plan: Plan, bound: RunInputs) -> bool:
+    """Return True if a run that starts now gets the snapshot's SHA-256 only from its first checks."""
+    if bound.known:
+        return False
+    source = plan.restore.snapshot
+    return not source.node and not source.supplied and source.path.exists()

@@ -7,24 +7,56 @@ Under the lock, findings from before a prompt or from an earlier engine are rene
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from runbook.base.errors import Halted
 from runbook.checks.preflight.connectivity import SILENT
+from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.runner import inspect
 from runbook.engine.live_run import LiveRun
 from runbook.guidance import before_the_run
 from runbook.guidance.findings import decisive, in_the_way, reason, recorded
 from runbook.model.check import Check, CheckList, CheckStep
 from runbook.model.events import Event
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import Finding, Severity, reference
 from runbook.model.plan import Plan
 from runbook.model.reason import CHECK, NO_ANSWER, Reason
 from runbook.model.states import YES, Verdict, View, Views
 from runbook.model.step import Phase, RunInputs, Step, Target
 from runbook.model.workers import further
 from runbook.restore import workers
-from runbook.restore.agreed_loss import Agreed
+
+
+@dataclass
+class Agreed:
+    """``shown`` are the findings at the prompt. ``worse``: only a worse loss has stopped the run."""
+
+    shown: Sequence[Finding]
+    any_loss: bool = False
+    worse: bool = False
+
+    def review(self, found: Sequence[Finding]) -> Sequence[Finding]:
+        """Return a finding that blocks if the loss is worse now."""
+        if self.any_loss or in_the_way(found) or not _worse(_counts(self.shown), _counts(found)):
+            return ()
+        self.worse = True
+        saw = "you may lose more than the summary showed"
+        return [WhatIsLost().blocks("", saw, "start the run again, and read the new summary")]
+
+
+def _counts(findings: Sequence[Finding]) -> list[int] | None:
+    """Return the objects created, changed and deleted, without Leases and events; None if they were not counted."""
+    data = next((f.data for f in findings if f.check == WhatIsLost.id() and "created" in f.data), None)
+    return [data.get(what, 0) for what in ("created", "changed", "deleted")] if data else None
+
+
+def _worse(before: Sequence[int] | None, now: Sequence[int] | None) -> bool:
+    """Return True if a count has grown, can no longer be made, or shows a loss for the first time."""
+    if now is None:
+        return before is not None
+    if before is None:
+        return any(now)
+    return any(new > old for old, new in zip(before, now, strict=True))
 
 
 class Checking:
@@ -68,7 +100,8 @@ class Checking:
         old, new = _notable(before), _notable(self.findings)
         for check in dict.fromkeys(f.check for f in (*new, *old)):
             if _outcome(old, check) != _outcome(new, check):
-                passes = [] if in_the_way(new) else [Finding(check, "", Severity.OK, "its finding no longer applies")]
+                passed = Finding(check, "", Severity.OK, f"the finding of {reference(check)} no longer applies")
+                passes = [] if in_the_way(new) else [passed]  # a refusal may have ended the checks early
                 record(live, step, [f for f in new if f.check == check] or passes)
 
     def for_catching_up(self, checks: CheckList, plan: Plan, bound: RunInputs, on: Sequence[Target]) -> list[Finding]:

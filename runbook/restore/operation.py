@@ -18,8 +18,7 @@ from runbook.model.states import Verdict, Views
 from runbook.model.step import Action, Effect, Phase, Step, Target
 from runbook.model.workers import further
 from runbook.restore import changed_manifests, newer_writes, removal, workers
-from runbook.restore.agreed_loss import Agreed
-from runbook.restore.checking import Checking, record
+from runbook.restore.checking import Agreed, Checking, record
 from runbook.restore.final_count import Counting
 from runbook.restore.relay import relayed
 from runbook.restore.rollback_data import RollbackData

@@ -15,8 +15,7 @@ from runbook.model.snapshot_url import parse_reference
 from runbook.model.step import RunInputs
 from runbook.procedures.registry import for_plan
 from runbook.restore import snapshot_supply as supply
-from runbook.restore.binding import binding_for_checks, leaving_out, preview_binding
-from runbook.restore.prefetch import bound_meanwhile
+from runbook.restore.binding import binding_for_checks, bound_meanwhile, leaving_out, preview_binding
 from runbook.view.preview import document as preview
 from runbook.view.progress import waiting
 

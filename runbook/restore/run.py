@@ -20,11 +20,10 @@ from runbook.model.transport import Claim
 from runbook.restore import builds, deleted_copies, kept_moment
 from runbook.restore import snapshot_supply as supply
 from runbook.restore.absent_hosts import without_silent
-from runbook.restore.agreed_loss import Agreed
-from runbook.restore.binding import full_binding
+from runbook.restore.binding import full_binding, is_late
+from runbook.restore.checking import Agreed
 from runbook.restore.deleted_objects import secured
 from runbook.restore.final_count import list_salvage
-from runbook.restore.prefetch import is_late
 from runbook.restore.preflight import checked, require_files, way_out
 from runbook.restore.session import EngineSession, carry_out
 from runbook.runs import directory as runs

@@ -28,9 +28,8 @@ from runbook.model.transport import Claim
 from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay
 from runbook.restore import builds, deleted_copies, growing, kept_moment
-from runbook.restore import snapshot_supply as supply
 from runbook.restore.absent_hosts import declare
-from runbook.restore.agreed_loss import Agreed
+from runbook.restore.checking import Agreed
 from runbook.restore.operation import EtcdOperation
 from runbook.runs import crash_log, program_source, silent_hosts
 from runbook.runs import directory as runs
@@ -60,7 +59,7 @@ class EngineSession:
     bound: RunInputs
     progress: Progress
     without: Sequence[str] = ()
-    supply: Callable[[Plan], Plan] = supply.as_it_is
+    supply: Callable[[Plan], Plan] = lambda plan: plan
     agreed: Agreed | None = None
     accepting: Sequence[str] = ()
 

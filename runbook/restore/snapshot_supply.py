@@ -211,11 +211,6 @@ def bundle_beside(plan: RestorePlan) -> Bundle | None:
         return None
 
 
-def as_it_is(plan: Plan) -> Plan:
-    """Return the plan unchanged, for commands that send no snapshot to a host."""
-    return plan
-
-
 class Supply:
     """The snapshot of a resumed run: downloaded on demand, and kept until the block ends."""
 

@@ -10,14 +10,12 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 from runbook.model.events import Event
 from runbook.model.finding import Finding, Severity
 from runbook.model.states import StepState
-
-if TYPE_CHECKING:
-    from runbook.runs.journal import Line
+from runbook.runs.journal import Line
 
 
 @dataclass

@@ -420,18 +420,3 @@ def sync_directory(path: Path) -> None:
         os.fsync(fd)
     finally:
         os.close(fd)
-
-
-def last(lines: list[Line], event: str, **match: object) -> Line | None:
-    """Return the newest line of this event with matching fields, or None."""
-    for line in reversed(lines):
-        if line["event"] == event and all(line.get(key) == value for key, value in match.items()):
-            return line
-    return None
-
-
-def fields(line: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a line's fields, except those that every line has."""
-    return {
-        k: v for k, v in line.items() if k not in ("seq", "at", "epoch", "event", signing.PUBLIC, *signing.MECHANICS)
-    }

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from runbook.model.events import Event
@@ -24,17 +24,63 @@ def replay_by(effects: Mapping[Effect, str], lines: Sequence[Line]) -> RunState:
 
 def update(past: RunState, line: Line) -> None:
     """Apply one more line of the journal."""
-    if take := EVENTS.get(line["event"]):
-        take(past, line)
-
-
-def _run(past: RunState, line: Line) -> None:
-    past.header, past.run = dict(line), line["run"]
-
-
-def _bound(past: RunState, line: Line) -> None:
-    """Take values that were unknown at the first line."""
-    past.header |= {key: line[key] for key in ("snapshot_sha256", "preview_digest")}
+    match line["event"]:
+        case Event.STEP:
+            _step(past, line)
+        case Event.BEGIN | Event.BEGUN:
+            _begin(past, line)
+        case Event.RUN:
+            past.header, past.run = dict(line), line["run"]
+        case Event.BOUND:
+            # Take values that were unknown at the first line.
+            past.header |= {key: line[key] for key in ("snapshot_sha256", "preview_digest")}
+        case Event.STATE:
+            _state(past, line)
+        case Event.ENGINE:
+            _engine(past, line)
+        case Event.BUILD:
+            past.other_steps = dict(line["running"])
+        case Event.ADOPTED:
+            _adopted(past, line)
+        case Event.ABSENT:
+            past.absent |= {name: dict(past.steps) for name in line["hosts"] if name not in past.absent}
+        case Event.PRESENT:
+            past.absent.pop(line["host"], None)
+        case Event.ELECTION:
+            _election(past, line)
+        case Event.SOURCE:
+            _source(past, line)
+        case Event.GENERATION:
+            past.back = replace(past.back, **{key: line[key] for key in ("sha256", "revision", "bump", "token")})
+        case Event.FINISHING:
+            past.finishing = True
+        case Event.SETTINGS:
+            past.settings_base, past.settings_sha256 = line["base"], line.get("sha256", "")
+            past.withheld = str(line.get("withheld", ""))
+        case Event.LOCAL:
+            past.withheld = "" if line["digest"] == past.withheld else past.withheld
+        case Event.PROVEN:
+            past.unproven = ""
+        case Event.EVIDENCE:
+            # Too few hosts report the step, so it does not count as started; but there may be writes.
+            past.served |= line["step"] == past.step_that(Effect.EXPOSES_DATA)
+        case Event.CLOSED:
+            _closed(past, line)
+        case Event.ACCEPTED:
+            past.accepted = True
+        case Event.SERVING:
+            _serving(past, line)
+        case Event.MANIFEST:
+            accepted = {key: str(line[key]) for key in ("at", "host", "file", "was", "is")}
+            past.manifests = (*past.manifests, accepted)
+        case Event.CONSENT:
+            past.consented = True
+        case Event.LOSS:
+            past.loss = dict(line)
+        case Event.CARD:
+            past.by_hand = tuple(line["lines"])
+        case Event.SUPERSEDED:
+            past.superseded, past.superseded_at = line["adopt"], past.superseded_at or at(line)
 
 
 def _step(past: RunState, line: Line) -> None:
@@ -69,14 +115,6 @@ def _adopted(past: RunState, line: Line) -> None:
     _engine(past, line)
 
 
-def _absent(past: RunState, line: Line) -> None:
-    past.absent |= {name: dict(past.steps) for name in line["hosts"] if name not in past.absent}
-
-
-def _present(past: RunState, line: Line) -> None:
-    past.absent.pop(line["host"], None)
-
-
 def _source(past: RunState, line: Line) -> None:
     past.back = replace(past.back, source=line["source"], cut=dict(line["cut"]))
     if past.back.to == OLD:
@@ -91,32 +129,6 @@ def _election(past: RunState, line: Line) -> None:
         past.restorable = bool(line.get("restorable", True))
 
 
-def _generation(past: RunState, line: Line) -> None:
-    past.back = replace(past.back, **{key: line[key] for key in ("sha256", "revision", "bump", "token")})
-
-
-def _finishing(past: RunState, _: Line) -> None:
-    past.finishing = True
-
-
-def _settings(past: RunState, line: Line) -> None:
-    past.settings_base, past.settings_sha256 = line["base"], line.get("sha256", "")
-    past.withheld = str(line.get("withheld", ""))
-
-
-def _local(past: RunState, line: Line) -> None:
-    past.withheld = "" if line["digest"] == past.withheld else past.withheld
-
-
-def _proven(past: RunState, _: Line) -> None:
-    past.unproven = ""
-
-
-def _evidence(past: RunState, line: Line) -> None:
-    """Too few hosts report the step, so it does not count as started; but there may be writes."""
-    past.served |= line["step"] == past.step_that(Effect.EXPOSES_DATA)
-
-
 def _closed(past: RunState, line: Line) -> None:
     past.closed = True
     past.elsewhere = bool(line.get("elsewhere"))
@@ -124,40 +136,11 @@ def _closed(past: RunState, line: Line) -> None:
     past.left = dict(line.get("without") or {})
 
 
-def _accepted(past: RunState, _: Line) -> None:
-    past.accepted = True
-
-
 def _serving(past: RunState, line: Line) -> None:
     bad = {host: answer for host, answer in line["saw"].items() if answer != "yes"}
     past.served_at = "" if bad else line["at"]
     past.not_serving = bad if line.get("accepted") else {}
     past.accepted |= bool(past.not_serving)
-
-
-def _manifest(past: RunState, line: Line) -> None:
-    accepted = {key: str(line[key]) for key in ("at", "host", "file", "was", "is")}
-    past.manifests = (*past.manifests, accepted)
-
-
-def _loss(past: RunState, line: Line) -> None:
-    past.loss = dict(line)
-
-
-def _build(past: RunState, line: Line) -> None:
-    past.other_steps = dict(line["running"])
-
-
-def _consent(past: RunState, _: Line) -> None:
-    past.consented = True
-
-
-def _card(past: RunState, line: Line) -> None:
-    past.by_hand = tuple(line["lines"])
-
-
-def _superseded(past: RunState, line: Line) -> None:
-    past.superseded, past.superseded_at = line["adopt"], past.superseded_at or at(line)
 
 
 def _may_serve(line: Line) -> bool:
@@ -244,35 +227,3 @@ def _outage(past: RunState, line: Line) -> None:
     )
     if past.in_outage and served:
         past.outages[-1] = (past.outages[-1][0], at(line))
-
-
-EVENTS: Mapping[str, Callable[[RunState, Line], None]] = {
-    Event.RUN: _run,
-    Event.BOUND: _bound,
-    Event.STATE: _state,
-    Event.STEP: _step,
-    Event.BEGIN: _begin,
-    Event.BEGUN: _begin,
-    Event.ENGINE: _engine,
-    Event.BUILD: _build,
-    Event.ADOPTED: _adopted,
-    Event.ABSENT: _absent,
-    Event.PRESENT: _present,
-    Event.ELECTION: _election,
-    Event.SOURCE: _source,
-    Event.GENERATION: _generation,
-    Event.FINISHING: _finishing,
-    Event.SETTINGS: _settings,
-    Event.LOCAL: _local,
-    Event.PROVEN: _proven,
-    Event.EVIDENCE: _evidence,
-    Event.CLOSED: _closed,
-    Event.ACCEPTED: _accepted,
-    Event.SERVING: _serving,
-    Event.MANIFEST: _manifest,
-    Event.CONSENT: _consent,
-    Event.LOSS: _loss,
-    Event.CARD: _card,
-    Event.SUPERSEDED: _superseded,
-}
-"""What each event of a journal's line changes."""

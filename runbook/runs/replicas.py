@@ -13,7 +13,8 @@ from runbook.model.events import Event
 from runbook.model.states import cause, output
 from runbook.model.step import Result
 from runbook.model.transport import NO_DIRECTORY, Copy, RunHosts
-from runbook.runs.journal import Journal, Line, last, scan, signer
+from runbook.runs.entries import EngineStart, entries_of
+from runbook.runs.journal import Journal, Line, scan, signer
 
 JOURNAL = "journal.jsonl"
 NOT_SO_LONG = 94
@@ -57,8 +58,9 @@ class Copies:
             elif _begins_otherwise(self.journal.lines, copy or b""):
                 self.others.add(name)
         self.compared |= found.keys()
-        adopted = last(self.journal.lines, "adopted") or {}
-        if 2 * len(self.others) > len(self.names) or adopted.get("alone"):  # this journal may be the forged one
+        adoptions = (one for one in reversed(entries_of(self.journal.lines, EngineStart)) if one.event == Event.ADOPTED)
+        alone = next((one.line.get("alone") for one in adoptions), None)
+        if 2 * len(self.others) > len(self.names) or alone:  # this journal may be the forged one
             self.ahead |= dict.fromkeys(sorted(self.others), 1)
 
     def share(self) -> dict[str, Result]:

@@ -13,8 +13,6 @@ from runbook.supervisors.registry import supervisor
 
 NO_ROOM = 28
 """Exit code of :func:`take` if there is no room for the copy or the snapshot."""
-NOTHING_THERE = 3
-"""Exit code of :func:`take` if there is no old data."""
 
 
 def keep_server(n: Target, series: str = "") -> Command:

@@ -9,9 +9,10 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TextIO
 
 from runbook.base import formats
+from runbook.runs.journal import now
 from runbook.runs.run_state import RunState
 from runbook.runs.signing import MECHANICS
-from runbook.view.progress.listener import dropped, utc_now
+from runbook.view.progress.listener import dropped
 from runbook.view.progress.relay import Outlet, drain
 from runbook.view.progress.tracker import Tracker
 
@@ -51,7 +52,7 @@ class Json:
         listed = [{"id": s.id(), "title": s.title(), "phase": str(s.phase)} for s in procedure.steps]
         hosts = [n.name for n in plan.nodes] + [w.name for w in plan.workers]
         message = f"{run}: {len(listed)} steps on {', '.join(hosts)}"
-        head = {"at": utc_now(), "event": "start", "plan": plan.name, "hosts": hosts, "steps": listed}
+        head = {"at": now(), "event": "start", "plan": plan.name, "hosts": hosts, "steps": listed}
         self._write({**head, "message": message})
 
     def __call__(self, line: Line) -> None:
@@ -77,7 +78,7 @@ class Json:
                 after = self.summary(past, self._tracker.plan)
         self._write(
             {
-                "at": utc_now(),
+                "at": now(),
                 "event": "result",
                 "state": past.state,
                 "step": past.current,

@@ -54,7 +54,7 @@ class Progress(Protocol):
 
 def dropped(count: int) -> dict[str, Any]:
     """Return the event that replaces dropped lines."""
-    return {"at": utc_now(), "event": "dropped", "lines": count, "message": not_shown(count)}
+    return {"at": now(), "event": "dropped", "lines": count, "message": not_shown(count)}
 
 
 def not_shown(count: int) -> str:
@@ -66,10 +66,7 @@ def ending(error: RunbookError | None, past: RunState, seconds: float) -> str:
     """Return the outcome of the run in one line. The result that follows a success has the outage."""
     down = f"; {outage(past)}" if error and past.outages else "; nothing was changed" if past.refused else ""
     failed = f" with exit code {error.code}" if error else ""
-    state = "refused" if past.refused else f"{past.state}{', closed' if past.closed else ''}"
-    if past.outdated:
-        state = f"{past.state} (then {'ended' if past.closed else 'taken over'} by another machine)"
-    return f"{state}{failed} after {duration(seconds)}{down}"
+    return f"{past.shown_state}{failed} after {duration(seconds)}{down}"
 
 
 class Watched:
@@ -105,11 +102,6 @@ class Watched:
     def close(self) -> None:
         """Close all connections."""
         self.hosts.close()
-
-
-def utc_now() -> str:
-    """Return the current time in the journal's format."""
-    return now()
 
 
 def timer(seconds: float) -> str:

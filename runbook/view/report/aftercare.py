@@ -25,21 +25,21 @@ from runbook.cluster import tools
 from runbook.guidance import explanation
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.outage import last_seen
-from runbook.model.finding import LATER, SETTLED, Finding, reference
+from runbook.model.finding import LATER, SETTLED, Finding, Severity, reference
 from runbook.model.generation import tag
 from runbook.model.repair_order import discarded
 from runbook.model.repairs import restart_clients
 from runbook.model.services import API_SERVER
 from runbook.model.step import Effect, RunInputs
+from runbook.procedures.registry import known_checks
 from runbook.runs.directory import Run
-from runbook.runs.run_state import RECOVERED
+from runbook.runs.run_state import RECOVERED, RunState
 from runbook.snapshots import newer_copies
 from runbook.snapshots.changes import some
 from runbook.snapshots.recovery.account import SALVAGED
 from runbook.view.preview.follow_up import Found, follow_up, sentence
 from runbook.view.report import undeletion
 from runbook.view.report.data_loss import NOTHING, OPEN, REPAIR, SINCE_RESTORE, SINCE_SNAPSHOT, lost
-from runbook.view.report.verified import verified
 
 if TYPE_CHECKING:
     from runbook.model.plan import Plan
@@ -339,3 +339,14 @@ def _beside(cluster: Mapping[str, Any]) -> str:
     if cluster.get("set_up"):
         return f"the other cluster on {listed(cluster['hosts'])}, with {plural(cluster['count'], 'object')}"
     return f"{plural(cluster['writes'], 'write')} to the empty cluster on {listed(cluster['hosts'])}"
+
+
+def verified(past: RunState) -> list[str]:
+    """Return a few words for each check that has passed everywhere (``Check.proves``)."""
+    findings, checks = past.findings, known_checks()
+    doubted = {found.check for found in findings if found.severity is not Severity.OK}
+    hosts: dict[tuple[str, str], list[str]] = {}
+    for found in findings:
+        if found.check in checks and found.check not in doubted and (words := checks[found.check].proves):
+            hosts.setdefault((words, found.saw), []).append(found.host)
+    return list(dict.fromkeys(words.format(saw=saw, hosts=listed(on)) for (words, saw), on in hosts.items()))

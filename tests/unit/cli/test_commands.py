@@ -532,7 +532,7 @@ def test_ctrl_c_before_a_run_says_that_nothing_was_changed(desk: Desk) -> None:
     def interrupt(*_: object) -> None:
         raise KeyboardInterrupt
 
-    everywhere(desk.patch, "runbook.restore.prefetch.preview_binding", interrupt)
+    everywhere(desk.patch, "runbook.restore.binding.preview_binding", interrupt)
     typed = desk.type("run", str(desk.plan_path), "--yes", code=130)
     golden(error_of(typed))
 
@@ -541,7 +541,7 @@ def test_a_second_ctrl_c_during_the_message_is_no_bug(desk: Desk) -> None:
     def interrupt(*_: object) -> None:
         raise KeyboardInterrupt
 
-    everywhere(desk.patch, "runbook.restore.prefetch.preview_binding", interrupt)
+    everywhere(desk.patch, "runbook.restore.binding.preview_binding", interrupt)
     desk.patch.setattr("runbook.cli.errors.coloured", interrupt)
     assert CliRunner().invoke(cli, ["run", str(desk.plan_path), "--yes"]).exit_code == 130
 
@@ -694,7 +694,7 @@ def test_a_crash_outside_a_run(desk: Desk) -> None:
     def crash(*_: object) -> None:
         raise ZeroDivisionError("oh")
 
-    everywhere(desk.patch, "runbook.restore.prefetch.preview_binding", crash)
+    everywhere(desk.patch, "runbook.restore.binding.preview_binding", crash)
     typed = desk.type("run", str(desk.plan_path), "--yes", code=1)
     golden(error_of(typed))
     assert typed.next[0].startswith("runbook runs")

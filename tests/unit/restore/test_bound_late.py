@@ -102,7 +102,7 @@ def test_a_run_that_ended_before_it_was_bound_is_taken_back(desk: Desk) -> None:
 def test_what_is_bound_is_what_was_checked(desk: Desk) -> None:
     """A backup job may put another file in its place while the hosts are asked: nobody has checked that one."""
     replaced = "ab" * 32
-    everywhere(desk.patch, "runbook.restore.prefetch.preview_binding", lambda _: (RunInputs(sha256=replaced), ""))
+    everywhere(desk.patch, "runbook.restore.binding.preview_binding", lambda _: (RunInputs(sha256=replaced), ""))
     run = desk.restore()
     assert replay_run(run).header["snapshot_sha256"] == SHA256
     assert replaced not in run.journal_path.read_text()
@@ -112,7 +112,7 @@ def test_a_snapshot_that_only_appears_while_a_person_thinks(desk: Desk) -> None:
     """What was shown, and agreed to, spoke of no snapshot."""
     snapshot = desk.home / "s.db"
     snapshot.unlink()
-    everywhere(desk.patch, "runbook.restore.prefetch.bound_meanwhile", lambda *_, **__: (RunInputs(), "not there yet"))
+    everywhere(desk.patch, "runbook.restore.binding.bound_meanwhile", lambda *_, **__: (RunInputs(), "not there yet"))
     everywhere(desk.patch, "runbook.cli.run.confirm", lambda *_, **__: lambda _: snapshot.write_bytes(b"s"))
     typed = desk.type("run", str(desk.plan_path), code=3)
     assert "snapshot-not-found" in typed.err
@@ -129,7 +129,7 @@ def test_checks_that_say_no_come_before_it(desk: Desk) -> None:
 
 def test_a_snapshot_that_is_not_there_is_refused_before_a_run_begins(desk: Desk) -> None:
     (desk.home / "s.db").unlink()
-    everywhere(desk.patch, "runbook.restore.prefetch.preview_binding", lambda _: (RunInputs(), ""))
+    everywhere(desk.patch, "runbook.restore.binding.preview_binding", lambda _: (RunInputs(), ""))
     typed = desk.type("run", str(desk.plan_path), "--yes", code=3)
     assert "snapshot-not-found" in typed.err
     assert "s.db" in typed.err

@@ -244,9 +244,10 @@ def test_an_interrupt_under_the_lock_skips_no_check(desk: Desk, silent: bool, co
 
 def test_a_run_is_bound_to_the_snapshot_that_the_prompt_showed(desk: Desk) -> None:
     desk.plan_path.write_text(desk.plan_path.read_text().replace("file://", "host://m1"))
-    everywhere(desk.patch, "runbook.restore.prefetch.preview_binding", lambda _: (RunInputs(), "on a node"))
+    everywhere(desk.patch, "runbook.restore.binding.preview_binding", lambda _: (RunInputs(), "on a node"))
     while_the_prompt_waits(desk, before=[Finding("SnapshotWhole", "", Severity.OK, "whole", value=SHA256)])
-    desk.type("run", str(desk.plan_path))
+    desk.world.hosts["m1"].put("/s.db", "a backup job has replaced it")
+    desk.type("run", str(desk.plan_path), code=3)
     assert replay_run(all_runs()[0]).header["snapshot_sha256"] == SHA256
 
 

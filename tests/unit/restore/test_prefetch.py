@@ -11,22 +11,22 @@ import pytest
 from runbook.base.errors import Refused
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
-from runbook.restore import prefetch
+from runbook.restore import binding
 from tests.fake.sessions import plan
 
 
 def test_the_binding_and_its_note_come_back(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(prefetch, "preview_binding", lambda _: (RunInputs(sha256="ab"), "a note"))
-    assert prefetch.bound_meanwhile(plan()) == (RunInputs(sha256="ab"), "a note")
+    monkeypatch.setattr(binding, "preview_binding", lambda _: (RunInputs(sha256="ab"), "a note"))
+    assert binding.bound_meanwhile(plan()) == (RunInputs(sha256="ab"), "a note")
 
 
 def test_what_is_wrong_with_the_snapshot_is_raised_here(monkeypatch: pytest.MonkeyPatch) -> None:
     def damaged(_: Plan) -> tuple[RunInputs, str]:
         raise Refused("it is empty", reference="internal-error", true="t", means="m", next=("n",))
 
-    monkeypatch.setattr(prefetch, "preview_binding", damaged)
+    monkeypatch.setattr(binding, "preview_binding", damaged)
     with pytest.raises(Refused, match="it is empty"):
-        prefetch.bound_meanwhile(plan())
+        binding.bound_meanwhile(plan())
 
 
 @pytest.mark.slow
@@ -38,9 +38,9 @@ def test_ctrl_c_does_not_wait_for_a_slow_disk(monkeypatch: pytest.MonkeyPatch) -
         over.wait()
         return RunInputs(), ""
 
-    monkeypatch.setattr(prefetch, "preview_binding", slow)
+    monkeypatch.setattr(binding, "preview_binding", slow)
     try:
         with pytest.raises(KeyboardInterrupt):
-            prefetch.bound_meanwhile(plan())
+            binding.bound_meanwhile(plan())
     finally:
         over.set()

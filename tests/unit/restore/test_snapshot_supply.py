@@ -54,8 +54,7 @@ def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, shelf: Shelf) -> Desk:
     (tmp_path / "keys.txt").write_text(f"{IDENTITY}\n")
     real, for_checks = binding.preview_binding, binding.binding_for_checks  # before the desk replaces them
     desk = Desk(tmp_path, monkeypatch)
-    for name in ("binding.preview_binding", "prefetch.preview_binding"):
-        everywhere(monkeypatch, f"runbook.restore.{name}", real)
+    everywhere(monkeypatch, "runbook.restore.binding.preview_binding", real)
     everywhere(monkeypatch, "runbook.restore.binding.binding_for_checks", for_checks)
     takes(desk, f"{shelf.url}?latest=verified")
     return desk

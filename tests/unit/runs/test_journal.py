@@ -19,8 +19,8 @@ from runbook.base.redaction.secret import Secret
 from runbook.model.recorded_words import words
 from runbook.model.step import Command
 from runbook.procedures.replay import replay
-from runbook.runs import journal
-from runbook.runs.journal import ZEROS, Journal, JournalDamaged, fields, last, read, sha
+from runbook.runs import journal, signing
+from runbook.runs.journal import ZEROS, Journal, JournalDamaged, read, sha
 from runbook.runs.journal_schema import KNOWN
 from tests.examples import examples
 from tests.fake.sessions import BOUND, PROCEDURE, plan
@@ -463,14 +463,6 @@ def test_no_step_brings_a_secret_in_the_clear() -> None:
     assert not [text for text in shown if "password" in text.lower()]
 
 
-def test_the_newest_line_that_matches(tmp_path: Path) -> None:
-    path = tmp_path / "journal.jsonl"
-    three(path)
-    lines, _ = read(path)
-    assert last(lines, "begin", host="m1") == lines[2]
-    assert last(lines, "begin", host="m2") is None
-
-
 @given(st.lists(EVENT, max_size=4))
 @settings(max_examples=examples(30), deadline=None)
 def test_unknown_events_are_passed_over(events: list[tuple[str, dict[str, Any], str, str]]) -> None:
@@ -479,3 +471,9 @@ def test_unknown_events_are_passed_over(events: list[tuple[str, dict[str, Any], 
     lines = [{**more, **known, "event": f"new {event}", "step": step} for event, more, step, _ in events]
     lines.insert(len(lines) // 2, {**known, "event": "state", "from": "planned", "to": "preparing", "why": ""})
     assert replay(lines).state == "preparing"
+
+
+def fields(line: dict[str, object]) -> dict[str, object]:
+    """A line without what every line has."""
+    common = ("seq", "at", "epoch", "event", signing.PUBLIC, *signing.MECHANICS)
+    return {key: value for key, value in line.items() if key not in common}

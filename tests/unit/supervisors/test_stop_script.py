@@ -213,7 +213,7 @@ def test_refused_pods_are_removed_together(runtime: Runtime) -> None:
     runtime.has("".join(map(pod, names)))
     runtime.obeys()
     assert runtime.stop(API, "kube-scheduler/10259", "kube-controller-manager/10257").returncode == 0
-    assert len(runtime.asked("stopp")) == 3
+    assert runtime.asked("stopp") == ["stopp box-kube-apiserver box-kube-scheduler box-kube-controller-manager"]
     assert runtime.waited < 6, "5 s for the kubelet, and not 5 s for each"
 
 

@@ -12,7 +12,7 @@ from runbook.model.finding import LATER, Finding, Severity
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
 from runbook.view.report import aftercare, data_loss, document, html
-from runbook.view.report.verified import verified
+from runbook.view.report.aftercare import verified
 from runbook.view.status_page.content import content
 from tests.fake.desk import Desk
 from tests.support.golden import golden

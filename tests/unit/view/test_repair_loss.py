@@ -10,7 +10,7 @@ from tests.unit.guidance.test_repairs import at
 
 def said(entries, last):
     past = at(entries, last, to="DONE")
-    found = lost(past.lines, past)
+    found = lost(past)
     return aftercare.headline(found), aftercare.loss(found), content._lost(found, past)
 
 
