@@ -246,7 +246,8 @@ def test_a_run_is_bound_to_the_snapshot_that_the_prompt_showed(desk: Desk) -> No
     desk.plan_path.write_text(desk.plan_path.read_text().replace("file://", "host://m1"))
     everywhere(desk.patch, "runbook.restore.binding.preview_binding", lambda _: (RunInputs(), "on a node"))
     while_the_prompt_waits(desk, before=[Finding("SnapshotWhole", "", Severity.OK, "whole", value=SHA256)])
-    desk.world.hosts["m1"].put("/s.db", "a backup job has replaced it")
+    source = desk.world.hosts["m1"]
+    everywhere(desk.patch, "runbook.cli.run.confirm", lambda *_, **__: lambda _: source.put("/s.db", "a newer one"))
     desk.type("run", str(desk.plan_path), code=3)
     assert replay_run(all_runs()[0]).header["snapshot_sha256"] == SHA256
 

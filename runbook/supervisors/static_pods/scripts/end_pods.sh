@@ -44,10 +44,10 @@ while :; do
     if [ "$name" = kube-apiserver ] && [ -e "$place/api-unready" ]; then grace=0; fi
     if [ -n "$containers" ]; then
       to_remove="$to_remove $containers"
-      if ! crictl stop --timeout "$grace" $containers > /dev/null; then
-        # crictl gives up at the first ID that is gone, and the others must still get their grace period.
+      # crictl gives up at the first ID that is gone, and the others must still get their grace period.
+      crictl stop --timeout "$grace" $containers > /dev/null || {
         for id in $containers; do crictl stop --timeout "$grace" "$id" > /dev/null || :; done
-      fi
+      }
     fi
     if [ -n "$sandboxes" ]; then to_stop="$to_stop $sandboxes"; fi
   done
