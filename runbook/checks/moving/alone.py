@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from runbook.checks.facts.cluster import CLUSTER_VIEW, STATUS
+from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.cluster.outside_members import Outsider
 from runbook.model.finding import Finding, TriageAdvice
@@ -16,6 +18,7 @@ class MovesAlone(Peers, id="MovesAlone"):
 
     advice = "Add the other members to `spec.nodes`."
     slow = fetches = False
+    collectors = (CONFIG, STATUS, CLUSTER_VIEW)
 
     def applies(self, plan: Plan) -> bool:
         """With other members in the plan, one of them shows the member list."""

@@ -7,13 +7,14 @@ hosts is no such case, although its snapshot names running members.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from typing import Any, ClassVar
 
 from runbook.base.text import listed
-from runbook.checks.facts.cluster import MEMBER_LIST, STATUS, answering
+from runbook.checks.facts.cluster import CLUSTER_VIEW, MEMBER_LIST, STATUS, answering
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.members import ADD_MEMBER, COMPARE_MEMBERS, NEVER_START, take_in
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster import member_database
 from runbook.cluster.outside_members import LIMIT, Outsider, Search, Source, named_on_host, outsiders
 from runbook.hosts.commands import is_member, script
@@ -41,7 +42,8 @@ def _search(n: Target, answers: Answers) -> Search:
     """Return a host's search, from its answers to :meth:`Peers.asks` and from the snapshot."""
     config, data, looked = CONFIG.of(answers)[n.node], answers[n.name][0], answers[""]
     stored = named_in(Content.from_json(looked[0].out), n.node) if looked and looked[0].ok else []
-    on_host = named_on_host(config, data.out.splitlines(), MEMBER_LIST.of(answers)[n.node].members)
+    listing = (CLUSTER_VIEW if n.plan.repair else MEMBER_LIST).of(answers)[n.node]
+    on_host = named_on_host(config, data.out.splitlines(), listing.members)
     return Search(n, [*on_host, *stored], config.member)
 
 
@@ -56,7 +58,7 @@ class Peers(Surveyed, id="Peers"):
     advice = "Add the member to `spec.nodes`, or make sure that it never starts again."
     skip_on_catch_up = True
     slow, fetches = True, True
-    collectors = (CONFIG, STATUS, MEMBER_LIST)
+    collectors: ClassVar[tuple[Fact[Any], ...]] = (CONFIG, STATUS, MEMBER_LIST)
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The members that the host's data names."""

@@ -46,7 +46,8 @@ class Repaired(Surveyed, id="Repaired"):
         if not (self.concerns(n.plan, n.place) and _has_clients(n)):
             return ()
         ready = clients.kubectl(n, "get", "--raw", "/readyz", early=True)
-        return [ready, _clients_run(n).ask, node_listing.ask(n, 30, early=True)]
+        has_moved = n.plan.readdress or n.plan.endpoint  # then the checks of the move ask for the same list
+        return [ready, _clients_run(n).ask, node_listing.ask(n, 30, early=not has_moved)]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A witness must still serve. Other hosts are only compared."""
