@@ -82,6 +82,8 @@ def facts_of(case):
     plain["hosts"] = _changed({host.name: to_plain(host, forms=FORMS) for host in base.hosts}, hosts)
     plain["etcd"] = merged(plain["etcd"], case.get("etcd", {}))
     plain["etcd"]["members"] = _changed(members, case.get("members", {}))
+    if not recorded:
+        plain["blockers"] = []
     unknown = []
     facts = from_plain(Facts, plain, unknown)
     assert not unknown
