@@ -87,6 +87,12 @@ SECOND_CHANCE = 3
 """When a question that timed out is asked again, its time limit is multiplied by this."""
 
 
+class Located(str):
+    """An argument that names a program. In a question, its second line is what ``by`` printed on this connection."""
+
+    by: Command
+
+
 @dataclass(frozen=True)
 class Command:
     """One program with its arguments, never a shell line."""
@@ -286,6 +292,8 @@ class RunInputs:
     """Filled in only for the checks."""
     alarms: frozenset[str] | None = None
     """Likewise: etcd's alarms before a repair. None in a run of 0.4.0 or earlier, which has not noted them."""
+    expected_size: int | None = None
+    """Only for triage's checks: the bytes of a snapshot that is not fetched yet, or of the largest database."""
 
     @property
     def known(self) -> bool:

@@ -36,7 +36,6 @@ class Need(Enum):
     STOP_SERVICES = auto()
     RESTART_KUBELET = auto()
     WRITE_DATA = auto()
-    HOLD_COPY = auto()
     REACH_PEERS = auto()
     SIGN = auto()
     TRUST_DATA = auto()
@@ -46,7 +45,7 @@ TO_START = frozenset({Need.START_ETCD, Need.START_API})
 """A problem of one service prevents only the start of that service."""
 TO_RUN_ETCD = frozenset({Need.START_ETCD, Need.WRITE_DATA, Need.TRUST_DATA})
 TO_RUN_API = frozenset({Need.START_API})
-TO_GET_NEW_DATA = TO_RUN_ETCD | {Need.STOP_SERVICES, Need.RESTART_KUBELET, Need.REACH_PEERS, Need.HOLD_COPY}
+TO_GET_NEW_DATA = TO_RUN_ETCD | {Need.STOP_SERVICES, Need.RESTART_KUBELET, Need.REACH_PEERS}
 """The needs that triage's ways share with the checks of their plans."""
 
 
@@ -177,6 +176,10 @@ class Problem:
     """The IDs of the causes that it explains. A wrong flag of etcd has others than one of the scheduler."""
     may_be_over: bool = False
     """Only the log of the last attempt shows it, and the next attempt may be minutes away."""
+    of_unit: bool = False
+    """Its service is a systemd unit, which needs neither the kubelet nor the runtime."""
+    is_only_retried: bool = False
+    """A restart tries whether the remedy was carried out, and does not carry it out."""
     quote: str = ""
     """The part of the evidence that another program has said. Only this part may be shortened."""
     margin: float = 0
@@ -199,6 +202,8 @@ class Problem:
     def explains(self, other: Problem) -> bool:
         """Return True if the other problem merely follows from this one. A risk explains no fault."""
         if other is self or (other.is_fault and not self.is_fault):
+            return False
+        if other.of_unit and self.cause.layer is Layer.KUBELET and not self.of_unit:
             return False
         effect = other.consequences[0] if other.cause.is_fallback and not self.cause.is_fallback else other.id
         if effect in self.consequences and (not self.host or other.host in ("", self.host)):

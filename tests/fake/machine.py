@@ -14,7 +14,6 @@ import json
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from runbook.checks.preflight import host_locks
 from runbook.cluster import clients, tools
 from runbook.model.plan import Node
 from runbook.model.services import COMPONENTS
@@ -22,6 +21,7 @@ from runbook.procedures.etcd import scripts
 from runbook.snapshots.wal import remote_database, remote_reader
 from runbook.snapshots.wal.records import ADD_NODE
 from runbook.supervisors.static_pods import scripts as pod_scripts
+from runbook.survey.discovering.setup import READ_LOCK
 from tests.fake.files import TORN, Files, Program
 from tests.fake.shell import Shell, Step
 from tests.support.snapshot_file import keyspace
@@ -233,7 +233,7 @@ class FakeHost(Files):
             scripts.LEADER_LAST: self._pace,
             scripts.SNAPSHOT_REVISION: self._at_revision,
             scripts.REVISION_NOW: self._now,
-            host_locks.READ: self._who_holds_it,
+            READ_LOCK: self._who_holds_it,
             pod_scripts.LAST_WORDS: self._last_words,
             scripts.TAKE_SOURCE: self._take_source,
             scripts.UNTAKE: self._untake,
@@ -484,10 +484,11 @@ class FakeHost(Files):
         if "exited" in argv or argv[1] == "rm":
             return 0  # containers leave nothing here
         if argv[1] in ("stop", "stopp"):
-            yield
-            self.containers.discard(argv[-1].partition("-")[2])
-            if argv[1] == "stopp":
-                self.pods.discard(argv[-1].partition("-")[2])
+            for name in (word.removeprefix("id-") for word in argv if word.startswith("id-")):
+                yield
+                self.containers.discard(name)
+                if argv[1] == "stopp":
+                    self.pods.discard(name)
             return 0
         found = self.containers if argv[1] == "ps" else self.pods
         labels = dict(word.partition("=")[::2] for before, word in itertools.pairwise(argv) if before == "--label")

@@ -13,7 +13,7 @@ from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, Untrusted, from_yaml, syntax_error
 from runbook.cluster import kubelet_settings
 from runbook.cluster.host_config import is_true
-from runbook.hosts.commands import ask, has_pods, is_node, script
+from runbook.hosts.commands import ask, has_pods, is_api_host, is_node, script
 from runbook.model.services import COMPONENTS
 from runbook.model.step import Command, Result
 from runbook.supervisors import log_lines
@@ -21,25 +21,38 @@ from runbook.supervisors.observing import TELLING, lines_of, rows, sentences
 from runbook.supervisors.systemd import state
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.facts.kubelet import Complaint, Daemon, Kubelet
+from runbook.survey.requests import error_of
 
 SETTINGS = kubelet_settings.before(load(__file__, "kubelet_settings", "survey.KUBELET_SETTINGS"))
 ERRORS = Script("survey.KUBELET_ERRORS", TELLING + load(__file__, "kubelet_errors"))
 PLUGIN_ERRORS = load(__file__, "plugin_errors", "survey.PLUGIN_ERRORS")
-_UNIT = "kubelet.service"
+UNIT = "kubelet.service"
 _NAME = f"({'|'.join(COMPONENTS)})"
 _CONCERNS = re.compile(rf'pod="kube-system/{_NAME}-|pod \\?"{_NAME}-|/{_NAME}\.yaml\\?"')
 _OF_THE_API = re.compile(r"mirror|event\.go|status_manager\.go")
 """Such lines name a static pod, but only say that the API server did not hear of it."""
 
 
-def _collect(visit: Visit) -> Collecting[Kubelet]:
-    answers = yield {"unit": state.question(_UNIT), "settings": script(SETTINGS), "errors": script(ERRORS)}
+def is_required(visit: Visit) -> bool:
+    """Return False for a host of units, which works without a kubelet."""
+    return has_pods(visit.target) or not is_node(visit.target)
+
+
+def _collect(visit: Visit) -> Collecting[Kubelet | None]:
+    answers = yield {"unit": state.question(UNIT), "settings": script(SETTINGS), "errors": script(ERRORS)}
     found = rows(answers["settings"].out)
-    daemon = daemon_of(_UNIT, answers["unit"])
+    daemon = daemon_of(UNIT, answers["unit"])
+    is_optional = not is_required(visit)
+    if is_optional and not daemon.is_active and (daemon.load, daemon.at_boot) != ("loaded", "enabled"):
+        return None
     if daemon.load == "not-found" and ("process" in found or not is_node(visit.target)):
-        raise ParseError(f"the host has no {_UNIT}")
+        raise ParseError(f"the host has no {UNIT}")
+    if not answers["settings"].ok:
+        raise ParseError(error_of(answers["settings"]))
     kubelet = Kubelet(daemon, complaints=tuple(complaints(answers["errors"].out)))
     kubelet, endpoint = _with_settings(kubelet, {kind: lines[-1] for kind, lines in found.items()})
+    if is_optional:  # a package enables its kubelet before anybody has configured it
+        return None if kubelet.config_error and not daemon.is_active else kubelet
     path, manifests = kubelet.static_pod_path, visit.target.place.paths.manifests
     if path and path != manifests and (yield {"link": _is_same(path, manifests)})["link"].ok:
         kubelet = replace(kubelet, static_pod_path=manifests)
@@ -126,6 +139,6 @@ KUBELET = Collector(
     "the kubelet",
     Cost.LOCAL,
     _collect,
-    lambda visit: has_pods(visit.target) or not is_node(visit.target),
+    lambda visit: is_required(visit) or is_api_host(visit.target),
     lambda n: [_is_same("$STATIC_POD_PATH", n.place.paths.manifests), state.question("$RUNTIME")],
 )

@@ -66,6 +66,8 @@ def verified(path: Path) -> list[Finding]:
     unknown = [f"{name} (on {host})" for host, name in sorted(case.unused)]
     assert not unknown, f"{path}: no check sends {', '.join(unknown)}; the checks send {', '.join(sorted(case.sent))}"
     mine = [f for f in everything if of_check(f.check) == reference and f.severity is not Severity.OK]
+    leads_back = [f for f in mine if f.severity is Severity.BLOCKS and "type `runbook triage" in f.do]
+    assert group == "verify" or all(f.for_triage for f in leads_back), "triage would print this: use TriageAdvice"
     expected = Counter((host, one["severity"]) for one in case.finds for host in hosts_of(one))
     assert Counter((f.host, str(f.severity)) for f in mine) == expected, f"{path}: {mine}"
     for finding in mine:
@@ -108,8 +110,8 @@ def test_all_hosts_are_reported_at_once(name: str) -> None:
 def test_a_command_that_no_check_sends_is_named(tmp_path: Path) -> None:
     path = tmp_path / "kubelet-active" / "typo.yaml"
     path.parent.mkdir()
-    path.write_text("hosts: {m2: {answers: {systemctl is-activ kubelet: {out: inactive, code: 3}}}}\n")
-    with pytest.raises(AssertionError, match=r"no check sends systemctl is-activ kubelet \(on m2\).*is-active kubelet"):
+    path.write_text("hosts: {m2: {answers: {unam -m: {out: inactive, code: 3}}}}\n")
+    with pytest.raises(AssertionError, match=r"no check sends unam -m \(on m2\).*uname -m"):
         verified(path)
 
 

@@ -10,12 +10,12 @@ import pytest
 
 from runbook.base.errors import UsageError
 from runbook.base.shell import Script
-from runbook.engine.absent_nodes import refuse_running_api
 from runbook.model.check import CheckStep
 from runbook.model.plan import RunsAs
 from runbook.model.states import StepState
 from runbook.model.step import NOTHING, Command, Step, Target
 from runbook.procedures.registry import RESTORE, for_plan, of_run
+from runbook.restore.absent_hosts import refuse_running_api
 from runbook.runs.run_state import RunState
 from runbook.supervisors import registry
 from runbook.supervisors.base import Editor
@@ -56,7 +56,7 @@ def test_a_check_asks_etcd_only_on_a_member_and_the_api_only_on_its_host() -> No
         for checks in RESTORE.check_lists
         for check in checks
         for n, tool in ((TARGETS[0], "kubectl"), (TARGETS[3], "etcdctl"))
-        if any(word.endswith(tool) for command in (*check.asks(n), *check.may_follow(n)) for word in command.words())
+        if any(word.endswith(tool) for command in check.questions(n) for word in command.words())
     }
     assert not wrong
 

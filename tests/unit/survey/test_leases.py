@@ -1,5 +1,6 @@
 """Leases are judged by whether they change, and a healthy cluster is not waited for."""
 
+import json
 from datetime import UTC, datetime
 
 import pytest
@@ -13,7 +14,11 @@ from tests.support.healthy_requests import NOW
 from tests.support.survey_cases import facts_of
 
 
-def watch(worker, *, ready="True", scheduler=lambda now: now, differences=None, alone="", duration=""):
+def listed(name, ready):
+    return {"metadata": {"name": name}, "status": {"conditions": [{"type": "Ready", "status": ready}]}}
+
+
+def watch(worker, *, ready="True", scheduler=lambda now: now, differences=None, alone="", duration="", pods=""):
     """Return the Nodes. ``worker`` and ``scheduler`` return the time in their Leases at the host's time."""
     facts = facts_of({"control_planes": 1, "hosts": {"m1": differences or {}}})
     node, now = facts.hosts[0].place, NOW
@@ -28,11 +33,12 @@ def watch(worker, *, ready="True", scheduler=lambda now: now, differences=None, 
             f"{name} {datetime.fromtimestamp(at, UTC):%FT%T.%fZ}\t{duration}\n" for name, at in times.items()
         )
         said = {
-            "nodes": f"m1\tc\t\t\tTrue\nw1\t\t\t\t{ready}\n",
+            "nodes": json.dumps({"kind": "NodeList", "items": [listed("m1", "True"), listed("w1", ready)]}),
             "leases": leases,
             "now": f"{now}\n",
             "pause": "",
             "alone": alone,
+            "pods": pods,
         }
         try:
             asked = running.send({name: Result(0, said[name]) for name in asked})
@@ -89,3 +95,12 @@ def test_a_leader_is_awaited_only_as_long_as_it_may_take():
     assert (found.watched, found.leaders[1].lease) == (6, "stale")
     assert watch(int, scheduler=lambda _: 1).watched == 25
     assert watch(int, scheduler=lambda now: now if now > NOW + 15 else 1).watched == 16
+
+
+@pytest.mark.parametrize(
+    ("times", "idle"), [("{old}", True), ("{old} {old}", True), ("{old} {new}", False), ("mirror {old}", False)]
+)
+def test_a_pod_without_a_status_counts_from_its_binding(times, idle):
+    old, new = (f"{datetime.fromtimestamp(NOW - ago, UTC):%FT%TZ}" for ago in (36, 3))
+    found = watch(int, pods=f"w1 default/fresh {times.format(old=old, new=new)}\n")
+    assert [node.is_idle for node in found.nodes] == [False, idle]
