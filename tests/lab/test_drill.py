@@ -90,7 +90,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
 
 
 def test_the_api_reads_all_and_calls_no_webhook(drills: Drills, cluster: Cluster) -> None:
-    drills.put(cluster.snapshot)
+    drills.put_taken(cluster.snapshot)
     kubectl = toolchain.ensure().programs["kubectl"]
     checks = [{"name": "value", "run": f"{kubectl} -n kube-system get secret known -o json | grep {VALUE}"}]
     verify = {"secrets": ["kube-system/known"], "rbac": ["ClusterRole/cluster-admin"], "checks": checks}
@@ -109,7 +109,7 @@ def test_without_the_egress_block_the_webhook_would_be_called(
 ) -> None:
     """The control for the test above. Without keys, Secrets are reported as not read."""
     monkeypatch.setitem(level_api.EGRESS, "egressSelections", [])
-    drills.put(cluster.snapshot)
+    drills.put_taken(cluster.snapshot)
     result = drills.run(code=3, level="api", verify={"secrets": ["kube-system/known"]})["drill"]
     assert result["failedTests"] == ["kinds"], "only a blocked webhook excuses a kind"
     assert {"encrypted", "secret/kube-system/known"} <= set(result["warnedTests"])
@@ -120,7 +120,7 @@ def test_without_the_egress_block_the_webhook_would_be_called(
 
 @pytest.mark.long
 def test_a_wrong_key_a_missing_role_and_a_failing_check(drills: Drills, cluster: Cluster) -> None:
-    drills.put(cluster.snapshot)
+    drills.put_taken(cluster.snapshot)
     wrong = str(encryption(drills.home / "wrong.yaml"))
     verify = {"encryptionConfig": wrong, "rbac": ["clusterrole/gone"], "checks": [{"name": "no", "run": "exit 1"}]}
     result = drills.run(code=3, level="api", verify=verify)["drill"]
@@ -132,7 +132,7 @@ def test_the_procedure_is_killed_and_resumed_on_a_lab(
     drills: Drills, cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("runbook.drill.level_cluster.LARGE", 0)  # the lab also gets another quota
-    drills.put(cluster.snapshot)
+    drills.put_taken(cluster.snapshot)
     result = drills.run(level="cluster", nodes=3, verify={"encryptionConfig": str(cluster.keys)})["drill"]
     assert {"hash", "kinds", "procedure", "member/m1", "member/m2", "member/m3"} <= set(result["passedTests"])
     assert 0 < result["run"]["steps"]["SwapData"] < result["run"]["outage_seconds"] < result["rto_seconds"]
@@ -141,7 +141,7 @@ def test_the_procedure_is_killed_and_resumed_on_a_lab(
 
 @pytest.mark.long
 def test_a_killed_drill_leaves_no_lab(drills: Drills, cluster: Cluster) -> None:
-    argv = [sys.executable, "-m", "runbook", "drill", str(drills.put(cluster.snapshot)), "--level=cluster"]
+    argv = [sys.executable, "-m", "runbook", "drill", str(drills.put_taken(cluster.snapshot)), "--level=cluster"]
     with subprocess.Popen(argv) as process:
         eventually("the lab is up", lambda: list(drills.scratch.glob("*/plan.yaml")))
         lab = Lab(next(drills.scratch.iterdir()).name)

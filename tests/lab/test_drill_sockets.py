@@ -37,7 +37,7 @@ def test_the_watch_sees_one_call_of_a_grandchild(drills: Drills) -> None:
 
 @pytest.mark.long
 def test_all_levels_stay_on_loopback_or_in_the_lab(drills: Drills, cluster: Cluster) -> None:
-    drills.put(cluster.snapshot)
+    drills.put_taken(cluster.snapshot)
     seen = drill(drills.plan(level="cluster", verify={"encryptionConfig": str(cluster.keys)}))
     assert seen.listening
     assert seen.forbidden == set()

@@ -74,7 +74,7 @@ def play(drills: Drills, fault: str, commands: list[str], code: int, **spec: obj
 @pytest.mark.long
 @pytest.mark.parametrize("fault", [fault.id for fault in FAULTS])
 def test_each_fault_can_be_noticed_and_repaired(drills: Drills, named: bytes, fault: str) -> None:
-    drills.put(named)
+    drills.put_taken(named)
     ready = EACH % "for _ in {1..30}; do kubectl -s https://$n:6443 get ns default && break; sleep 2; done"
     score, _ = play(drills, fault, ["game noticed", NOTICE, "game decided", REPAIRS[fault], ready], 0)
     assert (score["fault"]["id"], score["false_alarms"], score["objects_lost"]) == (fault, 1, 0)
@@ -85,7 +85,7 @@ def test_each_fault_can_be_noticed_and_repaired(drills: Drills, named: bytes, fa
 
 @pytest.mark.long
 def test_real_objects_are_listed_and_an_empty_cluster_is_no_recovery(drills: Drills, cluster: Cluster) -> None:
-    drills.put(cluster.snapshot)
+    drills.put_taken(cluster.snapshot)
     gone = f"while kubectl get ns default; do sleep 2; done; until {WORKS}; do sleep 2; done"
     commands = ["kubectl get secrets,clusterroles -A -o name", gone]
     score, saw = play(drills, "data-missing", commands, 7, verify={"encryptionConfig": str(cluster.keys)})

@@ -42,6 +42,11 @@ class Drills:
         """Store a snapshot of the cluster prod, by default one hour old."""
         return self.shelf.path / self.shelf.put(DATA if data is None else data, now=datetime.now(UTC), **facts).name
 
+    def put_taken(self, data: bytes) -> Path:
+        """Store a snapshot that a test has taken, with its true revision in the metadata."""
+        (self.home / "taken.db").write_bytes(data)
+        return self.put(data, revision=open_snapshot(self.home / "taken.db", Use.READ).facts.revision)
+
     def plan(self, **spec: Any) -> Path:
         document = {"apiVersion": "runbook/v1", "kind": "EtcdDrill", "metadata": {"name": "prod"}}
         file = self.home / "drill.yaml"

@@ -24,8 +24,6 @@ from runbook.drill import level_data, programs
 from runbook.drill.metrics import METRICS
 from runbook.drill.sandbox import PREFIX, sandbox
 from runbook.lab.guest.jsonhttp import Client
-from runbook.snapshots.opening.flaws import Use
-from runbook.snapshots.opening.opener import open_snapshot
 from tests.lab.conftest import eventually
 from tests.support import cron_backups, k3s
 from tests.support.drills import DATA, Drills, source
@@ -173,11 +171,7 @@ def test_snapshots_after_compactions_a_bump_and_with_authentication(drills: Dril
         bump = ["--data-dir=bumped", "--bump-revision=1000", "--mark-compacted"]
         etcd.box.run("etcdutl", [etcd.etcd.with_name("etcdutl"), "snapshot", "restore", "taken.db", *bump], 60)
         taken.append(snapshot((etcd.box.directory / "bumped/member/snap/db").read_bytes()))
-    results = []
-    for data in taken:
-        (drills.home / "taken.db").write_bytes(data)
-        revision = open_snapshot(drills.home / "taken.db", Use.READ).facts.revision
-        results.append(drills.run(drills.put(data, revision=revision))["drill"])
+    results = [drills.run(drills.put_taken(data))["drill"] for data in taken]
     assert [result["warnedTests"] for result in results] == [[], ["auth"], ["auth"]]
     assert results[1]["versions"]["etcd"].startswith(series)
 
