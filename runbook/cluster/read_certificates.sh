@@ -19,7 +19,7 @@ show_key() {
   half=$(openssl pkey -in "$1" -passin pass: -pubout 2> /dev/null)
   case $? in
     0) half=${half#*KEY-----} && echo "half $(printf %s ${half%%-*})" && return ;;
-    1) echo "half " ;;
+    1) echo "half " && { cat -- "$1" > /dev/null 2>&1 || [ $? != 1 ] || return 0; } ;;
   esac
   sum=$(must sed -n '/-----BEGIN/,/-----END/p' "$1" | must tr -d '\r' | must sha256sum)
   echo "sum ${sum%% *}"
@@ -41,6 +41,11 @@ for f; do
   *.conf | *config) show_kubeconfig "$f" && [ -f "$named" ] && set -- "$@" "$named" ;;
   *) set -- "$@" "$f" ;;
   esac
+done
+# A file that the disk refuses is left without content, and hides no other.
+cat -- "$@" < /dev/null > /dev/null 2>&1 || for f; do
+  shift
+  if cat -- "$f" > /dev/null 2>&1 || [ $? != 1 ]; then set -- "$@" "$f"; fi
 done
 [ $# != 0 ] || exit 0
 show_pems "$@"

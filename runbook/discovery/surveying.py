@@ -49,7 +49,10 @@ def survey(hosts: Hosts, places: Sequence[Node]) -> tuple[HostFacts, ...]:
 def added(hosts: Hosts, seen: Sequence[HostFacts], *collectors: Collector) -> tuple[HostFacts, ...]:
     """Return the hosts with the facts of further collectors."""
     visits = [Visit(target(s, len(seen)), s.setup.config) for s in seen if not s.silent]
-    return collect(hosts, visits, collectors, known=Facts(tuple(seen))).hosts
+    facts = collect(hosts, visits, collectors, known=Facts(tuple(seen)))
+    # Half an answer would read as "no addresses". Triage asks again, and names the gap.
+    failed = {gap.host for gap in facts.not_checked if gap.id == "machine"}
+    return tuple(replace(s, machine=None) if s.name in failed else s for s in facts.hosts)
 
 
 @dataclass

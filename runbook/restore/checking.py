@@ -26,6 +26,9 @@ from runbook.model.step import Phase, RunInputs, Step, Target
 from runbook.model.workers import further
 from runbook.restore import workers
 
+LOSS_AGREED = "loss_agreed"
+"""In a journal's first line: the consent holds only for the loss that the first checks found."""
+
 
 @dataclass
 class Agreed:
@@ -97,6 +100,8 @@ class Checking:
         elif silent := in_the_way(f for f in self.findings if f.silent or f.code in SILENT):
             live.run.go("halt", "; ".join(group.said for group in silent), NO_ANSWER)
             raise Halted(reason("the checks cannot be repeated", silent), reference="step-failed", **live.situation())
+        elif live.past.header.get(LOSS_AGREED):
+            self.findings = [*self.findings, *Agreed(before).review(self.findings)]
         old, new = _notable(before), _notable(self.findings)
         for check in dict.fromkeys(f.check for f in (*new, *old)):
             if _outcome(old, check) != _outcome(new, check):

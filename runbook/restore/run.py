@@ -21,7 +21,7 @@ from runbook.restore import builds, deleted_copies, kept_moment
 from runbook.restore import snapshot_supply as supply
 from runbook.restore.absent_hosts import without_silent
 from runbook.restore.binding import full_binding, is_late
-from runbook.restore.checking import Agreed
+from runbook.restore.checking import LOSS_AGREED, Agreed
 from runbook.restore.deleted_objects import secured
 from runbook.restore.final_count import list_salvage
 from runbook.restore.preflight import checked, require_files, way_out
@@ -160,6 +160,8 @@ def _begin(
         **({"fresh_hosts": True} if plan.fresh_hosts else {}),
         "workers": [w.name for w in plan.workers],
     }
+    if agreed and not agreed.any_loss:
+        header[LOSS_AGREED] = True
     absent = bound.absent
     if plan.repair:
         nodes, absent = [n.name for n in plan.nodes if n.name not in absent], ()

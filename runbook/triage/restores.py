@@ -69,7 +69,7 @@ def _searched(cluster: Cluster) -> str:
 
 def for_newer(one: Newer, writer: Writer, asked: Request, seen: Sequence[HostFacts], stem: str) -> Newer:
     """Add the plan for a copy that no other way restores. From a host that no plan can have, a person fetches it."""
-    if not one.way or one.way.steps:
+    if not one.way:
         return one
     host = next((s for s in seen if s.place.host == one.copy.unplanned_host), None)
     if not host:

@@ -22,7 +22,7 @@ from runbook.triage.choices import Choice, choices
 from runbook.triage.decision import RESTORES, WAYS, decide, with_fence_first
 from runbook.triage.examine import Options, Tell, examine, examine_without_plan, refuse_locked
 from runbook.triage.former_manifests import FormerManifests
-from runbook.triage.newer_copies import newer
+from runbook.triage.newer_copies import Newer, newer
 from runbook.triage.other_hosts import Finder
 from runbook.triage.plan_checks import PlanChecks
 from runbook.triage.refusals import after_checks, with_blockers
@@ -84,6 +84,13 @@ def run(
         way = replace(own, situation=choice.situation).with_work(choice.way, choice.work, name)
         return replace(way, steps=(*way.steps, again))
 
+    def with_own_plan(one: Newer, name: str) -> Newer:
+        if not one.way or one.way.steps:
+            return one
+        one = restores.for_newer(one, checking(name, is_shown=False), asked, seen, name)
+        checked = replace(s, facts=replace(s.facts, blockers=tuple(checks.found)))
+        return replace(one, way=with_blockers(one.way, checked, name)) if one.way else one
+
     best = with_steps(decided[0], is_shown=True)
     prepares_first = best.id in RESTORES and best.digest
     must_wait = prepares_first or checks.found or not any(step.verb == "run" for step in best.steps)
@@ -95,8 +102,7 @@ def run(
     if must_wait:
         ways = with_fence_first(ways)
     histories = tuple(replace(one, way=with_blockers(one.way, s, one.name)) for one in histories)
-    lacked = enumerate(newer(s.cluster, ways), 1)
-    others = tuple(restores.for_newer(one, writer, asked, seen, f"newer-{number}") for number, one in lacked)
+    others = tuple(with_own_plan(one, f"newer-{number}") for number, one in enumerate(newer(s.cluster, ways), 1))
     notes, file = [*warnings(s), *finder.notes()], ""
     can_undelete = any(way.id is Cure.UNDELETE and way.plan for way in ways)
     for way in (way for way in ways if way.extract and not can_undelete):

@@ -163,3 +163,17 @@ def test_must_ends_the_script_from_anywhere(tmp_path, shell, line, code):
     argv = ["sh", "-c", load(str(tmp_path / "look.py"), "look")]
     done = subprocess.run(argv, executable=shell, capture_output=True, text=True, check=False)
     assert (done.returncode, done.stdout, "false" in done.stderr) == (code, "", code == NO_ANSWER)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="reading /proc/self/mem gives the I/O error")
+@pytest.mark.parametrize(
+    "look",
+    [Look("read_manifests", ".", "file :ca.crt"), Look("kubeconfig read_certificates", "a.crt a.key ca.crt", "YQ==")],
+)
+def test_a_file_that_the_disk_refuses_hides_no_other(tmp_path, look):
+    (tmp_path / "ca.crt").write_text(FILES["ca.crt"])
+    for name in ("a.crt", "a.key"):
+        (tmp_path / name).symlink_to("/proc/self/mem")
+    argv = ["sh", "-c", "".join(map(loaded, look.files.split())), "runbook", *look.words.split()]
+    assert look.says in subprocess.check_output(argv, cwd=tmp_path, text=True)

@@ -3,6 +3,8 @@
 # A manifest that a fence hides is printed under its own name, after a line of the kind `fenced`.
 # shellcheck disable=SC2209  # the words file, link and directory, not the commands
 
+# A failing disk may refuse a single file. The kubelet cannot read that one either.
+is_readable() { head -c 1048576 -- "$1" > /dev/null 2>&1 || [ $? != 1 ]; }
 cd -- "$1" || exit 3
 for f in * .*.fenced; do
   [ -e "$f" ] || [ -L "$f" ] || continue
@@ -14,7 +16,7 @@ for f in * .*.fenced; do
       printf 'fenced %s\n' "$(printf '%s' "$name" | must base64 -w 0)" ;;
   esac
   if [ -d "$f" ]; then kind=directory
-  elif [ -f "$f" ] && [ -r "$f" ]; then kind=file
+  elif [ -f "$f" ] && is_readable "$f"; then kind=file
   else kind=other
   fi
   if [ "$kind" = file ] && [ -L "$f" ]; then kind=link; fi

@@ -22,7 +22,7 @@ PATH=$PATH:/usr/sbin:/sbin timeout 3 sshd -T -C user=root,host=localhost,addr=12
   done
 read_process || read_unit
 conf=$(kubelet_config) path=$(kubelet_flag pod-manifest-path)
-if [ -r "$conf" ]; then
+if [ -r "$conf" ] && { head -c 262144 -- "$conf" > /dev/null 2>&1 || [ $? != 1 ]; }; then
   say config "$conf"
   [ -n "$path" ] || printf 'config-text %s\n' "$(config_text "$conf")"
   path=${path:-$configured}

@@ -211,7 +211,7 @@ def test_a_run_has_one_full_pass_whose_findings_are_those_of_its_first_step(desk
     assert passes == [
         ids(RESTORE.first_checks),
         {"Reachable", "Locks", "WorkspaceOwner"},
-        blocking - {"KnownObjects"} | {"WhatIsLost"},
+        blocking - {"KnownObjects"} | {"WhatIsLost", "Workers"},
     ]
     first = [line for line in all_runs()[0].lines() if line.get("step") == "CheckEverything"]
     assert [line.get("to") or line["check"] for line in first] == ["ACTING", "Clocks", "WhatIsLost", "DONE"]
@@ -239,6 +239,14 @@ def test_an_interrupt_under_the_lock_skips_no_check(desk: Desk, silent: bool, co
     with mock.patch.object(Checking, "review", side_effect=KeyboardInterrupt):
         desk.type("run", str(desk.plan_path), code=130)
     desk.type("resume", code=code)
+    assert not replay_run(all_runs()[0]).begun("SaveManifests")
+
+
+def test_a_resume_before_the_second_count_accepts_no_worse_loss(desk: Desk) -> None:
+    while_the_prompt_waits(desk, replace(LOST, data={**LOST.data, "created": 1000}), before=[LOST])
+    with mock.patch.object(Checking, "review", side_effect=KeyboardInterrupt):
+        desk.type("run", str(desk.plan_path), code=130)
+    assert "you may lose more" in desk.type("resume", code=3).err
     assert not replay_run(all_runs()[0]).begun("SaveManifests")
 
 

@@ -51,7 +51,11 @@ while :; do
     fi
     if [ -n "$sandboxes" ]; then to_stop="$to_stop $sandboxes"; fi
   done
-  if [ -n "$to_stop" ]; then crictl stopp $to_stop > /dev/null || :; fi
+  if [ -n "$to_stop" ]; then
+    crictl stopp $to_stop > /dev/null || {
+      for id in $to_stop; do crictl stopp "$id" > /dev/null || :; done
+    }
+  fi
   if [ -n "$to_remove" ]; then crictl rm $to_remove > /dev/null || :; fi
   if [ -z "$left" ]; then exit 0; fi
   now=$(cut -d. -f1 /proc/uptime)
