@@ -27,6 +27,7 @@ _HASH = "controller-revision-hash"
 class _Pod(NamedTuple):
     key: bytes
     version: str
+    node: str
     is_ready: bool
     is_dying: bool
     created: str
@@ -97,6 +98,9 @@ class Rollouts:
             newest = at(revision, ("metadata", "labels", _HASH))
             if newest and any(pod.version != newest for pod in pods):
                 differs, self.min_ready[meta["uid"]] = True, at(body, ("spec", "minReadySeconds")) or 0
+                # Its status counts only a node's oldest pod, by whole seconds. So it makes those of a surge itself.
+                behind = {pod.node for pod in pods if pod.node and pod.version != newest}
+                pods = [pod for pod in pods if pod.version != newest or pod.node not in behind]
         elif not controller_of(meta.get("ownerReferences")):  # a new template of a bare ReplicaSet replaces no pod
             wanted = _settings(at(body, ("spec", "template", "spec")))
             differs |= any(not wanted <= pod.settings for pod in pods)
@@ -143,6 +147,7 @@ def _pod(key: bytes, body: Json) -> _Pod:
     return _Pod(
         key,
         version=at(meta, ("labels", _HASH)) or "",
+        node=at(body, ("spec", "nodeName")) or "",
         is_ready=bool(available("Pod", body)),
         is_dying=bool(meta.get("deletionTimestamp")),
         created=meta.get("creationTimestamp") or "",

@@ -110,6 +110,14 @@ def test_a_daemon_set_sees_its_old_pods_only_when_they_are_ready(version, betwee
     assert order(packed(agent, newest, pod("agent-a", agent, version))) == ["new", *between, "agent"]
 
 
+def test_a_daemon_sets_second_pod_on_a_node_stays_younger_than_the_one_that_serves():
+    agent = thing("DaemonSet", "agent")
+    newest = thing("ControllerRevision", "new", {"labels": {HASH: "new"}}, agent, revision=2)
+    places = (("a", "new"), ("a", "old"), ("b", "new"))
+    pods = (pod(f"{node}-{version}", agent, version) | {"spec": {"nodeName": node}} for node, version in places)
+    assert order(packed(agent, newest, *pods)) == ["new", "a-old", "b-new", "ready", "agent"]
+
+
 @pytest.mark.parametrize(("image", "created"), [("new", ["bare"]), ("old", ["a", "bare"])])
 def test_a_bare_replica_set_keeps_the_pods_of_its_former_template(image, created):
     bare = thing("ReplicaSet", "bare", spec={"template": {"spec": {"containers": [{"image": "new"}]}}})
