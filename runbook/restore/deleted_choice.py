@@ -174,6 +174,7 @@ class Choosing:
             else f"member://freshest?until={other.deletion.about.revision}"
         )
         do = f"for the other one, add --snapshot {shlex.quote(source)}, which is `from:` in a plan"
+        do += "; if this one is back already, roll its run back first"
         return Note(parcel.TWICE, saw, do, copies=[str(other.copy.path)])
 
     def _content(self, deletion: Deletion) -> dict[str, str]:

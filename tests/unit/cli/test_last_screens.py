@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from runbook.base.layout import Screen
-from runbook.checks.preflight.peer_network import SERVER
+from runbook.checks.facts.host import SERVER
 from runbook.checks.verify.endpoint import EndpointAnswers
 from runbook.model.finding import NO_OLD_DATA, SETTLED, Finding, Severity
 from runbook.model.host_fault import MAKE_ROOM

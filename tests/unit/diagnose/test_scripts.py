@@ -195,7 +195,7 @@ def test_nothing_that_is_asked_changes_anything() -> None:
     node = Target(plan(3), RunInputs("r-1"), plan(3).nodes[0])
     for topic in questions.topics(node):
         assert not topic.command.changes
-        text = str(topic.command.argv[2])
+        text = str(topic.command.argv[2]).replace('kill -s USR1 "$$"', "")  # `must` ends only its own script
         bare = text.replace("2>&1", "").replace("2> /dev/null", "").replace("> /dev/null", "")
         lines = [line for line in bare.splitlines() if not line.strip().startswith("#")]
         assert not any(" > " in line or ">>" in line for line in lines), topic.name

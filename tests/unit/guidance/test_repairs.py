@@ -101,7 +101,8 @@ def test_a_repair_that_leaves_the_cluster_down_leads_to_triage() -> None:
 
     down = line("finding", 3, step="VerifyRepair", host="m1", check="Repaired", severity="warns", saw="", do="")
     assert {first("renewCertificates: m1", down), first("fence: m1"), first("prepareRestore: m1")} == {"triage"}
-    assert first("renewCertificates: m1", down, step(3, "VerifyRepair", "FAILED")) == "report"
+    resumed = step(3, "VerifyRepair", "FAILED"), step(3, "VerifyRepair", "ACTING")
+    assert first("renewCertificates: m1", down, *resumed) == "report"
 
 
 @pytest.mark.parametrize(

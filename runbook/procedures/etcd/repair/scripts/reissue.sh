@@ -47,6 +47,6 @@ while IFS= read -r file; do
   if [ -e "$old.absent$real" ]; then
     chown --reference="${real%/*}" -- "$real"
     case $file in *.crt) chmod 644 -- "$real" ;; esac
-    sync -- "$real"
+    sync -f -- "$real"
   fi
 done < "$work/made"
