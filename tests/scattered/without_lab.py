@@ -17,6 +17,7 @@ from runbook.snapshots.copies.search import Hit, Listing
 from runbook.snapshots.opening import held_copy
 from runbook.snapshots.recovery.disks import CopiedDisk
 from runbook.survey.cause import Cure
+from runbook.survey.facts import Facts
 from runbook.survey.facts.etcd import Cluster, Data
 from runbook.triage.backups import Host
 from runbook.triage.disk_copies import Aside
@@ -63,7 +64,7 @@ class Triage:
             for host in hosts
             for hit in host.data.every("data")
         ]
-        search = Search(local_copies.given(scene.given and self.home / scene.given), (), None, (), self.held)
+        search = Search(local_copies.given(scene.given and self.home / scene.given), (), None, (), Facts(), self.held)
         search._ask = lambda _: (hosts, [self.pool.ca])
         search._store_at = functools.partial(local_copies.store_at, self.home)
         search._set_aside = lambda _: contextlib.nullcontext(aside)

@@ -29,7 +29,6 @@ class Workers(Check, id="Workers"):
 
     advice = "Once the worker is back, restart its kubelet. If it is gone for good, delete its Node."
     severity, always_shown, skip_on_catch_up = Severity.WARNS, True, True
-    always_repeated = True  # the final checks wait for the workers that it finds working
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The Nodes."""

@@ -211,7 +211,7 @@ def test_a_run_has_one_full_pass_whose_findings_are_those_of_its_first_step(desk
     assert passes == [
         ids(RESTORE.first_checks),
         {"Reachable", "Locks", "WorkspaceOwner"},
-        blocking - {"KnownObjects"} | {"WhatIsLost", "Workers"},
+        blocking - {"KnownObjects"} | {"WhatIsLost"},
     ]
     first = [line for line in all_runs()[0].lines() if line.get("step") == "CheckEverything"]
     assert [line.get("to") or line["check"] for line in first] == ["ACTING", "Clocks", "WhatIsLost", "DONE"]

@@ -17,7 +17,7 @@ from tests.fake.hosts import EngineKilled
 def desk(tmp_path, monkeypatch):
     """A run was killed part-way."""
     desk = Desk(tmp_path, monkeypatch)
-    desk.findings["preflight"] = [Finding("Locks", Severity.WARNS, "m1", "saw", "do", data={"id": 1})]
+    desk.findings["preflight"] = [Finding("Locks", "m1", Severity.WARNS, "saw", "do", data={"id": 1})]
     desk.fuse.at = 150
     with pytest.raises(EngineKilled):
         desk.restore()

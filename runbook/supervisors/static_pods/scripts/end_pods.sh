@@ -12,6 +12,7 @@
 # ``kubelet-refuses`` spares the next stop its wait: without an API server, the new kubelet deletes no pods.
 #
 # Each crictl takes a busy host a while, so a component is asked for only if a listing has its name anywhere, or fails.
+# It gives up at the first ID that fails, so each is then tried alone.
 # shellcheck disable=SC2086 # IDs are single words
 
 set -eu
@@ -44,7 +45,6 @@ while :; do
     if [ "$name" = kube-apiserver ] && [ -e "$place/api-unready" ]; then grace=0; fi
     if [ -n "$containers" ]; then
       to_remove="$to_remove $containers"
-      # crictl gives up at the first ID that is gone, and the others must still get their grace period.
       crictl stop --timeout "$grace" $containers > /dev/null || {
         for id in $containers; do crictl stop --timeout "$grace" "$id" > /dev/null || :; done
       }
