@@ -6,6 +6,7 @@
 # shellcheck disable=SC2154,SC2086 # kubeconfig.sh sets the variables; the lines of a public key are joined
 
 export LC_ALL=C
+is_readable() { cat -- "$@" < /dev/null > /dev/null 2>&1 || [ $? != 1 ]; }
 show_pems() {
   must awk 'BEGIN { for (at = 1; at < ARGC; at++) print "== " ARGV[at] }
     FNR == 1 { print "== " FILENAME; inside = secret = 0 }
@@ -16,10 +17,11 @@ show_pems() {
 }
 # openssl ends with 1 for a damaged key. Any other failure says nothing about the key.
 show_key() {
+  is_readable "$1" || { echo "half " && return; } # openssl would try for ever
   half=$(openssl pkey -in "$1" -passin pass: -pubout 2> /dev/null)
   case $? in
     0) half=${half#*KEY-----} && echo "half $(printf %s ${half%%-*})" && return ;;
-    1) echo "half " && { cat -- "$1" > /dev/null 2>&1 || [ $? != 1 ] || return 0; } ;;
+    1) echo "half " ;;
   esac
   sum=$(must sed -n '/-----BEGIN/,/-----END/p' "$1" | must tr -d '\r' | must sha256sum)
   echo "sum ${sum%% *}"
@@ -43,9 +45,9 @@ for f; do
   esac
 done
 # A file that the disk refuses is left without content, and hides no other.
-cat -- "$@" < /dev/null > /dev/null 2>&1 || for f; do
+is_readable "$@" || for f; do
   shift
-  if cat -- "$f" > /dev/null 2>&1 || [ $? != 1 ]; then set -- "$@" "$f"; fi
+  if is_readable "$f"; then set -- "$@" "$f"; fi
 done
 [ $# != 0 ] || exit 0
 show_pems "$@"
