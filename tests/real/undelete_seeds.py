@@ -20,7 +20,7 @@ from tests.real.desk import RUN, RealDesk
 from tests.real.judge import eventually
 from tests.real.lab import NAME
 from tests.real.quick_api import QuickApi
-from tests.real.tenants import Tenant, definition
+from tests.real.tenants import GROUP, Tenant, definition
 
 pytestmark = pytest.mark.real
 Census = dict[str, list[Json]]
@@ -38,6 +38,14 @@ def api() -> Iterator[QuickApi]:
             return " ".join({"tenants", "apps"} - {one["name"] for _, one in made.kinds})
 
         eventually("the definitions are served", unserved)
+        # The garbage collector learns of new kinds only every 30 s. Only it can end a deletion in the foreground.
+        probe = {"apiVersion": f"{GROUP}/v1", "metadata": {"name": "probe"}}
+        made.apply({**probe, "kind": "Tenant"}, {**probe, "kind": "App"})
+        made.delete("tenants,apps", "probe", "--cascade=foreground")
+        eventually(
+            "the garbage collector knows them",
+            lambda: made.kubectl("get", "tenants,apps", "-o=name", "--field-selector=metadata.name=probe").strip(),
+        )
         yield made
 
 
