@@ -17,7 +17,7 @@ from hypothesis import settings
 
 from runbook.base import invocation, terminal
 from runbook.hosts import this_machine
-from runbook.snapshots.opening import held_copy
+from runbook.sources.opening import held_copy
 from tests.examples import PROFILE, examples
 from tests.waits import set_waits
 

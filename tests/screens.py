@@ -36,7 +36,7 @@ SIZES = ((60, 20), (80, 24), (100, 14), (120, 40))
 START = datetime.fromisoformat("2026-04-09T14:00:00+00:00")
 PACE = 0.05
 """Seconds between two lines of a scene's journal."""
-NO_CHECKS = mock.patch("runbook.restore.checking.inspect", mock.Mock(return_value=[]))
+NO_CHECKS = mock.patch("runbook.operate.checking.inspect", mock.Mock(return_value=[]))
 """The fake hosts only answer steps."""
 MIB = 1 << 20
 PER_SECOND = 0.001

@@ -27,7 +27,7 @@ LABS: Named = {
     "lab/test_recovery": ("a_deleted_namespace_comes_back",),
     "lab/test_hosts_act": ("a_lost_connection", "a_host_that_crashes", "a_new_engine", "secrets_reach", "actions_run"),
     "lab/test_hosts_connect": ("an_unknown_host", "a_changed_key", "sudo_", "a_refused_login", "through_a_jump"),
-    "unit/snapshots/test_etcd_files": (ALL,),
+    "unit/etcd_files/test_etcd_files": (ALL,),
 }
 """The tests of `make test-more` on a lab.
 
@@ -48,7 +48,7 @@ COSTLY: Named = {
         "somebody_puts",
         "*own WAL directory]",
     ),
-    "unit/snapshots/recovery/test_at_the_stop": (ALL,),
+    "unit/members/recovery/test_at_the_stop": (ALL,),
     "unit/test_largest_cluster": (ALL,),
     "unit/triage/test_real_members": (ALL,),
 }
@@ -64,11 +64,11 @@ SAMPLED: Named = {
     "unit/guidance/test_next_steps": ("what_it_means_is_true_wherever",),
     "unit/procedures/test_fake_shell": ("the_fake_does_what",),
     "unit/procedures/test_manual": ("from_wherever_a_swap",),
-    "unit/restore/test_forgeries": ("a_hostile_host_gains", "evidence_of_one_host", "and_nothing_with_one"),
-    "unit/restore/test_hostile_hosts": ("a_plan_that_is_none",),
+    "unit/operate/test_forgeries": ("a_hostile_host_gains", "evidence_of_one_host", "and_nothing_with_one"),
+    "unit/operate/test_hostile_hosts": ("a_plan_that_is_none",),
     "unit/runs/test_host_records": ("a_run_whose_journal_lost",),
-    "unit/snapshots/recovery/test_large_disks": (ALL,),
-    "unit/snapshots/test_hostile_files": ("no_check_fails_itself_by", "hostile_manifests_cost"),
+    "unit/members/recovery/test_large_disks": (ALL,),
+    "unit/sources/test_hostile_files": ("no_check_fails_itself_by", "hostile_manifests_cost"),
     "unit/triage/test_rules": ("every_pair_of_states",),
     "unit/view/test_screens": ("clock_and_current_step",),
 }

@@ -25,10 +25,10 @@ from runbook.model import webhook
 from runbook.model.check import Check
 from runbook.model.finding import Severity, reference
 from runbook.model.trouble import MEANINGS
+from runbook.operate.adopt.journal_choice import Contradiction
 from runbook.procedures import registry
-from runbook.restore.adopt.journal_choice import Contradiction
 from runbook.runs.journal import JournalDamaged
-from runbook.snapshots.foreign.unpacking import BadArchive, NoSnapshot
+from runbook.sources.foreign.unpacking import BadArchive, NoSnapshot
 from runbook.supervisors.kubeadm.reverting import rules as reverting
 from tests.support.check_lists import all_checks
 from tools import event_reference, man_page, plan_reference, symptoms_page

@@ -20,13 +20,13 @@ ENDLESS = 20
 """Seconds of CPU after which a removal has made a loop endless. All tests together must need less."""
 SOURCES = (
     *("triage/decision.py", "triage/situation.py", "triage/ways/*.py"),
-    *("snapshots/recovery/election.py", "snapshots/recovery/raft_order.py"),
+    *("members/recovery/election.py", "members/recovery/raft_order.py"),
 )
 OF_THE_DECISION = ("guards", "decision", "fencing", "repairs", "unexamined", "addresses", "revert_manifests", "salvage")
 OF_THE_ELECTION = ("election", "emptiness", "election_guards", "newer_database")
 TESTS = (
     *(f"tests/unit/triage/test_{name}.py" for name in OF_THE_DECISION),
-    *(f"tests/unit/snapshots/recovery/test_{name}.py" for name in OF_THE_ELECTION),
+    *(f"tests/unit/members/recovery/test_{name}.py" for name in OF_THE_ELECTION),
 )
 
 

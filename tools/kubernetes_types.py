@@ -2,7 +2,7 @@
 
 A package's generated.proto has each field's number and type. Its Go structs say how the field appears in JSON.
 generated.pb.go connects the two, because the protobuf tags of the structs are not reliable.
-runbook/snapshots/objects/decoding.py describes the table.
+runbook/etcd_files/objects/decoding.py describes the table.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from runbook.snapshots.objects.decoding import LEAVES, TABLE
+from runbook.etcd_files.objects.decoding import LEAVES, TABLE
 
 VERSIONS = ("v0.22.17", "v0.25.16", "v0.28.15", "v0.31.4", "v0.34.4", "v0.37.4")
 """Oldest first. The older ones add removed kinds and fields: a beta version lives for at least three releases."""

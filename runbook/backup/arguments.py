@@ -19,16 +19,16 @@ from urllib.parse import quote
 from runbook.base.age_keys import IDENTITY, NoKey, identities_of
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.base.redaction.typed import masked
+from runbook.etcd_files.format.trailer import NotASnapshot
 from runbook.model.backup_plan import Backup, StoreLocation
 from runbook.model.plan import Plan
 from runbook.model.snapshot_url import about
 from runbook.planfile import load as planfile
 from runbook.planfile.locations import store_url
 from runbook.planfile.sources import through_store
-from runbook.snapshots.format.trailer import NotASnapshot
-from runbook.snapshots.sealing import Locked, Unsealable
-from runbook.snapshots.stores.base import Store, StoreTrouble
-from runbook.snapshots.stores.registry import open_store
+from runbook.stores.base import Store, StoreTrouble
+from runbook.stores.registry import open_store
+from runbook.stores.sealing import Locked, Unsealable
 
 Tell = Callable[[str], None]
 

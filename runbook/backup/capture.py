@@ -26,8 +26,8 @@ from runbook.hosts.session import Ended, Frame, Lost, Session
 from runbook.hosts.upload import SourceTrouble
 from runbook.model.step import Target
 from runbook.model.transport import LOCK
-from runbook.snapshots.copying import progress, wire
-from runbook.snapshots.copying.host_files import LARGE
+from runbook.stores.copying import progress, wire
+from runbook.stores.copying.host_files import LARGE
 
 RESERVE = 256 << 20
 """Bytes that must stay free on the host, where etcd usually uses the same disk."""

@@ -11,13 +11,13 @@ from runbook.cluster.etcd import EndpointStatus, statuses
 from runbook.cluster.identity import setup_of
 from runbook.cluster.member_questions import own_status
 from runbook.hosts.commands import script
+from runbook.members.recovery import dissent
+from runbook.members.recovery.dissent import Holdings, Version
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import Hosts
-from runbook.snapshots.copies.copy import Copy, Kind
-from runbook.snapshots.copies.lineage import spans_a_bump
-from runbook.snapshots.copies.ranking import rank
-from runbook.snapshots.recovery import dissent
-from runbook.snapshots.recovery.dissent import Holdings, Version
+from runbook.sources.copies.copy import Copy, Kind
+from runbook.sources.copies.lineage import spans_a_bump
+from runbook.sources.copies.ranking import rank
 
 LISTING = 120
 """Maximum seconds for listing a host's objects."""

@@ -15,10 +15,10 @@ from runbook.backup.verify import Proof, marked_if_damaged, naming, reference_of
 from runbook.base.errors import NextStep, UsageError
 from runbook.base.text import size
 from runbook.model.snapshot_url import PACKED
-from runbook.snapshots.download import backup_of
-from runbook.snapshots.opening.flaws import Use
-from runbook.snapshots.opening.held_copy import HeldCopy
-from runbook.snapshots.opening.opener import Download, open_snapshot
+from runbook.sources.download import backup_of
+from runbook.sources.opening.flaws import Use
+from runbook.sources.opening.held_copy import HeldCopy
+from runbook.sources.opening.opener import Download, open_snapshot
 
 
 def fetch(source: Source, into: Path | None, tell: Tell) -> tuple[Path, Proof]:

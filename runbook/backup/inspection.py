@@ -5,9 +5,9 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterable, Iterator
 
-from runbook.snapshots import memory_file, scratch
-from runbook.snapshots.opening.flaws import EMPTY_CLUSTER, NO_OBJECTS, Flaw, Flawed, Use
-from runbook.snapshots.opening.opener import open_snapshot
+from runbook.base import memory_file, scratch
+from runbook.sources.opening.flaws import EMPTY_CLUSTER, NO_OBJECTS, Flaw, Flawed, Use
+from runbook.sources.opening.opener import open_snapshot
 
 
 class Inspection:

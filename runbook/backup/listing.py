@@ -10,12 +10,12 @@ from runbook.backup import other_backups
 from runbook.backup.arguments import Where, translate_errors
 from runbook.base.errors import NextStep
 from runbook.base.text import columns, duration, size, stamp, utc
+from runbook.members.choice_warnings import passed_over
 from runbook.model.cron import longest_gap
-from runbook.snapshots import catalogue
-from runbook.snapshots.choice_warnings import passed_over
-from runbook.snapshots.copies.in_store import Shelf
-from runbook.snapshots.foreign import names
-from runbook.snapshots.selection import aged
+from runbook.sources.copies.in_store import Shelf
+from runbook.sources.foreign import names
+from runbook.sources.selection import aged
+from runbook.stores import catalogue
 
 
 def listed(at: Where, now: datetime) -> tuple[dict[str, Any], str, list[str]]:

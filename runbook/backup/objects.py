@@ -9,21 +9,21 @@ from typing import IO
 
 from runbook.backup import verify
 from runbook.backup.arguments import Source, Tell
+from runbook.base import scratch
 from runbook.base.errors import Refused
+from runbook.etcd_files.format.bolt import NotBolt
+from runbook.etcd_files.format.trailer import NotASnapshot
+from runbook.etcd_files.objects.encryption import EncryptionKey
+from runbook.etcd_files.objects.index import Index, Wanted
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.upload import SourceTrouble
+from runbook.members.recovery.disks import host_disks
+from runbook.members.recovery.rebuild import opened
+from runbook.members.remote_reader import Unreadable
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs, Target
 from runbook.planfile import load as planfile
-from runbook.snapshots import scratch
-from runbook.snapshots.format.bolt import NotBolt
-from runbook.snapshots.format.trailer import NotASnapshot
-from runbook.snapshots.objects.encryption import EncryptionKey
-from runbook.snapshots.objects.index import Index, Wanted
-from runbook.snapshots.opening.flaws import Use
-from runbook.snapshots.recovery.disks import host_disks
-from runbook.snapshots.recovery.rebuild import opened
-from runbook.snapshots.wal.remote_reader import Unreadable
+from runbook.sources.opening.flaws import Use
 
 
 @contextlib.contextmanager

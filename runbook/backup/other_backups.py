@@ -19,17 +19,17 @@ from runbook.base import untrusted
 from runbook.base.errors import RunbookError
 from runbook.base.state_directory import state_path
 from runbook.base.text import columns, printable, size
+from runbook.etcd_files.format.content import Content
 from runbook.runs.directory import state_dir
-from runbook.snapshots.copies.copy import Evidence, of_content
-from runbook.snapshots.copies.ranking import EMPTY
-from runbook.snapshots.copies.reading import Lead, Read, read
-from runbook.snapshots.foreign import names
-from runbook.snapshots.format.content import Content
-from runbook.snapshots.opening import flaws, held_copy
-from runbook.snapshots.opening.stored import Backup
-from runbook.snapshots.selection import aged
-from runbook.snapshots.stores.base import StoreTrouble
-from runbook.snapshots.upload import rfc3339
+from runbook.sources.copies.copy import Evidence, of_content
+from runbook.sources.copies.ranking import EMPTY
+from runbook.sources.copies.reading import Lead, Read, read
+from runbook.sources.foreign import names
+from runbook.sources.opening import flaws, held_copy
+from runbook.sources.opening.stored import Backup
+from runbook.sources.selection import aged
+from runbook.stores.base import StoreTrouble
+from runbook.stores.upload import rfc3339
 
 AT_ONCE = 16 << 20
 """Stored bytes of this machine's newest files that a listing reads by itself."""

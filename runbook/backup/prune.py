@@ -9,7 +9,7 @@ from typing import Any
 from runbook.backup import pruning
 from runbook.backup.arguments import Tell, Where, _no_plan, translate_errors
 from runbook.base.text import columns, plural, stamp
-from runbook.snapshots import catalogue
+from runbook.stores import catalogue
 
 
 def prune(at: Where, *, dry_run: bool, confirm: Callable[[str], None], tell: Tell) -> tuple[dict[str, Any], str]:

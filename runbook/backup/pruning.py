@@ -14,11 +14,11 @@ from datetime import UTC, datetime, timedelta
 from runbook.base.text import plural, size
 from runbook.base.waits import WAITS
 from runbook.model.retention import Keep, Taken, reasons
-from runbook.snapshots.catalogue import Catalogue
-from runbook.snapshots.sealing import Counted
-from runbook.snapshots.sidecar import BUNDLE, SUFFIX, Sidecar, base_of, cluster_of
-from runbook.snapshots.stores.base import Store, StoreTrouble
-from runbook.snapshots.upload import rfc3339
+from runbook.stores.base import Store, StoreTrouble
+from runbook.stores.catalogue import Catalogue
+from runbook.stores.sealing import Counted
+from runbook.stores.sidecar import BUNDLE, SUFFIX, Sidecar, base_of, cluster_of
+from runbook.stores.upload import rfc3339
 
 ACTIVE = timedelta(days=1)
 """A log that has grown within this time may have newer data than any snapshot, so its base is kept."""

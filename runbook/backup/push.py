@@ -13,14 +13,14 @@ from runbook.backup.arguments import Source, Tell, Where, translate_errors
 from runbook.backup.origin import Origin
 from runbook.backup.suspicion import Baseline
 from runbook.backup.verify import PIECE, Proof, naming
+from runbook.base.signing_key import load_key
 from runbook.base.text import size
 from runbook.checks.preflight.data_loss import taken
+from runbook.etcd_files.format.trailer import NotASnapshot
 from runbook.model.plan import StoreLocation
-from runbook.snapshots import catalogue, upload
-from runbook.snapshots.format.trailer import NotASnapshot
-from runbook.snapshots.opening.flaws import Use
-from runbook.snapshots.sidecar import Sidecar
-from runbook.snapshots.signing_key import load_key
+from runbook.sources.opening.flaws import Use
+from runbook.stores import catalogue, upload
+from runbook.stores.sidecar import Sidecar
 
 
 def push(

@@ -17,10 +17,14 @@ from runbook.backup.member_choice import Chosen, choose, targets
 from runbook.backup.suspicion import Baseline
 from runbook.base import untrusted
 from runbook.base.errors import NextStep, Refused
+from runbook.base.signing_key import load_key
 from runbook.base.text import size
 from runbook.cluster import etcd, key_listing
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import Identity
+from runbook.etcd_files.format import identity_keys
+from runbook.etcd_files.format.content import named
+from runbook.etcd_files.format.reader import beside
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address
 from runbook.hosts.commands import script
@@ -30,14 +34,10 @@ from runbook.hosts.parallel import connect
 from runbook.model.backup_plan import Backup
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import Claim
-from runbook.snapshots import catalogue, upload
-from runbook.snapshots.format import identity_keys
-from runbook.snapshots.format.content import named
-from runbook.snapshots.format.reader import beside
-from runbook.snapshots.sidecar import BUNDLE, SUFFIX, Sidecar, cluster_of
-from runbook.snapshots.signing_key import load_key
-from runbook.snapshots.stores.base import Store, StoreTrouble
-from runbook.snapshots.stores.registry import open_store
+from runbook.stores import catalogue, upload
+from runbook.stores.base import Store, StoreTrouble
+from runbook.stores.registry import open_store
+from runbook.stores.sidecar import BUNDLE, SUFFIX, Sidecar, cluster_of
 
 Tell = Callable[[str], None]
 """Called with each progress message."""

@@ -7,11 +7,11 @@ from datetime import UTC, datetime
 
 from runbook.cluster import identity
 from runbook.cluster.identity import Profile, Stage
-from runbook.snapshots import catalogue
-from runbook.snapshots.cluster_names import becomes
-from runbook.snapshots.sidecar import Sidecar
-from runbook.snapshots.stores.base import Store
-from runbook.snapshots.upload import Facts
+from runbook.stores import catalogue
+from runbook.stores.base import Store
+from runbook.stores.cluster_names import becomes
+from runbook.stores.sidecar import Sidecar
+from runbook.stores.upload import Facts
 
 
 @dataclass(frozen=True)

@@ -22,25 +22,28 @@ from runbook.base import formats
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.base.redaction.typed import masked
 from runbook.base.text import plural, size
+from runbook.etcd_files import server_token
+from runbook.etcd_files.format.bolt import NotBolt
+from runbook.etcd_files.format.content import Content
+from runbook.etcd_files.format.file_facts import SnapshotFacts
+from runbook.etcd_files.format.trailer import NotASnapshot
+from runbook.etcd_files.server_token import Token
+from runbook.members import choice_warnings
+from runbook.members.recovery import rebuild
 from runbook.model.snapshot_url import SEALED, Reference, about, parse_reference
 from runbook.planfile.locations import store_url
 from runbook.planfile.sources import through_store
-from runbook.snapshots import choice_warnings, selection, server_token, upload
-from runbook.snapshots.copies import copy
-from runbook.snapshots.copies.in_store import Shelf
-from runbook.snapshots.download import backup_of
-from runbook.snapshots.format.bolt import NotBolt
-from runbook.snapshots.format.content import Content
-from runbook.snapshots.format.file_facts import SnapshotFacts
-from runbook.snapshots.format.trailer import NotASnapshot
-from runbook.snapshots.opening.flaws import Flawed, Use
-from runbook.snapshots.opening.opener import Download, Opened, open_snapshot
-from runbook.snapshots.opening.stored import Backup
-from runbook.snapshots.recovery import rebuild
-from runbook.snapshots.server_token import Token
-from runbook.snapshots.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar, is_name
-from runbook.snapshots.stores.base import Entry, Store, StoreTrouble
-from runbook.snapshots.stores.files import Files
+from runbook.sources import selection
+from runbook.sources.copies import copy
+from runbook.sources.copies.in_store import Shelf
+from runbook.sources.download import backup_of
+from runbook.sources.opening.flaws import Flawed, Use
+from runbook.sources.opening.opener import Download, Opened, open_snapshot
+from runbook.sources.opening.stored import Backup
+from runbook.stores import upload
+from runbook.stores.base import Entry, Store, StoreTrouble
+from runbook.stores.files import Files
+from runbook.stores.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar, is_name
 from runbook.supervisors.kubeadm import stored
 from runbook.supervisors.kubeadm.stored import State, Verdict
 

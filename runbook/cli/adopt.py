@@ -9,7 +9,7 @@ from runbook.cli.login_options import names_hosts
 from runbook.cli.options import OUTPUT
 from runbook.cli.output import show
 from runbook.model.login_options import LoginOptions
-from runbook.restore.adopt import command as use_case
+from runbook.operate.adopt import command as use_case
 
 
 @click.command(epilog="Example: runbook adopt --host root@10.0.1.10")

@@ -11,8 +11,8 @@ from runbook.cli.log_options import logged
 from runbook.cli.options import OUTPUT, RUN, YES
 from runbook.cli.output import ended, listener_for
 from runbook.guidance import explanation, run_selection
-from runbook.restore import finish as use_case
-from runbook.snapshots.copying import shared_copy
+from runbook.operate import finish as use_case
+from runbook.stores.copying import shared_copy
 
 _REMOVED = "this machine's encrypted copies of the hosts' data were removed"
 

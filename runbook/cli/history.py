@@ -16,13 +16,13 @@ from runbook.cli.options import OUTPUT, namespace_option
 from runbook.cli.time_options import parse_since
 from runbook.discovery.init import Request, login, make
 from runbook.hosts.connecting import enter_lab
+from runbook.members.recovery.disks import host_disks
+from runbook.members.recovery.history import events, newest_log
 from runbook.model.login_options import LoginOptions
 from runbook.model.object_name import ObjectName, parse_object
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs, Target
 from runbook.planfile import load as planfile
-from runbook.snapshots.recovery.disks import host_disks
-from runbook.snapshots.recovery.history import events, newest_log
 from runbook.view import history as view
 
 WINDOW = 1 << 18

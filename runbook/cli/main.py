@@ -112,7 +112,7 @@ def _remove_expired() -> None:
     state_directory.remove_expired_deletions()
     with contextlib.suppress(OSError, RuntimeError):  # an account may have no home
         if (state_directory.state_path() / state_directory.COPIES).exists():
-            from runbook.snapshots.copying import shared_copy  # noqa: PLC0415 # slow to import
+            from runbook.stores.copying import shared_copy  # noqa: PLC0415 # slow to import
 
             shared_copy.remove_expired()
 

@@ -13,9 +13,9 @@ from runbook.base.text import as_json, visible
 from runbook.cli.colour import coloured
 from runbook.cli.log_options import logged
 from runbook.cli.options import OUTPUT, PLAN, WITHOUT
+from runbook.operate import preflight
+from runbook.operate.prepare import for_preview
 from runbook.planfile import load as planfile
-from runbook.restore import preflight
-from runbook.restore.prepare import for_preview
 from runbook.view.preview import checked, estimate, summary, text
 from runbook.view.preview import document as preview_view
 

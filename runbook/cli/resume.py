@@ -11,7 +11,7 @@ from runbook.cli.log_options import logged
 from runbook.cli.options import ACCEPT_MANIFEST, OUTPUT, RUN, WITHOUT, YES
 from runbook.cli.output import ended, listener_for
 from runbook.guidance import run_selection
-from runbook.restore import resume as use_case
+from runbook.operate import resume as use_case
 
 
 @click.command(epilog="Example: runbook resume --without m3")

@@ -13,7 +13,7 @@ from runbook.cli.options import ACCEPT_MANIFEST, OUTPUT, RUN, WITHOUT, YES
 from runbook.cli.output import ended, listener_for
 from runbook.guidance import run_selection
 from runbook.model.generation import OLD, RESTORED, Options
-from runbook.restore import rollback as use_case
+from runbook.operate import rollback as use_case
 
 
 @click.command(epilog="Example: runbook rollback --discard-writes")

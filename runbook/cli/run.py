@@ -14,9 +14,9 @@ from runbook.cli.log_options import logged
 from runbook.cli.options import OUTPUT, PLAN, WITHOUT, YES
 from runbook.cli.output import ended, listener_for, without_a_run
 from runbook.cli.preview import show_preview
+from runbook.operate.prepare import prepare
+from runbook.operate.run import Needless, start
 from runbook.planfile import load as planfile
-from runbook.restore.prepare import prepare
-from runbook.restore.run import Needless, start
 from runbook.undelete import sight
 
 

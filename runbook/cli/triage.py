@@ -20,9 +20,9 @@ from runbook.cli.options import OUTPUT
 from runbook.cli.time_options import parse_since
 from runbook.discovery.init import Request, login, tools_in
 from runbook.model.login_options import LoginOptions
+from runbook.operate.prepare import for_preview
 from runbook.planfile import load as planfile
-from runbook.restore.prepare import for_preview
-from runbook.snapshots.copying import shared_copy
+from runbook.stores.copying import shared_copy
 from runbook.survey import saved
 from runbook.triage.examine import Options
 from runbook.triage.other_hosts import Finder

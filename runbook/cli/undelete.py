@@ -20,11 +20,11 @@ from runbook.cli.run import run_plan
 from runbook.cli.snapshot.options import ENDPOINT, REGION
 from runbook.discovery import output_file, undelete_plan
 from runbook.discovery.init import Request, login
+from runbook.etcd_files.format.reader import beside
 from runbook.model.login_options import LoginOptions
 from runbook.model.object_name import parse_objects
 from runbook.model.repairs import Undelete
 from runbook.runs.directory import state_dir
-from runbook.snapshots.format.reader import beside
 
 _FILE = click.Path(path_type=Path)
 

@@ -17,17 +17,17 @@ from runbook.discovery import draft as drafting
 from runbook.discovery import settings, worker_logins
 from runbook.discovery.draft import Draft, StoredNodes, common_login
 from runbook.discovery.output_file import NO_PLAN
+from runbook.etcd_files.format.bolt import NotBolt
+from runbook.etcd_files.objects.index import Index, Wanted
+from runbook.members.nodes import nodes_in
+from runbook.members.recovery.rebuild import opened
 from runbook.model.network_address import host_of, url_address
 from runbook.model.plan import ApiServer, FreshHosts
 from runbook.planfile.builder import snapshot_of
-from runbook.snapshots.download import UNAVAILABLE, backup_of, located
-from runbook.snapshots.format.bolt import NotBolt
-from runbook.snapshots.objects.index import Index, Wanted
-from runbook.snapshots.objects.nodes import nodes_in
-from runbook.snapshots.opening.flaws import Use
-from runbook.snapshots.opening.opener import Download, open_snapshot
-from runbook.snapshots.recovery.rebuild import opened
-from runbook.snapshots.sealing import Locked
+from runbook.sources.download import UNAVAILABLE, backup_of, located
+from runbook.sources.opening.flaws import Use
+from runbook.sources.opening.opener import Download, open_snapshot
+from runbook.stores.sealing import Locked
 from runbook.supervisors.kubeadm import control_plane, needs
 from runbook.supervisors.kubeadm.control_plane import ControlPlane
 from runbook.supervisors.kubeadm.stored import for_new_machines

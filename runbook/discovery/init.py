@@ -48,8 +48,8 @@ from runbook.planfile.characters import LOGIN
 from runbook.planfile.locations import host, host_key
 from runbook.planfile.locations import jump as jump_fault
 from runbook.planfile.sources import url_of
-from runbook.snapshots.copying import shared_copy
-from runbook.snapshots.stores import bucket
+from runbook.stores import bucket
+from runbook.stores.copying import shared_copy
 from runbook.survey.collecting import Collector
 from runbook.survey.discovering import data
 from runbook.survey.moved_hosts import MovedHost

@@ -12,7 +12,7 @@ from runbook.base.errors import RunbookError
 from runbook.discovery.draft import Draft
 from runbook.discovery.surveying import fingerprints_of
 from runbook.planfile.load import load_backup
-from runbook.snapshots import cluster_names
+from runbook.stores import cluster_names
 from runbook.survey.facts import HostFacts
 
 

@@ -15,7 +15,7 @@ from runbook.base.redaction.typed import masked
 from runbook.discovery.output_file import NO_PLAN
 from runbook.model.plan import StoreLocation
 from runbook.planfile.locations import endpoint_url, store_url
-from runbook.snapshots.stores.bucket import as_configured
+from runbook.stores.bucket import as_configured
 
 KEY = "backup.key"
 _COLLECTORS = ("/var/lib/prometheus/node-exporter", "/var/lib/node_exporter/textfile_collector")

@@ -17,15 +17,15 @@ from runbook.base.packing import READABLE
 from runbook.cluster.member_database import Written, written
 from runbook.discovery import stored_snapshot
 from runbook.discovery.surveying import missed_backups, newest_backups
+from runbook.etcd_files.format.bolt import Database, NotBolt
+from runbook.etcd_files.format.file_kind import unpacking
 from runbook.hosts.commands import ssh_command
 from runbook.model.recovery_url import with_fixed_times
 from runbook.model.snapshot_url import LATEST, OBJECTS, PACKED, is_reference, is_store
 from runbook.planfile.locations import snapshot_url
 from runbook.planfile.sources import through_store, url_of
-from runbook.snapshots.format.bolt import Database, NotBolt
-from runbook.snapshots.format.file_kind import unpacking
-from runbook.snapshots.opening.flaws import Use
-from runbook.snapshots.opening.opener import open_snapshot
+from runbook.sources.opening.flaws import Use
+from runbook.sources.opening.opener import open_snapshot
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.discovered import Stat
 from runbook.survey.facts.snapshot import Source

@@ -14,21 +14,21 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
+from runbook.base import scratch
 from runbook.base.errors import RunbookError
 from runbook.base.text import duration
 from runbook.base.waits import WAITS
 from runbook.cluster.kubernetes import KubeNode
 from runbook.discovery.draft import StoredNodes
 from runbook.discovery.surveying import target
+from runbook.etcd_files.format.reader import beside
 from runbook.hosts.upload import SourceTrouble
+from runbook.members.nodes import nodes_in
+from runbook.members.recovery.disks import HostDisk
 from runbook.model.recovery_url import FRESHEST
 from runbook.planfile.builder import snapshot_of
-from runbook.snapshots import scratch
-from runbook.snapshots.download import UNAVAILABLE, downloaded
-from runbook.snapshots.format.reader import beside
-from runbook.snapshots.objects.nodes import nodes_in
-from runbook.snapshots.opening import held_copy
-from runbook.snapshots.recovery.disks import HostDisk
+from runbook.sources.download import UNAVAILABLE, downloaded
+from runbook.sources.opening import held_copy
 from runbook.survey.facts import HostFacts, etcd_prefix
 
 _Nodes = tuple[KubeNode, ...]

@@ -11,23 +11,23 @@ from runbook.base.errors import Refused
 from runbook.cluster.identity import EMPTY, NOT_KUBERNETES
 from runbook.cluster.member_database import Written
 from runbook.discovery.surveying import fingerprints_of
+from runbook.etcd_files.format.reader import beside
 from runbook.model.plan import Plan, StoreLocation
 from runbook.model.recovery_url import parse_recovery, snapshot_part
 from runbook.model.snapshot_url import Reference, is_reference, parse_reference
-from runbook.snapshots import catalogue, cluster_names
-from runbook.snapshots.copies import in_store
-from runbook.snapshots.copies.in_store import Shelf
-from runbook.snapshots.foreign import names
-from runbook.snapshots.format.reader import beside
-from runbook.snapshots.opening import held_copy
-from runbook.snapshots.opening.flaws import Use
-from runbook.snapshots.opening.opener import Download, Opened, open_snapshot
-from runbook.snapshots.opening.stored import Backup
-from runbook.snapshots.selection import NoneFits, find, only_others_count
-from runbook.snapshots.sidecar import Sidecar
-from runbook.snapshots.stores.base import NO_DIRECTORY, Store, StoreTrouble
-from runbook.snapshots.stores.host import HostFiles
-from runbook.snapshots.stores.registry import open_store
+from runbook.sources.copies import in_store
+from runbook.sources.copies.in_store import Shelf
+from runbook.sources.foreign import names
+from runbook.sources.opening import held_copy
+from runbook.sources.opening.flaws import Use
+from runbook.sources.opening.opener import Download, Opened, open_snapshot
+from runbook.sources.opening.stored import Backup
+from runbook.sources.selection import NoneFits, find, only_others_count
+from runbook.stores import catalogue, cluster_names
+from runbook.stores.base import NO_DIRECTORY, Store, StoreTrouble
+from runbook.stores.host import HostFiles
+from runbook.stores.registry import open_store
+from runbook.stores.sidecar import Sidecar
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import Source, StoreState
 

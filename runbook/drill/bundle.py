@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import Any
 
 from runbook.drill.record import Record
-from runbook.snapshots.format.content import Content
-from runbook.snapshots.sidecar import Sidecar
-from runbook.snapshots.stores.base import Store
+from runbook.etcd_files.format.content import Content
+from runbook.stores.base import Store
+from runbook.stores.sidecar import Sidecar
 from runbook.supervisors.kubeadm import stored
 
 

@@ -17,11 +17,11 @@ from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.drill import api_objects
 from runbook.drill.record import Record
 from runbook.drill.sandbox import LOOPBACK, ProgramFailed, Sandbox, free_ports
+from runbook.etcd_files.objects.encryption import providers_in
 from runbook.lab.guest.jsonhttp import Client
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import OwnCheck
-from runbook.snapshots.objects.encryption import providers_in
-from runbook.snapshots.opening.opener import Opened
+from runbook.sources.opening.opener import Opened
 
 FLAGS = (
     *("--etcd-cafile=ca.crt", "--etcd-certfile=tls.crt", "--etcd-keyfile=tls.key", "--etcd-compaction-interval=0"),

@@ -31,7 +31,7 @@ from runbook.procedures.registry import for_plan
 from runbook.procedures.replay import replay
 from runbook.runs import journal
 from runbook.runs.entries import StepChange
-from runbook.snapshots.opening.opener import Opened
+from runbook.sources.opening.opener import Opened
 
 LARGE = 1 << 30
 """Bytes: half of etcd's default quota."""

@@ -13,12 +13,12 @@ from runbook.base.errors import Refused
 from runbook.base.text import plural
 from runbook.drill.record import Record
 from runbook.drill.sandbox import LOOPBACK, ProgramFailed, Sandbox, free_ports
+from runbook.etcd_files.format.content import named
+from runbook.etcd_files.format.hashkv import hashkv
+from runbook.etcd_files.format.tally import place_of, plain
 from runbook.lab.guest.etcdkv import Etcd, EtcdError, b64, end_of
 from runbook.lab.guest.jsonhttp import Client
-from runbook.snapshots.format.content import named
-from runbook.snapshots.format.hashkv import hashkv
-from runbook.snapshots.format.tally import place_of, plain
-from runbook.snapshots.opening.opener import Opened
+from runbook.sources.opening.opener import Opened
 
 RESTORE, REQUEST = 1800.0, 120.0
 """Time limits in seconds."""

@@ -18,11 +18,11 @@ from runbook.planfile.locations import store_url
 from runbook.planfile.schema import DRILL, path_of
 from runbook.planfile.sources import through_store
 from runbook.planfile.writer import scalar
-from runbook.snapshots import catalogue, cluster_names
-from runbook.snapshots.sidecar import cluster_of
-from runbook.snapshots.stores.base import StoreTrouble
-from runbook.snapshots.stores.bucket import as_configured
-from runbook.snapshots.stores.registry import open_store
+from runbook.stores import catalogue, cluster_names
+from runbook.stores.base import StoreTrouble
+from runbook.stores.bucket import as_configured
+from runbook.stores.registry import open_store
+from runbook.stores.sidecar import cluster_of
 from runbook.view.templating import fill
 
 

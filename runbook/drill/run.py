@@ -17,8 +17,8 @@ from runbook.drill.record import RECOVERY, Json, Record
 from runbook.drill.sandbox import sandbox
 from runbook.lab.guest.jsonhttp import Client
 from runbook.model.drill_plan import Drill
-from runbook.snapshots.stores.base import StoreTrouble
-from runbook.snapshots.stores.registry import open_store
+from runbook.stores.base import StoreTrouble
+from runbook.stores.registry import open_store
 
 
 @dataclass(frozen=True)

@@ -21,6 +21,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from runbook.base import scratch
 from runbook.base.errors import Unavailable
 from runbook.base.redaction import redact
 from runbook.base.shell import load
@@ -28,7 +29,6 @@ from runbook.lab import Lab
 from runbook.lab.errors import LabError
 from runbook.lab.guest.jsonhttp import client_context
 from runbook.lab.pki import CLIENT, SERVER, Authority
-from runbook.snapshots import scratch
 
 PREFIX = "runbook-drill-"
 LOOPBACK = "127.0.0.1"

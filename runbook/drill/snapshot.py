@@ -10,30 +10,31 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import IO, Any
 
+from runbook.base import scratch
 from runbook.base.age_keys import IDENTITY, NoKey, identities_of
 from runbook.base.errors import Refused, UsageError
 from runbook.base.text import duration, plural, size, utc
 from runbook.cluster.identity import described
 from runbook.drill import bundle
 from runbook.drill.record import Record
+from runbook.members.followed import restoring
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import Recovery
 from runbook.model.snapshot_url import Reference
-from runbook.snapshots import catalogue, cluster_names, scratch
-from runbook.snapshots.copies.in_store import Shelf
-from runbook.snapshots.download import backup_of
-from runbook.snapshots.followed import restoring
-from runbook.snapshots.foreign import names
-from runbook.snapshots.opening import flaws
-from runbook.snapshots.opening.flaws import Flawed, Use
-from runbook.snapshots.opening.held_copy import HeldCopy
-from runbook.snapshots.opening.opener import Download, Opened, open_snapshot
-from runbook.snapshots.provenance import is_signed
-from runbook.snapshots.sealing import Locked
-from runbook.snapshots.selection import Found, NoneFits, find, refuse_gap
-from runbook.snapshots.sidecar import Sidecar, cluster_of
-from runbook.snapshots.stores.base import Store
-from runbook.snapshots.upload import rfc3339
+from runbook.sources.copies.in_store import Shelf
+from runbook.sources.download import backup_of
+from runbook.sources.foreign import names
+from runbook.sources.opening import flaws
+from runbook.sources.opening.flaws import Flawed, Use
+from runbook.sources.opening.held_copy import HeldCopy
+from runbook.sources.opening.opener import Download, Opened, open_snapshot
+from runbook.sources.selection import Found, NoneFits, find, refuse_gap
+from runbook.stores import catalogue, cluster_names
+from runbook.stores.base import Store
+from runbook.stores.provenance import is_signed
+from runbook.stores.sealing import Locked
+from runbook.stores.sidecar import Sidecar, cluster_of
+from runbook.stores.upload import rfc3339
 
 UPLOAD = timedelta(minutes=30)
 """A younger snapshot without a sidecar may belong to a backup that still runs."""

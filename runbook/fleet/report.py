@@ -15,9 +15,9 @@ from runbook.drill.evidence.statement import SUFFIX
 from runbook.drill.record import Json
 from runbook.model.fleet_plan import Inventory
 from runbook.model.plan import StoreLocation
-from runbook.snapshots.stores.base import Store, StoreTrouble
-from runbook.snapshots.stores.registry import open_store
-from runbook.snapshots.upload import rfc3339
+from runbook.stores.base import Store, StoreTrouble
+from runbook.stores.registry import open_store
+from runbook.stores.upload import rfc3339
 
 STATES = ("untrusted", "failed", "missed-target", "never", "overdue", "unchecked", "proven")
 """In the order of the report."""

@@ -19,7 +19,7 @@ from runbook.drill.record import Json, Record
 from runbook.drill.sandbox import sandbox
 from runbook.model.drill_plan import Drill
 from runbook.runs import crash_log
-from runbook.snapshots.stores.registry import open_store
+from runbook.stores.registry import open_store
 
 
 def result(error: RunbookError | None, **facts: object) -> Json:

@@ -34,7 +34,7 @@ class Generation:
 
     ``base`` is the number of the generation that this one replaces; the data that ``base`` set aside is restored.
     ``was`` is the run's state at that moment, to which the run returns if this generation is undone. ``source`` is the
-    host that makes the snapshot, with ``cut`` (the fields of :class:`runbook.snapshots.wal.source.Source` that the
+    host that makes the snapshot, with ``cut`` (the fields of :class:`runbook.etcd_files.wal.source.Source` that the
     journal keeps). ``sha256`` (hex), ``revision`` and ``bump`` are "" and 0 until that snapshot is made.
     """
 

@@ -253,7 +253,7 @@ class Snapshot:
     ``store`` is set if the snapshot is kept in a store. Then ``path`` is meaningless until the snapshot has been
     fetched; afterwards it is the local copy's path, and ``name`` is the name in the store. ``trouble`` is the reason
     why fetching failed, as JSON with ``saw`` and ``do``. ``identity_file``, on the responder's machine, decrypts the
-    snapshot; see ``runbook.restore.snapshot_supply``. ``fingerprints`` are those of the source cluster's CAs, by file,
+    snapshot; see ``runbook.operate.snapshot_supply``. ``fingerprints`` are those of the source cluster's CAs, by file,
     from the sidecar.
     """
 
@@ -274,7 +274,7 @@ class Snapshot:
     base: Snapshot | None = None
     """The snapshot to which the log is applied. The plan's checksum, store and keys belong to it."""
     account: str = ""
-    """Once the snapshot is built: ``runbook.snapshots.recovery.account.RecoveryReport`` as JSON."""
+    """Once the snapshot is built: ``runbook.members.recovery.account.RecoveryReport`` as JSON."""
     warnings: tuple[ChoiceWarning, ...] = ()
     """Once the snapshot is selected from a store."""
     bundle: Bundle | None = None

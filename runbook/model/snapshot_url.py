@@ -18,7 +18,7 @@ from runbook.base.text import duration, utc
 from runbook.model.plan import ChoiceWarning, StoreLocation
 from runbook.model.times import parse_time
 
-_SCHEMES = Path(__file__).parents[1] / "snapshots" / "stores" / "schemes"
+_SCHEMES = Path(__file__).parents[1] / "stores" / "schemes"
 SCHEMES = tuple(sorted(path.stem for path in _SCHEMES.glob("[a-z]*.py")))
 """Schemes of store URLs. Each is a module in that folder."""
 OBJECTS = tuple(scheme for scheme in SCHEMES if scheme not in ("file", "host"))

@@ -11,16 +11,16 @@ from typing import TYPE_CHECKING, Any
 
 from runbook.base import untrusted
 from runbook.cluster import etcd
+from runbook.etcd_files.wal.source import source_of
 from runbook.model import data_places
 from runbook.model.generation import HIGHEST
 from runbook.model.step import Command, Result, Target
-from runbook.snapshots.wal.source import source_of
 
 if TYPE_CHECKING:
+    from runbook.etcd_files.format.position import Position
+    from runbook.etcd_files.wal.summary import Log
     from runbook.model.generation import Generation
     from runbook.model.transport import Hosts
-    from runbook.snapshots.format.position import Position
-    from runbook.snapshots.wal.summary import Log
 
 KEPT_IN_JOURNAL = ("index", "file", "offset", "record", "beyond", "gently")
 """The fields of a source that depend on the log and the moment; the others follow from plan and run."""

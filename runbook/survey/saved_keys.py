@@ -6,8 +6,8 @@ from runbook.base.plain_data import Form, Forms
 from runbook.cluster.etcd import EndpointStatus
 from runbook.cluster.identity import Setup
 from runbook.cluster.member_database import Written
+from runbook.members.recovery.account import PassedOver
 from runbook.model import plan
-from runbook.snapshots.recovery.account import PassedOver
 from runbook.supervisors import observation
 from runbook.survey.facts import (
     Facts,

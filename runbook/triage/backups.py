@@ -12,20 +12,20 @@ from dataclasses import dataclass, field, replace
 from runbook.base.text import plural, some
 from runbook.cluster import writers
 from runbook.discovery import stored_snapshot
+from runbook.etcd_files.format.content import Content
 from runbook.model.snapshot_url import parse_reference
 from runbook.planfile.locations import store_url
-from runbook.snapshots.copies import in_store
-from runbook.snapshots.copies.copy import Copy, State
-from runbook.snapshots.copies.in_store import Shelf
-from runbook.snapshots.copies.reading import Lead, Reading
-from runbook.snapshots.copies.search import Hit, Listing
-from runbook.snapshots.foreign import names
-from runbook.snapshots.foreign.belonging import UNPROVEN, Wanted
-from runbook.snapshots.format.content import Content
-from runbook.snapshots.opening.stored import Backup
-from runbook.snapshots.selection import newest_good
-from runbook.snapshots.sidecar import is_name
-from runbook.snapshots.stores.base import Store, StoreTrouble
+from runbook.sources.copies import in_store
+from runbook.sources.copies.copy import Copy, State
+from runbook.sources.copies.in_store import Shelf
+from runbook.sources.copies.reading import Lead, Reading
+from runbook.sources.copies.search import Hit, Listing
+from runbook.sources.foreign import names
+from runbook.sources.foreign.belonging import UNPROVEN, Wanted
+from runbook.sources.opening.stored import Backup
+from runbook.sources.selection import newest_good
+from runbook.stores.base import Store, StoreTrouble
+from runbook.stores.sidecar import is_name
 from runbook.survey.facts.copies import Searched
 from runbook.survey.facts.snapshot import Source
 from runbook.triage.offer import UNPLANNED, Offer

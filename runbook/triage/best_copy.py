@@ -8,11 +8,11 @@ from dataclasses import dataclass, replace
 
 from runbook.base.text import some
 from runbook.cluster.host_config import ETCD_PREFIX
-from runbook.snapshots.copies import in_store
-from runbook.snapshots.copies.copy import Copy, Kind
-from runbook.snapshots.copies.ranking import Ranking, rank
-from runbook.snapshots.recovery.disks import Disk
-from runbook.snapshots.recovery.history import events
+from runbook.members.recovery.disks import Disk
+from runbook.members.recovery.history import events
+from runbook.sources.copies import in_store
+from runbook.sources.copies.copy import Copy, Kind
+from runbook.sources.copies.ranking import Ranking, rank
 from runbook.survey.facts.copies import FoundCopy, Searched
 from runbook.survey.facts.etcd import Cluster, OtherSource, SetAside
 from runbook.survey.facts.snapshot import Source

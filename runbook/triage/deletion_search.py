@@ -8,11 +8,11 @@ from dataclasses import replace
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import KUBEADM_CONFIG
 from runbook.hosts.upload import SourceTrouble
-from runbook.snapshots.recovery import log_search
-from runbook.snapshots.recovery.disks import Disk, HostDisk
-from runbook.snapshots.recovery.history import events
-from runbook.snapshots.recovery.moment import NAMESPACES, rfc3339
-from runbook.snapshots.wal.remote_reader import Unreadable
+from runbook.members.recovery import log_search
+from runbook.members.recovery.disks import Disk, HostDisk
+from runbook.members.recovery.history import events
+from runbook.members.recovery.moment import NAMESPACES, rfc3339
+from runbook.members.remote_reader import Unreadable
 from runbook.survey.facts.etcd import Cluster
 from runbook.survey.facts.gaps import NotChecked
 from runbook.triage.deletions import deletions

@@ -9,9 +9,9 @@ from datetime import datetime
 
 from runbook.base.text import listed
 from runbook.cluster.identity import KUBEADM_CONFIG
-from runbook.snapshots.format.object_names import RESTLESS
-from runbook.snapshots.recovery.history import DELETIONS, Event
-from runbook.snapshots.recovery.moment import NAMESPACES, rfc3339
+from runbook.etcd_files.format.object_names import RESTLESS
+from runbook.members.recovery.history import DELETIONS, Event
+from runbook.members.recovery.moment import NAMESPACES, rfc3339
 from runbook.survey.facts.etcd import Cluster, Data, Deletion
 from runbook.triage.situation import Situation
 

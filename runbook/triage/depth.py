@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
+from runbook.base import scratch
+from runbook.etcd_files.wal.records import Members
+from runbook.members.recovery import skimming
+from runbook.members.recovery.candidate import started_empty
+from runbook.members.recovery.disks import HostDisk, in_parallel, read_whole_logs
+from runbook.members.recovery.skimming import Weight
 from runbook.model.services import ETCD
-from runbook.snapshots import scratch
-from runbook.snapshots.recovery import skimming
-from runbook.snapshots.recovery.candidate import started_empty
-from runbook.snapshots.recovery.disks import HostDisk, in_parallel, read_whole_logs
-from runbook.snapshots.recovery.skimming import Weight
-from runbook.snapshots.wal.records import Members
 from runbook.survey.cause import Cure
 from runbook.survey.causes.data import DIFFERS_FROM_PEERS
 from runbook.survey.causes.exits import UNKNOWN

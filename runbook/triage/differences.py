@@ -7,9 +7,9 @@ from dataclasses import replace
 
 from runbook.cluster import divergence
 from runbook.cluster.divergence import Point
-from runbook.snapshots.recovery import dissent
-from runbook.snapshots.recovery.disks import Disk
-from runbook.snapshots.recovery.fingerprint import Fingerprint
+from runbook.members.recovery import dissent
+from runbook.members.recovery.disks import Disk
+from runbook.members.recovery.fingerprint import Fingerprint
 from runbook.survey.facts.etcd import Cluster, Data
 from runbook.triage import hashes
 

@@ -10,16 +10,16 @@ from urllib.parse import quote
 from runbook.base.errors import Refused, RunbookError
 from runbook.base.state_directory import state_path
 from runbook.cluster.identity import Marks
+from runbook.members.recovery import as_copy
+from runbook.members.recovery import disks as verdicts
+from runbook.members.recovery.candidate import Relation, relation, started_empty
+from runbook.members.recovery.disks import Disk, in_parallel
+from runbook.members.recovery.election import Standing, undisputed
 from runbook.model.plan import Node
 from runbook.model.recovery_url import FRESHEST
 from runbook.planfile import load as planfile
-from runbook.snapshots.copies.copy import Copy, Kind, State
-from runbook.snapshots.foreign.belonging import Wanted
-from runbook.snapshots.recovery import as_copy
-from runbook.snapshots.recovery import disks as verdicts
-from runbook.snapshots.recovery.candidate import Relation, relation, started_empty
-from runbook.snapshots.recovery.disks import Disk, in_parallel
-from runbook.snapshots.recovery.election import Standing, undisputed
+from runbook.sources.copies.copy import Copy, Kind, State
+from runbook.sources.foreign.belonging import Wanted
 from runbook.survey.facts.etcd import Cluster, Data, Member, OtherSource, SetAside
 from runbook.triage.member_data import NO_LOG_LOSES, members_in
 from runbook.triage.offer import Offer

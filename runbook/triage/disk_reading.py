@@ -9,11 +9,11 @@ from runbook.base.text import listed
 from runbook.checks.repair import newer_data
 from runbook.cluster import data_location, etcd
 from runbook.discovery.draft import Draft
+from runbook.members.recovery import kept_history
+from runbook.members.recovery.disks import Disk, HostDisk, host_disks, in_parallel
 from runbook.model.plan import Plan
 from runbook.model.step import Target
 from runbook.model.transport import Hosts
-from runbook.snapshots.recovery import kept_history
-from runbook.snapshots.recovery.disks import Disk, HostDisk, host_disks, in_parallel
 from runbook.survey import members as own_views
 from runbook.survey.cause import Cure
 from runbook.survey.collecting import Answers

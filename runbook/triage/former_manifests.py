@@ -27,9 +27,9 @@ from runbook.model.repairs import RevertManifests
 from runbook.model.services import ETCD
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import Claim
-from runbook.snapshots import bundles, catalogue
-from runbook.snapshots.download import UNAVAILABLE
-from runbook.snapshots.selection import find
+from runbook.sources.download import UNAVAILABLE
+from runbook.sources.selection import find
+from runbook.stores import bundles, catalogue
 from runbook.supervisors.kubeadm.reverting import rules
 from runbook.supervisors.kubeadm.reverting.host import Copy, Host
 from runbook.supervisors.kubeadm.reverting.search import Search, config_after

@@ -9,23 +9,23 @@ from pathlib import Path
 from typing import IO
 from urllib.parse import unquote, urlsplit
 
+from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.cluster.identity import BY_WORKLOADS, Marks, Profile, Stage
+from runbook.etcd_files.format.content import Content
 from runbook.hosts.upload import SourceTrouble
+from runbook.members.recovery.candidate import started_empty
+from runbook.members.recovery.disks import Disk, HostDisk
+from runbook.members.recovery.keyspace import Keyspace
+from runbook.members.recovery.rebuild import opened, readable
 from runbook.model.snapshot_url import is_reference
-from runbook.snapshots import scratch
-from runbook.snapshots.copies import copy as copies
-from runbook.snapshots.copies.copy import Copy, Evidence, of_content
-from runbook.snapshots.copies.ranking import EMPTY
-from runbook.snapshots.download import UNAVAILABLE, downloaded
-from runbook.snapshots.format.content import Content
-from runbook.snapshots.opening import held_copy
-from runbook.snapshots.opening.flaws import Flaw, Flawed, Use
-from runbook.snapshots.opening.opener import Opened, open_snapshot
-from runbook.snapshots.recovery.candidate import started_empty
-from runbook.snapshots.recovery.disks import Disk, HostDisk
-from runbook.snapshots.recovery.keyspace import Keyspace
-from runbook.snapshots.recovery.rebuild import opened, readable
+from runbook.sources.copies import copy as copies
+from runbook.sources.copies.copy import Copy, Evidence, of_content
+from runbook.sources.copies.ranking import EMPTY
+from runbook.sources.download import UNAVAILABLE, downloaded
+from runbook.sources.opening import held_copy
+from runbook.sources.opening.flaws import Flaw, Flawed, Use
+from runbook.sources.opening.opener import Opened, open_snapshot
 from runbook.survey.facts.etcd import Cluster
 from runbook.survey.facts.snapshot import Source
 from runbook.triage.backups import Backups

@@ -10,9 +10,9 @@ from dataclasses import replace
 from runbook.cluster import divergence
 from runbook.cluster.divergence import Point, Sides
 from runbook.cluster.etcd import HashKV
-from runbook.snapshots.recovery.account import PassedOver
-from runbook.snapshots.recovery.dissent import Holdings
-from runbook.snapshots.recovery.fingerprint import Fingerprint
+from runbook.members.recovery.account import PassedOver
+from runbook.members.recovery.dissent import Holdings
+from runbook.members.recovery.fingerprint import Fingerprint
 from runbook.survey.facts.etcd import Cluster, Data, History, Member
 
 NOT_COMPARED = "not-compared"

@@ -7,18 +7,18 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
+from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.cluster.host_config import ETCD_PREFIX
+from runbook.etcd_files.format.object_names import RESTLESS, ROUTINE, kind_of
+from runbook.etcd_files.format.protobuf import origin
 from runbook.hosts.upload import SourceTrouble
-from runbook.snapshots import scratch
-from runbook.snapshots.format.object_names import RESTLESS, ROUTINE, kind_of
-from runbook.snapshots.format.protobuf import origin
-from runbook.snapshots.recovery.account import names
-from runbook.snapshots.recovery.disks import Disk
-from runbook.snapshots.recovery.keyspace import Keyspace
-from runbook.snapshots.recovery.moment import lease_time, rfc3339
-from runbook.snapshots.recovery.rebuild import LogToApply, opened, readable, replay
-from runbook.snapshots.wal.remote_reader import Unreadable
+from runbook.members.recovery.account import names
+from runbook.members.recovery.disks import Disk
+from runbook.members.recovery.keyspace import Keyspace
+from runbook.members.recovery.moment import lease_time, rfc3339
+from runbook.members.recovery.rebuild import LogToApply, opened, readable, replay
+from runbook.members.remote_reader import Unreadable
 from runbook.survey.facts.etcd import Cluster, History, Objects
 from runbook.triage import young_log
 

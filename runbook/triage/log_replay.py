@@ -7,15 +7,15 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import IO
 
+from runbook.base import scratch
 from runbook.base.errors import Refused
+from runbook.etcd_files.format.bolt import NotBolt
 from runbook.hosts.upload import SourceTrouble
+from runbook.members.recovery import as_copy
+from runbook.members.recovery.disks import Disk
+from runbook.members.recovery.history import events
+from runbook.members.recovery.sources import from_snapshot
 from runbook.model.plan import Recovery
-from runbook.snapshots import scratch
-from runbook.snapshots.format.bolt import NotBolt
-from runbook.snapshots.recovery import as_copy
-from runbook.snapshots.recovery.disks import Disk
-from runbook.snapshots.recovery.history import events
-from runbook.snapshots.recovery.sources import from_snapshot
 from runbook.survey.facts.etcd import Cluster, Data, OtherSource
 from runbook.triage.given_snapshot import plain_file
 from runbook.triage.offer import Offer

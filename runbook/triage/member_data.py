@@ -10,13 +10,13 @@ from runbook.base.errors import Refused
 from runbook.base.text import printable
 from runbook.cluster.identity import BY_WORKLOADS, Marks
 from runbook.cluster.member_database import Written
+from runbook.etcd_files.format.position import Position
+from runbook.members.recovery import dissent, passed_over
+from runbook.members.recovery.candidate import Candidate, voters_at_start
+from runbook.members.recovery.database_choice import Disputed, Shortlist
+from runbook.members.recovery.disks import Disk, State, Verdict, in_parallel
+from runbook.members.recovery.election import APART, Election, Standing, elect, field_of, undisputed
 from runbook.model.recovery_url import FRESHEST
-from runbook.snapshots.format.position import Position
-from runbook.snapshots.recovery import dissent, passed_over
-from runbook.snapshots.recovery.candidate import Candidate, voters_at_start
-from runbook.snapshots.recovery.database_choice import Disputed, Shortlist
-from runbook.snapshots.recovery.disks import Disk, State, Verdict, in_parallel
-from runbook.snapshots.recovery.election import APART, Election, Standing, elect, field_of, undisputed
 from runbook.survey.facts.etcd import BY_REFUSAL, COPIED, EMPTIED, Cluster, Data, Listed, Member, OtherSource
 from runbook.triage import differences, young_log
 from runbook.triage.deletion_search import with_deletions

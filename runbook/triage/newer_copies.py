@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from runbook.snapshots.copies.copy import Kind
+from runbook.sources.copies.copy import Kind
 from runbook.survey.cause import Cure
 from runbook.survey.facts.copies import FoundCopy
 from runbook.survey.facts.etcd import Cluster

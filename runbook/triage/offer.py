@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from runbook.snapshots.copies.copy import Copy
-from runbook.snapshots.recovery.disks import Disk
+from runbook.members.recovery.disks import Disk
+from runbook.sources.copies.copy import Copy
 from runbook.survey.facts.etcd import OtherSource
 from runbook.survey.facts.snapshot import Source
 

@@ -9,19 +9,20 @@ from datetime import UTC, datetime
 
 from runbook.base import age_keys
 from runbook.discovery import stored_snapshot
+from runbook.members.followed import restoring, segment
+from runbook.members.recovery.moment import rfc3339
 from runbook.model.snapshot_url import LATEST
-from runbook.snapshots import catalogue, cluster_names, selection
-from runbook.snapshots.copies import in_store, lineage
-from runbook.snapshots.copies.copy import Copy, State, of_sidecar, without_kubeadm
-from runbook.snapshots.copies.reading import Lead, Read, read
-from runbook.snapshots.followed import restoring, segment
-from runbook.snapshots.foreign.belonging import Wanted
-from runbook.snapshots.opening import held_copy
-from runbook.snapshots.opening.stored import Backup
-from runbook.snapshots.recovery.moment import rfc3339
-from runbook.snapshots.sealing import Locked, Unsealable
-from runbook.snapshots.sidecar import Sidecar
-from runbook.snapshots.stores.base import Entry, Store, StoreTrouble
+from runbook.sources import selection
+from runbook.sources.copies import in_store, lineage
+from runbook.sources.copies.copy import Copy, State, of_sidecar, without_kubeadm
+from runbook.sources.copies.reading import Lead, Read, read
+from runbook.sources.foreign.belonging import Wanted
+from runbook.sources.opening import held_copy
+from runbook.sources.opening.stored import Backup
+from runbook.stores import catalogue, cluster_names
+from runbook.stores.base import Entry, Store, StoreTrouble
+from runbook.stores.sealing import Locked, Unsealable
+from runbook.stores.sidecar import Sidecar
 from runbook.survey.facts.etcd import OtherSource
 from runbook.survey.facts.snapshot import Source
 from runbook.triage import shipped_log

@@ -20,9 +20,9 @@ from runbook.model.finding import Finding, Severity, TriageAdvice
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.step import Target
 from runbook.model.transport import Claim
+from runbook.operate.binding import planned_binding
 from runbook.planfile import load as planfile
 from runbook.procedures.registry import for_plan
-from runbook.restore.binding import planned_binding
 from runbook.survey.facts import Facts
 from runbook.survey.facts.refusals import Blocker
 

@@ -9,8 +9,8 @@ from runbook.base import invocation
 from runbook.base.layout import UNLIMITED, Screen
 from runbook.base.redaction import redact
 from runbook.base.text import visible
+from runbook.members.recovery.moment import rfc3339
 from runbook.model.services import ETCD
-from runbook.snapshots.recovery.moment import rfc3339
 from runbook.survey.analyzing import Analysis
 from runbook.survey.cause import Cure, Problem
 from runbook.survey.causes.services import NO_CONTAINER

@@ -18,10 +18,10 @@ from runbook.discovery.draft import preview_command, run_command
 from runbook.discovery.init import Request, plan_from
 from runbook.discovery.output_file import free_name, write
 from runbook.hosts.commands import ssh_command
+from runbook.members.recovery import early_copy
 from runbook.model.plan import BY_TRIAGE
-from runbook.snapshots.copies import search
-from runbook.snapshots.recovery import early_copy
-from runbook.snapshots.sidecar import is_name
+from runbook.sources.copies import search
+from runbook.stores.sidecar import is_name
 from runbook.survey.cause import Cure
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.etcd import Cluster, Data, names

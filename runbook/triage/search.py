@@ -13,13 +13,13 @@ from runbook.cluster.identity import BY_KUBEADM
 from runbook.discovery import stored_snapshot
 from runbook.discovery.snapshot_argument import unusable
 from runbook.discovery.surveying import fingerprints_of, target
+from runbook.members.recovery.disks import Disk, HostDisk
 from runbook.model.plan import Node
 from runbook.model.step import Target
 from runbook.model.transport import Hosts
-from runbook.snapshots.copies import search
-from runbook.snapshots.foreign.belonging import Wanted
-from runbook.snapshots.recovery.disks import Disk, HostDisk
-from runbook.snapshots.stores.base import Store
+from runbook.sources.copies import search
+from runbook.sources.foreign.belonging import Wanted
+from runbook.stores.base import Store
 from runbook.survey.collecting import Visit, collect
 from runbook.survey.discovering.data import AUTHORITIES, BACKUPS
 from runbook.survey.facts import Facts, HostFacts

@@ -5,18 +5,17 @@ from __future__ import annotations
 import contextlib
 from dataclasses import dataclass, replace
 
-from runbook.base import age_keys
+from runbook.base import age_keys, scratch
 from runbook.base.errors import Refused
-from runbook.snapshots import scratch
-from runbook.snapshots.copies.copy import Copy
-from runbook.snapshots.followed.restoring import Base, StoredLog
-from runbook.snapshots.opening.opener import Opened
-from runbook.snapshots.recovery import as_copy
-from runbook.snapshots.recovery.keyspace import Keyspace
-from runbook.snapshots.recovery.rebuild import LogToApply, opened, readable, replay
-from runbook.snapshots.sealing import Locked, Unsealable
-from runbook.snapshots.stores.base import StoreTrouble
-from runbook.snapshots.wal.entries import Entries
+from runbook.etcd_files.wal.entries import Entries
+from runbook.members.followed.restoring import Base, StoredLog
+from runbook.members.recovery import as_copy
+from runbook.members.recovery.keyspace import Keyspace
+from runbook.members.recovery.rebuild import LogToApply, opened, readable, replay
+from runbook.sources.copies.copy import Copy
+from runbook.sources.opening.opener import Opened
+from runbook.stores.base import StoreTrouble
+from runbook.stores.sealing import Locked, Unsealable
 
 
 @dataclass(frozen=True)

@@ -8,12 +8,12 @@ from dataclasses import replace
 from runbook.base.text import listed
 from runbook.cluster.clients import peer_port
 from runbook.cluster.outside_members import Known, Outsider, Search, Source, named_on_host, outsiders, url_of
+from runbook.etcd_files.format.content import Content
+from runbook.etcd_files.objects.members import named_in
 from runbook.hosts.commands import ask
 from runbook.model.step import Target
 from runbook.model.transport import Hosts
 from runbook.planfile.locations import host as host_fault
-from runbook.snapshots.format.content import Content
-from runbook.snapshots.objects.members import named_in
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.etcd import NOT_NAMED, Cluster, Member, Unnamed
 from runbook.triage.other_hosts import Lead

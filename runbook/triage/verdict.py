@@ -12,7 +12,7 @@ from runbook.base.errors import Again, NextStep
 from runbook.base.layout import Screen
 from runbook.base.text import listed, plural, printable
 from runbook.model.services import COMPONENTS
-from runbook.snapshots.copies.copy import Kind, State
+from runbook.sources.copies.copy import Kind, State
 from runbook.survey.analyzers.api import REFUSED_WRITE
 from runbook.survey.cause import Cure, Layer, Look, Problem
 from runbook.survey.facts.etcd import NOT_NAMED, Cluster, Data

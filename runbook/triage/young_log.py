@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from runbook.base import scratch
 from runbook.base.errors import Refused
-from runbook.snapshots import scratch
-from runbook.snapshots.format.bolt_writer import write_snapshot
-from runbook.snapshots.recovery.disks import Disk
-from runbook.snapshots.recovery.keyspace import Keyspace
-from runbook.snapshots.recovery.rebuild import opened
+from runbook.etcd_files.format.bolt_writer import write_snapshot
+from runbook.members.recovery.disks import Disk
+from runbook.members.recovery.keyspace import Keyspace
+from runbook.members.recovery.rebuild import opened
 
 _SNAPSHOT_IN_MEMORY = 100
 """Entries after which etcd 3.6 and later take a Raft snapshot that the log does not show (``memorySnapshotCount``)."""

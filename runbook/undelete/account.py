@@ -6,8 +6,8 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from runbook.etcd_files.objects.decoding import Json
 from runbook.model.step import Target
-from runbook.snapshots.objects.decoding import Json
 from runbook.undelete import managers, sight
 from runbook.undelete.item import POD, Id, Item, addresses, annotations_digest, controller_of, digests, id_of, some
 from runbook.undelete.packing import clean

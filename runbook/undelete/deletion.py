@@ -15,14 +15,14 @@ from typing import NamedTuple
 
 from runbook.base import formats
 from runbook.base.errors import Refused
+from runbook.etcd_files.format.object_names import RESTLESS, kind_of, matches
+from runbook.etcd_files.objects.cleaning import at
+from runbook.etcd_files.objects.decoding import Json
+from runbook.etcd_files.objects.encryption import EncryptionKey
+from runbook.etcd_files.objects.index import Index, Wanted, label
+from runbook.etcd_files.objects.key_table import EntryLocation, KeyTable
+from runbook.members.recovery.moment import LEASES, lease_time
 from runbook.model.object_name import ObjectName
-from runbook.snapshots.format.object_names import RESTLESS, kind_of, matches
-from runbook.snapshots.objects.cleaning import at
-from runbook.snapshots.objects.decoding import Json
-from runbook.snapshots.objects.encryption import EncryptionKey
-from runbook.snapshots.objects.index import Index, Wanted, label
-from runbook.snapshots.objects.key_table import EntryLocation, KeyTable
-from runbook.snapshots.recovery.moment import LEASES, lease_time
 from runbook.undelete import late_writes, selection
 from runbook.undelete.history import History
 from runbook.undelete.item import annotations_digest, digests

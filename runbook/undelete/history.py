@@ -9,20 +9,20 @@ from functools import cached_property, partial
 from typing import NamedTuple
 
 from runbook.base.errors import Refused
+from runbook.etcd_files.format.bolt import Database
+from runbook.etcd_files.format.object_names import RESTLESS, parts_of
+from runbook.etcd_files.format.protobuf import terminating
+from runbook.etcd_files.objects.decoding import Json, decode
+from runbook.etcd_files.objects.encryption import EncryptionKey, decrypt
+from runbook.etcd_files.objects.index import entries
+from runbook.etcd_files.objects.key_table import EntryLocation
+from runbook.etcd_files.wal.records import MOST
+from runbook.members.recovery import moment
+from runbook.members.recovery.account import RecoveryReport
+from runbook.members.recovery.keyspace import Change, Keyspace
 from runbook.model import kinds
 from runbook.model.plan import Recovery
 from runbook.model.recovery_url import BEFORE_DELETE
-from runbook.snapshots.format.bolt import Database
-from runbook.snapshots.format.object_names import RESTLESS, parts_of
-from runbook.snapshots.format.protobuf import terminating
-from runbook.snapshots.objects.decoding import Json, decode
-from runbook.snapshots.objects.encryption import EncryptionKey, decrypt
-from runbook.snapshots.objects.index import entries
-from runbook.snapshots.objects.key_table import EntryLocation
-from runbook.snapshots.recovery import moment
-from runbook.snapshots.recovery.account import RecoveryReport
-from runbook.snapshots.recovery.keyspace import Change, Keyspace
-from runbook.snapshots.wal.records import MOST
 
 
 class _Write(NamedTuple):

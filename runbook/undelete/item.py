@@ -9,8 +9,8 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from runbook.base.text import listed
-from runbook.snapshots.objects.cleaning import LAST_APPLIED, at
-from runbook.snapshots.objects.decoding import Json
+from runbook.etcd_files.objects.cleaning import LAST_APPLIED, at
+from runbook.etcd_files.objects.decoding import Json
 
 NAMESPACE, DEFINITION = "Namespace", "CustomResourceDefinition.apiextensions.k8s.io"
 VOLUME, CLAIM, SERVICE, ACCOUNT = "PersistentVolume", "PersistentVolumeClaim", "Service", "ServiceAccount"

@@ -22,9 +22,9 @@ from runbook.base import formats
 from runbook.base.errors import Refused
 from runbook.base.files import replace_file
 from runbook.base.state_directory import DELETIONS, DELETIONS_DAYS, RECORDS_OF_DELETIONS, state_path
+from runbook.etcd_files.objects.decoding import Json
 from runbook.model.plan import Plan
 from runbook.runs.directory import state_dir
-from runbook.snapshots.objects.decoding import Json
 from runbook.undelete import old_copy, parcel
 from runbook.undelete.deletion import Deletion
 from runbook.undelete.sight import entries

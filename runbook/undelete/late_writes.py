@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from runbook.base.errors import Refused
-from runbook.snapshots.format.object_names import kind_of
-from runbook.snapshots.objects.decoding import Json
-from runbook.snapshots.objects.index import Index
-from runbook.snapshots.objects.key_table import EntryLocation
+from runbook.etcd_files.format.object_names import kind_of
+from runbook.etcd_files.objects.decoding import Json
+from runbook.etcd_files.objects.index import Index
+from runbook.etcd_files.objects.key_table import EntryLocation
 from runbook.undelete import selection
 from runbook.undelete.history import History
 

@@ -9,7 +9,7 @@ import json
 from collections import defaultdict
 from collections.abc import Iterator
 
-from runbook.snapshots.objects.decoding import Json
+from runbook.etcd_files.objects.decoding import Json
 from runbook.undelete import work
 from runbook.undelete.item import Item
 from runbook.undelete.parcel import compact

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import zlib
 
+from runbook.etcd_files.objects.cleaning import LAST_APPLIED
 from runbook.model import kinds
-from runbook.snapshots.objects.cleaning import LAST_APPLIED
 from runbook.undelete import parcel
 from runbook.undelete.deletion import About, Deletion, Saved
 from runbook.undelete.item import AVAILABLE, Item

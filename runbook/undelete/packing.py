@@ -7,13 +7,13 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from runbook.base.errors import Refused
-from runbook.snapshots.format.object_names import RESTLESS, kind_of, namespace_of, parts_of
-from runbook.snapshots.objects import cleaning, controlled
-from runbook.snapshots.objects.cleaning import at
-from runbook.snapshots.objects.decoding import Json
-from runbook.snapshots.objects.encryption import EncryptionKey
-from runbook.snapshots.objects.index import Index, label
-from runbook.snapshots.objects.order import Wave, wave_of
+from runbook.etcd_files.format.object_names import RESTLESS, kind_of, namespace_of, parts_of
+from runbook.etcd_files.objects import cleaning, controlled
+from runbook.etcd_files.objects.cleaning import at
+from runbook.etcd_files.objects.decoding import Json
+from runbook.etcd_files.objects.encryption import EncryptionKey
+from runbook.etcd_files.objects.index import Index, label
+from runbook.etcd_files.objects.order import Wave, wave_of
 from runbook.undelete import managers, roles, rollouts, selection
 from runbook.undelete.deletion import About, Deletion
 from runbook.undelete.item import (

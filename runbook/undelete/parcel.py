@@ -26,7 +26,7 @@ from enum import StrEnum
 from itertools import takewhile
 
 from runbook.base import formats
-from runbook.snapshots.objects.decoding import Json
+from runbook.etcd_files.objects.decoding import Json
 from runbook.undelete import scopes
 from runbook.undelete.item import Id, Item, digest
 

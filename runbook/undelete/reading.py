@@ -9,12 +9,12 @@ from functools import cached_property
 
 from runbook.base.errors import Refused
 from runbook.base.untrusted import ParseError
+from runbook.etcd_files.format.object_names import kind_of, parts_of
+from runbook.etcd_files.objects.cleaning import at
+from runbook.etcd_files.objects.decoding import Decoded, Json
+from runbook.etcd_files.objects.index import Index
+from runbook.etcd_files.objects.order import DEFINITIONS, Wave, wave_of
 from runbook.model.step import Command, Target
-from runbook.snapshots.format.object_names import kind_of, parts_of
-from runbook.snapshots.objects.cleaning import at
-from runbook.snapshots.objects.decoding import Decoded, Json
-from runbook.snapshots.objects.index import Index
-from runbook.snapshots.objects.order import DEFINITIONS, Wave, wave_of
 from runbook.undelete import sight
 from runbook.undelete.item import kind_with_group
 from runbook.undelete.parcel import compact

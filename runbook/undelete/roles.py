@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from runbook.snapshots.format.object_names import kind_of
-from runbook.snapshots.objects import controlled
-from runbook.snapshots.objects.decoding import Json
-from runbook.snapshots.objects.index import Index
+from runbook.etcd_files.format.object_names import kind_of
+from runbook.etcd_files.objects import controlled
+from runbook.etcd_files.objects.decoding import Json
+from runbook.etcd_files.objects.index import Index
 from runbook.undelete.item import JOB, POD, STATEFUL_SET, controller_of, kind_with_group
 
 CREATED, PART, OPERATED, EPHEMERAL = "", "part", "operated", "ephemeral"

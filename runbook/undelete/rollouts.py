@@ -11,10 +11,10 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from runbook.snapshots.format.object_names import kind_of
-from runbook.snapshots.objects import controlled
-from runbook.snapshots.objects.cleaning import at
-from runbook.snapshots.objects.decoding import Json
+from runbook.etcd_files.format.object_names import kind_of
+from runbook.etcd_files.objects import controlled
+from runbook.etcd_files.objects.cleaning import at
+from runbook.etcd_files.objects.decoding import Json
 from runbook.undelete.item import available, controller_of
 
 WORKLOADS = ("statefulsets", "daemonsets", "replicasets", "controllers")

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from enum import StrEnum
 from typing import NamedTuple, assert_never
 
-from runbook.snapshots.objects.order import Wave
+from runbook.etcd_files.objects.order import Wave
 from runbook.undelete.item import (
     ACCOUNT,
     API_SERVICE,

@@ -10,10 +10,10 @@ import re
 from collections.abc import Callable, Collection, Iterator
 
 from runbook.base.errors import Refused
-from runbook.snapshots.format.object_names import RESTLESS, kind_of, namespace_of, parts_of
-from runbook.snapshots.objects.decoding import Decoded, Json
-from runbook.snapshots.objects.index import Index
-from runbook.snapshots.objects.order import DEFINITIONS
+from runbook.etcd_files.format.object_names import RESTLESS, kind_of, namespace_of, parts_of
+from runbook.etcd_files.objects.decoding import Decoded, Json
+from runbook.etcd_files.objects.index import Index
+from runbook.etcd_files.objects.order import DEFINITIONS
 from runbook.undelete.history import History
 
 Read = Callable[[Index, bytes], Decoded]

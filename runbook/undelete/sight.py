@@ -12,13 +12,13 @@ from runbook.base.shell import load
 from runbook.base.untrusted import ParseError
 from runbook.cluster import clients
 from runbook.cluster.commands import script
+from runbook.etcd_files.objects.cleaning import at
+from runbook.etcd_files.objects.decoding import Json
 from runbook.model.object_name import ObjectName
 from runbook.model.plan import Plan
 from runbook.model.repairs import Undelete
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
-from runbook.snapshots.objects.cleaning import at
-from runbook.snapshots.objects.decoding import Json
 from runbook.undelete import parcel, scopes
 from runbook.undelete.item import NAMESPACE, Id, Item, id_of
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from datetime import datetime, timedelta
 
 from runbook.base.untrusted import ParseError
-from runbook.snapshots.objects.controlled import is_made_by
+from runbook.etcd_files.objects.controlled import is_made_by
 from runbook.undelete.item import ACCOUNT, LEASE, NAMESPACE, SERVICE, VOLUME, Id, some
 from runbook.undelete.parcel import compact
 from runbook.undelete.sight import Live, Sight

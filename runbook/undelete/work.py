@@ -8,9 +8,9 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from runbook.snapshots.objects.controlled import has_ended
-from runbook.snapshots.objects.decoding import Json
-from runbook.snapshots.objects.order import Wave
+from runbook.etcd_files.objects.controlled import has_ended
+from runbook.etcd_files.objects.decoding import Json
+from runbook.etcd_files.objects.order import Wave
 from runbook.undelete import volumes
 from runbook.undelete.item import (
     API_SERVICE,

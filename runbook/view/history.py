@@ -9,13 +9,13 @@ from dataclasses import dataclass
 
 from runbook.base.layout import Screen
 from runbook.base.text import as_json, listed, plural, size, visible
+from runbook.etcd_files.format.object_names import RESTLESS, in_namespace, kind_of, matches, name_of, namespace_of
+from runbook.etcd_files.format.similar_names import Similar
+from runbook.etcd_files.wal.requests import in_range
+from runbook.etcd_files.wal.writes import shown
+from runbook.members.recovery.history import DELETIONS, Event
+from runbook.members.recovery.moment import rfc3339
 from runbook.model.object_name import ObjectName
-from runbook.snapshots.format.object_names import RESTLESS, in_namespace, kind_of, matches, name_of, namespace_of
-from runbook.snapshots.format.similar_names import Similar
-from runbook.snapshots.recovery.history import DELETIONS, Event
-from runbook.snapshots.recovery.moment import rfc3339
-from runbook.snapshots.wal.requests import in_range
-from runbook.snapshots.wal.writes import shown
 
 _ROW = "{:20}  {:>12}  {:12}  {:>9}  {}"
 

@@ -11,10 +11,10 @@ from dataclasses import asdict
 import yaml
 
 from runbook.base.text import as_json, columns, listed, printable, visible
-from runbook.snapshots.objects import controlled
-from runbook.snapshots.objects.comparison import VERBS, Comparison
-from runbook.snapshots.objects.decoding import Json
-from runbook.snapshots.objects.extraction import Extraction
+from runbook.etcd_files.objects import controlled
+from runbook.etcd_files.objects.comparison import VERBS, Comparison
+from runbook.etcd_files.objects.decoding import Json
+from runbook.etcd_files.objects.extraction import Extraction
 from runbook.undelete.item import some
 
 _AMBIGUOUS = re.compile(r"[yYnN]|[-+.0-9][-+.0-9_a-fA-FoOxX]*")

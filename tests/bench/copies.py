@@ -12,7 +12,7 @@ import tempfile
 from collections import Counter
 from pathlib import Path
 
-from runbook.snapshots.copies import reading
+from runbook.sources.copies import reading
 from runbook.triage import own_snapshots
 from tests.scattered import pool, without_lab
 from tests.scattered.generator import scatter

@@ -21,8 +21,8 @@ from runbook.drill.sandbox import RUNBOOK
 from runbook.lab.guest.etcdkv import Etcd
 from runbook.lab.guest.jsonhttp import Client
 from runbook.model.plan import StoreLocation
-from runbook.snapshots.stores.registry import open_store
-from runbook.snapshots.upload import Facts, ship
+from runbook.stores.registry import open_store
+from runbook.stores.upload import Facts, ship
 from tests.stores.conftest import access
 from tests.stores.servers import running
 from tests.support.drills import source

@@ -16,10 +16,10 @@ import pytest
 from runbook.base import sshsig
 from runbook.drill.evidence.signatures import NAMESPACE
 from runbook.drill.sandbox import RUNBOOK
+from runbook.etcd_files.format import content
 from runbook.model.plan import StoreLocation
-from runbook.snapshots.format import content
-from runbook.snapshots.stores.registry import open_store
-from runbook.snapshots.upload import Facts, ship
+from runbook.stores.registry import open_store
+from runbook.stores.upload import Facts, ship
 from tests.bench.drills import stored, timed
 from tests.bench.tampering import Signed
 from tests.stores.conftest import access

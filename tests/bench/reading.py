@@ -27,9 +27,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from runbook.etcd_files.format.content import Content
 from runbook.lab import toolchain
 from runbook.lab.guest.etcdkv import b64
-from runbook.snapshots.format.content import Content
 from tests.support.snapshot_file import kind_of
 
 OBJECTS = 300_000
@@ -148,7 +148,7 @@ def waited(process: subprocess.Popen[Any]) -> float:
 def by_reader(path: Path) -> tuple[float, float, int]:
     """Seconds, MB, keys."""
     begun = time.monotonic()
-    argv = [sys.executable, "-m", "runbook.snapshots.format.reading_process"]
+    argv = [sys.executable, "-m", "runbook.etcd_files.format.reading_process"]
     process = subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     assert process.stdin
     assert process.stdout

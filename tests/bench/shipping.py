@@ -80,8 +80,8 @@ def fetched(path: Path, lab: str) -> Iterator[bytes]:
 
 def ours(path: Path, url: str, endpoint: str, key: str, name: str, lab: str = "") -> None:
     """In a process of its own, which says what memory it took."""
-    from runbook.snapshots.sealing import Sealed
-    from runbook.snapshots.stores.objects import Objects
+    from runbook.stores.objects import Objects
+    from runbook.stores.sealing import Sealed
 
     sealed = Sealed(fetched(path, lab) if lab else pieces(path), [key])
     Objects(StoreLocation(url, endpoint=endpoint)).write(name, sealed)

@@ -10,8 +10,8 @@ import resource
 import sys
 import time
 
-from runbook.snapshots.wal.reader import Reader
-from runbook.snapshots.wal.records import Entry
+from runbook.etcd_files.wal.reader import Reader
+from runbook.etcd_files.wal.records import Entry
 from tests.support.members import cluster
 
 

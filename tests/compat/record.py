@@ -18,7 +18,7 @@ from pathlib import Path
 
 from runbook.lab import Lab
 from runbook.lab.guest import kernel
-from runbook.snapshots.copying import boot_key
+from runbook.stores.copying import boot_key
 from tests.compat import digests, fact_keys, options
 from tests.compat.incidents import BEFORE_THE_DELETION, INCIDENTS, lose_the_shop
 from tests.compat.releases import FIRST, RELEASES, WITH_FACTS, WITH_REPAIRS, run

@@ -16,7 +16,7 @@ from types import SimpleNamespace
 import pytest
 
 from runbook.cluster import identity
-from runbook.snapshots.wal import log_end
+from runbook.etcd_files.wal import log_end
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import Cluster, Data
 from runbook.triage import depth, disk_reading, member_data, membership

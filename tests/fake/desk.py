@@ -73,8 +73,8 @@ class Desk:
         self.patch.setenv("NO_COLOR", "1")
         for module in ("restore.session", "restore.preflight"):
             everywhere(self.patch, f"runbook.{module}.hosts_of", self._hosts_of)
-        everywhere(self.patch, "runbook.restore.binding.dial_ahead", lambda _: None)
-        for module in ("runbook.restore.checking", "runbook.checks.runner"):
+        everywhere(self.patch, "runbook.operate.binding.dial_ahead", lambda _: None)
+        for module in ("runbook.operate.checking", "runbook.checks.runner"):
             everywhere(self.patch, f"{module}.inspect", lambda group, *_, **__: list(self.findings.get(group.name, [])))
         everywhere(self.patch, "runbook.base.clock.RealClock", lambda: self.world)
         known = (RunInputs(sha256=SHA256), "a small snapshot")
@@ -82,7 +82,7 @@ class Desk:
             "binding.preview_binding",
             "binding.binding_for_checks",
         ):
-            everywhere(self.patch, f"runbook.restore.{name}", lambda _: known)
+            everywhere(self.patch, f"runbook.operate.{name}", lambda _: known)
 
     @property
     def plan_path(self) -> Path:

@@ -15,11 +15,11 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from runbook.cluster import clients, tools
+from runbook.etcd_files.wal.records import ADD_NODE
+from runbook.members import remote_database, remote_reader
 from runbook.model.plan import Node
 from runbook.model.services import COMPONENTS
 from runbook.procedures.etcd import scripts
-from runbook.snapshots.wal import remote_database, remote_reader
-from runbook.snapshots.wal.records import ADD_NODE
 from runbook.supervisors.static_pods import scripts as pod_scripts
 from runbook.survey.discovering.setup import READ_LOCK
 from tests.fake.files import TORN, Files, Program

@@ -18,10 +18,10 @@ from runbook.model.plan import Node, Paths, Plan, RestorePlan, Snapshot, default
 from runbook.model.services import CLIENTS, ETCD
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import LOCK
+from runbook.operate.absent_hosts import declare
+from runbook.operate.operation import EtcdOperation
 from runbook.procedures.etcd.procedure import PROCEDURE
 from runbook.procedures.replay import replay
-from runbook.restore.absent_hosts import declare
-from runbook.restore.operation import EtcdOperation
 from runbook.runs.journal import ZEROS, Journal, Line, now
 from tests.fake.hosts import EngineKilled, FakeHosts, Fuse
 from tests.fake.leftovers import created, leftovers

@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 
-import runbook.restore.checking
+import runbook.operate.checking
 from runbook.procedures.replay import replay
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import Life, plan
@@ -96,7 +96,7 @@ class Case:
 
 def no_checks() -> None:
     """The checks have tests of their own; the fake answers only what the steps ask."""
-    vars(runbook.restore.checking)["inspect"] = lambda *_args, **_kwargs: []
+    vars(runbook.operate.checking)["inspect"] = lambda *_args, **_kwargs: []
 
 
 def moments(*, wal: bool = False, nodes: int = 3, pace: int = -1, broken: bool = False, what: str = "forward") -> int:

@@ -1,4 +1,4 @@
-"""The fake hosts' answers to `adopt`: the scripts of ``runbook.restore.adopt.host_copies``, in Python."""
+"""The fake hosts' answers to `adopt`: the scripts of ``runbook.operate.adopt.host_copies``, in Python."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import partial
 
 from runbook.hosts import small_files
-from runbook.restore.adopt import host_copies
+from runbook.operate.adopt import host_copies
 from tests.fake.machine import FakeHost
 from tests.fake.shell import Step
 from tests.fake.world import World

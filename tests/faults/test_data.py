@@ -15,8 +15,8 @@ from runbook.lab.fill import etcd_of
 from runbook.model.step import RunInputs, Target
 from runbook.planfile.load import load
 from runbook.procedures.etcd.proof import same_data_everywhere
-from runbook.snapshots.opening import flaws
-from runbook.snapshots.opening.opener import open_snapshot
+from runbook.sources.opening import flaws
+from runbook.sources.opening.opener import open_snapshot
 from tests.faults.conftest import Fresh
 from tests.faults.kit import Row, reaches
 from tests.lab.conftest import eventually

@@ -19,8 +19,8 @@ import yaml
 
 from runbook.cluster import add_ons
 from runbook.drill import level_api, programs
+from runbook.etcd_files.objects.decoding import Json, decode, table
 from runbook.lab.guest.jsonhttp import Client
-from runbook.snapshots.objects.decoding import Json, decode, table
 from tests.lab.conftest import eventually
 from tests.lab.kit import Desk
 from tests.real.building import program

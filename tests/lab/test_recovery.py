@@ -13,10 +13,10 @@ import pytest
 
 from runbook.lab import Lab
 from runbook.lab.handle import WAL_DIR
+from runbook.members.recovery.disks import HostDisk, host_disks
+from runbook.members.recovery.rebuild import opened
 from runbook.model.step import RunInputs, Target
 from runbook.planfile.load import load
-from runbook.snapshots.recovery.disks import HostDisk, host_disks
-from runbook.snapshots.recovery.rebuild import opened
 from tests.lab.kit import BUMP, Desk, enlarged
 from tests.lab.moments import PARTS
 

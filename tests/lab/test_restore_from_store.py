@@ -16,9 +16,9 @@ import pytest
 
 from runbook.lab import Lab
 from runbook.runs.journal import Line
-from runbook.snapshots.sealing import Sealed
-from runbook.snapshots.sidecar import SUFFIX, Sidecar, Stored, new_name
-from runbook.snapshots.stores.files import Files
+from runbook.stores.files import Files
+from runbook.stores.sealing import Sealed
+from runbook.stores.sidecar import SUFFIX, Sidecar, Stored, new_name
 from tests.lab.conftest import eventually
 from tests.lab.kit import BUMP, Desk, mentions
 from tests.lab.test_restore import begins, ends

@@ -16,8 +16,8 @@ import pytest
 import yaml
 
 from runbook.backup.metrics import read as read_metrics
+from runbook.etcd_files.format.content import read
 from runbook.lab import Lab
-from runbook.snapshots.format.content import read
 from tests.lab.conftest import eventually, make_whole
 from tests.lab.kit import Desk, mentions
 from tests.patience import patient

@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 
 from runbook.cluster import kept_server
+from runbook.etcd_files.wal.source import Source, source_of
+from runbook.etcd_files.wal.summary import Log, Tail
 from runbook.lab import Lab
 from runbook.model.step import Target
+from runbook.operate.rollback_source import log_in
 from runbook.procedures import kept_data
 from runbook.procedures.etcd import host, source
-from runbook.restore.rollback_source import log_in
-from runbook.snapshots.wal.source import Source, source_of
-from runbook.snapshots.wal.summary import Log, Tail
 from tests.lab.conftest import NAME, eventually
 from tests.lab.proofkit import DATA, ETCDCTL, MANIFESTS, OWN, Rig, end_leases, plan_of, said, sh, succeeded
 

@@ -14,18 +14,18 @@ from pathlib import Path
 
 import pytest
 
+from runbook.etcd_files.format import content
+from runbook.etcd_files.format.integrity import inspect_file
+from runbook.etcd_files.wal.reader import Reader
+from runbook.etcd_files.wal.source import Source, source_of
+from runbook.etcd_files.wal.summary import Log, Tail, highest_revision
 from runbook.lab import toolchain
 from runbook.model.step import Result
 from runbook.procedures import kept_data
 from runbook.procedures.etcd import scripts
-from runbook.snapshots.format import content
-from runbook.snapshots.format.integrity import inspect_file
-from runbook.snapshots.wal.reader import Reader
-from runbook.snapshots.wal.source import Source, source_of
-from runbook.snapshots.wal.summary import Log, Tail, highest_revision
 from tests.support.series import EVERY
-from tests.unit.snapshots.test_remote_database import read_database
-from tests.unit.snapshots.test_wal_remote import Local
+from tests.unit.members.test_remote_database import read_database
+from tests.unit.members.test_wal_remote import Local
 
 pytestmark = pytest.mark.lab
 

@@ -32,7 +32,7 @@ DRAWS = {
     "samples": (
         *(Draw(file, starts) for file, starts in targets.COSTLY.items()),
         *(Draw(file, starts, most=8) for file, starts in targets.SAMPLED.items()),
-        Draw("unit/snapshots/recovery/test_replay", ("*3.7",), most=3),
+        Draw("unit/members/recovery/test_replay", ("*3.7",), most=3),
         Draw("stores/test_contract", most=20),
     ),
     "proof": (Draw("unit/engine/test_sweep_places", ("the_sweep_notices", "a_fault_that")),),

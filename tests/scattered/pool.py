@@ -21,7 +21,7 @@ from unittest import mock
 from runbook.backup.follow.follower import Follower
 from runbook.drill import programs
 from runbook.drill.sandbox import sandbox
-from runbook.snapshots.stores.files import Files
+from runbook.stores.files import Files
 from tests import seeds
 from tests.support import cluster_data
 from tests.support.backup_plan import backup

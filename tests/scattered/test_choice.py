@@ -2,8 +2,8 @@
 
 import pytest
 
-from runbook.restore.snapshot_supply import local_snapshot
-from runbook.snapshots.format import content
+from runbook.etcd_files.format import content
+from runbook.operate.snapshot_supply import local_snapshot
 from tests import seeds
 from tests.scattered import pool, without_lab
 from tests.scattered.generator import DATA, Placed, Scene, scatter

@@ -13,9 +13,9 @@ from pathlib import Path
 from unittest import mock
 
 from runbook.base import age_keys
-from runbook.snapshots.copies.search import Hit, Listing
-from runbook.snapshots.opening import held_copy
-from runbook.snapshots.recovery.disks import CopiedDisk
+from runbook.members.recovery.disks import CopiedDisk
+from runbook.sources.copies.search import Hit, Listing
+from runbook.sources.opening import held_copy
 from runbook.survey.cause import Cure
 from runbook.survey.facts import Facts
 from runbook.survey.facts.etcd import Cluster, Data

@@ -13,9 +13,9 @@ import pytest
 
 from runbook.lab.errors import Missing
 from runbook.model.backup_plan import StoreLocation
-from runbook.snapshots.stores.base import Store
-from runbook.snapshots.stores.files import Files
-from runbook.snapshots.stores.objects import Objects
+from runbook.stores.base import Store
+from runbook.stores.files import Files
+from runbook.stores.objects import Objects
 from tests.stores.servers import KINDS, Server, closed_port, isolate, running
 from tests.waits import set_waits
 

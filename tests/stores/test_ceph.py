@@ -8,10 +8,10 @@ import pytest
 
 from runbook.backup import pruning
 from runbook.model.retention import Keep
-from runbook.snapshots import catalogue
-from runbook.snapshots.stores.base import AlreadyThere
-from runbook.snapshots.stores.objects import PART, Objects
-from runbook.snapshots.upload import Facts, ship
+from runbook.stores import catalogue
+from runbook.stores.base import AlreadyThere
+from runbook.stores.objects import PART, Objects
+from runbook.stores.upload import Facts, ship
 from tests.stores.ceph import Ceph
 from tests.stores.conftest import access
 from tests.stores.kit import NAME, pieces, told

@@ -15,9 +15,9 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from runbook.model.snapshot_url import Reference
-from runbook.snapshots.opening import held_copy
-from runbook.snapshots.selection import find
-from runbook.snapshots.stores.base import AlreadyThere, NotThere, Store, StoreTrouble
+from runbook.sources.opening import held_copy
+from runbook.sources.selection import find
+from runbook.stores.base import AlreadyThere, NotThere, Store, StoreTrouble
 from tests.stores.conftest import Site
 from tests.support import cluster_data
 from tests.support.cron_backups import at_revision
@@ -224,7 +224,7 @@ def test_a_prefix_is_no_beginning_of_a_name(bucket: Site) -> None:
 PEAK = r"""
 import os, re, sys
 from runbook.model.backup_plan import StoreLocation
-from runbook.snapshots.stores.objects import Objects
+from runbook.stores.objects import Objects
 store, count = Objects(StoreLocation(sys.argv[1], endpoint=sys.argv[2])), int(sys.argv[3])
 block = os.urandom(1 << 20)
 store.write("big.db", (block for _ in range(count)))

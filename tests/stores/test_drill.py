@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from runbook.snapshots.upload import Facts, ship
+from runbook.stores.upload import Facts, ship
 from tests.stores.conftest import Site
 from tests.support.drills import DATA, Drills
 from tests.support.store import REVISION

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from runbook.model.backup_plan import StoreLocation
-from runbook.snapshots.stores.objects import Objects
+from runbook.stores.objects import Objects
 from tests.stores.conftest import Site
 from tests.stores.kit import NAME, everything, pieces, told
 from tests.stores.servers import BUCKET, S3, Azure, closed_port
@@ -108,7 +108,7 @@ def test_keys_of_a_profile(aws: Site, monkeypatch: pytest.MonkeyPatch, tmp_path:
 @pytest.mark.parametrize("size", [1, 20])
 def test_checksums_as_amazon_gets_them(aws: Site, monkeypatch: pytest.MonkeyPatch, size: int) -> None:
     """The server verifies them, here in a bucket with Object Lock."""
-    monkeypatch.setattr("runbook.snapshots.stores.providers.aws._is_amazon", lambda _: True)
+    monkeypatch.setattr("runbook.stores.providers.aws._is_amazon", lambda _: True)
     aws.server.make_locked_bucket(name := f"locked-{size}")
     with wire(aws.server.port) as one:
         store = Objects(replace(aws.server.place("p", name), endpoint=f"http://127.0.0.1:{one.port}"))

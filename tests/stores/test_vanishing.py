@@ -17,8 +17,8 @@ from typing import Any
 
 import pytest
 
-from runbook.snapshots.stores.base import AlreadyThere, NotThere, StoreTrouble
-from runbook.snapshots.stores.objects import Objects
+from runbook.stores.base import AlreadyThere, NotThere, StoreTrouble
+from runbook.stores.objects import Objects
 from tests.stores.conftest import Site, access, case
 from tests.stores.kit import NAME, pieces, told
 from tests.stores.servers import KINDS, Server
@@ -243,7 +243,7 @@ def test_somebody_else_was_there_in_between(bucket: Site, monkeypatch: pytest.Mo
 WRITER = """
 import os, sys, time
 from runbook.model.backup_plan import StoreLocation
-from runbook.snapshots.stores.objects import Objects
+from runbook.stores.objects import Objects
 def slow():
     for _ in range(int(sys.argv[3])):
         yield os.urandom(1 << 20)

@@ -19,7 +19,7 @@ from runbook.discovery.validation import judge
 from runbook.model.plan import Node, Paths, Plan, Ssh
 from runbook.model.step import Command, Result, Target
 from runbook.planfile import load as planfile
-from runbook.snapshots.copies.search import SEARCH
+from runbook.sources.copies.search import SEARCH
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey.collecting import Visit, collect
 from runbook.survey.collectors import machine

@@ -17,8 +17,8 @@ from runbook.cli.main import cli
 from runbook.drill import level_data, programs
 from runbook.drill.record import Json, Record
 from runbook.drill.sandbox import Sandbox, sandbox
-from runbook.snapshots.opening.flaws import Use
-from runbook.snapshots.opening.opener import open_snapshot
+from runbook.sources.opening.flaws import Use
+from runbook.sources.opening.opener import open_snapshot
 from tests.patience import PATIENT
 from tests.support.events import check_events
 from tests.support.snapshot_file import snapshot

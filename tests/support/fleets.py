@@ -14,7 +14,7 @@ from runbook.drill.evidence.statement import SUFFIX, statement
 from runbook.drill.record import Json, Record
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import StoreLocation
-from runbook.snapshots.upload import rfc3339
+from runbook.stores.upload import rfc3339
 
 EXAMPLE = Path(__file__).parents[2] / "plans/fleet.yaml"
 

@@ -17,8 +17,8 @@ from runbook.backup.member_choice import targets
 from runbook.model.backup_plan import Backup
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result
+from runbook.operate.snapshot_supply import local_snapshot
 from runbook.planfile.load import load
-from runbook.restore.snapshot_supply import local_snapshot
 from tests.support.backup_plan import NODES, backup
 from tests.support.members import Json, Member
 from tests.support.store import IDENTITY, PUBLIC, Shelf

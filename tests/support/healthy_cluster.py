@@ -64,15 +64,15 @@ from runbook.cluster import etcd as parse
 from runbook.cluster.host_config import HostConfig
 from runbook.cluster.key_listing import LIST
 from runbook.cluster.ports import REACH
+from runbook.etcd_files.format.content import read
+from runbook.etcd_files.format.integrity import inspect_file
 from runbook.hosts.address import Address
 from runbook.model.check import places
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Cluster, Node, Plan, RestorePlan, Snapshot, Ssh, Timeouts, Verify, Worker
 from runbook.model.step import Action, Command, Result, RunInputs, Target
 from runbook.model.transport import Witness
-from runbook.snapshots.format.content import read
-from runbook.snapshots.format.integrity import inspect_file
-from runbook.snapshots.opening.on_node import Fetched, There
+from runbook.sources.opening.on_node import Fetched, There
 from runbook.supervisors import observing
 from runbook.supervisors.static_pods import manifest_files, observer
 from runbook.supervisors.static_pods.blank_host import IS_BLANK

@@ -7,10 +7,10 @@ from pathlib import Path
 
 from runbook.discovery import snapshot_argument
 from runbook.model.step import Result
-from runbook.snapshots.copies import search
-from runbook.snapshots.foreign.belonging import Wanted
-from runbook.snapshots.stores.base import DEPTH
-from runbook.snapshots.stores.files import Files
+from runbook.sources.copies import search
+from runbook.sources.foreign.belonging import Wanted
+from runbook.stores.base import DEPTH
+from runbook.stores.files import Files
 from runbook.triage import best_copy
 from runbook.triage.backups import Backups, Host
 

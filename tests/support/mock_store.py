@@ -24,7 +24,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 import pytest
 
 from runbook.model.plan import StoreLocation
-from runbook.snapshots.stores import objects
+from runbook.stores import objects
 from tests.stores.servers import isolate, no_metadata
 from tests.waits import set_waits
 

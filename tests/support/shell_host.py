@@ -8,9 +8,9 @@ import subprocess
 from dataclasses import replace
 from pathlib import Path
 
+from runbook.members.recovery.disks import HostDisk
 from runbook.model.step import Result, RunInputs, Target
-from runbook.snapshots.copying.host_files import SEND, HostFiles
-from runbook.snapshots.recovery.disks import HostDisk
+from runbook.stores.copying.host_files import SEND, HostFiles
 from tests.fake.sessions import plan
 
 ALWAYS = ("sh", "awk", "base64", "cat", "cmp", "cut", "dd", "grep", "head", "od", "sha256sum")

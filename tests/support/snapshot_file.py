@@ -8,9 +8,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from tempfile import TemporaryFile
 
-from runbook.snapshots.format import bolt
-from runbook.snapshots.format.content import named
-from runbook.snapshots.format.tally import place_of, plain
+from runbook.etcd_files.format import bolt
+from runbook.etcd_files.format.content import named
+from runbook.etcd_files.format.tally import place_of, plain
 
 Entry = tuple[int, bytes, bytes]  # flags, key, value
 

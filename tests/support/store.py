@@ -10,9 +10,9 @@ from typing import Any
 
 import pyrage
 
-from runbook.snapshots.sealing import Sealed
-from runbook.snapshots.sidecar import SUFFIX, Sidecar, Stored, new_name
-from runbook.snapshots.stores.files import Files
+from runbook.stores.files import Files
+from runbook.stores.sealing import Sealed
+from runbook.stores.sidecar import SUFFIX, Sidecar, Stored, new_name
 
 SAMPLE = Path(__file__).parent / "samples/etcd-3.5.16-kubernetes.db"
 REVISION = 51

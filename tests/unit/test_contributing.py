@@ -73,7 +73,7 @@ from runbook.model.step import NOTHING, Command, probe
 """
 STORE = '''"""A store from scratch."""
 
-from runbook.snapshots.stores.files import Files
+from runbook.stores.files import Files
 
 
 def open_store(place, hosts, tell):
@@ -219,9 +219,7 @@ def add_after_stage_snapshot(copy: Copy, step: str) -> None:
 def test_a_store_is_one_file(copy: Copy) -> None:
     directory = copy.home / "there"
     directory.mkdir()
-    copy.add(
-        "snapshots/stores/schemes/toy.py", STORE.replace("DIRECTORY", f"__import__('pathlib').Path({str(directory)!r})")
-    )
+    copy.add("stores/schemes/toy.py", STORE.replace("DIRECTORY", f"__import__('pathlib').Path({str(directory)!r})"))
     assert json.loads(copy.type("snapshot", "list", "toy://bucket/prefix", "--output", "json"))["snapshots"] == []
 
 

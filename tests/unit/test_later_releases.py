@@ -12,15 +12,16 @@ from runbook.base import formats
 from runbook.base.errors import Refused, UsageError
 from runbook.drill.evidence import audit
 from runbook.hosts import remote_script
+from runbook.members.followed import segment
 from runbook.model.host_lock import holder_of
 from runbook.model.step import Result
 from runbook.model.transport import LATER_FORMAT, LOCK, Claim, Copy
+from runbook.operate.adopt import host_copies, journal_choice
 from runbook.planfile import load as planfile
-from runbook.restore.adopt import host_copies, journal_choice
-from runbook.snapshots import catalogue, selection
-from runbook.snapshots.followed import segment
-from runbook.snapshots.sidecar import Sidecar, new_name
-from runbook.snapshots.stores.files import Files
+from runbook.sources import selection
+from runbook.stores import catalogue
+from runbook.stores.files import Files
+from runbook.stores.sidecar import Sidecar, new_name
 from tests.compat.files import Laptop, host_copy
 from tests.compat.releases import SECOND
 from tests.fake.desk import Desk

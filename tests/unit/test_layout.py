@@ -16,7 +16,7 @@ def test_the_top_has_only_packages() -> None:
 def test_the_flow_of_a_restore_passes_at_most_six_parameters() -> None:
     for name, function in functions():
         taken = {arg.arg for arg in (*function.args.args, *function.args.kwonlyargs)} - {"self", "cls"}
-        assert len(taken) <= 6 or not name.startswith(("engine/", "restore/", "view/")), (name, function.name)
+        assert len(taken) <= 6 or not name.startswith(("engine/", "operate/", "view/")), (name, function.name)
 
 
 def test_a_host_of_the_lab_needs_only_the_standard_library_and_yaml() -> None:

@@ -38,8 +38,8 @@ READERS = {
     "planfile/yaml_tree.py": "PyYAML",
     "procedures/etcd/proof.py": "etcd",
     "runs/first_release.py": "0.1.0, which stored no code for a refusal",
-    "snapshots/stores/bucket_errors.py": "obstore",
-    "snapshots/stores/host.py": "strerror",
+    "stores/bucket_errors.py": "obstore",
+    "stores/host.py": "strerror",
     "view/installed_units.py": "the first line of the units that releases have installed",
 }
 """All modules that search for two words or more, and whose words they are."""

@@ -19,16 +19,16 @@ from runbook.drill.evidence import audit
 from runbook.model import repairs
 from runbook.model.host_lock import holder_of
 from runbook.model.plan_digest import plan_digest
+from runbook.operate import kept_moment
+from runbook.operate import snapshot_supply as supply
+from runbook.operate.adopt import host_copies, journal_choice
 from runbook.planfile import load as planfile
 from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay, replay_run
-from runbook.restore import kept_moment
-from runbook.restore import snapshot_supply as supply
-from runbook.restore.adopt import host_copies, journal_choice
 from runbook.runs import journal
-from runbook.snapshots import bundles, catalogue
-from runbook.snapshots.copying import boot_key
-from runbook.snapshots.stores.files import Files
+from runbook.stores import bundles, catalogue
+from runbook.stores.copying import boot_key
+from runbook.stores.files import Files
 from runbook.survey import saved
 from runbook.undelete import parcel
 from runbook.undelete.kept_copy import KeptCopy

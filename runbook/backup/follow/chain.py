@@ -9,21 +9,21 @@ from datetime import UTC, datetime, timedelta
 
 from runbook.backup import bundling
 from runbook.backup.follow.member import Member, Status
-from runbook.base import formats
+from runbook.base import formats, scratch
 from runbook.base.errors import Refused
 from runbook.base.sshsig import Key
+from runbook.members.followed import segment
+from runbook.members.followed.segment import Header
+from runbook.members.recovery.rebuild import opened
+from runbook.members.remote_reader import Unreadable
 from runbook.model.backup_plan import Backup
 from runbook.runs import directory as runs
-from runbook.snapshots import catalogue, scratch, upload
-from runbook.snapshots.followed import segment
-from runbook.snapshots.followed.segment import Header
-from runbook.snapshots.opening.flaws import NO_KEYS, Flawed, Use
-from runbook.snapshots.opening.opener import open_snapshot
-from runbook.snapshots.recovery.rebuild import opened
-from runbook.snapshots.sealing import PIECE, Unsealable
-from runbook.snapshots.sidecar import Sidecar, segment_name
-from runbook.snapshots.stores.base import Store
-from runbook.snapshots.wal.remote_reader import Unreadable
+from runbook.sources.opening.flaws import NO_KEYS, Flawed, Use
+from runbook.sources.opening.opener import open_snapshot
+from runbook.stores import catalogue, upload
+from runbook.stores.base import Store
+from runbook.stores.sealing import PIECE, Unsealable
+from runbook.stores.sidecar import Sidecar, segment_name
 
 Admit = Callable[[upload.Facts], None]
 """Raises if a snapshot with these facts must not become a base."""

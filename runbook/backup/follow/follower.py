@@ -14,18 +14,18 @@ from runbook.backup.follow.member import Member, Status
 from runbook.backup.follow.tail import BATCH, Broken, OtherHistory, Tail, mark
 from runbook.backup.suspicion import Baseline
 from runbook.base.errors import Refused, RunbookError, Unavailable
+from runbook.base.signing_key import load_key
 from runbook.cluster import identity
 from runbook.cluster.divergence import Point
 from runbook.cluster.identity import Identity
+from runbook.etcd_files.format.bolt import NotBolt
+from runbook.etcd_files.format.reader import beside
+from runbook.etcd_files.format.trailer import NotASnapshot
 from runbook.hosts.upload import SourceTrouble
+from runbook.members.remote_reader import Unreadable
 from runbook.model.backup_plan import Backup
-from runbook.snapshots.format.bolt import NotBolt
-from runbook.snapshots.format.reader import beside
-from runbook.snapshots.format.trailer import NotASnapshot
-from runbook.snapshots.signing_key import load_key
-from runbook.snapshots.stores.base import AlreadyThere, Store, StoreTrouble
-from runbook.snapshots.upload import Facts
-from runbook.snapshots.wal.remote_reader import Unreadable
+from runbook.stores.base import AlreadyThere, Store, StoreTrouble
+from runbook.stores.upload import Facts
 
 IDLE = 60
 """Seconds without a write after which an empty segment shows that the log is still current."""

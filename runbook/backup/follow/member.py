@@ -17,12 +17,12 @@ from runbook.cluster import clients
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address
 from runbook.hosts.connection import Link
+from runbook.members import remote_reader
+from runbook.members.recovery.disks import HostDisk
+from runbook.members.remote_reader import Unreadable
 from runbook.model.backup_plan import Backup
 from runbook.model.sequels import ask_whole
 from runbook.model.step import Command, Result, Target
-from runbook.snapshots.recovery.disks import HostDisk
-from runbook.snapshots.wal import remote_reader
-from runbook.snapshots.wal.remote_reader import Unreadable
 from runbook.supervisors.registry import supervisor
 
 STATUS = load(__file__, "member_status", "member.STATUS")

@@ -17,13 +17,13 @@ from runbook.backup.follow.member import Member
 from runbook.backup.member_choice import targets
 from runbook.backup.save import clock
 from runbook.base.errors import HostLocked, Refused, RunbookError, UsageError
+from runbook.etcd_files.format.reader import beside
 from runbook.hosts.connecting import enter_lab
 from runbook.model.backup_plan import Backup
-from runbook.snapshots import catalogue
-from runbook.snapshots.format.reader import beside
-from runbook.snapshots.sidecar import cluster_of
-from runbook.snapshots.stores.base import StoreTrouble
-from runbook.snapshots.stores.registry import open_store
+from runbook.stores import catalogue
+from runbook.stores.base import StoreTrouble
+from runbook.stores.registry import open_store
+from runbook.stores.sidecar import cluster_of
 from runbook.view.textfile import Textfile
 
 GIVE_UP_AFTER = 60.0

@@ -6,9 +6,9 @@ import hashlib
 from dataclasses import replace
 
 from runbook.backup.follow.member import Member, Status
-from runbook.snapshots.wal import records, requests
-from runbook.snapshots.wal.reader import AHEAD, Reader
-from runbook.snapshots.wal.remote_reader import Unreadable
+from runbook.etcd_files.wal import records, requests
+from runbook.etcd_files.wal.reader import AHEAD, Reader
+from runbook.members.remote_reader import Unreadable
 
 LONGEST = 2 << 20
 """Bytes of one read on the host."""

@@ -11,13 +11,13 @@ from runbook.base.errors import Refused
 from runbook.base.text import listed, printable
 from runbook.checks.host_configs import plane_of
 from runbook.checks.preflight import snapshot_content
+from runbook.etcd_files.format.content import Content
+from runbook.members.nodes import nodes_in
 from runbook.model.check import Answers, Check
 from runbook.model.finding import LATER, Finding
 from runbook.model.network_address import url_address
 from runbook.model.plan import Plan
 from runbook.model.step import Result, RunInputs
-from runbook.snapshots.format.content import Content
-from runbook.snapshots.objects.nodes import nodes_in
 from runbook.supervisors.kubeadm import fit, kubelet
 from runbook.supervisors.kubeadm.control_plane import ControlPlane, address_of
 

@@ -10,11 +10,11 @@ from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
 from runbook.checks.preflight.snapshot_content import OfContent, names
 from runbook.cluster import admission
+from runbook.etcd_files.format.content import Content
+from runbook.etcd_files.objects.kept import kept_objects
 from runbook.model.check import Answers
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
-from runbook.snapshots.format.content import Content
-from runbook.snapshots.objects.kept import kept_objects
 
 AT_ONCE = 5
 """Webhooks in one command. Even with the longest names, the command then fits into a finding."""

@@ -7,14 +7,14 @@ from collections.abc import Iterator, Sequence
 
 from runbook.checks.preflight.restore_needed import identity_questions
 from runbook.checks.preflight.snapshot_content import OfContent
+from runbook.etcd_files.format import identity_keys
+from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import ask, is_member, is_node
 from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Target
-from runbook.snapshots.foreign.belonging import UNPROVEN, is_certain, objection
-from runbook.snapshots.format import identity_keys
-from runbook.snapshots.format.content import Content
+from runbook.sources.foreign.belonging import UNPROVEN, is_certain, objection
 
 
 class BackupsCluster(OfContent, id="BackupsCluster"):

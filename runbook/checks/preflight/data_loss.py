@@ -1,7 +1,7 @@
 """Report what a restore would lose: the snapshot's age, and all objects created, changed or deleted since.
 
 The keys of the cluster's newest running member are compared with those of the snapshot, by their revisions. The cluster
-goes on writing, so ``runbook.restore.final_count`` counts again afterwards.
+goes on writing, so ``runbook.operate.final_count`` counts again afterwards.
 """
 
 from __future__ import annotations
@@ -17,21 +17,22 @@ from runbook.checks.preflight import running_keys
 from runbook.checks.preflight.running_keys import Living, living
 from runbook.checks.preflight.snapshot_content import OfContent
 from runbook.cluster import identity, key_listing
+from runbook.etcd_files import changes
+from runbook.etcd_files.changes import VERBS, Changes, Stamp
+from runbook.etcd_files.format import inventory
+from runbook.etcd_files.format.content import Content
+from runbook.etcd_files.format.object_names import RESTLESS
+from runbook.etcd_files.wal.summary import Tail
 from runbook.hosts.commands import is_member
+from runbook.members.recovery.account import SALVAGED
+from runbook.members.recovery.election import Standing
 from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Target
-from runbook.snapshots import changes, newer_copies
-from runbook.snapshots.catalogue import AHEAD
-from runbook.snapshots.changes import VERBS, Changes, Stamp
-from runbook.snapshots.format import inventory
-from runbook.snapshots.format.content import Content
-from runbook.snapshots.format.object_names import RESTLESS
-from runbook.snapshots.recovery.account import SALVAGED
-from runbook.snapshots.recovery.election import Standing
-from runbook.snapshots.sidecar import is_name
-from runbook.snapshots.wal.summary import Tail
+from runbook.sources import newer_copies
+from runbook.stores.catalogue import AHEAD
+from runbook.stores.sidecar import is_name
 
 Running = Sequence[tuple[Node, Living]]
 """The members that have listed keys, the highest revision first."""
@@ -65,7 +66,7 @@ NAMED = {
         "after the restore, repeat each change that revoked access or replaced a credential",
     ),
 }
-"""What each list of :meth:`runbook.snapshots.changes.Changes.summary` means, and what to do about it."""
+"""What each list of :meth:`runbook.etcd_files.changes.Changes.summary` means, and what to do about it."""
 
 
 @dataclass(frozen=True)

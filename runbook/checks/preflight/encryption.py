@@ -18,12 +18,12 @@ from runbook.checks.preflight.snapshot_content import OfContent
 from runbook.checks.scripts import shell
 from runbook.cluster.host_config import ApiServerConfig
 from runbook.cluster.host_yaml import KEY_NAMES
+from runbook.etcd_files.format.content import Content, Encrypted
 from runbook.hosts.commands import is_api_host, script, ssh_command
 from runbook.model.check import Answers
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, Target
-from runbook.snapshots.format.content import Content, Encrypted
 
 FLAG = "encryption-provider-config"
 

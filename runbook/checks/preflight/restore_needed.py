@@ -13,13 +13,13 @@ from runbook.checks.surveyed import Surveyed
 from runbook.cluster import below_prefix, identity
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import Identity, Profile
+from runbook.etcd_files.format import identity_keys
+from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import is_member
 from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.snapshots.format import identity_keys
-from runbook.snapshots.format.content import Content
 
 
 class RestoreNeeded(Surveyed, id="RestoreNeeded"):

@@ -16,15 +16,15 @@ from runbook.checks.preflight.snapshot_content import fetched
 from runbook.checks.preflight.snapshot_integrity import status_there
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd
+from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.hosts.commands import is_member
+from runbook.members.recovery.account import BUILT_EARLIER
 from runbook.model.check import Answers, heard
 from runbook.model.finding import NO_ACTION, Finding
 from runbook.model.generation import HIGHEST
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.snapshots.format.bolt import Database, NotBolt
-from runbook.snapshots.opening.flaws import Flawed
-from runbook.snapshots.recovery.account import BUILT_EARLIER
+from runbook.sources.opening.flaws import Flawed
 
 UNREAD = "snapshot-revision-unknown"
 """The code of the finding that the snapshot's revision could not be read."""

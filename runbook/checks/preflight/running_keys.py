@@ -12,13 +12,13 @@ from runbook.cluster import clients, identity, key_listing
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import Identity, Profile
 from runbook.cluster.member_questions import QUICK
+from runbook.etcd_files import changes
+from runbook.etcd_files.changes import Changes, Stamp
+from runbook.etcd_files.format import identity_keys
+from runbook.etcd_files.format.content import Content
+from runbook.etcd_files.format.object_names import kind_of
 from runbook.hosts.commands import script
 from runbook.model.step import Command, Result, Target
-from runbook.snapshots import changes
-from runbook.snapshots.changes import Changes, Stamp
-from runbook.snapshots.format import identity_keys
-from runbook.snapshots.format.content import Content
-from runbook.snapshots.format.object_names import kind_of
 
 SECONDS = 900
 """Maximum seconds for a host to list its objects. A single page that hangs ends the listing much sooner."""

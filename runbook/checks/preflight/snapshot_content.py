@@ -19,16 +19,16 @@ from runbook.checks.facts.host import CONFIG
 from runbook.checks.host_configs import plane_of
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd_versions
+from runbook.etcd_files.format.content import Content
 from runbook.hosts.address import Address
 from runbook.model.check import Answers
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Result, RunInputs
-from runbook.snapshots.format.content import Content
-from runbook.snapshots.opening import flaws, opener
-from runbook.snapshots.opening.flaws import Flawed, Use
-from runbook.snapshots.opening.on_node import Fetched, There, begin_there
-from runbook.snapshots.opening.opener import open_snapshot
+from runbook.sources.opening import flaws, opener
+from runbook.sources.opening.flaws import Flawed, Use
+from runbook.sources.opening.on_node import Fetched, There, begin_there
+from runbook.sources.opening.opener import open_snapshot
 
 NOT_WHOLE, DAMAGED, UNREAD, RESTLESS, LATE = 2, 3, 4, 5, 6
 """Result codes of a failed ``look``. Another check reports an incomplete file."""

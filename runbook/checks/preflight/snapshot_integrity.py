@@ -15,16 +15,16 @@ from runbook.base.untrusted import whole
 from runbook.checks.preflight.snapshot_content import fetched
 from runbook.checks.scripts import shell
 from runbook.cluster import clients, etcd, tools
+from runbook.etcd_files.format import file_kind
+from runbook.etcd_files.format.file_facts import TRAILER, SnapshotFacts
 from runbook.hosts.commands import script, ssh_command
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.snapshots.format import file_kind
-from runbook.snapshots.format.file_facts import TRAILER, SnapshotFacts
-from runbook.snapshots.opening import flaws
-from runbook.snapshots.opening.flaws import Flaw, Flawed, Use
-from runbook.snapshots.opening.opener import open_snapshot
+from runbook.sources.opening import flaws
+from runbook.sources.opening.flaws import Flaw, Flawed, Use
+from runbook.sources.opening.opener import open_snapshot
 
 READ = Script(
     "snapshot.READ",

@@ -16,6 +16,7 @@ from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.node_names import api_places, is_at
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import api_leases
+from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import ask, is_api_host, is_member
 from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
@@ -23,7 +24,6 @@ from runbook.model.network_address import host_key
 from runbook.model.plan import Plan
 from runbook.model.services import API_SERVER
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.snapshots.format.content import Content
 
 ADD = "add its host to spec.controlPlane.hosts"
 STOP = "move its kube-apiserver.yaml out of the manifests directory until this rollback has ended"

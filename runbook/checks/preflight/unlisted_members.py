@@ -17,14 +17,14 @@ from runbook.checks.preflight.members import ADD_MEMBER, COMPARE_MEMBERS, NEVER_
 from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster import member_database
 from runbook.cluster.outside_members import LIMIT, Outsider, Search, Source, named_on_host, outsiders
+from runbook.etcd_files.format.content import Content
+from runbook.etcd_files.objects.members import named_in
 from runbook.hosts.commands import is_member, script
 from runbook.model import data_places
 from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding, TriageAdvice
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.snapshots.format.content import Content
-from runbook.snapshots.objects.members import named_in
 
 READING = 15
 """Seconds to read the members in a host's data."""

@@ -8,17 +8,17 @@ from runbook.base.text import listed
 from runbook.checks.facts.cluster import STATUS, answering
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd
+from runbook.etcd_files.format.bolt import NotBolt
+from runbook.etcd_files.format.protobuf import fields
 from runbook.hosts.commands import is_member
+from runbook.members import remote_database
+from runbook.members.remote_reader import Unreadable
 from runbook.model.check import Answers, Check
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.repairs import CORRUPT
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
-from runbook.snapshots.format.bolt import NotBolt
-from runbook.snapshots.format.protobuf import fields
-from runbook.snapshots.wal import remote_database
-from runbook.snapshots.wal.remote_reader import Unreadable
 
 _KIND = 2
 """The number of that field in etcd's ``AlarmMember``."""

@@ -7,6 +7,7 @@ import json
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError, Untrusted, from_json
@@ -18,22 +19,21 @@ from runbook.cluster.etcd import statuses
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import BY_KUBEADM, SYSTEM_NAMESPACES, Profile, Stage
 from runbook.cluster.member_questions import own_status
+from runbook.etcd_files.format.content import read_open
+from runbook.etcd_files.objects.index import label
 from runbook.hosts.commands import ask, ssh_command
 from runbook.hosts.upload import SourceTrouble
+from runbook.members.recovery import dissent, missing_writes
+from runbook.members.recovery.candidate import Relation, relation
+from runbook.members.recovery.disks import Disk, State, host_disks, read_whole_logs
+from runbook.members.recovery.rebuild import opened, readable
+from runbook.members.remote_reader import Unreadable
 from runbook.model import repair_order
 from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
-from runbook.snapshots import scratch
-from runbook.snapshots.format.content import read_open
-from runbook.snapshots.objects.index import label
-from runbook.snapshots.recovery import dissent, missing_writes
-from runbook.snapshots.recovery.candidate import Relation, relation
-from runbook.snapshots.recovery.disks import Disk, State, host_disks, read_whole_logs
-from runbook.snapshots.recovery.rebuild import opened, readable
-from runbook.snapshots.wal.remote_reader import Unreadable
 
 KEPT = "its data is set aside until `runbook finish`"
 

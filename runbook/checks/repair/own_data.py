@@ -9,13 +9,13 @@ from runbook.base.text import listed
 from runbook.checks import concerns
 from runbook.checks.repair.quorum import TRIAGE
 from runbook.cluster import repair_files
+from runbook.etcd_files.wal.reader import Reader
 from runbook.hosts.commands import is_member
+from runbook.members import remote_reader
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.snapshots.wal import remote_reader
-from runbook.snapshots.wal.reader import Reader
 
 HEAD = 64
 """Bytes that hold the first two records of a log file: a checksum and the IDs. Entries with values come later."""

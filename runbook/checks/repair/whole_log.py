@@ -9,14 +9,14 @@ from runbook.checks.facts.cluster import STATUS
 from runbook.checks.repair.own_data import starts_as_it_is
 from runbook.checks.repair.quorum import DEEP_TRIAGE, TRIAGE
 from runbook.checks.surveyed import Surveyed
+from runbook.etcd_files.wal.summary import Tail
+from runbook.members.recovery import skimming
+from runbook.members.recovery.disks import HostDisk, host_disks
 from runbook.model.check import Answers
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Result, RunInputs, Target
 from runbook.model.transport import Hosts
-from runbook.snapshots.recovery import skimming
-from runbook.snapshots.recovery.disks import HostDisk, host_disks
-from runbook.snapshots.wal.summary import Tail
 
 
 class WholeLog(Surveyed, id="WholeLog"):

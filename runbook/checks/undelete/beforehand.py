@@ -11,13 +11,13 @@ from dataclasses import asdict, replace
 from runbook.base.text import plural
 from runbook.base.untrusted import ParseError, Untrusted
 from runbook.cluster import admission, clients
+from runbook.etcd_files.objects.order import Wave
 from runbook.hosts.commands import ask
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import Hosts
-from runbook.snapshots.objects.order import Wave
 from runbook.undelete import account, parcel, sight, volumes, work
 from runbook.undelete.item import ACCOUNT, JOB, NAMESPACE, POD, SERVICE, Id, Item, addresses, some
 from runbook.undelete.scopes import WEBHOOKS

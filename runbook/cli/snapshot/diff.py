@@ -8,7 +8,7 @@ import click
 
 from runbook.cli.log_options import logged
 from runbook.cli.snapshot.object_options import Request, shared_options
-from runbook.snapshots.objects.comparison import Comparison
+from runbook.etcd_files.objects.comparison import Comparison
 from runbook.view.objects import differences, differences_as_json
 
 

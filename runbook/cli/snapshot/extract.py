@@ -10,7 +10,7 @@ from runbook.base.text import as_json
 from runbook.cli.log_options import logged
 from runbook.cli.snapshot.object_options import Request, shared_options
 from runbook.cli.snapshot.output import tell
-from runbook.snapshots.objects.extraction import extract as work
+from runbook.etcd_files.objects.extraction import extract as work
 from runbook.view import objects as view
 
 

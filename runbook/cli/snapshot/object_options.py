@@ -21,15 +21,15 @@ from runbook.cli.explained import explain
 from runbook.cli.options import namespace_option
 from runbook.cli.snapshot.options import ENDPOINT, IDENTITY, OUTPUT, REGION
 from runbook.cli.snapshot.output import show, snapshot_of, tell
+from runbook.etcd_files.objects.encryption import EncryptionKey, load_keys
+from runbook.etcd_files.objects.index import Index, Wanted
+from runbook.etcd_files.objects.lookup import resolved
 from runbook.model.object_name import parse_objects
 from runbook.model.plan import RestorePlan, StoreLocation
 from runbook.model.recovery_url import FRESHEST, needs_log, with_fixed_times
+from runbook.operate import deleted_objects, recovered_copy
 from runbook.planfile import load as planfile
 from runbook.planfile.sources import through_store
-from runbook.restore import deleted_objects, recovered_copy
-from runbook.snapshots.objects.encryption import EncryptionKey, load_keys
-from runbook.snapshots.objects.index import Index, Wanted
-from runbook.snapshots.objects.lookup import resolved
 from runbook.undelete.kept_copy import KeptCopy
 
 _BATCH = 64

@@ -13,7 +13,7 @@ from runbook.backup.arguments import Source, Where
 from runbook.base.text import as_json, plural, visible
 from runbook.cluster.identity import described
 from runbook.model.recovery_url import with_fixed_times
-from runbook.snapshots.sidecar import Sidecar
+from runbook.stores.sidecar import Sidecar
 
 
 def tell(text: str) -> None:

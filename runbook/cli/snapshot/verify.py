@@ -12,7 +12,7 @@ from runbook.cli.explained import explain
 from runbook.cli.log_options import logged
 from runbook.cli.snapshot.options import ENDPOINT, FROM_PLAN, IDENTITY, OUTPUT, REGION
 from runbook.cli.snapshot.output import show, snapshot_of, tell
-from runbook.snapshots import server_token
+from runbook.etcd_files import server_token
 
 
 @click.command(epilog="Example: runbook snapshot verify /srv/backups/etcd.db")

@@ -11,9 +11,9 @@ from runbook.drill.evidence import pages, signatures
 from runbook.drill.record import Json
 from runbook.model.drill_plan import Drill
 from runbook.runs.directory import state_dir
-from runbook.snapshots.stores.base import Store, StoreTrouble
-from runbook.snapshots.stores.files import Files
-from runbook.snapshots.stores.registry import open_store
+from runbook.stores.base import Store, StoreTrouble
+from runbook.stores.files import Files
+from runbook.stores.registry import open_store
 
 
 def files(statement: Json, key: sshsig.Key) -> dict[str, bytes]:

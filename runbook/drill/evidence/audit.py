@@ -18,9 +18,9 @@ from runbook.drill.evidence.statement import PREDICATE, SUFFIX, TYPE
 from runbook.drill.record import Json
 from runbook.model.drill_plan import LEVELS
 from runbook.model.plan import StoreLocation
-from runbook.snapshots.catalogue import AHEAD
-from runbook.snapshots.stores.base import NotThere, Store, StoreTrouble
-from runbook.snapshots.stores.registry import open_store
+from runbook.stores.base import NotThere, Store, StoreTrouble
+from runbook.stores.catalogue import AHEAD
+from runbook.stores.registry import open_store
 
 MAX_BYTES = 1 << 20
 TEXTS, FIGURES = ("file", "cluster", "level", "result", "finished"), ("rpo_seconds", "rto_seconds")

@@ -13,7 +13,7 @@ from runbook.base.errors import RunbookError, Unverified
 from runbook.drill.record import Json, Record
 from runbook.model.drill_plan import Drill
 from runbook.runs.directory import holder
-from runbook.snapshots.upload import rfc3339
+from runbook.stores.upload import rfc3339
 
 TYPE = "https://in-toto.io/Statement/v1"
 PREDICATE = "https://in-toto.io/attestation/test-result/v0.1"

@@ -30,7 +30,7 @@ from runbook.lab.layout import SHARED
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import Cluster
 from runbook.planfile.schema import DRILL, path_of
-from runbook.snapshots.opening.opener import Opened
+from runbook.sources.opening.opener import Opened
 
 DESK = "desk"
 HOME = Path("/root")

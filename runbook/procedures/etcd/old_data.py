@@ -8,11 +8,11 @@ from runbook.cluster import kept_server
 from runbook.cluster.clients import etcdctl
 from runbook.cluster.commands import in_generation, script
 from runbook.cluster.ports import client_port
+from runbook.etcd_files.wal.source import Source
 from runbook.model import data_places
 from runbook.model.step import NOTHING, Action, Command, Probe, Target
 from runbook.procedures.etcd import scripts, source
 from runbook.procedures.kept_data import SERIES, data_place
-from runbook.snapshots.wal.source import Source
 
 QUOTA = 16 * 1024**3
 """Bytes: above any manifest's ``--quota-backend-bytes``, so that the temporary etcd accepts all old data."""

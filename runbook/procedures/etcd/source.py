@@ -5,10 +5,10 @@ from __future__ import annotations
 from runbook.cluster.commands import look, script
 from runbook.cluster.kept_server import ask_server, kept_version, server
 from runbook.cluster.tools import staged
+from runbook.etcd_files.wal.source import Source
 from runbook.model.step import Command, Probe, Result, Target, probe
 from runbook.procedures.etcd import scripts
 from runbook.procedures.etcd.data import etcdutl
-from runbook.snapshots.wal.source import Source
 from runbook.supervisors.registry import supervisor
 
 NO_ROOM = 28

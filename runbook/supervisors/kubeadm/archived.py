@@ -17,20 +17,20 @@ from runbook.base.errors import Refused
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError, Untrusted
 from runbook.cluster.host_config import ETCD_PREFIX
+from runbook.etcd_files.objects import encryption
+from runbook.etcd_files.objects.index import Index, Wanted
+from runbook.members.recovery.rebuild import opened
 from runbook.model.bundle import Bundle, File
 from runbook.model.plan import Paths
 from runbook.model.services import API_SERVER, ETCD
 from runbook.planfile.locations import host_path
-from runbook.snapshots.bundles import NoBundle
-from runbook.snapshots.copies.in_store import Shelf
-from runbook.snapshots.foreign import names
-from runbook.snapshots.foreign.unpacking import small_files
-from runbook.snapshots.objects import encryption
-from runbook.snapshots.objects.index import Index, Wanted
-from runbook.snapshots.opening.stored import Backup
-from runbook.snapshots.recovery.rebuild import opened
-from runbook.snapshots.selection import Found
-from runbook.snapshots.stores.base import Store
+from runbook.sources.copies.in_store import Shelf
+from runbook.sources.foreign import names
+from runbook.sources.foreign.unpacking import small_files
+from runbook.sources.opening.stored import Backup
+from runbook.sources.selection import Found
+from runbook.stores.base import Store
+from runbook.stores.bundles import NoBundle
 from runbook.supervisors.kubeadm import capture, needs
 from runbook.supervisors.kubeadm.needs import Kind
 from runbook.supervisors.static_pods import host_config

@@ -14,9 +14,9 @@ from runbook.base.untrusted import ParseError, Untrusted, from_json, from_yaml
 from runbook.cluster import clients
 from runbook.cluster.commands import script
 from runbook.cluster.identity import KUBEADM_CONFIG
+from runbook.etcd_files.objects.decoding import decode
 from runbook.model.network_address import host_and_port
 from runbook.model.step import Command, Target
-from runbook.snapshots.objects.decoding import decode
 from runbook.supervisors.mixed import in_turn
 
 SERVICE = "kubernetes.default.svc"

@@ -16,13 +16,13 @@ from runbook.base.errors import Refused
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError
 from runbook.cluster.identity import PUBLISHED
+from runbook.etcd_files.format.content import Content
+from runbook.etcd_files.format.tally import ENCRYPTED
+from runbook.etcd_files.objects import encryption
+from runbook.etcd_files.objects.encryption import EncryptionKey
+from runbook.etcd_files.objects.index import Index, Wanted
+from runbook.members.recovery.rebuild import opened
 from runbook.model.bundle import Bundle
-from runbook.snapshots.format.content import Content
-from runbook.snapshots.format.tally import ENCRYPTED
-from runbook.snapshots.objects import encryption
-from runbook.snapshots.objects.encryption import EncryptionKey
-from runbook.snapshots.objects.index import Index, Wanted
-from runbook.snapshots.recovery.rebuild import opened
 from runbook.supervisors.kubeadm import control_plane, needs
 from runbook.supervisors.kubeadm.control_plane import ControlPlane
 

@@ -14,9 +14,9 @@ from enum import Enum, auto
 
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError
+from runbook.etcd_files.objects import encryption
 from runbook.model.bundle import Bundle
 from runbook.model.services import API_SERVER, COMPONENTS
-from runbook.snapshots.objects import encryption
 from runbook.supervisors.kubeadm import named_paths
 from runbook.supervisors.kubeadm.named_paths import Named, Use
 from runbook.supervisors.static_pods import blank_host, pod_manifest

@@ -10,13 +10,13 @@ from pathlib import Path
 from typing import IO, Any
 
 from runbook.base.text import listed, plural
+from runbook.etcd_files.format.content import Content
 from runbook.model.bundle import Bundle, File
-from runbook.snapshots import bundles
-from runbook.snapshots.format.content import Content
-from runbook.snapshots.sealing import Locked, Unsealable
-from runbook.snapshots.selection import Found
-from runbook.snapshots.sidecar import Sidecar, StoredBundle
-from runbook.snapshots.stores.base import Store
+from runbook.sources.selection import Found
+from runbook.stores import bundles
+from runbook.stores.base import Store
+from runbook.stores.sealing import Locked, Unsealable
+from runbook.stores.sidecar import Sidecar, StoredBundle
 from runbook.supervisors.kubeadm import archived, comparison, fit, needs
 
 

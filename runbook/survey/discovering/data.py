@@ -8,10 +8,10 @@ from dataclasses import replace
 from runbook.base.shell import load
 from runbook.base.untrusted import ParseError, whole
 from runbook.cluster import etcd, tools
+from runbook.etcd_files.format import file_kind
 from runbook.hosts.commands import script
 from runbook.model.step import Command, Result, Target
-from runbook.snapshots.copies import search
-from runbook.snapshots.format import file_kind
+from runbook.sources.copies import search
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.collectors import certificates
 from runbook.survey.discovering.cluster import has_member

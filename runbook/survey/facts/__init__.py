@@ -11,7 +11,7 @@ from runbook.model.network_address import host_key, host_of, is_loopback
 from runbook.model.plan import Node, Worker
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Result
-from runbook.snapshots.copies.search import Listing
+from runbook.sources.copies.search import Listing
 from runbook.survey.facts.certificates import ADMIN, Certificates
 from runbook.survey.facts.client import ApiState, Requests, Routes
 from runbook.survey.facts.discovered import OnDisk, Registered, Roster

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from runbook.snapshots.copies.copy import Kind, State, described
+from runbook.sources.copies.copy import Kind, State, described
 from runbook.survey.facts.snapshot import Source
 
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from runbook.cluster import etcd
 from runbook.cluster.kubernetes import KubeNode
 from runbook.cluster.member_database import Written
-from runbook.snapshots.format.file_kind import Kind
+from runbook.etcd_files.format.file_kind import Kind
 
 
 @dataclass(frozen=True)

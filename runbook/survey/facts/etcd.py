@@ -9,8 +9,8 @@ from urllib.parse import quote
 from runbook.base.text import listed
 from runbook.cluster.identity import BY_KUBEADM, Setup
 from runbook.cluster.member_database import Written
+from runbook.members.recovery.account import PassedOver
 from runbook.model.plan import Node
-from runbook.snapshots.recovery.account import PassedOver
 from runbook.survey.facts.copies import FoundCopy, Searched
 from runbook.survey.facts.gaps import NotChecked
 from runbook.survey.facts.snapshot import Source

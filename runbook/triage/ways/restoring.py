@@ -9,10 +9,10 @@ from dataclasses import replace
 
 from runbook.base.text import listed, some
 from runbook.guidance import measured_outage
+from runbook.members.recovery.moment import rfc3339
 from runbook.model.plan import NewerCopy
 from runbook.model.repairs import PrepareRestore
-from runbook.snapshots.copying import progress
-from runbook.snapshots.recovery.moment import rfc3339
+from runbook.stores.copying import progress
 from runbook.supervisors.systemd.unit import hold_of
 from runbook.survey.cause import TO_GET_NEW_DATA, TO_RUN_API, Cure, Problem
 from runbook.survey.facts.etcd import Cluster, Data, Member, names

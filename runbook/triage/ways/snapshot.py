@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from runbook.snapshots.recovery.moment import rfc3339
+from runbook.members.recovery.moment import rfc3339
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import Cluster, Data, names
 from runbook.triage.situation import Situation

@@ -22,8 +22,8 @@ from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
 from runbook.runs.entries import CheckResult, EngineStart, StepChange
 from runbook.runs.run_state import RunState
-from runbook.snapshots.copying import progress
-from runbook.snapshots.opening import held_copy
+from runbook.sources.opening import held_copy
+from runbook.stores.copying import progress
 
 if TYPE_CHECKING:
     from runbook.model.finding import Finding

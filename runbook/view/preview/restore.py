@@ -14,13 +14,14 @@ from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.newest_data import FollowedLogEnd, SnapshotChoice
 from runbook.checks.preflight.restore_needed import RestoreNeeded
 from runbook.checks.preflight.rollback_requirements import WayBack
+from runbook.etcd_files import changes
+from runbook.etcd_files.changes import EFFECTS, VERBS
 from runbook.guidance import findings as finding_text
 from runbook.model.finding import NO_WAY_BACK, Finding
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
-from runbook.snapshots import changes, newer_copies
-from runbook.snapshots.changes import EFFECTS, VERBS
-from runbook.snapshots.copies.in_store import UNSEARCHED
+from runbook.sources import newer_copies
+from runbook.sources.copies.in_store import UNSEARCHED
 from runbook.view.preview.stakes import NONE_KNOWN, Row, Stakes, cluster, labelled, newer_data
 
 LABEL = 17

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 
 class Checked(Protocol):
-    """The result of the checks on the hosts, implemented in :mod:`runbook.restore.preflight`."""
+    """The result of the checks on the hosts, implemented in :mod:`runbook.operate.preflight`."""
 
     @property
     def sha256(self) -> str:

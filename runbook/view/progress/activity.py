@@ -15,7 +15,7 @@ from runbook.hosts.traffic import SILENT, Upload, silence, uploads, visited
 from runbook.model.events import Event
 from runbook.model.states import UNDER_WAY
 from runbook.runs.replay import replay_by
-from runbook.snapshots.copying import progress
+from runbook.stores.copying import progress
 from runbook.view.progress import sentences
 
 if TYPE_CHECKING:

@@ -12,7 +12,7 @@ from runbook.base.layout import Screen
 from runbook.base.terminal import ASKING, is_terminal
 from runbook.base.text import printable
 from runbook.base.waits import WAITS
-from runbook.snapshots.copying import progress
+from runbook.stores.copying import progress
 
 CLEAR = "\r\x1b[K"
 

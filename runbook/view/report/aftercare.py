@@ -22,9 +22,11 @@ from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.static_pods.kubelets import KubeletObeys, Runtime
 from runbook.checks.verify.work_by_hand import WorkByHand
 from runbook.cluster import tools
+from runbook.etcd_files.changes import some
 from runbook.guidance import explanation
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.outage import last_seen
+from runbook.members.recovery.account import SALVAGED
 from runbook.model.finding import LATER, SETTLED, Finding, Severity, reference
 from runbook.model.generation import tag
 from runbook.model.repair_order import discarded
@@ -34,9 +36,7 @@ from runbook.model.step import Effect, RunInputs
 from runbook.procedures.registry import known_checks
 from runbook.runs.directory import Run
 from runbook.runs.run_state import RECOVERED, RunState
-from runbook.snapshots import newer_copies
-from runbook.snapshots.changes import some
-from runbook.snapshots.recovery.account import SALVAGED
+from runbook.sources import newer_copies
 from runbook.view.preview.follow_up import Found, follow_up, sentence
 from runbook.view.report import undeletion
 from runbook.view.report.data_loss import NOTHING, OPEN, REPAIR, SINCE_RESTORE, SINCE_SNAPSHOT, lost

@@ -6,14 +6,14 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from runbook.checks.preflight.data_loss import WhatIsLost
+from runbook.etcd_files.changes import VERBS
 from runbook.guidance.before_the_run import with_other_data
 from runbook.guidance.run_selection import ENDED
 from runbook.model.generation import OLD
 from runbook.model.states import FINISHED
 from runbook.model.step import Effect
 from runbook.runs.run_state import RECOVERED
-from runbook.snapshots import newer_copies
-from runbook.snapshots.changes import VERBS
+from runbook.sources import newer_copies
 
 if TYPE_CHECKING:
     from runbook.runs.run_state import RunState

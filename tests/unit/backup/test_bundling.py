@@ -6,8 +6,8 @@ import pytest
 
 from runbook.backup import bundling
 from runbook.model.step import Result, RunInputs, Target
-from runbook.snapshots import bundles
-from runbook.snapshots.stores.files import Files
+from runbook.stores import bundles
+from runbook.stores.files import Files
 from runbook.supervisors.kubeadm import capture, control_plane, needs
 from tests.support.kubeadm_host import API, FLAGS, KEYS, MANIFESTS, TOP, KubeadmHost, pod
 from tests.support.repair_plans import plan

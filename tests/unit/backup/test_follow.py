@@ -17,13 +17,13 @@ from runbook.backup.follow import service
 from runbook.base.errors import RunbookError
 from runbook.checks.preflight.newest_data import SnapshotChoice
 from runbook.cluster.identity import Identity
+from runbook.members.followed import segment
 from runbook.model.plan_digest import plan_digest
-from runbook.restore.recovered_snapshot import pinned
-from runbook.restore.snapshot_supply import local_snapshot, located
-from runbook.snapshots.followed import segment
-from runbook.snapshots.stores.base import StoreTrouble
-from runbook.snapshots.stores.files import Files
-from runbook.snapshots.upload import rfc3339
+from runbook.operate.recovered_snapshot import pinned
+from runbook.operate.snapshot_supply import local_snapshot, located
+from runbook.stores.base import StoreTrouble
+from runbook.stores.files import Files
+from runbook.stores.upload import rfc3339
 from tests.lab.conftest import eventually
 from tests.support import wal
 from tests.support.cluster_data import CONFIG, NAMESPACE, OTHER_UID, UID, namespace_json

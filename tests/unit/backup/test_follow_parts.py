@@ -13,8 +13,8 @@ from runbook.backup.follow.member import Status
 from runbook.backup.follow.tail import Tail
 from runbook.model.recovery_url import parse_recovery
 from runbook.model.retention import Keep
-from runbook.snapshots import catalogue
-from runbook.snapshots.sidecar import segment_name
+from runbook.stores import catalogue
+from runbook.stores.sidecar import segment_name
 from tests.support import wal
 from tests.support.backup_plan import backup, units
 from tests.support.drills import Drills

@@ -5,7 +5,7 @@ import os
 import pytest
 
 from runbook.backup.inspection import Inspection
-from runbook.snapshots import memory_file
+from runbook.base import memory_file
 from tests.support.store import SAMPLE
 
 

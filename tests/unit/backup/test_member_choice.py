@@ -20,8 +20,8 @@ from runbook.checks.preflight import etcd_tools, workspace
 from runbook.cluster import key_listing, tools
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import Hosts
-from runbook.snapshots import catalogue
-from runbook.snapshots.stores.files import Files
+from runbook.stores import catalogue
+from runbook.stores.files import Files
 from tests.support.backup_plan import backup
 from tests.support.golden_errors import raises_golden
 from tests.support.healthy_cluster import BOUND, PLAN, healthy

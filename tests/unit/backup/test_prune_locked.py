@@ -7,10 +7,10 @@ import pytest
 
 from runbook.backup import pruning
 from runbook.model.retention import Keep
-from runbook.snapshots import catalogue
-from runbook.snapshots.sidecar import SUFFIX, segment_name
-from runbook.snapshots.stores.base import StoreTrouble
-from runbook.snapshots.upload import Facts, ship
+from runbook.stores import catalogue
+from runbook.stores.base import StoreTrouble
+from runbook.stores.sidecar import SUFFIX, segment_name
+from runbook.stores.upload import Facts, ship
 from tests.support.mock_store import Answer, error, serving
 from tests.support.objects import answer
 from tests.support.snapshot_file import keyspace, snapshot

@@ -22,17 +22,18 @@ from runbook.cli.snapshot.list import list_
 from runbook.cli.snapshot.push import push
 from runbook.cli.snapshot.verify import verify
 from runbook.cluster.identity import EMPTY, NOT_KUBERNETES, OTHER, UNIDENTIFIED, Identity
+from runbook.etcd_files.format.content import read
+from runbook.members.followed import restoring
 from runbook.model.plan_digest import plan_digest
 from runbook.model.retention import Keep
 from runbook.model.snapshot_url import parse_reference
-from runbook.restore.snapshot_supply import located
-from runbook.snapshots import catalogue, provenance, selection
-from runbook.snapshots.followed import restoring
-from runbook.snapshots.format.content import read
-from runbook.snapshots.sidecar import Sidecar
-from runbook.snapshots.stores.base import StoreTrouble
-from runbook.snapshots.stores.files import Files
-from runbook.snapshots.upload import Facts
+from runbook.operate.snapshot_supply import located
+from runbook.sources import selection
+from runbook.stores import catalogue, provenance
+from runbook.stores.base import StoreTrouble
+from runbook.stores.files import Files
+from runbook.stores.sidecar import Sidecar
+from runbook.stores.upload import Facts
 from tests.support.backup_plan import backup
 from tests.support.cluster_data import (
     CONFIG,

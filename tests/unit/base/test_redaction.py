@@ -16,13 +16,13 @@ from hypothesis import strategies as st
 
 from runbook.base import redaction
 from runbook.base.redaction import MASK, masked, redact
+from runbook.etcd_files.format.file_facts import SnapshotFacts
 from runbook.lab.layout import Host
 from runbook.lab.manifests import manifests
 from runbook.model.finding import Finding, Severity
 from runbook.planfile.writer import Noted, document
 from runbook.runs.journal import without_secrets
-from runbook.snapshots.format.file_facts import SnapshotFacts
-from runbook.snapshots.opening import flaws
+from runbook.sources.opening import flaws
 from tests.examples import examples
 from tests.patience import patient
 from tests.support.golden import golden

@@ -12,9 +12,9 @@ import pytest
 from runbook.base.layout import Screen
 from runbook.checks.preflight.admission_webhooks import AdmissionWebhooks
 from runbook.cluster.admission import suspend_command
+from runbook.etcd_files.format.content import read
 from runbook.model.plan import FreshHosts
 from runbook.procedures.etcd.fresh.steps import REMOVE_NODES
-from runbook.snapshots.format.content import read
 from runbook.view.preview import consent
 from runbook.view.progress.sentences import of_findings
 from tests.support.healthy_cluster import BOUND, PLAN, bad

@@ -8,9 +8,9 @@ import pytest
 
 from runbook.checks.preflight.backups_cluster import BackupsCluster
 from runbook.cluster.identity import PUBLISHED
+from runbook.etcd_files.format import content
+from runbook.etcd_files.format.content import Member
 from runbook.model.step import Result
-from runbook.snapshots.format import content
-from runbook.snapshots.format.content import Member
 from tests.support import cluster_data
 from tests.support.cluster_data import CONFIG, NAMESPACE, OTHER_UID, UID
 from tests.support.cron_backups import authority

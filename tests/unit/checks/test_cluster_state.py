@@ -13,10 +13,10 @@ from runbook.checks.preflight import newest_data
 from runbook.cluster.identity import EMPTY, OTHER
 from runbook.cluster.member_questions import all_statuses, members_listing
 from runbook.hosts.commands import is_node
+from runbook.members.recovery.moment import rfc3339
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import BY_TRIAGE, ChoiceWarning, Plan, Recovery, Snapshot, StoreLocation
 from runbook.model.step import Command, Result, Target
-from runbook.snapshots.recovery.moment import rfc3339
 from runbook.supervisors.static_pods import manifest_files
 from tests.support.cluster_data import CONFIG, OTHER_UID, Keys, empty, real, snapshot_of, without
 from tests.support.healthy_cluster import LIVING, PLAN, Change, findings, four, framed, healthy

@@ -13,14 +13,14 @@ from runbook.checks.facts.disks import DISKS
 from runbook.checks.preflight import running_keys
 from runbook.checks.runner import run_here
 from runbook.cluster import key_listing
+from runbook.etcd_files.changes import Changes
+from runbook.etcd_files.wal.summary import Tail
 from runbook.guidance.findings import well
+from runbook.members.recovery.account import RecoveryReport
 from runbook.model import data_places
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Paths, Plan, Recovery, Snapshot, Verify
 from runbook.model.step import Result, Target
-from runbook.snapshots.changes import Changes
-from runbook.snapshots.recovery.account import RecoveryReport
-from runbook.snapshots.wal.summary import Tail
 from runbook.survey.collecting import Visit
 from tests.support.broken_clusters import no_etcd, tail
 from tests.support.check_facts import surveyed

@@ -10,7 +10,7 @@ from runbook.model.plan import Snapshot, Verify
 from tests.support.healthy_cluster import PLAN, says, where
 from tests.support.members import cluster
 from tests.unit.checks.test_data_loss import of
-from tests.unit.snapshots.recovery.test_at_the_stop import count, stop
+from tests.unit.members.recovery.test_at_the_stop import count, stop
 
 pytestmark = pytest.mark.slow
 

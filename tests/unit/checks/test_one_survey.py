@@ -24,7 +24,7 @@ from tests.support import repair_plans
 from tests.support.check_lists import LISTS
 from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, FakeHosts, bad, plain, says, where
 from tests.unit.checks.test_guard_table import GROUPS, _repair_plans
-from tests.unit.snapshots.test_bundles import bundle
+from tests.unit.stores.test_bundles import bundle
 from tests.unit.undelete import test_rules
 
 

@@ -33,12 +33,12 @@ from runbook.checks.static_pods import kubelets
 from runbook.checks.verify import etcd, workloads
 from runbook.cluster import certificate_files, outside_members
 from runbook.cluster import certificates as x509
+from runbook.etcd_files.format import file_kind
+from runbook.etcd_files.format.integrity import SnapshotDamaged, inspect_file
 from runbook.hosts.commands import script
 from runbook.model import host_lock
 from runbook.model.plan import Snapshot
 from runbook.model.step import Command, Result
-from runbook.snapshots.format import file_kind
-from runbook.snapshots.format.integrity import SnapshotDamaged, inspect_file
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey.discovering.setup import READ_LOCK
 from tests.patience import patient

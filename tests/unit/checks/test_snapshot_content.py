@@ -16,14 +16,14 @@ import pytest
 
 from runbook.checks.preflight import running_keys, snapshot_content
 from runbook.cluster.key_listing import LIST, RESTLESS
+from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import script
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Cluster, Plan, Snapshot, Verify
 from runbook.model.step import Result
-from runbook.snapshots.format.content import Content
-from runbook.snapshots.opening import flaws, opener
-from runbook.snapshots.opening.flaws import Flawed, Use
-from runbook.snapshots.opening.opener import open_snapshot
+from runbook.sources.opening import flaws, opener
+from runbook.sources.opening.flaws import Flawed, Use
+from runbook.sources.opening.opener import open_snapshot
 from tests.support.broken_clusters import etcd_yaml, no_etcd
 from tests.support.check_cases import timeless
 from tests.support.cluster_data import CONFIG, empty, objects

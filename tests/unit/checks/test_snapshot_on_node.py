@@ -13,13 +13,13 @@ import pytest
 
 from runbook.checks.preflight import snapshot_integrity
 from runbook.checks.preflight.snapshot_integrity import summed_up
+from runbook.etcd_files.format.bolt import NotBolt
+from runbook.etcd_files.format.content import Changed
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan, Snapshot, Verify
 from runbook.model.step import Result
-from runbook.snapshots.format.bolt import NotBolt
-from runbook.snapshots.format.content import Changed
-from runbook.snapshots.opening import flaws
-from runbook.snapshots.opening.flaws import Flaw, Flawed
+from runbook.sources.opening import flaws
+from runbook.sources.opening.flaws import Flaw, Flawed
 from tests.support.broken_clusters import THERE, lock
 from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, NODES, PLAN, Change, Fetching, bad, findings, says, where

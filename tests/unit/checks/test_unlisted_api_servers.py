@@ -8,10 +8,10 @@ from runbook.checks.facts.cluster import STATUS
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight.unlisted_api_servers import STOP, ApiServersListed
 from runbook.cluster.api_leases import PREFIX
+from runbook.etcd_files.format.content import Content
 from runbook.model.generation import OLD, Generation
 from runbook.model.step import Result, RunInputs
 from runbook.procedures.etcd.check_lists import RETURN
-from runbook.snapshots.format.content import Content
 from tests.fake.sessions import plan
 from tests.support.check_facts import OWN, surveyed
 from tests.support.healthy_cluster import PLAN, status_json

@@ -256,7 +256,7 @@ def test_a_check_tells_the_sum_of_a_snapshot_that_lies_on_a_node(desk: Desk) -> 
     """It has just been computed there; the digest speaks of it no more than before, nor where it was not found out."""
     desk.plan_path.write_text(desk.plan_path.read_text().replace("file:///s.db", "host://m2/opt/etcd.db"))
     known = (RunInputs(sha256="$SHA256"), "NOT READ YET")
-    everywhere(desk.patch, "runbook.restore.binding.binding_for_checks", lambda _: known)
+    everywhere(desk.patch, "runbook.operate.binding.binding_for_checks", lambda _: known)
     unknown = desk.type("preview", str(desk.plan_path), "--check", "--explain").out
     golden(lines_with(unknown, "sha256"))
     assert "NOT READ YET" in unknown
@@ -275,7 +275,7 @@ def test_a_sum_that_the_plan_says_is_what_its_digest_speaks_of(desk: Desk) -> No
     host = f'host://m2/opt/etcd.db", sha256: "{"7e" * 32}'
     desk.plan_path.write_text(desk.plan_path.read_text().replace("file:///s.db", host))
     known = (RunInputs(sha256="7e" * 32), "NOT READ YET")
-    everywhere(desk.patch, "runbook.restore.binding.binding_for_checks", lambda _: known)
+    everywhere(desk.patch, "runbook.operate.binding.binding_for_checks", lambda _: known)
     desk.findings["preflight"] += [Finding("SnapshotWhole", "m2", Severity.OK, "/opt/etcd.db", value="7e" * 32)]
     head = desk.type("preview", str(desk.plan_path), "--check").out.partition("HOSTS")[0]
     assert "7e" * 32 in head
@@ -532,7 +532,7 @@ def test_ctrl_c_before_a_run_says_that_nothing_was_changed(desk: Desk) -> None:
     def interrupt(*_: object) -> None:
         raise KeyboardInterrupt
 
-    everywhere(desk.patch, "runbook.restore.binding.preview_binding", interrupt)
+    everywhere(desk.patch, "runbook.operate.binding.preview_binding", interrupt)
     typed = desk.type("run", str(desk.plan_path), "--yes", code=130)
     golden(error_of(typed))
 
@@ -541,7 +541,7 @@ def test_a_second_ctrl_c_during_the_message_is_no_bug(desk: Desk) -> None:
     def interrupt(*_: object) -> None:
         raise KeyboardInterrupt
 
-    everywhere(desk.patch, "runbook.restore.binding.preview_binding", interrupt)
+    everywhere(desk.patch, "runbook.operate.binding.preview_binding", interrupt)
     desk.patch.setattr("runbook.cli.errors.coloured", interrupt)
     assert CliRunner().invoke(cli, ["run", str(desk.plan_path), "--yes"]).exit_code == 130
 
@@ -694,7 +694,7 @@ def test_a_crash_outside_a_run(desk: Desk) -> None:
     def crash(*_: object) -> None:
         raise ZeroDivisionError("oh")
 
-    everywhere(desk.patch, "runbook.restore.binding.preview_binding", crash)
+    everywhere(desk.patch, "runbook.operate.binding.preview_binding", crash)
     typed = desk.type("run", str(desk.plan_path), "--yes", code=1)
     golden(error_of(typed))
     assert typed.next[0].startswith("runbook runs")
@@ -770,7 +770,7 @@ def confirmed(meanwhile: Callable[[], object]) -> Callable[[str], None]:
 def test_finish_removes_nothing_where_the_run_has_moved_since_its_question(desk: Desk) -> None:
     """A rollback that got stuck, begun in another terminal while this one asked: the old data is all there is."""
     from runbook.base.errors import UsageError
-    from runbook.restore import finish as commands
+    from runbook.operate import finish as commands
     from runbook.view.progress import json_lines
 
     run = desk.restore()
@@ -793,7 +793,7 @@ def test_finish_removes_nothing_where_the_run_has_moved_since_its_question(desk:
 
 def test_finish_asks_without_holding_the_run(desk: Desk) -> None:
     """A question that somebody forgot in a terminal keeps nobody from rolling back."""
-    from runbook.restore import finish as commands
+    from runbook.operate import finish as commands
     from runbook.view.progress import json_lines
 
     run, free = desk.restore(), []

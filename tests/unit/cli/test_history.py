@@ -12,7 +12,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from runbook.cli.main import cli
-from runbook.snapshots.recovery.history import Event
+from runbook.members.recovery.history import Event
 from tests.support.golden import golden
 from tests.support.zones import BERLIN, zone
 

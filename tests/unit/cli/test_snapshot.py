@@ -18,9 +18,9 @@ import pyrage
 import pytest
 import yaml
 
-from runbook.snapshots.sidecar import SUFFIX, Sidecar
-from runbook.snapshots.stores.files import Files
-from runbook.snapshots.upload import Facts, rfc3339, ship
+from runbook.stores.files import Files
+from runbook.stores.sidecar import SUFFIX, Sidecar
+from runbook.stores.upload import Facts, rfc3339, ship
 from tests.support.golden import golden
 from tests.support.snapshot_file import keyspace, snapshot
 from tests.support.steady import lines_with

@@ -10,8 +10,8 @@ from click.testing import CliRunner
 
 from runbook.cli.main import cli
 from runbook.model.plan import StoreLocation
-from runbook.snapshots.stores.base import Entry, StoreTrouble
-from runbook.snapshots.stores.files import Files
+from runbook.stores.base import Entry, StoreTrouble
+from runbook.stores.files import Files
 from tests.support.errors import next_steps
 from tests.support.golden import golden
 from tests.support.patching import everywhere

@@ -48,7 +48,7 @@ def test_help_imports_no_verb() -> None:
     script = (
         "import sys; from click.testing import CliRunner; from runbook.cli.main import cli;"
         "done = CliRunner().invoke(cli, ['--help']); assert 'rollback' in done.output;"
-        "print([name for name in sys.modules if name == 'runbook.cli.run' or name.startswith('runbook.restore')])"
+        "print([name for name in sys.modules if name == 'runbook.cli.run' or name.startswith('runbook.operate')])"
     )
     done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=True)
     assert done.stdout.strip() == "[]"

@@ -26,7 +26,7 @@ from runbook.model.plan import Ssh, StoreLocation
 from runbook.model.step import Target
 from runbook.model.transport import Claim
 from runbook.planfile import load as planfile
-from runbook.snapshots.stores.files import Files
+from runbook.stores.files import Files
 from tests.support.cron_backups import write
 from tests.support.discovered_hosts import Machine, Machines, cluster
 from tests.support.errors import next_steps
@@ -71,7 +71,7 @@ class Desk:
         (home / "etcd.db").chmod(0o600)
         everywhere(monkeypatch, "runbook.hosts.parallel.connect", self.connect)
         monkeypatch.setattr("runbook.discovery.stored_nodes.HostDisk", partial(Disk, self.files, self.downloads))
-        monkeypatch.setattr("runbook.snapshots.stores.schemes.host.HostFiles", self.store)
+        monkeypatch.setattr("runbook.stores.schemes.host.HostFiles", self.store)
         monkeypatch.chdir(home)
 
     def store(self, _, node: str, directory: str) -> Files:

@@ -13,7 +13,7 @@ import pytest
 from runbook.cluster import distributions, member_database, mounts, tools
 from runbook.model.plan import Paths
 from runbook.model.step import Result
-from runbook.snapshots.copies.search import SEARCH, Hit, Listing
+from runbook.sources.copies.search import SEARCH, Hit, Listing
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey.discovering import data, setup
 from runbook.survey.facts.discovered import Stat

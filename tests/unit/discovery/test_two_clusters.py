@@ -10,7 +10,7 @@ from click.testing import CliRunner
 
 from runbook.cli.main import cli
 from runbook.cluster import certificates
-from runbook.snapshots.cluster_names import distinct
+from runbook.stores.cluster_names import distinct
 from runbook.view import installed_units
 from tests.support.healthy_cluster import certificate
 from tests.support.objects import answer

@@ -9,15 +9,15 @@ import pytest
 from runbook.discovery.surveying import missed_backups
 from runbook.hosts.remote_script import CLEAN
 from runbook.model.step import Result
-from runbook.snapshots.copies.in_store import Shelf
-from runbook.snapshots.copies.search import SEARCH, Listing
-from runbook.snapshots.opening import held_copy
-from runbook.snapshots.selection import newest_good
-from runbook.snapshots.stores.files import Files
-from runbook.snapshots.stores.host import STRANGE_OWNER
+from runbook.sources.copies.in_store import Shelf
+from runbook.sources.copies.search import SEARCH, Listing
+from runbook.sources.opening import held_copy
+from runbook.sources.selection import newest_good
+from runbook.stores.files import Files
+from runbook.stores.host import STRANGE_OWNER
 from tests.support.discovered_hosts import Machine, seen_of
 from tests.support.local_copies import arguments
-from tests.unit.snapshots.test_foreign import GOOD
+from tests.unit.sources.test_foreign import GOOD
 
 LOGIN, ETCD, CONFIGURED, OTHER = range(54321, 54325)
 FILE = "backup/app/etcd.db"

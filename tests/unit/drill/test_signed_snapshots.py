@@ -13,9 +13,9 @@ import pytest
 from runbook.base.errors import Refused
 from runbook.model.plan import Plan
 from runbook.model.plan_digest import plan_digest
+from runbook.operate.snapshot_supply import located
 from runbook.planfile.load import PlanErrors, read
-from runbook.restore.snapshot_supply import located
-from runbook.snapshots import provenance
+from runbook.stores import provenance
 from tests.bench.tampering import Signed
 from tests.support.backup_plan import NODES, backup
 from tests.support.drills import Drills

@@ -27,7 +27,7 @@ GONE = ["m3"]
 
 @pytest.fixture(autouse=True)
 def _without_checks(monkeypatch: pytest.MonkeyPatch) -> None:
-    everywhere(monkeypatch, "runbook.restore.checking.inspect", lambda *_args, **_kwargs: [])
+    everywhere(monkeypatch, "runbook.operate.checking.inspect", lambda *_args, **_kwargs: [])
 
 
 def silenced(part: float) -> Life:
@@ -208,7 +208,7 @@ Found = dict[str, list[Finding]]
 def found(monkeypatch: pytest.MonkeyPatch) -> Found:
     """What the checks find, by their group."""
     findings: Found = {"preflight": [], "verify": []}
-    everywhere(monkeypatch, "runbook.restore.checking.inspect", lambda group, *_: findings.get(group.name, []))
+    everywhere(monkeypatch, "runbook.operate.checking.inspect", lambda group, *_: findings.get(group.name, []))
     return findings
 
 
@@ -280,7 +280,7 @@ def test_a_node_that_was_asked_when_the_run_began_is_not_asked_again_half_way(
         asked.append(group.name)
         return found.get(group.name, [])
 
-    everywhere(monkeypatch, "runbook.restore.checking.inspect", inspect)
+    everywhere(monkeypatch, "runbook.operate.checking.inspect", inspect)
     assert life.session("forward") == "complete"
     assert asked == ["verify"]
 

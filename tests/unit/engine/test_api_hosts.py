@@ -7,10 +7,10 @@ from dataclasses import replace
 
 import pytest
 
+from runbook.members.recovery.later_writes import Later
 from runbook.model.plan import Recovery
 from runbook.model.states import StepState
 from runbook.procedures.replay import replay
-from runbook.snapshots.recovery.later_writes import Later
 from tests.fake.moving_host import PLAIN
 from tests.fake.sessions import RUN, STAMP, Life, plan
 from tests.fake.sweep import PARTS, Case, every, part_of, play
@@ -22,7 +22,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture(autouse=True)
 def _without_checks(monkeypatch):
-    everywhere(monkeypatch, "runbook.restore.checking.inspect", lambda *_args, **_kwargs: [])
+    everywhere(monkeypatch, "runbook.operate.checking.inspect", lambda *_args, **_kwargs: [])
 
 
 @pytest.mark.parametrize(("members", "apis", "moves"), [(3, 2, ""), (1, 3, ""), (1, 1, PLAIN)])
@@ -82,7 +82,7 @@ def test_newer_writes_on_a_member_keep_the_api_servers_running(monkeypatch):
         assert list(places) == ["m1", "m2", "m3"]
         return {"m2": Later(1)}
 
-    monkeypatch.setattr("runbook.restore.newer_writes.later_writes", later_writes)
+    monkeypatch.setattr("runbook.operate.newer_writes.later_writes", later_writes)
     life.session("forward")
     assert (life.error.reference, replay(life.lines).outages) == ("newer-writes", [])
 

@@ -9,9 +9,9 @@ import pytest
 
 from runbook.base.errors import Halted
 from runbook.model.step import Target
+from runbook.operate import changed_manifests as changed
+from runbook.operate.changed_manifests import Manifest
 from runbook.procedures.replay import replay
-from runbook.restore import changed_manifests as changed
-from runbook.restore.changed_manifests import Manifest
 from runbook.view import status
 from runbook.view.report import document as report
 from tests.fake.hosts import Fuse
@@ -36,7 +36,7 @@ spec: {{containers: [{{name: {0}, image: x, command: [{0}, --password=hunter22]}
 @pytest.fixture(autouse=True)
 def _no_checks(monkeypatch: pytest.MonkeyPatch) -> None:
     no_checks()
-    everywhere(monkeypatch, "runbook.restore.changed_manifests.blocked", lambda *_: [])  # the fake's manifests are none
+    everywhere(monkeypatch, "runbook.operate.changed_manifests.blocked", lambda *_: [])  # the fake's manifests are none
 
 
 def killed(at: int) -> Life:

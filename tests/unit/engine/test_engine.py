@@ -18,8 +18,8 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.host_fault import MAKE_ROOM
 from runbook.model.step import Result, Step, Target
 from runbook.model.transport import LOCK, Copy, Witness
+from runbook.operate.operation import EtcdOperation
 from runbook.procedures.replay import replay
-from runbook.restore.operation import EtcdOperation
 from runbook.runs.journal import Journal, Line, read
 from tests.fake.hosts import FakeHosts, Fuse
 from tests.fake.sessions import BOUND, PROCEDURE, RUN, Life, after, plan
@@ -35,7 +35,7 @@ OTHER = '{"run": "other-1", "holder": "x@y", "since": "z"}\n'
 def findings(monkeypatch: pytest.MonkeyPatch) -> dict[str, list[Finding]]:
     """What the checks find, by their group; nothing at first."""
     found: dict[str, list[Finding]] = {"preflight": [], "verify": [], "return": []}
-    everywhere(monkeypatch, "runbook.restore.checking.inspect", lambda group, *_: found.get(group.name, []))
+    everywhere(monkeypatch, "runbook.operate.checking.inspect", lambda group, *_: found.get(group.name, []))
     return found
 
 
@@ -268,7 +268,7 @@ def test_a_lock_that_cannot_be_released_is_told(monkeypatch: pytest.MonkeyPatch)
     error = told(life, Halted, 4)
     golden(error.message)
     monkeypatch.undo()
-    everywhere(monkeypatch, "runbook.restore.checking.inspect", lambda *_: [])
+    everywhere(monkeypatch, "runbook.operate.checking.inspect", lambda *_: [])
     assert life.session("forward") == "complete"
     assert not life.faults(restored=True)
 

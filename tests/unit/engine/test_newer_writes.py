@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
+from runbook.members.recovery.later_writes import Later
 from runbook.model.plan import Recovery
 from runbook.procedures.replay import replay
-from runbook.snapshots.recovery.later_writes import Later
 from tests.fake.sessions import RUN, STAMP, Life, plan
 from tests.fake.sweep import no_checks
 
@@ -33,7 +33,7 @@ def begun(monkeypatch: pytest.MonkeyPatch, **how: Any) -> tuple[Life, Logs]:
     header = {"seq": 1, "at": STAMP, "epoch": 0, "event": "run", "run": RUN, "recovered": {"member": "m1"}}
     logs, source = Logs(), replace(usual.snapshot, recovery=Recovery("freshest", **how))
     logs.life = Life(replace(usual, snapshot=source), [header])
-    monkeypatch.setattr("runbook.restore.newer_writes.later_writes", logs)
+    monkeypatch.setattr("runbook.operate.newer_writes.later_writes", logs)
     return logs.life, logs
 
 

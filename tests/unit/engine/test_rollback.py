@@ -32,9 +32,9 @@ DATA = "/var/lib/etcd"
 @pytest.fixture
 def life(monkeypatch: pytest.MonkeyPatch) -> Life:
     """Three hosts, before the run; the checks, which the fake does not answer, find nothing."""
-    import runbook.restore.checking
+    import runbook.operate.checking
 
-    monkeypatch.setitem(vars(runbook.restore.checking), "inspect", vars(runbook.restore.checking)["inspect"])
+    monkeypatch.setitem(vars(runbook.operate.checking), "inspect", vars(runbook.operate.checking)["inspect"])
     no_checks()
     return Life(plan())
 

@@ -45,7 +45,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore:.*fork.*:Depr
 
 @pytest.fixture(autouse=True)
 def _without_checks(monkeypatch: pytest.MonkeyPatch) -> None:
-    everywhere(monkeypatch, "runbook.restore.checking.inspect", lambda *_args, **_kwargs: [])
+    everywhere(monkeypatch, "runbook.operate.checking.inspect", lambda *_args, **_kwargs: [])
 
 
 # Accidents.
@@ -319,7 +319,7 @@ def test_the_sweep_notices_that_nothing_is_compared(monkeypatch: pytest.MonkeyPa
     assert not life.world.violations
     monkeypatch.setattr(pod_scripts, "UNCHANGED", "set -u\n:\n")
     golden(life.session("backward"))  # and so does the look at changed manifests
-    everywhere(monkeypatch, "runbook.restore.changed_manifests.settle", lambda *_args, **_kwargs: None)
+    everywhere(monkeypatch, "runbook.operate.changed_manifests.settle", lambda *_args, **_kwargs: None)
     life.session("backward")
     assert any("gone is" in v for v in life.world.violations)
 

@@ -21,7 +21,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.long, pytest.mark.filterwarnings("ig
 
 @pytest.fixture(autouse=True)
 def _without_checks(monkeypatch: pytest.MonkeyPatch) -> None:
-    everywhere(monkeypatch, "runbook.restore.checking.inspect", lambda *_args, **_kwargs: [])
+    everywhere(monkeypatch, "runbook.operate.checking.inspect", lambda *_args, **_kwargs: [])
 
 
 @pytest.mark.sweep

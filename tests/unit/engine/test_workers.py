@@ -7,8 +7,8 @@ import pytest
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Worker
 from runbook.model.workers import AT_ONCE, UNFIT
+from runbook.operate import checking, workers
 from runbook.procedures.replay import replay
-from runbook.restore import checking, workers
 from runbook.runs import journal
 from tests.fake.sessions import Life, encoded, plan
 

@@ -29,7 +29,7 @@ PLAN = "'/srv/my plan.yaml'"
 
 @pytest.fixture(autouse=True)
 def _no_checks(monkeypatch: pytest.MonkeyPatch) -> None:
-    everywhere(monkeypatch, "runbook.restore.checking.inspect", lambda *_a, **_k: [])
+    everywhere(monkeypatch, "runbook.operate.checking.inspect", lambda *_a, **_k: [])
 
 
 def line(event: str, second: float, **more: Any) -> Line:

@@ -23,9 +23,9 @@ from tests.unit.runs.test_replay import OUTAGE, START, begin, book, state, step
 
 @pytest.fixture
 def life(monkeypatch: pytest.MonkeyPatch) -> Life:
-    import runbook.restore.checking
+    import runbook.operate.checking
 
-    monkeypatch.setitem(vars(runbook.restore.checking), "inspect", vars(runbook.restore.checking)["inspect"])
+    monkeypatch.setitem(vars(runbook.operate.checking), "inspect", vars(runbook.operate.checking)["inspect"])
     no_checks()
     return Life(plan())
 

@@ -11,9 +11,9 @@ from runbook.hosts import this_machine
 from runbook.hosts.connecting import missing_files, require_own_machine
 from runbook.hosts.host_argument import local_word
 from runbook.model import command_lines
+from runbook.operate import growing
+from runbook.operate.adopt.local_node import from_here
 from runbook.planfile import load as planfile
-from runbook.restore import growing
-from runbook.restore.adopt.local_node import from_here
 
 OWN, OTHER = "a" * 32, "b" * 32
 SECOND = "  - {name: m2, host: cp2, peerURLs: ['https://10.0.1.11:2380']%s}\n"

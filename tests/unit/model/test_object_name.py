@@ -6,12 +6,12 @@ import shlex
 
 import pytest
 
+from runbook.etcd_files.format.object_names import matches
+from runbook.etcd_files.format.similar_names import similar
+from runbook.etcd_files.objects.decoding import table
 from runbook.model import kinds
 from runbook.model.object_name import parse_object, parse_objects
 from runbook.model.recovery_url import deleted_object, parse_recovery
-from runbook.snapshots.format.object_names import matches
-from runbook.snapshots.format.similar_names import similar
-from runbook.snapshots.objects.decoding import table
 from tests.support.golden import golden
 
 WEB, API, OTHER = "deployments/shop/web", "deployments/shop/api", "deployments/blog/web"

@@ -11,13 +11,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from runbook.base import text
+from runbook.members.recovery.moment import rfc3339
 from runbook.model.durations import format_duration, parse_age, parse_duration
 from runbook.model.recovery_url import parse_recovery, with_fixed_times
 from runbook.model.snapshot_url import parse_reference
 from runbook.model.times import fixed_time, parse_time
 from runbook.planfile.schema import KINDS, schema
-from runbook.snapshots.recovery.moment import rfc3339
-from runbook.snapshots.sidecar import new_name
+from runbook.stores.sidecar import new_name
 from tests.support.golden import golden
 from tests.support.zones import BERLIN, LONDON, NEW_YORK, zone
 

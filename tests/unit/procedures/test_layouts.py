@@ -14,8 +14,8 @@ from runbook.model.check import CheckStep
 from runbook.model.plan import RunsAs
 from runbook.model.states import StepState
 from runbook.model.step import NOTHING, Command, Step, Target
+from runbook.operate.absent_hosts import refuse_running_api
 from runbook.procedures.registry import RESTORE, for_plan, of_run
-from runbook.restore.absent_hosts import refuse_running_api
 from runbook.runs.run_state import RunState
 from runbook.supervisors import registry
 from runbook.supervisors.base import Editor

@@ -29,7 +29,7 @@ PAIRS = [(known, lost) for known in KNOWN for lost in LOST if ORDER.index(known)
 @pytest.fixture(autouse=True)
 def no_checks(monkeypatch: pytest.MonkeyPatch) -> None:
     """They have tests of their own; the fake answers only what the steps ask."""
-    everywhere(monkeypatch, "runbook.restore.checking.inspect", lambda *_args, **_kwargs: [])
+    everywhere(monkeypatch, "runbook.operate.checking.inspect", lambda *_args, **_kwargs: [])
 
 
 def keys(lines: list[Line]) -> dict[str, list[str]]:

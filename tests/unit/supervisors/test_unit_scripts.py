@@ -15,7 +15,7 @@ import pytest
 from runbook.model.plan import Node, Paths, Plan, RunsAs
 from runbook.model.services import ETCD, SYSTEMD
 from runbook.model.step import Command, Probe, Result, RunInputs, Target
-from runbook.restore.changed_manifests import parsed
+from runbook.operate.changed_manifests import parsed
 from runbook.supervisors.mixed import in_turn
 from runbook.supervisors.registry import supervisor
 from runbook.supervisors.systemd import unit

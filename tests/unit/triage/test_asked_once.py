@@ -11,7 +11,7 @@ from runbook.cluster import node_listing
 from runbook.discovery import init, surveying
 from runbook.model.plan import Ssh
 from runbook.model.step import Result
-from runbook.snapshots.copies.search import SEARCH
+from runbook.sources.copies.search import SEARCH
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey import saved
 from runbook.survey.discovering import data

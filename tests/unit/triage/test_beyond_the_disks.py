@@ -10,8 +10,8 @@ import pytest
 from runbook.cluster import outside_members
 from runbook.cluster.identity import Identity
 from runbook.cluster.member_database import Written
+from runbook.etcd_files.format.content import Content
 from runbook.model.step import Result, Target
-from runbook.snapshots.format.content import Content
 from runbook.survey.cause import Cure
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.etcd import Data, OtherSource

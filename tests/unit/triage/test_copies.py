@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from runbook.snapshots.copies.copy import Copy
-from runbook.snapshots.copies.in_store import Shelf
-from runbook.snapshots.copies.reading import Reading
-from runbook.snapshots.opening import held_copy
-from runbook.snapshots.stores.base import StoreTrouble
-from runbook.snapshots.stores.files import Files
+from runbook.sources.copies.copy import Copy
+from runbook.sources.copies.in_store import Shelf
+from runbook.sources.copies.reading import Reading
+from runbook.sources.opening import held_copy
+from runbook.stores.base import StoreTrouble
+from runbook.stores.files import Files
 from runbook.survey import saved
 from runbook.triage.restores import _searched
 from runbook.triage.run import replay

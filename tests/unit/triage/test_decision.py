@@ -13,8 +13,8 @@ from click.testing import CliRunner
 from runbook.base.errors import NextStep
 from runbook.base.layout import Screen
 from runbook.cli.triage import triage
-from runbook.snapshots.recovery.disks import CopiedDisk
-from runbook.snapshots.recovery.history import Event
+from runbook.members.recovery.disks import CopiedDisk
+from runbook.members.recovery.history import Event
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import Data, Deletion
 from runbook.survey.facts.snapshot import Source

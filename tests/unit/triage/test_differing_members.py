@@ -8,12 +8,12 @@ import shutil
 import pytest
 
 from runbook.base.errors import Refused
-from runbook.restore.rollback_source import KeptData
+from runbook.operate.rollback_source import KeptData
 from runbook.survey.cause import Cure
 from runbook.triage import history_contents
 from runbook.triage.choices import choices
 from tests.support import members as real
-from tests.unit.snapshots.recovery.test_at_the_stop import count
+from tests.unit.members.recovery.test_at_the_stop import count
 from tests.unit.triage.sketches import decide, situation
 from tests.unit.triage.test_real_members import CONFIG, judged, stop
 

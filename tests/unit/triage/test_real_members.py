@@ -13,9 +13,9 @@ from click.testing import CliRunner
 from runbook.base.errors import Refused
 from runbook.cli.snapshot.push import push
 from runbook.cluster.identity import BY_KUBEADM, BY_WORKLOADS, Setup
-from runbook.restore.rollback_source import KeptData
-from runbook.snapshots.copies.copy import Copy
-from runbook.snapshots.wal import records
+from runbook.etcd_files.wal import records
+from runbook.operate.rollback_source import KeptData
+from runbook.sources.copies.copy import Copy
 from runbook.supervisors.static_pods.observer import exit_of
 from runbook.survey.cause import Cure
 from runbook.survey.exits import cause_of
@@ -30,7 +30,7 @@ from tests.lab.conftest import eventually
 from tests.support import members as real
 from tests.support.forced_survivor import force_the_third, overtake_the_third
 from tests.support.series import EVERY
-from tests.unit.snapshots.recovery.test_disks import built
+from tests.unit.members.recovery.test_disks import built
 from tests.unit.triage.sketches import cluster, decide, situation
 
 pytestmark = pytest.mark.slow

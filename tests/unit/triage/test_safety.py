@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from runbook.etcd_files.wal.reader import Reader
+from runbook.members.recovery.disks import CopiedDisk
 from runbook.procedures.etcd.repair.sequence import procedure
-from runbook.snapshots.recovery.disks import CopiedDisk
-from runbook.snapshots.wal.reader import Reader
 from runbook.survey.cause import Cure
 from runbook.triage.disk_reading import _with_etcds_view
 from runbook.triage.member_data import judge

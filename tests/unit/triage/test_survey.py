@@ -13,9 +13,9 @@ from runbook.cluster.divergence import Point
 from runbook.cluster.etcd import HashKV, statuses
 from runbook.cluster.kubernetes import KubeNode
 from runbook.discovery.draft import Draft
+from runbook.members.recovery.fingerprint import Fingerprint
 from runbook.model.plan import Plan
 from runbook.model.step import Result
-from runbook.snapshots.recovery.fingerprint import Fingerprint
 from runbook.survey.cause import Cure
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.discovered import Registered

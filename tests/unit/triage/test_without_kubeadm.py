@@ -8,15 +8,15 @@ from pathlib import Path
 import pytest
 
 from runbook.cluster.identity import BY_WORKLOADS
-from runbook.snapshots.format.position import Position
-from runbook.snapshots.recovery.disks import CopiedDisk, State, Verdict
+from runbook.etcd_files.format.position import Position
+from runbook.members.recovery.disks import CopiedDisk, State, Verdict
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import Data
 from runbook.survey.facts.snapshot import Source
 from runbook.triage import deletion_search, member_data
 from runbook.triage.way import Way
-from tests.unit.snapshots.recovery import test_election
-from tests.unit.snapshots.recovery.test_election import Kept, member, wiped
+from tests.unit.members.recovery import test_election
+from tests.unit.members.recovery.test_election import Kept, member, wiped
 from tests.unit.triage.sketches import cluster, decide, work_of
 
 

@@ -11,8 +11,8 @@ from click.testing import CliRunner
 
 from runbook.checks.undelete.beforehand import Undeletable
 from runbook.cli.main import cli
-from runbook.restore.deleted_source import Sources
-from runbook.snapshots.recovery.rebuild import opened
+from runbook.members.recovery.rebuild import opened
+from runbook.operate.deleted_source import Sources
 from runbook.undelete.history import History
 from tests.support import repair_plans
 from tests.support.snapshot_file import keyspace, snapshot
@@ -31,9 +31,9 @@ def without_a_run(world, monkeypatch):
         return repair_plans.text("; ".join(f"undelete: {one.target}" for one in entries))
 
     monkeypatch.setattr("runbook.discovery.undelete_plan.text", text)
-    monkeypatch.setattr("runbook.restore.run.checked", checked)
-    monkeypatch.setattr("runbook.restore.run.without_silent", lambda _, bound: bound)
-    monkeypatch.setattr("runbook.restore.run._begin", lambda *_: pytest.fail("a run was started"))
+    monkeypatch.setattr("runbook.operate.run.checked", checked)
+    monkeypatch.setattr("runbook.operate.run.without_silent", lambda _, bound: bound)
+    monkeypatch.setattr("runbook.operate.run._begin", lambda *_: pytest.fail("a run was started"))
 
 
 def undelete(*words):

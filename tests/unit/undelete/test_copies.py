@@ -5,8 +5,8 @@ import shlex
 import pytest
 
 from runbook.base.errors import Refused
-from runbook.restore import deleted_copies
-from runbook.snapshots.objects.order import Wave
+from runbook.etcd_files.objects.order import Wave
+from runbook.operate import deleted_copies
 from runbook.undelete import parcel
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.view.report import undeletion

@@ -11,12 +11,12 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.base.untrusted import ParseError
+from runbook.etcd_files.objects.index import Index, Wanted
+from runbook.members.recovery.rebuild import opened
 from runbook.model.plan_digest import plan_digest
 from runbook.model.step import Result, RunInputs
 from runbook.planfile.load import PlanErrors
 from runbook.procedures.registry import for_plan
-from runbook.snapshots.objects.index import Index, Wanted
-from runbook.snapshots.recovery.rebuild import opened
 from runbook.undelete import parcel, scopes, sight, undoing, volumes, work
 from runbook.undelete.deletion import captured
 from runbook.undelete.item import id_of

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
+from runbook.etcd_files.objects.index import Index, Wanted
 from runbook.model.step import Result, RunInputs
-from runbook.snapshots.objects.index import Index, Wanted
 from runbook.undelete import account, managers, parcel, sight, work
 from runbook.undelete.reading import Reader
 from runbook.view.report import undeletion

@@ -12,11 +12,11 @@ from urllib.parse import urlsplit
 from runbook.base.errors import NotFound
 from runbook.checks.undelete.afterwards import Undeleted, UndeletedWork
 from runbook.checks.undelete.beforehand import Undeletable
+from runbook.members.recovery.rebuild import opened
 from runbook.model.step import Result, RunInputs
-from runbook.restore import deleted_copies, deleted_objects
-from runbook.restore.deleted_source import Sources
+from runbook.operate import deleted_copies, deleted_objects
+from runbook.operate.deleted_source import Sources
 from runbook.runs.run_state import RunState
-from runbook.snapshots.recovery.rebuild import opened
 from runbook.undelete import parcel, sight, work
 from runbook.undelete.history import History
 from runbook.undelete.item import id_of

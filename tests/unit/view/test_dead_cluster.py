@@ -10,8 +10,8 @@ from runbook.model.finding import DEAD_WORKER, NO_OLD_DATA, Finding, Severity
 from runbook.model.reason import NOT_DONE, Reason
 from runbook.model.states import Verdict, View
 from runbook.model.step import Result
+from runbook.operate import workers
 from runbook.procedures.replay import replay
-from runbook.restore import workers
 from runbook.view.report import document, html
 from runbook.view.status_page import content, page
 from tests.support import healthy_cluster

@@ -1,6 +1,6 @@
 """The table of `runbook history`."""
 
-from runbook.snapshots.recovery.history import Event
+from runbook.members.recovery.history import Event
 from runbook.view import history
 
 

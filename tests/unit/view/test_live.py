@@ -30,7 +30,7 @@ from tests.support.patching import everywhere
 
 @pytest.fixture(autouse=True)
 def _no_checks(monkeypatch: pytest.MonkeyPatch) -> None:
-    everywhere(monkeypatch, "runbook.restore.checking.inspect", lambda *_a, **_k: [])
+    everywhere(monkeypatch, "runbook.operate.checking.inspect", lambda *_a, **_k: [])
 
 
 def view(plan_: Plan, width: int = 120, height: int = 40) -> tuple[Live, Console, io.StringIO]:

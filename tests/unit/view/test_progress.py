@@ -44,7 +44,7 @@ HOSTILE = "\x1b[2J\x1b]0;owned\x07 [red]x[/red]\r\n| `rm` | \u202etxt"
 
 @pytest.fixture(autouse=True)
 def _no_checks(monkeypatch: pytest.MonkeyPatch) -> None:
-    everywhere(monkeypatch, "runbook.restore.checking.inspect", lambda *_a, **_k: [])
+    everywhere(monkeypatch, "runbook.operate.checking.inspect", lambda *_a, **_k: [])
 
 
 def halted_life() -> Life:
@@ -450,7 +450,7 @@ def test_marks_follow_the_journal() -> None:
 
 
 def test_the_first_checks_wait_for_a_snapshot_that_comes_over(monkeypatch: pytest.MonkeyPatch) -> None:
-    everywhere(monkeypatch, "runbook.snapshots.copying.progress.current", lambda: "the snapshot on m1: 120 of 500 MiB")
+    everywhere(monkeypatch, "runbook.stores.copying.progress.current", lambda: "the snapshot on m1: 120 of 500 MiB")
     out = io.StringIO()
     view = plain_lines.Plain(out, patience=15)
     view.start(plan(3), PROCEDURE, RUN)
@@ -461,7 +461,7 @@ def test_the_first_checks_wait_for_a_snapshot_that_comes_over(monkeypatch: pytes
         assert re.search(r"\[ 1/15\] … 20 s, the snapshot on m1: 120 of 500 MiB\n", out.getvalue())
         view(step("DONE", step=PROCEDURE.steps[0].id(), at=began.isoformat()))
         view(step("ACTING", at=began.isoformat()))
-        everywhere(monkeypatch, "runbook.snapshots.copying.progress.current", lambda: "")
+        everywhere(monkeypatch, "runbook.stores.copying.progress.current", lambda: "")
         view.tick(began + timedelta(seconds=60))
         assert out.getvalue().count("the snapshot on m1") == 1, "the copy has ended"
     finally:

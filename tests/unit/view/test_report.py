@@ -45,7 +45,7 @@ HEADER: dict[str, Any] = {
 
 @pytest.fixture(autouse=True)
 def _no_checks(monkeypatch: pytest.MonkeyPatch) -> None:
-    everywhere(monkeypatch, "runbook.restore.checking.inspect", lambda *_a, **_k: [])
+    everywhere(monkeypatch, "runbook.operate.checking.inspect", lambda *_a, **_k: [])
 
 
 def life_with_header() -> Life:

@@ -32,7 +32,7 @@ KEYS = {"run", "state", "step", "outage_seconds", "hosts", "absent", "next"} | {
 
 @pytest.fixture(autouse=True)
 def _no_checks(monkeypatch: pytest.MonkeyPatch) -> None:
-    everywhere(monkeypatch, "runbook.restore.checking.inspect", lambda *_a, **_k: [])
+    everywhere(monkeypatch, "runbook.operate.checking.inspect", lambda *_a, **_k: [])
 
 
 def line(event: str, **more: Any) -> Line:

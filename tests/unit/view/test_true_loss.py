@@ -12,10 +12,10 @@ import pytest
 from runbook.base.layout import Screen
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.snapshot_content import look
+from runbook.etcd_files.changes import Changes, Stamp, compare
 from runbook.model.plan import NewerCopy, Snapshot
 from runbook.model.step import Result
 from runbook.procedures.replay import replay
-from runbook.snapshots.changes import Changes, Stamp, compare
 from runbook.view.preview import consent
 from runbook.view.report import aftercare, document, html
 from runbook.view.status_page.content import content

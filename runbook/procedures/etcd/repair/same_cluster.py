@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from runbook.base import untrusted
 from runbook.cluster import clients, etcd, tools
 from runbook.cluster.commands import in_run, script
+from runbook.etcd_files.format.protobuf import origin
 from runbook.model.step import Command, Probe, Result, Target, probe
 from runbook.procedures.etcd.repair import scripts
 from runbook.procedures.etcd.repair.etcd import ANSWER
-from runbook.snapshots.format.protobuf import origin
 from runbook.supervisors.mixed import in_turn
 
 SNAPSHOT, NOTE = "before-repair.db", "cluster.json"

@@ -13,15 +13,15 @@ from runbook.base.shell import load
 from runbook.base.untrusted import ParseError, whole
 from runbook.cluster import clients
 from runbook.cluster.etcd import EndpointStatus
+from runbook.etcd_files.format.bolt import NotBolt
+from runbook.etcd_files.format.position import Position, position_of
 from runbook.hosts.commands import ask, script
+from runbook.members import remote_database, remote_reader
 from runbook.model.sequels import ask_one
 from runbook.model.services import COMPONENTS
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import Hosts
 from runbook.planfile.locations import host_path
-from runbook.snapshots.format.bolt import NotBolt
-from runbook.snapshots.format.position import Position, position_of
-from runbook.snapshots.wal import remote_database, remote_reader
 from runbook.supervisors import observing
 from runbook.supervisors.kubeadm.reverting.change import Manifest
 from runbook.supervisors.observation import MissingFile

@@ -1,0 +1,217 @@
+"""What a restore undoes, object by object: gone afterwards, changed back, back again. Names only, never values.
+
+The question, the checks and the count after the restore all use :class:`Changes`, so they count in the same way.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from runbook.base.text import listed, plural
+from runbook.cluster.identity import PUBLISHED
+from runbook.etcd_files.format.object_names import kind_of, name_of, namespace_of
+from runbook.etcd_files.wal.writes import shown
+from runbook.model.services import COMPONENTS
+
+VERBS = ("created", "changed", "deleted")
+"""What happened to an object after the restored revision."""
+EFFECTS = {"created": "gone afterwards", "changed": "changed back", "deleted": "back again"}
+"""What the restore does to such an object."""
+NAMES = 20
+"""Names in a list of the summary, and kinds for each verb."""
+FIRST = 3
+"""Names for each kind."""
+JOBS, CRON_JOBS = b"/registry/jobs/", b"/registry/cronjobs/"
+_ACCESS = ("serviceaccounts", "clusterrolebindings", "rolebindings", "secrets", "clusterroles", "roles")
+"""Kinds that grant access, in the order in which they are named."""
+_OF_API_SERVERS = (
+    b"/registry/services/endpoints/default/kubernetes",
+    b"/registry/endpointslices/default/kubernetes",
+    b"/registry/ranges/serviceips",
+    b"/registry/ranges/secondaryserviceips",
+    b"/registry/ranges/servicenodeports",
+    b"/registry/configmaps/kube-system/kube-apiserver-legacy-service-account-token-tracking",
+    f"/registry{PUBLISHED}".encode(),
+)
+"""What API servers write again by themselves when they start."""
+_MIRRORS = tuple(f"/registry/pods/kube-system/{service}-".encode() for service in COMPONENTS)
+
+
+class Stamp(NamedTuple):
+    """The revisions of a key's last change and of its creation, and a hash of its entry. 0: unknown."""
+
+    changed: int
+    created: int = 0
+    digest: int = 0
+
+
+@dataclass(frozen=True)
+class Changes:
+    """Keys by what happened to them. An object that was deleted and created again is two objects, so it is in both.
+
+    ``jobs`` are the Jobs and CronJobs that may run again.
+    """
+
+    created: Sequence[bytes] = ()
+    changed: Sequence[bytes] = ()
+    deleted: Sequence[bytes] = ()
+    jobs: Sequence[bytes] = ()
+
+    @classmethod
+    def of(
+        cls,
+        created: Iterable[bytes],
+        changed: Iterable[bytes],
+        deleted: Iterable[bytes],
+        unfinished: Callable[[bytes], bool],
+        known: Container[bytes],
+    ) -> Changes:
+        """Return the changes that count. ``known`` is as for :func:`counts`.
+
+        ``unfinished`` says whether a Job had not ended at the restored revision.
+        Such a Job loses the record of its progress. A CronJob loses the time of its last schedule, so its controller
+        starts the newest schedule that it now takes for missed.
+        """
+        created, changed, deleted = (
+            sorted(k for k in keys if counts(k, known)) for keys in (created, changed, deleted)
+        )
+        jobs = [k for k in (*changed, *deleted) if k.startswith(CRON_JOBS) or (k.startswith(JOBS) and unfinished(k))]
+        return cls(created, changed, deleted, sorted(jobs, reverse=True, key=lambda k: k.startswith(JOBS)))
+
+    def keys(self) -> dict[str, Sequence[bytes]]:
+        """Return the keys by verb."""
+        return dict(zip(VERBS, (self.created, self.changed, self.deleted), strict=True))
+
+    def summary(self) -> dict[str, Any]:
+        """Return plain JSON data of a limited size, for findings and the journal.
+
+        Each verb has its count. ``kinds`` has, by verb, the most frequent kinds. ``named`` has the lists that a
+        responder must see before a restore, each as :func:`named` returns it, if it is not empty.
+        """
+        lists = {
+            "namespaces-gone": _of_kind(self.created, "namespaces"),
+            "namespaces-back": _of_kind(self.deleted, "namespaces"),
+            "volumes-gone": _of_kind(self.created, "persistentvolumes"),
+            "volumes-back": _of_kind(self.deleted, "persistentvolumes"),
+            "jobs": named(self.jobs),
+            "access-back": named(self._access(self.deleted)),
+            "access-changed": named(self._access(self.changed)),
+        }
+        return {
+            **{verb: len(keys) for verb, keys in self.keys().items()},
+            "kinds": {verb: _kinds(keys) for verb, keys in self.keys().items()},
+            "named": {about: found for about, found in lists.items() if found["count"]},
+        }
+
+    def _access(self, keys: Sequence[bytes]) -> list[bytes]:
+        """Those in a namespace that comes back as a whole are last: they were hardly revoked one by one."""
+        whole = {key.rpartition(b"/")[2] for key in self.deleted if key.startswith(b"/registry/namespaces/")}
+        found = [key for key in keys if kind_of(key) in _ACCESS]
+        return sorted(found, key=lambda key: (namespace_of(key) in whole, _ACCESS.index(kind_of(key))))
+
+    def lines(self, effect: str = "") -> list[str]:
+        """Return a line for each object, with the effect of the restore, or with this one."""
+        return [
+            f"{effect or EFFECTS[verb]:15}  {shown(name_of(key))}" for verb, keys in self.keys().items() for key in keys
+        ]
+
+
+def counts(key: bytes, known: Container[bytes]) -> bool:
+    """Return False for what the control plane keeps by itself, which is no loss. ``known`` has the Nodes' keys."""
+    return key not in _OF_API_SERVERS and not (key.startswith(_MIRRORS) and mirroring_node(key) in known)
+
+
+def mirroring_node(key: bytes) -> bytes:
+    """Return the key of the Node whose kubelet would give this key to a static pod of the control plane; or b""."""
+    return next((b"/registry/minions/" + key.removeprefix(start) for start in _MIRRORS if key.startswith(start)), b"")
+
+
+def compare(
+    restored: Mapping[bytes, Stamp], now: Mapping[bytes, Stamp], unfinished: Callable[[bytes], bool]
+) -> Changes:
+    """Return what a restore undoes. The two sides need not have the same history."""
+    created, changed, deleted = [], [], [key for key in restored if key not in now]
+    for key, stamp in now.items():
+        then = restored.get(key)
+        if then is None:
+            created.append(key)
+        elif stamp.created > then.changed:
+            created.append(key)
+            deleted.append(key)
+        elif not _same(stamp, then):
+            changed.append(key)
+    return Changes.of(created, changed, deleted, unfinished, restored.keys() | created)
+
+
+def continues(later: Mapping[bytes, Stamp], earlier: Mapping[bytes, Stamp], revision: int) -> bool:
+    """Return True if ``later`` can follow from ``earlier``, which is at this revision: its older keys are all there."""
+    older = ((key, stamp) for key, stamp in later.items() if stamp.changed <= revision)
+    return all(key in earlier and _same(stamp, earlier[key]) for key, stamp in older)
+
+
+def _same(one: Stamp, other: Stamp) -> bool:
+    return (one.changed, one.digest) == (other.changed, other.digest)
+
+
+def named(keys: Sequence[bytes]) -> dict[str, Any]:
+    """Return the ``count`` of these objects, and the first ``names`` as KIND/[NAMESPACE/]NAME."""
+    return {"count": len(keys), "names": [shown(name_of(key)) for key in keys[:NAMES]]}
+
+
+def _of_kind(keys: Sequence[bytes], kind: str) -> dict[str, Any]:
+    found = [key for key in keys if key.startswith(f"/registry/{kind}/".encode())]
+    return {"count": len(found), "names": [_short(key) for key in found[:NAMES]]}
+
+
+def _kinds(keys: Sequence[bytes]) -> list[dict[str, Any]]:
+    by_kind: dict[str, list[bytes]] = defaultdict(list)
+    for key in keys:
+        by_kind[kind_of(key)].append(key)
+    ordered = sorted(by_kind.items(), key=lambda pair: (-len(pair[1]), pair[0]))[:NAMES]
+    return [
+        {"kind": shown(kind.encode()), "count": len(found), "names": [_short(key) for key in found[:FIRST]]}
+        for kind, found in ordered
+    ]
+
+
+def _short(key: bytes) -> str:
+    """Return [NAMESPACE/]NAME, or the key itself if it is not an object."""
+    return shown(key if kind_of(key) == "other" else name_of(key).partition(b"/")[2])
+
+
+def some(found: Mapping[str, Any], most: int = NAMES) -> str:
+    """List the first names of a summary's list, and count the others."""
+    names = found["names"][:most]
+    return listed([*names, *([f"and {found['count'] - len(names)} more"] if found["count"] > len(names) else [])])
+
+
+def effects(summary: Mapping[str, Any]) -> str:
+    """Return the totals, such as ``3 objects gone afterwards, 1 back again``; "" if all are 0."""
+    counts = [(summary[verb], EFFECTS[verb]) for verb in VERBS if summary.get(verb)]
+    return listed(f"{count if at else plural(count, 'object')} {effect}" for at, (count, effect) in enumerate(counts))
+
+
+def first_names(summary: Mapping[str, Any]) -> str:
+    """Name some objects of a summary: the first of each verb and kind, then the second, and so on."""
+    kinds = [kind for verb in VERBS for kind in summary["kinds"][verb]]
+    prefixes = ["" if kind["kind"] == "other" else f"{kind['kind']}/" for kind in kinds]
+    pairs = list(zip(prefixes, kinds, strict=True))
+    names = [prefix + name for at in range(FIRST) for prefix, kind in pairs for name in kind["names"][at : at + 1]]
+    return some({"count": sum(summary[verb] for verb in VERBS), "names": names}, 10)
+
+
+def by_kind(summary: Mapping[str, Any], most: int = 10) -> str:
+    """Count a summary's objects by verb and kind; "" if there are none."""
+    parts = []
+    for verb in (verb for verb in VERBS if summary[verb]):
+        kinds = summary["kinds"][verb][:most]
+        others = summary[verb] - sum(kind["count"] for kind in kinds)
+        counts = [
+            *(f"{kind['kind']} {kind['count']}" for kind in kinds),
+            *([f"other kinds {others}"] if others else []),
+        ]
+        parts.append(f"{summary[verb]} {verb} ({listed(counts)})")
+    return "; ".join(parts)

@@ -1,0 +1,106 @@
+"""Identify a file by its first bytes: a bbolt database, an archive, text, or none of these.
+
+This works for local files and for files on a node's disk. There, :data:`LOOK` prints only the few bytes that are
+needed, because more of them could be a Secret.
+"""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from runbook.base.packing import TAR, packing
+from runbook.base.shell import load
+from runbook.etcd_files.format.bolt import MAGIC
+
+TO_OUTPUT = {
+    "gzip": "gzip -dc",
+    "zstd": "zstd -dc",
+    "bzip2": "bzip2 -dc",
+    "xz": "xz -dc",
+    "lz4": "lz4 -dc",
+    "zip": "funzip",
+}
+"""Commands that unpack standard input to standard output. Of a zip file, only the first member is unpacked."""
+
+LOOK = load(__file__, "identify_file", "file_kind.LOOK")
+"""Shell script: print the bytes of the file ``$f`` that identify its kind, and whether its beginning is binary."""
+
+
+@dataclass(frozen=True)
+class Kind:
+    """The kind of a file that is not a snapshot.
+
+    ``reason`` is as in :class:`~runbook.etcd_files.format.integrity.SnapshotDamaged`.
+    """
+
+    reason: str
+    found: str
+    do: str
+    packed: str = ""
+    """The name of the format if the file is packed."""
+
+
+NOT_BOLT = Kind(
+    "not-bolt",
+    "not an etcd snapshot: bbolt's magic number is missing",
+    "Another program wrote the file, or it is damaged. Use an etcd snapshot.",
+)
+
+
+def kind(magic: bytes, first: bytes, tar: bytes, *, text: str | None) -> Kind | None:
+    """Return the kind of a file, or None for a bbolt database.
+
+    Args:
+        magic: four bytes from offset 16.
+        first: at least the first eight bytes.
+        tar: five bytes from offset 257.
+        text: the beginning of the text, "" if it must not be shown; None if the file is not text.
+    """
+    if magic == MAGIC.to_bytes(4, "little") and not packing(first):
+        return None
+    if name := packing(first) or ("tar" if tar == TAR else ""):
+        return Kind("packed", f"this is a {name} file", f"Unpack it ({name}), and use the unpacked file.", name)
+    if text is not None:
+        start = f" that begins with {text!r}" if text else ""
+        return Kind("text", f"this is a text file{start}", "Use the path of the snapshot file itself.")
+    return NOT_BOLT
+
+
+def is_text(head: bytes) -> bool:
+    """Return True if the bytes look like text. For a wrong file, a check for control characters is enough."""
+    return all(b in b"\t\n\r\f\x1b" or 0x20 <= b < 0x7F or b >= 0x80 for b in head) and not head.startswith(b"\xff")
+
+
+def parse(facts: Mapping[str, str]) -> Kind | None:
+    """Return the kind from the parsed output of :data:`LOOK`; None for a bbolt database, or without output."""
+
+    def octets(word: str) -> bytes:
+        try:
+            return bytes.fromhex(facts.get(word, ""))
+        except ValueError:
+            return b""
+
+    if not facts.get("magic"):
+        return None  # shorter than any database, which its size shows
+    text = "" if facts.get("binary") == "0" else None
+    return kind(octets("magic"), octets("first"), octets("tar"), text=text)
+
+
+def unpacking(path: str, packed: str) -> tuple[tuple[str, ...], str]:
+    """Return the command that unpacks a file into its directory, readable only by root, and the new file's path.
+
+    The command never overwrites a file, because another snapshot may already have the name. There is no command for a
+    format without a standard tool, and no path for an archive, which contains its own file names.
+    """
+    folder, name = posixpath.split(path)
+    base, ending = posixpath.splitext(name)
+    if packed == "tar" or ending in (".tgz", ".tbz", ".tbz2", ".txz") or base.endswith(".tar"):
+        return ("sh", "-c", 'umask 077; tar --keep-old-files --no-same-permissions -C "$0" -xvf "$1"', folder, path), ""
+    if packed not in TO_OUTPUT:
+        return (), ""
+    unpacked = posixpath.join(folder, base if "." in base else f"{base}.db")
+    if unpacked == path:
+        unpacked = posixpath.join(folder, f"{base}-unpacked.db")
+    return ("sh", "-c", f'umask 077; set -C; {TO_OUTPUT[packed]} < "$0" > "$1"', path, unpacked), unpacked

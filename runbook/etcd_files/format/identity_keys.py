@@ -1,0 +1,61 @@
+"""Read a cluster's identity from its two keys, in a snapshot or in a running etcd."""
+
+from __future__ import annotations
+
+import base64
+import re
+from collections.abc import Mapping, Sequence
+
+from runbook.base import untrusted
+from runbook.cluster.host_config import ETCD_PREFIX
+from runbook.cluster.identity import KUBE_SYSTEM, KUBEADM_CONFIG, PUBLISHED, Identity, is_kubeadm_config
+from runbook.etcd_files.format.protobuf import origin
+from runbook.model.step import Result
+
+_CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END CERTIFICATE-----")
+
+
+def identity_of(values: Mapping[bytes, bytes]) -> Identity:
+    """Return the identity, given the values of all keys that end like the two.
+
+    Other objects' keys may end like the namespace's, such as that of a ConfigMap kube-system in a namespace
+    ``namespaces``. They are all longer.
+    """
+    configured = any(map(is_kubeadm_config, values))
+    keys = [key for key in values if key.endswith(KUBE_SYSTEM.encode())]
+    if not keys:
+        return Identity(False, configured)
+    return Identity(True, configured, *origin(values[min(keys, key=len)]))
+
+
+def prefix_of(values: Mapping[bytes, object]) -> str:
+    """Return what stands before the namespace's key. If clusters share the etcd, none is preferred to the default."""
+    keys = [key.decode(errors="replace") for key in values if key.endswith(KUBE_SYSTEM.encode())]
+    return keys[0].removesuffix(KUBE_SYSTEM) if len(keys) == 1 else ETCD_PREFIX
+
+
+def authorities_of(values: Mapping[bytes, bytes]) -> tuple[str, ...]:
+    """Return the CAs that the API servers have published, in PEM. Their ConfigMap may be protobuf or JSON."""
+    texts = (value.replace(b"\\n", b"\n") for key, value in values.items() if key.endswith(PUBLISHED.encode()))
+    return tuple(pem.decode() for text in texts for pem in _CERTIFICATE.findall(text))
+
+
+def questions(prefix: str, revision: int = 0) -> list[tuple[str, ...]]:
+    """Return the arguments of the etcdctl commands for :func:`answered`. They need no quorum. Revision 0 is now."""
+    options = (f"--rev={revision}", "--consistency=s", "-w", "json")
+    return [("get", prefix + KUBE_SYSTEM, *options), ("get", prefix + KUBEADM_CONFIG, "--keys-only", *options)]
+
+
+def answered(results: Sequence[Result]) -> Identity | None:
+    """Return the identity of a running etcd; None unless it has answered all :func:`questions`."""
+    values = {}
+    try:
+        for result, line in ((one, text) for one in results for text in one.out.splitlines() or [""]):
+            answer = untrusted.load(line)
+            if not result.ok or not isinstance(answer, dict) or "header" not in answer:
+                return None
+            for pair in answer.get("kvs", ()):
+                values[base64.b64decode(pair["key"])] = base64.b64decode(pair.get("value", ""))
+    except (ValueError, KeyError, TypeError):
+        return None
+    return identity_of(values) if results else None

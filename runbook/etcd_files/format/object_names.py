@@ -1,0 +1,65 @@
+"""The names of objects (``deployments/shop/web``) for their keys in etcd, and the keys that a typed name means."""
+
+from __future__ import annotations
+
+from runbook.etcd_files.format.content import named
+from runbook.etcd_files.format.tally import place_of, plain
+from runbook.model import kinds
+from runbook.model.object_name import ObjectName
+
+RESTLESS = (*(f"/registry/{kind}/".encode() for kind in kinds.RESTLESS), b"compact_rev_key")
+"""Keys that a cluster writes all the time."""
+ROUTINE = (*RESTLESS, b"/registry/minions/", b"/registry/pods/kube-system/", b"/registry/ranges/")
+"""What kubelets and controllers write again by themselves."""
+
+
+def kind_of(key: bytes) -> str:
+    """Return the kind in the plural, with the group of a custom resource; ``other`` if the key is not an object."""
+    return named(plain(place_of(key)))
+
+
+def name_of(key: bytes) -> bytes:
+    """Return KIND/[NAMESPACE/]NAME, or the key itself if it is not an object."""
+    place = place_of(key)
+    return kind_of(key).encode() + key.removeprefix(b"/registry/" + place) if place else key
+
+
+def namespace_of(key: bytes) -> bytes:
+    """Return the namespace of an object; b"" if it has none."""
+    parts = name_of(key).split(b"/")
+    return parts[1] if len(parts) == 3 and place_of(key) else b""
+
+
+def parts_of(key: bytes) -> tuple[str, str, str]:
+    """Return kind, namespace and name. A key that is not an object has only a name: the key itself."""
+    text = name_of(key).decode(errors="replace")
+    if not place_of(key):
+        return "", "", text
+    kind, _, rest = text.partition("/")
+    namespace, _, name = rest.rpartition("/")
+    return kind, namespace, name
+
+
+def in_namespace(namespace: bytes, key: bytes) -> bool:
+    """Return True for a Namespace itself and for its objects."""
+    return namespace in key and (namespace_of(key) == namespace or key == b"/registry/namespaces/" + namespace)
+
+
+def matches(wanted: ObjectName, key: bytes) -> bool:
+    """Return True if the key is one that the name means."""
+    if own := wanted.key.encode():
+        found = key == own or (own.endswith(b"/") and key.startswith(own))
+        return found and (not wanted.within or namespace_of(key) in (b"", wanted.within.encode()))
+    if not key.endswith(wanted.name.encode()) or not place_of(key):
+        return False
+    kind, namespace, name = parts_of(key)
+    if wanted.name and name != wanted.name:
+        return False
+    if (wanted.name or wanted.within) and namespace not in (wanted.namespace, wanted.within or wanted.namespace):
+        return False
+    plural, _, group = kind.partition(".")
+    if not kinds.means(wanted.kind, plural):
+        return False
+    if group:
+        return "" in wanted.groups or group in wanted.groups
+    return bool(wanted.built_in) or not kinds.built_in(plural)

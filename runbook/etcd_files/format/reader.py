@@ -1,0 +1,101 @@
+"""Read a snapshot's contents in the background: in a separate process, once, and started as early as possible.
+
+The process is separate because the work is CPU-bound: a thread would slow down the connections to the hosts, and its
+memory would stay with the program.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+import threading
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import Future
+from pathlib import Path
+from typing import Any, TypeVar
+
+from runbook.base.text import duration
+from runbook.etcd_files.format.bolt import NotBolt
+from runbook.etcd_files.format.content import WRITTEN, Changed, Content, touched
+from runbook.etcd_files.format.reading_process import DAMAGED, WRITTEN_TO
+
+LONGEST = 600.0
+"""Timeout in seconds for the largest snapshot that etcd allows, on a slow disk."""
+
+T = TypeVar("T")
+_Key = tuple[Path, tuple[str, ...], tuple[int, ...]]
+
+
+_BEGUN: dict[_Key, Future[Content]] = {}
+_LOCK = threading.Lock()
+
+
+def begin(path: Path, wanted: Sequence[str] = ()) -> Future[Content]:
+    """Start to read a snapshot's contents, unless this program has done so since the file last changed.
+
+    The future raises NotBolt or Changed (the message continues a sentence that begins with "it"), or OSError.
+    """
+    try:
+        key = (path, tuple(sorted(wanted)), touched(path.stat()))
+    except (OSError, ValueError) as error:
+        failed: Future[Content] = Future()
+        failed.set_exception(error if isinstance(error, OSError) else OSError(str(error)))
+        return failed
+    with _LOCK:
+        if key not in _BEGUN:
+            _BEGUN[key] = beside(lambda: _read(*key))
+        return _BEGUN[key]
+
+
+def beside(work: Callable[[], T]) -> Future[T]:
+    """Run ``work`` in a thread that does not keep the program from exiting."""
+    future: Future[T] = Future()
+
+    def run() -> None:
+        try:
+            future.set_result(work())
+        except Exception as error:  # raised where the result is used
+            future.set_exception(error)
+
+    # a daemon, so that Ctrl-C does not wait for the thread
+    threading.Thread(target=run, daemon=True).start()
+    return future
+
+
+def _read(path: Path, wanted: tuple[str, ...], before: tuple[int, ...]) -> Content:
+    try:
+        answer = _process({"path": str(path.absolute()), "wanted": wanted})
+    except subprocess.TimeoutExpired:
+        raise TimeoutError(f"reading the snapshot took longer than {duration(LONGEST)}") from None
+    content = Content.from_json(answer)
+    if content.touched[:WRITTEN] != before[:WRITTEN]:
+        raise Changed("was changed or replaced while it was being read")
+    return content
+
+
+def _process(order: Mapping[str, Any]) -> str:
+    """Return the output of a reading process, or raise the error that its exit code means. It has ended by then."""
+    root = str(Path(__file__).resolve().parents[3])
+    paths = os.pathsep.join(p for p in (root, os.environ.get("PYTHONPATH", "")) if p)
+    with subprocess.Popen(
+        [sys.executable, "-P", "-m", "runbook.etcd_files.format.reading_process"],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+        env={**os.environ, "PYTHONPATH": paths},
+    ) as done:
+        try:
+            out, err = done.communicate(json.dumps({**order, "parent": os.getpid()}), LONGEST)
+        finally:
+            done.kill()
+    said = err.strip().rpartition("\n")[2][:500]
+    kind = {DAMAGED: NotBolt, WRITTEN_TO: Changed}.get(done.returncode)
+    if kind:
+        raise kind(said)
+    if done.returncode:
+        died = f"the process that reads it ended unexpectedly (exit code {done.returncode})"
+        raise OSError(said if said and done.returncode == 1 else died)
+    return out

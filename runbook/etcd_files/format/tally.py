@@ -1,0 +1,240 @@
+"""Count the live keys of a snapshot by kind, in limited memory.
+
+Each revision of a key is one entry in the bucket ``key``: the revision, and ``mvccpb.KeyValue`` (the revision of a
+tombstone ends in ``t``). Entries are read newest first, so the first entry of a key is its current state. Below the
+last compaction, each key has at most one entry. So only newer keys must be remembered: as 64-bit hashes and, if there
+are more than ``_MOST``, in several passes.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from dataclasses import dataclass, field
+
+from runbook.cluster.identity import KUBE_SYSTEM, KUBEADM_CONFIG, PUBLISHED
+from runbook.etcd_files.format import inventory, kept_values
+from runbook.etcd_files.format.bolt import Database, NotBolt
+from runbook.etcd_files.format.protobuf import job_ended, renewed, value_at, varint
+from runbook.etcd_files.format.verification import Revisions
+
+_MOST = 1_200_000
+"""Hashes remembered in one pass: about 80 MB."""
+_KINDS = 2000
+"""Kinds that are counted separately. A file that is not from a cluster may have as many kinds as keys."""
+_NAMES = 100_000
+_ALIKE = 20_000
+"""At most this many names of the wanted kinds are compared with the wanted keys."""
+_IDENTIFYING = (KUBE_SYSTEM.encode(), KUBEADM_CONFIG.encode(), PUBLISHED.encode())
+_NAMESPACE_BYTES = 1 << 15
+_SPECIAL = frozenset([b"leases", b"jobs", b"persistentvolumes", b"namespaces", *kept_values.PLACES])
+ENCRYPTED = re.compile(rb"k8s:enc:([a-z0-9-]{1,32}):(v[0-9]{1,2}):([^:\x00-\x1f\x7f]{1,253}):")
+"""The beginning of a value that an API server encrypted: provider, version, and the name of the key or KMS plugin."""
+
+
+def place_of(key: bytes) -> bytes:
+    """Return the one or two path elements below ``/registry`` that identify the kind; b"" if it is not an object."""
+    parts = key.split(b"/", 4)
+    if len(parts) < 4 or parts[1] != b"registry" or parts[0]:
+        return b""
+    first = parts[2]
+    if b"." in first or first == b"services":
+        return first + b"/" + parts[3] if len(parts) > 4 else b""
+    return first
+
+
+def plain(value: bytes | None) -> str:
+    """Return bytes from the file as text; "" for None."""
+    return (value or b"").decode("ascii", "replace").strip()
+
+
+@dataclass
+class Tally:
+    """The counts for the keys of one pass, which are selected by hash."""
+
+    places: Counter[bytes] = field(default_factory=Counter)
+    encrypted: Counter[tuple[str, str, bytes]] = field(default_factory=Counter)
+    volumes: list[str] = field(default_factory=list)
+    namespaces: list[str] = field(default_factory=list)
+    present: list[str] = field(default_factory=list)
+    alike: list[str] = field(default_factory=list)
+    renewed: float = 0.0
+    lacks: str = ""
+    inventory: list[str] = field(default_factory=list)
+    deleted: list[str] = field(default_factory=list)
+    unfinished_jobs: list[str] = field(default_factory=list)
+    identifying: dict[bytes, bytes] = field(default_factory=dict)
+    """The values of the keys that may identify the cluster, below any prefix."""
+    candidates: dict[bytes, tuple[int, int]] = field(default_factory=dict)
+    """For each key whose value may be kept, the offset and the size of its entry after the key."""
+
+    def add(self, other: Tally) -> None:
+        """Add the counts of another pass."""
+        self.places.update(other.places)
+        self.encrypted.update(other.encrypted)
+        self.volumes += other.volumes[: _NAMES - len(self.volumes)]
+        self.namespaces += other.namespaces[: _NAMES - len(self.namespaces)]
+        self.present += other.present
+        self.inventory += other.inventory
+        self.deleted += other.deleted
+        self.unfinished_jobs += other.unfinished_jobs[: _NAMES - len(self.unfinished_jobs)]
+        self.alike += other.alike[: _ALIKE - len(self.alike)]
+        self.renewed = max(self.renewed, other.renewed)
+        self.identifying |= other.identifying
+        self.candidates |= other.candidates
+        self.lacks = other.lacks
+
+    def kept(self, database: Database) -> dict[str, str]:
+        """Read the values that the checks need."""
+        places = {key: place_of(key) for key in self.candidates}
+        return kept_values.chosen(places, lambda key: _value(database.read(*self.candidates[key]), 0))
+
+
+def _value(entry: bytes, end: int) -> bytes:
+    """Return the value of a ``KeyValue`` whose key ends at ``end``. Only a lease could follow it."""
+    start = value_at(entry, end)
+    return entry[start:] if start else b""
+
+
+class _TooMany(Exception):
+    """There are more keys than one pass may remember."""
+
+
+def count_live(
+    database: Database, compacted: int, wanted: frozenset[bytes], most: int = _MOST, prefix: bytes = b""
+) -> Tally:
+    """Count all live keys, in as many passes as needed to remember at most ``most`` keys at a time.
+
+    Keys that begin with a ``prefix`` are treated as if they began with ``/registry/``.
+    """
+    passes = 1
+    while True:
+        whole = Tally()
+        try:
+            for number in range(passes):
+                whole.add(_Pass(database, compacted, wanted, most).run(number, passes, prefix))
+            return whole
+        except _TooMany:
+            passes *= 2
+
+
+class _Pass:
+    """One pass over the bucket ``key``, newest first."""
+
+    def __init__(self, database: Database, compacted: int, wanted: frozenset[bytes], most: int) -> None:
+        self.database = database
+        self.floor = compacted.to_bytes(8, "big")
+        self.wanted = wanted
+        self.kinds = frozenset(place_of(key) for key in wanted)
+        self.most = most
+        self.tally = Tally()
+
+    def run(self, number: int, passes: int, prefix: bytes) -> Tally:
+        """Run one pass. The inner loop takes about 4 µs per entry, half of them in :meth:`Database.newest_first`."""
+        seen: set[int] = set()
+        known: dict[bytes, bytes] = {}  # all keys in one directory have the same kind
+        places, floor, most, wanted = self.tally.places, self.floor, self.most, self.wanted
+        kinds, alike, revisions = self.kinds, self.tally.alike, Revisions(self.database.compacted())
+        objects: list[bytes] = []
+        deleted: list[bytes] = []
+        for revision, head, offset, size in self.database.newest_first(b"key"):
+            revisions.take(revision)
+            if not size:  # written by a restore with --bump-revision, only so that the revision exists
+                continue
+            if size > 2 and head[0] == 0x0A and head[1] < 0x80 and head[1] + 2 <= len(head):
+                end = head[1] + 2
+                key = head[2:end]
+            else:
+                key, end, head = self._odd(head, offset, size)
+            code = hash(key)
+            if code in seen or (passes > 1 and code % passes != number):
+                continue
+            if revision[:8] > floor:  # below the compaction, each key occurs only once
+                seen.add(code)
+                if len(seen) > most:
+                    raise _TooMany
+            if prefix and key.startswith(prefix):
+                key = b"/registry/" + key.removeprefix(prefix)
+            if len(revision) == 18:
+                deleted.append(revision[:8] + key)
+                if len(deleted) == inventory.CHUNK:
+                    self.tally.deleted.append(inventory.pack(deleted))
+                    deleted.clear()
+                continue
+            directory = key[: key.rfind(b"/")]
+            if (place := known.get(directory)) is None:
+                place = self._place(key)
+                if len(known) < _NAMES:
+                    known[directory] = place
+            places[place] += 1
+            if place:
+                objects.append(revision[:8] + key)
+                if len(objects) == inventory.CHUNK:
+                    self.tally.inventory.append(inventory.pack(objects))
+                    objects.clear()
+            if head.find(b"k8s:enc:", end, end + 48) >= 0:
+                self._encrypted(place, head, end)
+            if place in _SPECIAL:
+                self._special(place, key, head[end:], (offset + end, size - end))
+            if key.endswith(_IDENTIFYING) and len(self.tally.identifying) < _KINDS:
+                entry = self.database.read(offset, min(size, _NAMESPACE_BYTES))
+                self.tally.identifying[key] = _value(entry, end)
+            if place in kinds:
+                if key in wanted:
+                    self.tally.present.append(plain(key))
+                elif len(alike) < _ALIKE:
+                    alike.append(plain(key))
+        revisions.end()
+        self.tally.lacks = revisions.first_gap
+        self.tally.inventory.append(inventory.pack(objects))
+        self.tally.deleted.append(inventory.pack(deleted))
+        return self.tally
+
+    def _place(self, key: bytes) -> bytes:
+        """Return the key's path below ``/registry``; b"" beyond ``_KINDS`` kinds, which no cluster has."""
+        place = place_of(key)
+        return place if place in self.tally.places or len(self.tally.places) < _KINDS else b""
+
+    def _special(self, place: bytes, key: bytes, rest: bytes, where: tuple[int, int]) -> None:
+        """``rest`` is the beginning of the entry after its key, and ``where`` has offset and size of all of that."""
+        if place in kept_values.PLACES:
+            if len(self.tally.candidates) < _NAMES:
+                self.tally.candidates[key] = where
+            return
+        if place == b"jobs":
+            rest = self.database.read(*where)
+            if not job_ended(rest[value_at(rest, 0) :]) and len(self.tally.unfinished_jobs) < _NAMES:
+                self.tally.unfinished_jobs.append(plain(key))
+            return
+        if place == b"leases":
+            self.tally.renewed = max(self.tally.renewed, renewed(rest))
+            return
+        names = self.tally.volumes if place == b"persistentvolumes" else self.tally.namespaces
+        if len(names) < _NAMES:
+            names.append(plain(key.rpartition(b"/")[2]))
+
+    def _odd(self, head: bytes, offset: int, size: int) -> tuple[bytes, int, bytes]:
+        """Return a key of more than 127 bytes, its end, and enough of the entry. Raises NotBolt for other data."""
+        try:
+            if head[0] != 0x0A:
+                raise IndexError
+            length, start = varint(head, 1)
+            end = start + length
+            if end > size:
+                raise IndexError
+        except IndexError:
+            raise NotBolt(f"has no valid key and value of etcd at byte {offset}") from None
+        if end + 128 > len(head):
+            head = self.database.read(offset, min(size, end + 128))
+        return head[start:end], end, head
+
+    def _encrypted(self, place: bytes, head: bytes, end: int) -> None:
+        """Count a value that begins with the encryption prefix. Elsewhere in a value, the prefix means nothing."""
+        start = value_at(head, end)
+        found = ENCRYPTED.match(head, start) if start else None
+        if found:
+            provider, version, key = (g.decode("utf-8", "replace") for g in found.groups())
+            name = f"kms {version}" if provider == "kms" else provider
+            group = (name, key, place)
+            if group in self.tally.encrypted or len(self.tally.encrypted) < _KINDS:
+                self.tally.encrypted[group] += 1

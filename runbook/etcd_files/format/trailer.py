@@ -1,0 +1,71 @@
+"""Verify a snapshot's own checksum while the snapshot passes through, without keeping it."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterable, Iterator
+
+from runbook.etcd_files.format.bolt import HEADER, MAGIC, META
+from runbook.etcd_files.format.file_facts import TRAILER
+
+
+class NotASnapshot(ValueError):
+    """The data is not an intact snapshot. The message says why."""
+
+
+class Proven:
+    """Pass on the pieces of a snapshot, but hold back its last 32 bytes until it is verified.
+
+    So a reader that receives everything has a snapshot with a correct trailing SHA-256. Otherwise NotASnapshot is
+    raised.
+    """
+
+    def __init__(self, source: Iterable[bytes]) -> None:
+        self._source, self._hash = iter(source), hashlib.sha256()
+        self.size = 0
+
+    def __iter__(self) -> Iterator[bytes]:
+        """Yield each piece once."""
+        held, head, begun = b"", b"", False
+        for piece in self._source:
+            held += piece
+            head += piece[: HEADER.size + META.size - len(head)]
+            if not begun and len(held) >= 20:
+                begun = True
+                if int.from_bytes(held[16:20], "little") != MAGIC:
+                    raise NotASnapshot("this is not an etcd snapshot: bbolt's magic number is missing")
+            if len(held) > TRAILER:
+                out, held = held[:-TRAILER], held[-TRAILER:]
+                self._hash.update(out)
+                self.size += len(out)
+                yield out
+        self.size += len(held)
+        if self.size % 512 != TRAILER and 0 < (length := _length(head)) < self.size:
+            raise NotASnapshot(
+                f"something was added to the snapshot: it has {self.size} bytes, "
+                f"but its database and its checksum have {length}"
+            )
+        if self.size % 512 != TRAILER:
+            raise NotASnapshot(
+                f"the snapshot is truncated: its size, {self.size} bytes, is not a multiple of 512 plus 32"
+            )
+        if held != self._hash.digest():
+            raise NotASnapshot(
+                f"the snapshot has a wrong checksum: {held.hex()[:16]}… at its end, "
+                f"{self._hash.hexdigest()[:16]}… calculated from its content"
+            )
+        self._hash.update(held)
+        yield held
+
+    @property
+    def sha256(self) -> str:
+        """SHA-256 of all data passed on, in hex."""
+        return self._hash.hexdigest()
+
+
+def _length(head: bytes) -> int:
+    """Return the length of a snapshot by its first meta page; 0 if that is incomplete."""
+    if len(head) < HEADER.size + META.size:
+        return 0
+    _, _, page_size, _, _, _, _, pages, _, _ = META.unpack_from(head, HEADER.size)
+    return int(page_size * pages + TRAILER) if pages else 0

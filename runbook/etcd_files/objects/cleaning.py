@@ -1,0 +1,106 @@
+"""Strip the fields that keep an object from being created again, and mask the values of Secrets."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from runbook.etcd_files.format.object_names import kind_of
+from runbook.etcd_files.objects.decoding import Json
+
+Field = tuple[str, ...]
+MASK = "<masked>"
+"""Not base64, so an API server refuses a masked Secret instead of overwriting the real one."""
+ANNOTATIONS = ("metadata", "annotations")
+SENSITIVE = (("data",), ("stringData",), ANNOTATIONS)
+"""Of a Secret. kubectl, kapp and others copy the data into annotations."""
+LAST_APPLIED = (*ANNOTATIONS, "kubectl.kubernetes.io/last-applied-configuration")
+BOOKKEEPING = (
+    *(("metadata", name) for name in ("resourceVersion", "generation", "managedFields", "selfLink")),
+    LAST_APPLIED,
+)
+_LIFE = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "ownerReferences")
+"""The garbage collector deletes an object whose owner has a new uid."""
+_BY_KIND: dict[str, tuple[Field, ...]] = {
+    "pods": (("spec", "ephemeralContainers"),),
+    "secrets": ((*ANNOTATIONS, "kubernetes.io/service-account.uid"),),
+    "persistentvolumes": (("spec", "claimRef", "uid"), ("spec", "claimRef", "resourceVersion")),
+    "persistentvolumeclaims": (
+        (*ANNOTATIONS, "pv.kubernetes.io/bind-completed"),
+        (*ANNOTATIONS, "pv.kubernetes.io/bound-by-controller"),
+    ),
+}
+
+
+def at(body: Any, path: Field) -> Any:
+    """Return a field; None if it does not exist."""
+    for name in path:
+        body = body.get(name) if isinstance(body, dict) else None
+    return body
+
+
+def step(name: str) -> str:
+    """Return a field's name as a part of a path, in the notation of jq."""
+    return f".{name}" if name.isidentifier() else f"[{json.dumps(name)}]"
+
+
+def strip(body: Json, paths: Iterable[Field]) -> list[str]:
+    """Remove fields, and return the paths of those that existed."""
+    stripped = []
+    for path in paths:
+        if isinstance(parent := at(body, path[:-1]), dict) and path[-1] in parent:
+            del parent[path[-1]]
+            stripped.append("".join(map(step, path)).removeprefix("."))
+    if at(body, ANNOTATIONS) == {}:
+        del body["metadata"]["annotations"]
+    return stripped
+
+
+def assigned(kind: str, body: Json) -> Iterator[Field]:
+    """Yield the fields that the cluster assigned to an object, and assigns again."""
+    yield from (*(("metadata", name) for name in _LIFE), *BOOKKEEPING, *_BY_KIND.get(kind, ()))
+    # The status of a custom resource may be ordinary data.
+    if kind.partition(".")[2] in ("", "apiextensions.k8s.io", "apiregistration.k8s.io"):
+        yield ("status",)
+    if kind == "services" and at(body, ("spec", "clusterIP")) != "None":
+        yield from (("spec", name) for name in ("clusterIP", "clusterIPs") if not _is_pinned(body, name))
+    if kind == "pods" and not _is_pinned(body, "nodeName"):
+        yield ("spec", "nodeName")
+    if kind == "secrets" and body.get("type") == "kubernetes.io/service-account-token":
+        yield ("data", "token")  # it names the old uid, and the controller fills in only a missing one
+    if kind == "jobs" and not at(body, ("spec", "manualSelector")):
+        yield ("spec", "selector")
+        for name in ("controller-uid", "batch.kubernetes.io/controller-uid"):
+            yield from (("metadata", "labels", name), ("spec", "template", "metadata", "labels", name))
+
+
+def _is_pinned(body: Json, name: str) -> bool:
+    """Return True if a client has set this field. An allocated address and a scheduled node have no field manager."""
+    managers = at(body, ("metadata", "managedFields"))
+    owned = [at(one, ("fieldsV1", "f:spec", f"f:{name}")) for one in managers] if isinstance(managers, list) else []
+    try:
+        applied = json.loads(at(body, LAST_APPLIED))
+    except (ValueError, TypeError, RecursionError):
+        applied = None
+    return any(one is not None for one in owned) or bool(at(applied, ("spec", name)))
+
+
+def is_secret(key: bytes, body: Json) -> bool:
+    """Return True for a Secret, also below another prefix than /registry."""
+    return kind_of(key) == "secrets" or (body.get("apiVersion"), body.get("kind")) == ("v1", "Secret")
+
+
+def masked(value: object) -> object:
+    """Return a value's mask. The names in a map stay."""
+    return dict.fromkeys(value, MASK) if isinstance(value, dict) else MASK
+
+
+def mask(secret: Json) -> bool:
+    """Mask a Secret in place. Return False if it has no values."""
+    paths = [path for path in SENSITIVE if at(secret, path)]
+    for path in paths:
+        at(secret, path[:-1])[path[-1]] = masked(at(secret, path))
+    if paths and not secret.get("data"):
+        secret["data"] = MASK  # or else the masked annotations could be applied
+    return bool(paths)

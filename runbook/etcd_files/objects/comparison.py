@@ -1,0 +1,122 @@
+"""Compare the objects of two databases, field by field, with one byte of memory for each key."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from typing import Any
+
+from runbook.base.errors import Refused
+from runbook.etcd_files.format.object_names import RESTLESS, kind_of
+from runbook.etcd_files.objects import cleaning
+from runbook.etcd_files.objects.decoding import Json
+from runbook.etcd_files.objects.index import Index, label
+from runbook.etcd_files.objects.key_table import EntryLocation, paired
+
+VERBS = ("removed", "added", "changed")
+_UNCHANGED, _IGNORED, _REMOVED, _ADDED, _DIFFERENT = range(5)
+_ABSENT = object()
+_SENSITIVE = tuple(".".join(path) for path in cleaning.SENSITIVE)
+_NOISE = (*RESTLESS, b"/registry/ranges/")
+
+
+@dataclass
+class Change:
+    """An object in both databases. Each of ``fields`` has ``path``, and ``before`` or ``after`` or both.
+
+    ``unreadable`` is an error's reference if stored bytes differ that could not be decoded.
+    """
+
+    object: str
+    fields: list[Json] = field(default_factory=list)
+    unreadable: str = ""
+
+
+class Comparison:
+    """The differences, which are yielded and never kept. ``everything`` adds Leases, events, status and bookkeeping.
+
+    Every value is read at once, so that a damaged entry raises Refused before anything is printed. The counts are
+    complete once all three lists have been read: ``kinds`` by kind and verb, and ``ignored`` for the objects whose
+    differences only ``everything`` shows.
+    """
+
+    def __init__(self, before: Index, after: Index, *, everything: bool, show_secrets: bool) -> None:
+        self._before, self._after, self._everything, self._show_secrets = before, after, everything, show_secrets
+        self._verdicts = bytes(self._verdict(*places) for places in paired(before.live, after.live))
+        self.unchanged, self.ignored = self._verdicts.count(_UNCHANGED), self._verdicts.count(_IGNORED)
+        self.kinds: dict[str, Counter[str]] = defaultdict(Counter)
+
+    def _verdict(self, key: bytes, old: EntryLocation | None, new: EntryLocation | None) -> int:
+        if old and new and self._before.stored(key, old)[1] == self._after.stored(key, new)[1]:
+            return _UNCHANGED
+        if key.startswith(_NOISE) and not (self._everything or self._before.wanted.names):
+            return _IGNORED
+        return _DIFFERENT if old and new else _REMOVED if old else _ADDED
+
+    def _keys(self, verdict: int) -> Iterator[bytes]:
+        upto = self._verdicts[: self._verdicts.rfind(verdict) + 1]
+        rows = zip(upto, paired(self._before.live, self._after.live), strict=False)
+        return (key for found, (key, _, _) in rows if found == verdict)
+
+    def _counted(self, key: bytes, verb: str) -> str:
+        self.kinds[kind_of(key)][verb] += 1
+        return label(key)
+
+    def removed(self) -> Iterator[str]:
+        """Yield the objects that only the first database has."""
+        return (self._counted(key, "removed") for key in self._keys(_REMOVED))
+
+    def added(self) -> Iterator[str]:
+        """Yield the objects that only the second database has."""
+        return (self._counted(key, "added") for key in self._keys(_ADDED))
+
+    def changed(self) -> Iterator[Change]:
+        """Yield the objects that differ."""
+        for key in self._keys(_DIFFERENT):
+            change = _change(key, self._before, self._after, self._everything, self._show_secrets)
+            if change.fields or change.unreadable:
+                self._counted(key, "changed")
+                yield change
+            else:
+                self.ignored += 1
+
+
+def _change(key: bytes, before: Index, after: Index, everything: bool, show_secrets: bool) -> Change:
+    try:
+        old, new = before.object(key), after.object(key)
+    except Refused as error:
+        return Change(label(key), unreadable=error.reference)
+    for body in () if everything else (old.body, new.body):
+        cleaning.strip(body, (*cleaning.BOOKKEEPING, ("status",)))
+    found = list(_differences("", old.body, new.body))
+    if not show_secrets and (cleaning.is_secret(key, old.body) or cleaning.is_secret(key, new.body)):
+        for one in found:
+            if one["path"].startswith(_SENSITIVE):
+                one.update({side: cleaning.masked(one[side]) for side in ("before", "after") if side in one})
+    return Change(label(key), found, "" if old.unknown == new.unknown else "object-undecodable")
+
+
+def _differences(path: str, old: Any, new: Any) -> Iterator[Json]:
+    if isinstance(old, dict) and isinstance(new, dict):
+        left, right = ({cleaning.step(name): value for name, value in side.items()} for side in (old, new))
+    elif isinstance(old, list) and isinstance(new, list):
+        left, right = _items(old, new)
+    else:
+        if old != new or isinstance(old, bool) != isinstance(new, bool):
+            sides = {side: value for side, value in (("before", old), ("after", new)) if value is not _ABSENT}
+            yield {"path": path.removeprefix("."), **sides}
+        return
+    for step in left | right:
+        yield from _differences(path + step, left.get(step, _ABSENT), right.get(step, _ABSENT))
+
+
+def _items(old: list[Any], new: list[Any]) -> tuple[Json, Json]:
+    """Pair items by name, so that an insertion is one change. Without unique names in one order, pair by position."""
+    left, right = (
+        {f"[name={name}]": item for item in side if (name := cleaning.at(item, ("name",)))} for side in (old, new)
+    )
+    same_order = [name for name in left if name in right] == [name for name in right if name in left]
+    if not same_order or (len(left), len(right)) != (len(old), len(new)):
+        left, right = ({f"[{number}]": item for number, item in enumerate(side)} for side in (old, new))
+    return left, right

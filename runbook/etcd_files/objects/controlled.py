@@ -1,0 +1,87 @@
+"""Recognise the objects that must not be created again, for ``snapshot extract`` and for ``undelete``."""
+
+from __future__ import annotations
+
+import contextlib
+from collections import Counter
+from collections.abc import Iterable
+
+from runbook.base.errors import Refused
+from runbook.etcd_files.format.object_names import kind_of, name_of
+from runbook.etcd_files.objects.cleaning import at
+from runbook.etcd_files.objects.decoding import Json
+from runbook.etcd_files.objects.index import Index
+
+TRANSIENT, CONTROLLED, FINISHED, DYING = "transient", "controlled", "finished", "terminating"
+REASONS = {
+    FINISHED: "finished, and would run again",
+    DYING: "their deletion had begun",
+    CONTROLLED: "a controller creates them again",
+    TRANSIENT: "short-lived",
+}
+_MAY_BE_UNIQUE = ("secrets", "configmaps")
+"""These stay even if they have a controller, and so do custom resources: it may not be able to make the same again."""
+
+
+def why_left_out(key: bytes, body: Json, index: Index) -> str:
+    """Return a key of :data:`REASONS`, or "" if the object is wanted. ``index`` has its namespace."""
+    if _is_controlled(key, body, index):
+        return CONTROLLED
+    if is_finished(key, body):
+        return FINISHED
+    return DYING if body["metadata"].get("deletionTimestamp") else ""
+
+
+def is_finished(key: bytes, body: Json) -> bool:
+    """Return True for a Job or a Pod that has ended. Only its status says so, and no new object has one."""
+    return has_ended(kind_of(key), body)
+
+
+def has_ended(kind: str, body: Json) -> bool:
+    """Like :func:`is_finished`, by the kind's name in etcd."""
+    if kind == "pods":
+        return at(body, ("status", "phase")) in ("Succeeded", "Failed")
+    conditions = at(body, ("status", "conditions")) if kind == "jobs" else None
+    true = [at(one, ("type",)) for one in conditions or () if at(one, ("status",)) == "True"]
+    return any(one in true for one in ("Complete", "Failed", "SuccessCriteriaMet", "FailureTarget"))
+
+
+def rare_first(names: Iterable[str]) -> list[str]:
+    """Sort the names of objects for a message, so that a hundred Pods do not hide one Service."""
+    every = sorted(names)
+    counts = Counter(name.partition("/")[0] for name in every)
+    return sorted(every, key=lambda name: counts[name.partition("/")[0]])
+
+
+def _is_controlled(key: bytes, body: Json, index: Index) -> bool:
+    kind, name = kind_of(key), name_of(key).rpartition(b"/")[2]
+    if (kind, name) == ("configmaps", b"kube-root-ca.crt"):
+        return True
+    if (kind, name) == ("serviceaccounts", b"default"):
+        return _is_untouched(body)
+    if kind == "endpoints" and _has_selector(key.replace(b"/services/endpoints/", b"/services/specs/", 1), index):
+        return True
+    owners = body["metadata"].get("ownerReferences")
+    return is_made_by(kind, owners) and not any(at(one, ("kind",)) == "CronJob" for one in owners)  # it repeats no Job
+
+
+def is_made_by(kind: str, owners: object) -> bool:
+    """Return True if one of these owners creates an object of this kind again. A copy would conflict with its own."""
+    controllers = [at(one, ("kind",)) for one in owners if at(one, ("controller",))] if isinstance(owners, list) else []
+    if kind == "persistentvolumeclaims":  # Kubernetes refuses an ephemeral volume's claim to any other pod
+        return "Pod" in controllers
+    if kind in _MAY_BE_UNIQUE:
+        return False
+    return "Pod" in controllers if "." in kind else bool(controllers)
+
+
+def _is_untouched(account: Json) -> bool:
+    own = set(account) - {"apiVersion", "kind", "metadata"}
+    return not (own or account["metadata"].get("labels") or account["metadata"].get("annotations"))
+
+
+def _has_selector(service: bytes, index: Index) -> bool:
+    """Without a selector, a Service has the Endpoints that a person wrote."""
+    with contextlib.suppress(Refused):
+        return service in index.live and bool(at(index.object(service).body, ("spec", "selector")))
+    return False

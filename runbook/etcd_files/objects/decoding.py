@@ -1,0 +1,147 @@
+"""Decode a stored value into the JSON that an API server gives, without the fields that are null.
+
+Built-in kinds are protobuf. ``tools/kubernetes_types.py`` generates their table: ``kinds`` maps APIVERSION/KIND to a
+message, and ``messages`` maps field numbers to [name, type, label]. A field without a name is inlined. The labels are
+optional, omitempty, repeated and map.
+"""
+
+from __future__ import annotations
+
+import base64
+import functools
+import gzip
+import json
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta
+from pathlib import Path
+from typing import Any
+
+from runbook.base.errors import Refused
+from runbook.etcd_files.format.protobuf import fields
+from runbook.etcd_files.objects.conversion import convert
+
+Json = dict[str, Any]
+TABLE = Path(__file__).with_name("types.json.gz")
+PROTOBUF, CBOR = b"k8s\0", b"\xd9\xd9\xf7"
+
+
+@dataclass
+class Decoded:
+    """``unknown`` has the raw values of fields that are newer than the table, by paths such as ``.spec.#47``."""
+
+    body: Json = field(default_factory=dict)
+    unknown: list[tuple[str, object]] = field(default_factory=list)
+
+
+@functools.cache
+def table() -> Json:
+    """Return the generated table."""
+    return dict(json.loads(gzip.decompress(TABLE.read_bytes())))
+
+
+def decode(value: bytes) -> Decoded:
+    """Decode a value that is not encrypted. Raises Refused, whose message never quotes the value."""
+    if value.startswith(CBOR):
+        raise Refused("stored as CBOR; supported are protobuf and JSON", reference="object-undecodable")
+    try:
+        found = _protobuf(value) if value.startswith(PROTOBUF) else Decoded(json.loads(value))
+        convert(found.body)
+        if not isinstance(found.body["metadata"], dict):
+            raise TypeError
+    except (ValueError, LookupError, TypeError, AttributeError, OverflowError, RecursionError):
+        raise Refused("the value is damaged, or not a Kubernetes object", reference="object-undecodable") from None
+    return found
+
+
+def has_unknown_kind(value: bytes) -> bool:
+    """Return True for an object that may be sound, although :func:`decode` refuses it."""
+    if not value.startswith(PROTOBUF):
+        return value.startswith(CBOR)
+    try:
+        header = dict(fields(dict(fields(value[len(PROTOBUF) :]))[1]))
+        return f"{header[1].decode()}/{header[2].decode()}" not in table()["kinds"]
+    except (ValueError, LookupError, TypeError, AttributeError):
+        return False
+
+
+def _protobuf(value: bytes) -> Decoded:
+    """The envelope is a ``runtime.Unknown``."""
+    envelope = dict(fields(value[len(PROTOBUF) :]))
+    header = dict(fields(envelope[1]))
+    version, kind = header[1].decode(), header[2].decode()
+    message = table()["kinds"].get(f"{version}/{kind}")
+    if message is None:
+        known = f"runbook knows the kinds up to Kubernetes {table()['kubernetes']}"
+        raise Refused(f"{kind:.80} of {version:.80} is unknown; {known}", reference="object-undecodable")
+    found = Decoded({"apiVersion": version, "kind": kind})
+    found.body |= _value(message, envelope[2], "", found)
+    return found
+
+
+def _value(message: str, data: Any, path: str, found: Decoded) -> Any:
+    if message in LEAVES:
+        return LEAVES[message](data)
+    known = table()["messages"][message]
+    result: Json = {}
+    for number, raw in fields(data, fixed=True):
+        if str(number) not in known:
+            found.unknown.append((f"{path}.#{number}", raw))
+            continue
+        name, kind, label = known[str(number)]
+        below = f"{path}.{name}" if name else path
+        if label == "map":
+            pair = dict(fields(raw))
+            result.setdefault(name, {})[_text(pair[1])] = _value(kind, pair.get(2, b""), below, found)
+            continue
+        value = _value(kind, raw, below, found)
+        if label == "repeated":
+            result.setdefault(name, []).append(value)
+        elif not name:
+            result |= value
+        elif value is not None and not (label == "omitempty" and kind in _SCALARS and not value):
+            result[name] = value
+    is_slice = known.get("1", [])[::2] == ["", "repeated"]
+    return result.get("", []) if is_slice else result
+
+
+def _text(data: bytes) -> str:
+    return data.decode(errors="replace")
+
+
+def _signed(number: int) -> int:
+    return number - (1 << 64) if number >> 63 else number
+
+
+def _time(data: bytes, unit: str = "seconds") -> str | None:
+    parts = dict(fields(data))
+    since = timedelta(seconds=_signed(parts.get(1, 0)), microseconds=parts.get(2, 0) // 1000)
+    return f"{(datetime(1970, 1, 1) + since).isoformat(timespec=unit)}Z" if data else None
+
+
+def _int_or_string(data: bytes) -> int | str:
+    parts = dict(fields(data))
+    return _text(parts.get(3, b"")) if parts.get(1) else _signed(parts.get(2, 0))
+
+
+def _embedded(data: bytes) -> Any:
+    return json.loads(dict(fields(data)).get(1) or b"null")
+
+
+_SCALARS: Mapping[str, Callable[[Any], object]] = {
+    "string": _text,
+    "bytes": lambda data: base64.b64encode(data).decode(),
+    "bool": lambda number: number > 0,
+    "int32": _signed,
+    "int64": _signed,
+}
+LEAVES: Mapping[str, Callable[[Any], object]] = {
+    **_SCALARS,
+    "Time": _time,
+    "MicroTime": lambda data: _time(data, "microseconds"),
+    "Quantity": lambda data: _text(dict(fields(data)).get(1, b"0")),
+    "IntOrString": _int_or_string,
+    "RawExtension": _embedded,
+    "FieldsV1": _embedded,
+}
+"""Scalars, and the types that have a JSON form of their own."""

@@ -1,0 +1,73 @@
+"""Choose the objects of ``snapshot extract``, in an order in which they can be applied."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from runbook.base.errors import Refused
+from runbook.etcd_files.format.object_names import RESTLESS, kind_of
+from runbook.etcd_files.objects import cleaning, controlled
+from runbook.etcd_files.objects.decoding import Json
+from runbook.etcd_files.objects.index import Index, label
+from runbook.etcd_files.objects.order import Wave, wave_of
+from runbook.etcd_files.objects.volumes import Volume, volumes_of
+
+
+@dataclass
+class Extraction:
+    """All maps are by object name. ``left_out`` has the reason: one of ``controlled``, or an error's reference.
+
+    ``finished`` would run again. Of ``with_status``, `kubectl apply` may drop the status.
+    """
+
+    objects: dict[str, Json] = field(default_factory=dict)
+    stripped: dict[str, list[str]] = field(default_factory=dict)
+    unknown_fields: dict[str, list[str]] = field(default_factory=dict)
+    left_out: dict[str, str] = field(default_factory=dict)
+    masked: list[str] = field(default_factory=list)
+    finished: list[str] = field(default_factory=list)
+    with_status: list[str] = field(default_factory=list)
+    volumes: list[Volume] = field(default_factory=list)
+
+
+def extract(index: Index, *, raw: bool, show_secrets: bool, skip_unreadable: bool) -> Extraction:
+    """Return the wanted objects. With ``raw``, nothing is stripped or left out. Raises Refused."""
+    result, choosy = Extraction(), bool(index.wanted.namespace) and not raw
+    for key in sorted(_keys(index), key=_order):
+        name = label(key)
+        if choosy and key.startswith(RESTLESS):
+            result.left_out[name] = controlled.TRANSIENT
+            continue
+        try:
+            found = index.object(key)
+        except Refused as error:
+            if not skip_unreadable:
+                raise Refused(f"{name}: {error.message}", reference=error.reference) from None
+            result.left_out[name] = error.reference
+            continue
+        reason = controlled.why_left_out(key, found.body, index) if choosy else ""
+        if reason and reason != controlled.DYING:  # a snapshot from during the accident may be the only one
+            result.left_out[name] = reason
+            continue
+        if not raw and controlled.is_finished(key, found.body):
+            result.finished.append(name)
+        if not raw and wave_of(kind_of(key)) is Wave.CUSTOM and found.body.get("status"):
+            result.with_status.append(name)
+        result.objects[name] = found.body
+        result.stripped[name] = (
+            [] if raw else cleaning.strip(found.body, tuple(cleaning.assigned(kind_of(key), found.body)))
+        )
+        if found.unknown:
+            result.unknown_fields[name] = sorted({path[1:] for path, _ in found.unknown})
+        if not show_secrets and cleaning.is_secret(key, found.body) and cleaning.mask(found.body):
+            result.masked.append(name)
+    result.volumes = volumes_of(result.objects, index)
+    return result
+
+
+def _keys(index: Index) -> set[bytes]:
+    return {key for name in index.wanted.names for key in index.named(name)} or set(index.live)
+
+
+def _order(key: bytes) -> tuple[int, bytes]:
+    return wave_of(kind_of(key)).place, key

@@ -1,0 +1,109 @@
+"""Find the current value of keys in a database. etcd has no index on disk, so every entry's key is read once."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from runbook.base.errors import Refused
+from runbook.etcd_files.format.bolt import Database, NotBolt
+from runbook.etcd_files.format.object_names import in_namespace, kind_of, matches, name_of
+from runbook.etcd_files.format.protobuf import fields, varint
+from runbook.etcd_files.objects.decoding import Decoded, decode
+from runbook.etcd_files.objects.encryption import EncryptionKey, decrypt
+from runbook.etcd_files.objects.key_table import EntryLocation, KeyTable
+from runbook.model.object_name import ObjectName
+
+
+def label(key: bytes) -> str:
+    """Return KIND/[NAMESPACE/]NAME, or the key itself if it is not an object."""
+    return name_of(key).decode(errors="backslashreplace")
+
+
+@dataclass(frozen=True)
+class Wanted:
+    """Objects by name, a namespace with its objects, or the keys with a prefix. Without any of these, all keys."""
+
+    names: tuple[ObjectName, ...] = ()
+    namespace: str = ""
+    prefix: bytes = b""
+
+    def __call__(self, key: bytes) -> bool:
+        """Return True if the key is wanted."""
+        if self.namespace:
+            return in_namespace(self.namespace.encode(), key)
+        return any(matches(name, key) for name in self.names) if self.names else key.startswith(self.prefix)
+
+
+class Index:
+    """The wanted keys of a database, or of an earlier ``revision`` that it has. Values are read on demand.
+
+    Raises:
+        NotBolt: the database is damaged.
+        Refused: there is no room for the list of keys.
+    """
+
+    def __init__(
+        self, name: str, database: Database, wanted: Wanted, keys: Sequence[EncryptionKey], revision: int = 0
+    ) -> None:
+        self.name, self.revision, self.wanted = name, revision or database.revision(), wanted
+        self._database, self._keys = database, keys
+        endings = tuple((one.key or one.name).encode() if one.single else b"" for one in wanted.names)
+        later = (self.revision + 1).to_bytes(8, "big")
+        self.live = KeyTable(
+            (key, offset, size, int.from_bytes(written[:8], "big") if len(written) == 18 else 0)
+            for key, written, offset, size in entries(database, endings or (b"",))
+            if written < later and wanted(key)
+        )
+
+    def of(self, wanted: Wanted) -> Index:
+        """Return an index of other keys of the same database."""
+        return Index(self.name, self._database, wanted, self._keys, self.revision)
+
+    def at(self, revision: int) -> Index:
+        """Return an index of the same keys at another revision."""
+        return Index(self.name, self._database, self.wanted, self._keys, revision)
+
+    def all_keys(self) -> Iterator[bytes]:
+        """Yield every key that exists, wanted or not, in constant memory."""
+        return iter(self.of(Wanted()).live)
+
+    def named(self, name: ObjectName) -> list[bytes]:
+        """Return the keys of this name. If several groups have the kind, the typed group wins, as in kubectl."""
+        found = [key for key in self.live if matches(name, key)]
+        return found if name.key else [key for key in found if kind_of(key).partition(".")[2] in name.groups] or found
+
+    def stored(self, key: bytes, place: EntryLocation | None = None) -> tuple[int, bytes]:
+        """Return the revision of a live key's last change, and its value. ``place`` spares a search. Raises Refused."""
+        try:
+            entry = dict(fields(self._database.read(*(place or self.live.place(key) or ()))))
+            return int(entry.get(3, 0)), memoryview(entry.get(5, b"")).tobytes()
+        except (ValueError, LookupError, TypeError, OSError):
+            raise Refused(f"{self.name}: cannot read the entry of {label(key)}", reference="snapshot-invalid") from None
+
+    def plain(self, key: bytes, place: EntryLocation | None = None) -> bytes:
+        """Return a live key's value, decrypted. Raises Refused."""
+        return decrypt(key, self.stored(key, place)[1], self._keys)
+
+    def object(self, key: bytes) -> Decoded:
+        """Return a live key's object. Raises Refused."""
+        revision, value = self.stored(key)
+        found = decode(decrypt(key, value, self._keys))
+        found.body["metadata"]["resourceVersion"] = str(revision)
+        return found
+
+
+def entries(database: Database, endings: tuple[bytes, ...] = (b"",)) -> Iterator[tuple[bytes, bytes, int, int]]:
+    """Yield key, revision, offset and size, newest first. This is the inner loop."""
+    for revision, head, offset, size in database.newest_first(b"key", 130):
+        if not size:  # written by a restore with --bump-revision
+            continue
+        try:
+            length, start = (head[1], 2) if head[1] < 0x80 else varint(head, 1)
+            if head[0] != 0x0A or start + length > size:
+                raise IndexError
+        except IndexError:
+            raise NotBolt(f"has no valid key and value of etcd at byte {offset}") from None
+        key = head[2 : 2 + length] if start == 2 else database.read(offset + start, length)
+        if key.endswith(endings):
+            yield key, revision, offset, size

@@ -1,0 +1,74 @@
+"""Match typed names with what the databases have: the short names of custom resources, and what is missing."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from runbook.base.errors import NotFound, Refused
+from runbook.base.text import listed
+from runbook.etcd_files.format.object_names import matches
+from runbook.etcd_files.format.similar_names import similar
+from runbook.etcd_files.objects.cleaning import at
+from runbook.etcd_files.objects.index import Index, Wanted, label
+from runbook.model import kinds
+from runbook.model.object_name import ObjectName
+
+_DEFINITIONS = Wanted(prefix=b"/registry/apiextensions.k8s.io/customresourcedefinitions/")
+
+
+def resolved(indexes: Sequence[Index]) -> Sequence[Index]:
+    """Return indexes in which each wanted name is found at least once. Raises Refused: it is probably a typo."""
+    wanted = indexes[0].wanted
+    missing = _missing(indexes)
+    if custom := [name for name in missing if name.kind and not name.built_in]:
+        known = list(itertools.chain.from_iterable(map(_custom_names, indexes)))
+        meant = {
+            name: replace(name, kind=plural, group=group)
+            for name in custom
+            for word, plural, group in reversed(known)
+            if word == name.kind and not {"", group}.isdisjoint(name.groups)
+        }
+        if meant:
+            wanted = replace(wanted, names=tuple(meant.get(name, name) for name in wanted.names))
+            indexes = [index.of(wanted) for index in indexes]
+            missing = _missing(indexes)
+    if missing:
+        where = " or ".join(index.name for index in indexes)
+        hints = {name: _hint(name, indexes) for name in missing}
+        said = "\n".join(f"{name} is not in {where}{hint}" for name, (hint, _) in hints.items())
+        _, nearest = hints[missing[0]]
+        raise NotFound(said, reference="object-not-found", wanted=str(missing[0]), nearest=nearest)
+    return indexes
+
+
+def _missing(indexes: Sequence[Index]) -> list[ObjectName]:
+    wanted = indexes[0].wanted
+    if wanted.namespace and not any(index.live for index in indexes):
+        return [ObjectName("namespace", name=wanted.namespace)]
+    return [name for name in wanted.names if not any(matches(name, key) for index in indexes for key in index.live)]
+
+
+def _custom_names(index: Index) -> Iterator[tuple[str, str, str]]:
+    """Yield each other name that a CustomResourceDefinition gives its kind, with the plural and the group."""
+    definitions = index.of(_DEFINITIONS)
+    for key in definitions.live:
+        plural, _, group = label(key).partition("/")[2].partition(".")
+        with contextlib.suppress(Refused, TypeError, AttributeError):
+            names = at(definitions.object(key).body, ("spec", "names"))
+            words = (names.get("singular"), names.get("kind"), *names.get("shortNames", ()))
+            yield from ((str(word).lower(), plural, group) for word in words if word)
+
+
+def _hint(name: ObjectName, indexes: Sequence[Index]) -> tuple[str, list[str]]:
+    """Return the end of the message, and the nearest names."""
+    revisions = [revision for key, revision in indexes[-1].live.deletions() if matches(name, key)]
+    if revisions and name.single:
+        return f": it was deleted at revision {max(revisions)}", []
+    hint = f": the name {name.fault}" if name.fault else ""
+    if name.name and not name.namespace and kinds.built_in(name.name):
+        hint += f"; for several kinds, write {name.kind},{name.name}"
+    near = similar(name, (key for index in indexes for key in index.all_keys()))
+    return f"{hint}; nearest: {listed(near)}" if near else hint, near

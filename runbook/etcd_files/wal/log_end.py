@@ -1,0 +1,78 @@
+"""Read only the end of a write-ahead log. The result is that of a log whose earlier files were purged.
+
+Records begin at multiples of eight bytes, and each checksum continues the one before. So a record can be recognised in
+the middle of a file, by the one that follows it.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Iterator, Mapping
+
+from runbook.etcd_files.wal import holes, records
+from runbook.etcd_files.wal.reader import Reader, Sink
+from runbook.etcd_files.wal.summary import Cut, Log
+
+FIRST = 192 * 1024
+"""Bytes of the first attempt."""
+MOST = 32 << 20
+_HEAD = 512
+
+
+def longer_ends(lengths: Mapping[str, int], read: Callable[[str, int, int], bytes], sink: Sink) -> Iterator[Log]:
+    """Yield the log from ever earlier entries on. ``sink`` has the entries of the last one.
+
+    ``lengths`` has the bytes of each file, without most of the zeros at its end. ``read`` takes a file's name, the
+    first offset, and the end.
+    """
+    later: list[tuple[str, bytes]] = []
+    total = 0
+    for name in sorted(lengths, reverse=True):
+        start, data, head = lengths[name], b"", read(name, 0, _HEAD)
+        while start and total < MOST:
+            first = max(0, start - max(FIRST, total // 4)) // 8 * 8
+            start, data, total = first, read(name, first, start) + data, total + start - first
+            sink.truncate(0)
+            if reader := _begun(name, head, start, data, sink):
+                for following, content in later:
+                    reader.finish()
+                    reader.begin(following)
+                    reader.feed(content)
+                reader.finish()
+                log = reader.log(lengths)
+                if log.end.file == name:
+                    yield holes.judged(log, [data], start)
+                else:
+                    yield holes.judged(log, [content for file, content in later if file == log.end.file])
+        if start:
+            return
+        later.insert(0, (name, data))
+
+
+def _begun(name: str, head: bytes, start: int, data: bytes, sink: Sink) -> Reader | None:
+    """Return a reader that has read ``data``, which is at ``start`` in its file; None if no entry begins in it."""
+    reader = Reader(sink=sink)
+    reader.begin(name)
+    if not start:
+        reader.feed(data)
+        return reader
+    for at in range(0, len(data), 8):
+        if data[at + 8 : at + 10] != b"\x08\x02":  # the type of an entry
+            continue
+        with contextlib.suppress(IndexError, ValueError):
+            crc, entry, end = _record(data, at)
+            next_crc, following, _ = _record(data, end)
+            if records.extend(crc, following) == next_crc:
+                head_crc, _, head_end = _record(head, _record(head, 0)[2])  # the second record has the IDs
+                reader.feed(head[:head_end] + records.encoded(records.ENTRY, entry, head_crc)[0])
+                reader.skip_to(Cut(0, name, start + end, crc))
+                reader.feed(data[end:])
+                return reader
+    return None
+
+
+def _record(data: bytes, at: int) -> tuple[int, bytes, int]:
+    """Return a record's checksum, its data, and where the next one begins. Raises IndexError and ValueError."""
+    size, padding = records.frame_size(data, at)
+    _, crc, content = records.record(data[at + records.HEADER : at + records.HEADER + size])
+    return crc, content, at + records.HEADER + size + padding

@@ -1,0 +1,338 @@
+"""Read etcd's write-ahead log record by record, as it arrives; see ``summary`` for the rules.
+
+Pure: :class:`Reader` is fed with the files' bytes in name order, in pieces of any size, and keeps none of them. Every
+number is checked, because a log may be damaged in any way, or forged.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import Protocol
+
+from runbook.etcd_files.wal import records
+from runbook.etcd_files.wal.summary import Cut, Log, Tail
+from runbook.etcd_files.wal.writes import Uncertain, Writes
+
+MOST_CHANGES = 10_000
+"""Changes of members, or of terms, in one log. A log of etcd's never has more."""
+AHEAD = 64 * 1024
+"""Bytes after the last record that must be zero, as far as the file has them."""
+
+
+class Sink(Protocol):
+    """Receives the entries of a log, each after its checksum was verified."""
+
+    def add(self, entry: records.Entry) -> None:
+        """Append the next entry."""
+
+    def truncate(self, last: int) -> None:
+        """Drop the entries above ``last``."""
+
+
+class _Bad(Exception):
+    """A record is invalid; the message says why."""
+
+    def __init__(self, why: str, tail: Tail = Tail.CORRUPT) -> None:
+        super().__init__(why)
+        self.tail = tail
+
+
+class Reader:
+    """Read one member's log. For each file in name order: ``begin``, ``feed`` while it wants more, ``finish``.
+
+    ``upto``: find the position after this entry (``Log.cut``). ``known``: entries above this index are uncertain, and
+    at most ``names`` of their writes are listed (``Log.uncertain``). ``sink`` gets every entry.
+    """
+
+    def __init__(
+        self, upto: int | None = None, known: int | None = None, names: int = 50, sink: Sink | None = None
+    ) -> None:
+        self._upto = upto
+        self._raft = _Raft(Writes(known, names) if known is not None else None, sink)
+        self._crc = 0
+        self._extend = records.crc32c()
+        self._files: list[str] = []
+        self._buffer, self._at, self._offset = b"", 0, 0
+        self._place = 0
+        """The number of records read from this file. A checksum and the metadata must come first, and only there."""
+        self._over = False
+        """Nothing more of this file is needed."""
+        self._end = ("", 0, 0)
+        self._cut: Cut | None = None
+        self._bad: tuple[str, Tail, str] | None = None
+        """File, kind and reason of the first invalid record."""
+
+    @property
+    def broken(self) -> bool:
+        """True if no further file can be used."""
+        return self._bad is not None
+
+    @property
+    def offset(self) -> int:
+        """The end of the last valid record, in bytes from the beginning of the current file."""
+        return self._offset
+
+    def rewind(self) -> int:
+        """Forget what followed the last valid record, because the file still grows. Return where to feed from."""
+        self._buffer, self._at, self._over, self._bad = b"", 0, False, None
+        return self._offset
+
+    def begin(self, name: str) -> None:
+        """Begin a file; ``name`` is without directory. Raises ValueError if it does not follow the previous file."""
+        if self._files and name <= self._files[-1]:
+            raise ValueError("files must be read in the order of their names")
+        self._files.append(name)
+        self._buffer, self._at, self._offset = b"", 0, 0
+        self._place, self._over = 0, self.broken
+
+    def resume(self, after: Cut) -> None:
+        """Begin in the middle of a file, where an earlier reader of the same log has ended."""
+        self.begin(after.file)
+        self.skip_to(after)
+
+    def skip_to(self, after: Cut) -> None:
+        """Go on at a later record of the current file."""
+        self._offset, self._crc, self._place = after.offset, after.crc, 2
+        self._end = (after.file, after.offset, after.crc)
+
+    def feed(self, piece: bytes) -> bool:
+        """Read the next bytes of the file. Return False when no further piece of this file is needed."""
+        if bool(self._over):
+            return False
+        self._buffer = self._buffer[self._at :] + piece
+        self._at = 0
+        try:
+            while self._next():
+                pass
+        except _Bad as bad:
+            self._stop(str(bad), bad.tail)
+        except (IndexError, ValueError):
+            self._stop("a record is not a valid etcd message")
+        if self._over:
+            self._buffer = b""
+        return not self._over
+
+    def finish(self) -> None:
+        """End the file: it has no further bytes, or none that are needed."""
+        rest = self._buffer[self._at :]
+        if not self._over and not records.is_zero(rest):
+            begun = len(rest) < records.HEADER or records.is_begun(rest, self._offset)
+            self._stop("the last record is truncated", Tail.TORN if begun else Tail.CORRUPT)
+        elif not self._place and not self.broken:
+            self._stop("the file has no records")
+        self._over, self._buffer, self._at = True, b"", 0
+
+    def log(self, others: Iterable[str] = ()) -> Log:
+        """Return the log; ``others`` are names of files that exist but were not fed.
+
+        Raises ValueError if there is no entry ``upto``.
+        """
+        files = tuple(sorted({*self._files, *others}))
+        end = Cut(self._raft.last_index, *self._end)
+        cut = end if self._upto is None else self._cut
+        if cut is None or cut.index > end.index:
+            raise ValueError(f"this log has no entry {self._upto}; its last one is {end.index}")
+        file, tail, why = self._bad or ("", Tail.WHOLE, "")
+        if tail is Tail.TORN and any(name > file for name in files):
+            tail = Tail.CORRUPT  # only the end of the last file can be a write that was never synced
+        return self._raft.log(end, cut, tail, f"{file}: {why}" if why else "", files)
+
+    def _stop(self, why: str, tail: Tail = Tail.CORRUPT) -> None:
+        self._bad = (self._files[-1], tail, f"{why}, at byte {self._offset}")
+        self._over = True
+
+    def _next(self) -> bool:
+        """Take one record from the buffer. Return False if the buffer does not have all of the record."""
+        buffer, at = self._buffer, self._at
+        start = at + records.HEADER
+        if len(buffer) < start:
+            return False
+        size, padding = records.frame_size(buffer, at)
+        if not size:
+            return self._zero()
+        if size > records.MOST:
+            raise _Bad(f"a record claims to have {size} bytes")
+        stop = start + size
+        if len(buffer) < stop + padding:
+            return False
+        if not records.is_zero(buffer[stop : stop + padding]):
+            raise _Bad("a record has invalid padding")
+        frame = buffer[start:stop]
+        try:
+            take = self._checked(*records.record(frame))
+        except (_Bad, IndexError, ValueError):
+            if records.is_torn(frame, self._offset + records.HEADER):
+                raise _Bad("the last record was not written completely", Tail.TORN) from None
+            raise
+        self._at = stop + padding
+        self._offset += records.HEADER + size + padding
+        self._end = (self._files[-1], self._offset, self._crc)
+        index = take() if take else -1
+        if self._upto is not None and index == self._upto:
+            self._cut = Cut(index, *self._end)
+        return True
+
+    def _zero(self) -> bool:
+        """Handle a length of zero, which ends the file's records. Raises _Bad if anything but zeros follows."""
+        rest = self._buffer[self._at : self._at + AHEAD]
+        if not records.is_zero(rest):
+            raise _Bad("there are zeros between the records")
+        self._over = len(rest) == AHEAD
+        return False
+
+    def _checked(self, kind: int, crc: int, data: bytes) -> Callable[[], int] | None:
+        """Check a record against the checksums so far, and add its own. Return the function that applies the record."""
+        if (self._place == 0) != (kind == records.CRC) or (self._place == 1) != (kind == records.METADATA):
+            raise _Bad(f"record {self._place + 1} of the file has the unexpected type {kind}")
+        take = None
+        if kind == records.CRC:
+            if data or (self._crc and crc != self._crc):
+                raise _Bad("the first checksum does not match the end of the previous file")
+            self._crc = crc
+        else:
+            after = self._extend(self._crc, data)
+            if crc != after:
+                raise _Bad("a record has a wrong checksum")
+            take = self._raft.step(kind, data)
+            self._crc = after
+        self._place += 1
+        return take
+
+
+class _Raft:
+    """The state that results from the records."""
+
+    def __init__(self, writes: Writes | None, sink: Sink | None) -> None:
+        self.writes = writes
+        self._sinks = [one for one in (writes, sink) if one is not None]
+        self.last_index = 0
+        self._first = 0
+        """0: no entry yet. The first one may have any index, because earlier files may have been purged."""
+        self._ids: tuple[int, ...] = (0, 0)
+        self._terms: list[tuple[int, int]] = []
+        """The first index of each term, and the term."""
+        self._state: tuple[int, ...] = (0, 0, 0)
+        self._snapshot: tuple[int, int, records.Members | None] = (0, 0, None)
+        self._changes: list[tuple[int, tuple[records.MemberChange, ...]]] = []
+        self._restored = False
+
+    def log(self, end: Cut, cut: Cut, tail: Tail, why: str, files: tuple[str, ...]) -> Log:
+        """Return the log from all records applied."""
+        return Log(
+            cluster_id=self._ids[1],
+            node_id=self._ids[0],
+            first_index=self._first,
+            last_index=self.last_index,
+            last_term=self._terms[-1][1] if self._terms else 0,
+            term=self._state[0],
+            vote=self._state[1],
+            commit=self._state[2],
+            snapshot_index=self._snapshot[0],
+            snapshot_term=self._snapshot[1],
+            members=self._members(self.last_index),
+            committed_members=self._members(self._state[2]),
+            end=end,
+            cut=cut,
+            tail=tail,
+            why=why,
+            files=files,
+            changes=tuple(change for _, changed in self._changes for change in changed),
+            restored=self._restored,
+            uncertain=self.writes.uncertain(self.last_index) if self.writes else Uncertain(),
+        )
+
+    def _members(self, upto: int) -> records.Members | None:
+        index, _, members = self._snapshot
+        if members is None or self._first > index + 1:
+            return None
+        for at, changed in self._changes:
+            if index < at <= upto:
+                if len(changed) != 1:
+                    return None  # joint consensus, which etcd does not use
+                members = members.changed(changed[0].kind, changed[0].node)
+        return members
+
+    def step(self, kind: int, data: bytes) -> Callable[[], int]:
+        """Parse a record. Return a function that applies it and returns the log's new last index, or -1 if unchanged.
+
+        Raises _Bad, IndexError or ValueError for a record that etcd would not write here.
+        """
+        if kind == records.ENTRY:
+            entry = records.entry(data)
+            self._may_follow(entry)
+            changed = records.changes(entry)
+            return lambda: self._take_entry(entry, changed)
+        if kind == records.STATE:
+            state = records.state(data)
+            if state[0] < self._state[0]:
+                raise _Bad(f"term {state[0]} comes after term {self._state[0]}")
+            return lambda: self._take_state(state)
+        if kind == records.SNAPSHOT:
+            snapshot = records.snapshot(data)
+            return lambda: self._take_snapshot(*snapshot)
+        if kind == records.METADATA:
+            ids = records.numbers(data, 1, 2)
+            if any(self._ids) and ids != self._ids:
+                raise _Bad("the file belongs to another member or cluster than the previous files")
+            return lambda: self._take_ids(ids)
+        raise _Bad(f"a record has the unknown type {kind}")
+
+    def _may_follow(self, entry: records.Entry) -> None:
+        """Raise _Bad for an entry that Raft would not write after the previous ones."""
+        if not entry.index or (self._first and entry.index > self.last_index + 1):
+            raise _Bad(f"entry {entry.index} comes after entry {self.last_index}")
+        before = self._term_at(entry.index - 1)
+        if entry.term < before:
+            raise _Bad(f"entry {entry.index} of term {entry.term} comes after one of term {before}")
+        if len(self._terms) > MOST_CHANGES or len(self._changes) > MOST_CHANGES:
+            raise _Bad(f"more than {MOST_CHANGES} changes of leader or members")
+
+    def _take_ids(self, ids: tuple[int, ...]) -> int:
+        self._ids = ids
+        return -1
+
+    def _take_state(self, state: tuple[int, ...]) -> int:
+        self._state = state
+        return -1
+
+    def _take_entry(self, entry: records.Entry, changed: tuple[records.MemberChange, ...]) -> int:
+        if entry.index <= self.last_index:
+            self._truncate(entry.index - 1)
+        if not self._first or entry.index < self._first:
+            self._first = entry.index
+        self.last_index = entry.index
+        if not self._terms or self._terms[-1][1] != entry.term:
+            self._terms.append((entry.index, entry.term))
+        if changed:
+            self._changes.append((entry.index, changed))
+        for sink in self._sinks:
+            sink.add(entry)
+        return entry.index
+
+    def _take_snapshot(self, index: int, term: int, members: records.Members | None) -> int:
+        self._restored |= term == 1  # the first leader has the term 2, so only `etcdutl snapshot restore` writes this
+        if index >= self._snapshot[0]:
+            self._snapshot = (index, term, members)
+        own = self._first and (index < self._first or (index <= self.last_index and self._term_at(index) == term))
+        if own or not index:
+            return -1
+        # the leader's whole state: the log continues after it, and earlier entries are not part of the log
+        self._truncate(0)
+        if self._first:
+            self._first = index + 1
+        self.last_index = index
+        self._terms = [(index, term)]
+        return index
+
+    def _truncate(self, last: int) -> None:
+        """Drop all entries above ``last``."""
+        while self._terms and self._terms[-1][0] > last:
+            self._terms.pop()
+        while self._changes and self._changes[-1][0] > last:
+            self._changes.pop()
+        for sink in self._sinks:
+            sink.truncate(last)
+        self.last_index = last
+
+    def _term_at(self, index: int) -> int:
+        return next((term for start, term in reversed(self._terms) if start <= index), 0)

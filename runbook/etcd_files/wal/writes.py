@@ -1,0 +1,96 @@
+"""List by key what log entries would write, for entries that may not have been acknowledged.
+
+Kubernetes writes by transactions; both branches of one are read, because only the data decides between them. Values are
+never kept.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from runbook.etcd_files.wal import records, requests
+
+_WITH_KEY = {requests.PUT: "put", requests.DELETE: "delete"}
+_OTHERS = {requests.COMPACT: "compact", requests.GRANT: "lease grant", requests.REVOKE: "lease revoke"}
+"""Requests without a key that change the data for clients."""
+_LONGEST = 256
+"""The maximum length of a key, in characters."""
+
+
+@dataclass(frozen=True)
+class Write:
+    """One write of an entry: ``verb`` is put, delete, compact, lease grant or lease revoke; the last three have no key.
+
+    In ``key``, all characters that cannot be printed are escaped.
+    """
+
+    index: int
+    verb: str
+    key: str
+
+
+@dataclass(frozen=True)
+class Uncertain:
+    """The entries above the last known commit: how many, how many of them write, and the first writes."""
+
+    entries: int = 0
+    writing: int = 0
+    writes: tuple[Write, ...] = ()
+
+
+class Writes:
+    """Collect the writes of entries above ``known``, the first ``most`` of them by name."""
+
+    def __init__(self, known: int, most: int) -> None:
+        self._known, self._most = known, most
+        self._base = known
+        self._writing = bytearray()
+        """For each entry above ``_base``, 1 if it writes."""
+        self._found: list[Write] = []
+
+    def add(self, entry: records.Entry) -> None:
+        """Add an entry, in the log's order."""
+        if entry.index <= self._known:
+            return
+        if not self._writing:
+            self._base = entry.index - 1
+        found = False
+        for verb, key in writes(entry):
+            found = True
+            if len(self._found) >= self._most:
+                break
+            self._found.append(Write(entry.index, verb, shown(key)))
+        self._writing.append(found)
+
+    def truncate(self, last: int) -> None:
+        """Drop the entries above ``last``."""
+        del self._writing[max(0, last - self._base) :]
+        while self._found and self._found[-1].index > last:
+            self._found.pop()
+
+    def uncertain(self, last: int) -> Uncertain:
+        """Return the collected writes, for a log that ends with the entry ``last``."""
+        return Uncertain(max(0, last - self._known), sum(self._writing), tuple(self._found))
+
+
+def writes(entry: records.Entry) -> Iterator[tuple[str, bytes]]:
+    """Yield verb and key of everything that the entry may write; nothing if it cannot be read or writes nothing."""
+    if entry.kind != records.NORMAL:
+        return
+    try:
+        kind, body = requests.request(entry.data)
+        if kind in _OTHERS:
+            yield _OTHERS[kind], b""
+        for verb, write in requests.possible_writes(kind, body):
+            key = write.get(requests.KEY)
+            yield _WITH_KEY[verb], key if isinstance(key, bytes) else b""
+    except (IndexError, ValueError, TypeError, RecursionError):
+        return
+
+
+def shown(key: bytes) -> str:
+    """Return a key as printable text, shortened if necessary."""
+    text = key[: _LONGEST + 1].decode("utf-8", "backslashreplace")
+    text = "".join(c if c.isprintable() else c.encode("unicode_escape").decode() for c in text)
+    return text if len(text) <= _LONGEST else text[: _LONGEST - 1] + "…"

@@ -1,0 +1,87 @@
+"""Warn if the snapshot that a URL selects is suspect, or is not the newest data in its store."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from datetime import UTC, datetime
+
+from runbook.base import formats
+from runbook.base.text import plural
+from runbook.cluster.identity import described
+from runbook.members.followed import segment
+from runbook.members.followed.restoring import LATER, Base, not_good, not_read
+from runbook.members.recovery.moment import rfc3339
+from runbook.model.plan import ChoiceWarning
+from runbook.model.snapshot_url import Reference
+from runbook.sources.copies.in_store import missing_disks, strange_owner
+from runbook.sources.selection import Found
+from runbook.stores.base import Store, StoreTrouble
+from runbook.stores.catalogue import Catalogue
+from runbook.stores.cluster_names import names_of
+from runbook.stores.sidecar import Sidecar
+
+
+def about(store: Store, reference: Reference, found: Found) -> Iterator[ChoiceWarning]:
+    """Yield the warnings about what ``reference`` has selected. Raises StoreTrouble."""
+    chosen, listed = found.sidecar, found.among
+    if ahead := reference.ahead(datetime.now(UTC)):
+        yield ahead
+    if chosen and chosen.suspect:
+        saw = f"{chosen.name} is suspect: it is a snapshot of {described(chosen.suspect)}"
+        yield ChoiceWarning("suspect", saw, f"the newest good snapshot is {store.url}?latest=verified")
+    if found.chosen:
+        yield from found.chosen.warnings()
+    if found.overtaken and listed and found.chosen and (best := found.chosen.ranking.chosen):
+        at = rfc3339(best.last_write) or found.overtaken.at
+        yield from _about_log(store, listed, replace(found.overtaken, at=at, revision=best.revision))
+    if not chosen or not listed:
+        return
+    yield from found.beside
+    yield from missing_disks(store)
+    yield from strange_owner(store, chosen.name)
+    for name in sorted(names_of(listed.items, chosen.cluster)):
+        yield from _about_later(store, listed, replace(chosen, cluster=name), reference.moment)
+
+
+def _about_later(store: Store, listed: Catalogue, chosen: Sidecar, moment: datetime | None) -> Iterator[ChoiceWarning]:
+    if later := [one for one in listed.suspects(chosen.cluster, chosen.taken) if not moment or one.taken <= moment]:
+        yield passed_over(later)
+    if unread := listed.unread(chosen.cluster, chosen.taken, moment):
+        yield ChoiceWarning(LATER, not_read(unread), formats.UPGRADE)
+    if faulty := listed.faulty(chosen.cluster, chosen.taken, moment):
+        yield not_good(faulty)
+    if not moment:
+        yield from _about_log(store, listed, chosen)
+
+
+def _about_log(store: Store, listed: Catalogue, chosen: Sidecar) -> Iterator[ChoiceWarning]:
+    try:
+        end = _newer_log(store, listed, chosen)
+    except segment.LaterSegment as error:
+        yield ChoiceWarning(LATER, f"the store's shipped log may have newer writes, but it {error}", formats.UPGRADE)
+        return
+    except StoreTrouble as error:
+        yield ChoiceWarning("newer-log", f"the store's shipped log may have newer writes: {error.what}", error.do)
+        return
+    if end:
+        saw = f"the store has a shipped log up to {rfc3339(end.at)} (revision {end.revision}), but ?latest=verified "
+        saw += f"selects only the snapshot from {chosen.at} (revision {chosen.revision})"
+        yield ChoiceWarning("newer-log", saw, f"to keep the later writes, restore from {store.url}?latest")
+
+
+def passed_over(suspects: Sequence[Sidecar]) -> ChoiceWarning:
+    """Return the warning about suspect snapshots, newest first, that are newer than the newest good one."""
+    newest = suspects[0]
+    saw = f"?latest ignores {plural(len(suspects), 'newer suspect snapshot')}: {newest.name} is of "
+    do = "if the cluster was replaced on purpose, take a snapshot with --new-cluster"
+    return ChoiceWarning("newer-suspect", saw + described(newest.suspect), do)
+
+
+def _newer_log(store: Store, listed: Catalogue, chosen: Sidecar) -> segment.Header | None:
+    """Return the end of the followed log, if it has writes after the snapshot."""
+    item = listed.followed(chosen.cluster)
+    if not (item and item.good and item.sidecar):
+        return None
+    end = Base(store, item.sidecar, listed.segments(item.name)).end_after(chosen)
+    return end if end and end.revision > chosen.revision else None

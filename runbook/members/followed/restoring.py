@@ -1,0 +1,307 @@
+"""Choose the base for a moment, verify its followed log, and build the snapshot. No host is needed."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from functools import partial
+from typing import IO, Any
+
+from runbook.base import formats, sshsig
+from runbook.base.errors import Refused
+from runbook.base.text import plural
+from runbook.etcd_files.format.bolt import NotBolt
+from runbook.etcd_files.format.reader import beside
+from runbook.etcd_files.wal import records
+from runbook.etcd_files.wal.entries import Entries
+from runbook.members.followed import segment
+from runbook.members.recovery.account import RecoveryReport
+from runbook.members.recovery.moment import rfc3339
+from runbook.members.recovery.rebuild import LogToApply, opened, rebuild
+from runbook.model.plan import ChoiceWarning, Recovery
+from runbook.model.recovery_url import BEFORE_DELETE
+from runbook.model.times import parse_time
+from runbook.sources.copies.copy import Copy, of_sidecar
+from runbook.sources.copies.in_store import Choice, Shelf, missing_disks
+from runbook.sources.copies.reading import Read
+from runbook.sources.selection import beside_own, newest_good, only_others_count, refuse_gap, usable
+from runbook.stores import catalogue
+from runbook.stores.base import Store, StoreTrouble
+from runbook.stores.cluster_names import names_of
+from runbook.stores.sealing import Unsealable
+from runbook.stores.sidecar import Sidecar, Stored, is_name, named_time, segment_name
+
+AT_ONCE = 8
+"""Segments that are read in parallel. A log of six hours has 4,320."""
+TOO_NEW = ("deletion-not-found", "moment-outside-window")
+"""After these errors, an older base may have the moment."""
+_BACKUPS = 5
+"""How many of another tool's backups are tried for a moment. A member's log rarely reaches further back."""
+LATER = "later-release"
+"""The ID of warnings and notes about a file that this program is too old for."""
+
+
+@dataclass(frozen=True)
+class Base:
+    """A snapshot, and the names of its log's segments in the store; none if it was not followed.
+
+    ``unread``: the cluster's newer snapshots that a later release has written. ``faulty``: its newer snapshots that
+    are not good, up to the time that was asked for.
+    """
+
+    store: Store
+    sidecar: Sidecar
+    segments: Sequence[str]
+    unread: Sequence[catalogue.Item] = ()
+    faulty: Sequence[catalogue.Item] = ()
+    warnings: tuple[ChoiceWarning, ...] = ()
+    """About newer backups that were skipped, or that may not have been seen."""
+
+    def read_segments(self) -> Iterator[segment.Segment]:
+        """Read by number, not by the store's list, so that a gap shows. Raises StoreTrouble and Unsealable."""
+        names = [segment_name(self.sidecar.name, number) for number in range(len(self.segments))]
+        previous = self.sidecar.sha256
+        for start in range(0, len(names), AT_ONCE):
+            reads = [beside(partial(segment.read, self.store, name)) for name in names[start : start + AT_ONCE]]
+            for found in (read.result() for read in reads):
+                if found.header.previous != previous:
+                    raise Unsealable("does not continue the log")
+                previous = found.header.sha256
+                yield found
+
+    def copy_at(self, end: segment.Header) -> Copy:
+        """Describe the snapshot with its log, up to this segment."""
+        own = of_sidecar(f"{self.store.url}?latest", self.sidecar)
+        return replace(own, revision=max(own.revision, end.revision), last_write=max(own.last_write, end.at))
+
+    def end_after(self, later: Sidecar) -> segment.Header | None:
+        """Return the end of the log if it reaches a later snapshot, and no restore is between.
+
+        Raises StoreTrouble and LaterSegment.
+        """
+        if later.cluster_id not in ("", self.sidecar.cluster_id):
+            return None
+        try:
+            end = segment.newest_header(self.store, self.segments)
+        except StoreTrouble:
+            # An archived log must not hide a snapshot that was taken after its last segment was written.
+            written = [entry.at for entry in self.store.entries() if entry.name in self.segments[-1:]]
+            if written and written[0] < later.taken - catalogue.AHEAD:
+                return None
+            raise
+        reaches = end and end.revision >= later.revision and end.at >= (later.taken - catalogue.AHEAD).timestamp()
+        return end if reaches else None
+
+
+def bases(
+    store: Store,
+    cluster: str,
+    until: str,
+    name: str = "",
+    *,
+    followed: bool = False,
+    listed: catalogue.Catalogue | None = None,
+) -> list[Base]:
+    """Return the bases to try for a moment, newest first; only the one with that ``name``, if given.
+
+    A deletion may be in any log. A base is dated before its copy begins, and by another clock than its Leases, so a
+    time just after it may still be in the previous log. ``followed`` leaves out snapshots without a log.
+    Raises StoreTrouble, and Refused if no snapshot is old enough.
+    """
+    now = datetime.now(UTC)
+    listed = listed or catalogue.read(store, now)
+    good = usable(store, listed, None, now, cluster)
+    names, latest, disks = sorted(names_of(listed.items, good[0].cluster)), _time(until), missing_disks(store)
+    every = []
+    for one in good:
+        unread = [item for own in names for item in listed.unread(own, one.taken)]
+        faulty = [item for own in names for item in listed.faulty(own, one.taken, latest)]
+        every.append(Base(store, one, listed.segments(one.name), unread, faulty, disks))
+    if followed and not (every := [base for base in every if base.segments]):
+        raise Refused(f"no snapshot in {store.url} has a shipped log", reference="followed-log-missing")
+    early = [base for base in every if (base.sidecar.name == name if name else _is_before(base.sidecar, until))]
+    if name and not early:
+        raise Refused(f"{store.url} no longer has an intact {name}", reference="snapshot-unavailable")
+    if not early:
+        oldest = every[-1].sidecar
+        said = f"until={until} is before the oldest base in {store.url}, from {oldest.at}"
+        raise Refused(f"{said}; the store has nothing from before that moment", reference="moment-outside-window")
+    if not name:
+        refuse_gap(store, listed, early[0].sidecar, _latest_base(until, every[: every.index(early[0])]))
+    found = _not_covered(early)
+    if until.startswith(BEFORE_DELETE):
+        return list(found)
+    tries = [next(found)]
+    if until and not until.isdecimal():
+        while parse_time(until) - tries[-1].sidecar.taken < catalogue.AHEAD and (older := next(found, None)):
+            tries.append(older)
+    return tries
+
+
+def of_any_tool(
+    store: Store, cluster: str, until: str, name: str = "", *, needs_bundle: bool = False
+) -> Iterator[Base]:
+    """Like :func:`bases`, with other tools' backups. Beside runbook's own, one is taken only if it is the latest."""
+    now, shelf = datetime.now(UTC), Shelf.of(store)
+    listed = catalogue.read(store, now)
+    if not is_name(name) and (name or only_others_count(shelf, listed)):
+        named = tuple(one for one in shelf.backups if name in ("", one.entry.name))
+        return _among_backups(replace(shelf, backups=named), until, listed)
+    own = bases(store, cluster, until, name, listed=listed)
+    if until or name:
+        return iter(own)
+    (base,) = own
+    try:
+        end = segment.newest_header(store, base.segments)
+    except segment.LaterSegment:  # the restore from that log names the format
+        return iter(own)
+    good = usable(store, listed, None, now, cluster)
+    found = beside_own(shelf, good, base.copy_at(end) if end else None, needs_bundle=needs_bundle)
+    if found.chosen:
+        return iter([_of_another_tool(found.chosen, found)])
+    return iter([replace(base, warnings=(*base.warnings, *found.warnings()))])
+
+
+def _among_backups(shelf: Shelf, until: str, listed: catalogue.Catalogue) -> Iterator[Base]:
+    """Each is read only when its turn comes. Only the first raises StoreTrouble: later, the caller knows better."""
+    revision = int(until) if until.isdecimal() else None
+    for number in range(_BACKUPS):
+        try:
+            best, chosen = newest_good(shelf, _time(until), revision, listed)
+        except StoreTrouble:
+            if number:
+                return
+            raise
+        yield _of_another_tool(best, chosen)
+        shelf = replace(shelf, backups=tuple(one for one in shelf.backups if one != best.backup))
+
+
+def _of_another_tool(best: Read, chosen: Choice) -> Base:
+    entry, facts = best.backup.entry, best.intact.facts
+    at = rfc3339(best.copy.last_write or int(best.backup.taken.timestamp()))
+    described = Sidecar(entry.name, "", at, facts.sha256, facts.size, Stored(entry.size, ""), facts.revision)
+    return Base(best.backup.store, described, (), warnings=chosen.warnings())
+
+
+def _latest_base(until: str, too_new: Sequence[Base]) -> datetime | None:
+    """Return the time after which no snapshot can be a base for the moment; None if any can."""
+    if until.isdecimal():
+        return too_new[-1].sidecar.taken if too_new else None
+    return _time(until)
+
+
+def _time(until: str) -> datetime | None:
+    return None if not until or until.isdecimal() or until.startswith(BEFORE_DELETE) else parse_time(until)
+
+
+def _is_before(sidecar: Sidecar, until: str) -> bool:
+    if until.isdecimal():
+        return sidecar.revision <= int(until)
+    return not until or until.startswith(BEFORE_DELETE) or sidecar.taken < parse_time(until)
+
+
+def _not_covered(newest_first: Sequence[Base]) -> Iterator[Base]:
+    """A newer snapshot must not hide the log of an older base that goes further. Each name has a log of its own."""
+    for number, base in enumerate(newest_first):
+        followed = {one.sidecar.cluster: one for one in reversed(newest_first[number:]) if one.segments}
+        with contextlib.suppress(segment.LaterSegment):  # that log may go further: the restore from it names the format
+            if not any(_goes_further(older, base) for older in followed.values() if older is not base):
+                yield base
+
+
+def _goes_further(older: Base, base: Base) -> bool:
+    if not (end := older.end_after(base.sidecar)):
+        return False
+    own = segment.newest_header(base.store, base.segments) if base.segments else None
+    return own is None or own.revision < end.revision
+
+
+def not_read(unread: Sequence[catalogue.Item]) -> str:
+    """Describe the snapshots of a later release, newest first, that are newer than the selected one."""
+    return f"{plural(len(unread), 'newer snapshot')} cannot be used: {unread[0].name} is {unread[0].why}"
+
+
+def not_good(faulty: Sequence[catalogue.Item]) -> ChoiceWarning:
+    """Return the warning about faulty snapshots, newest first, that are newer than the selected data."""
+    newest = faulty[0]
+    saw = f"passing over {plural(len(faulty), 'newer snapshot')}: {newest.name} ({newest.why or 'not verified'})"
+    return ChoiceWarning("newer-faulty", saw, "look at `runbook snapshot list`: newer data may still be usable")
+
+
+@dataclass
+class StoredLog:
+    """The log of a base, and the keys for it. After :meth:`build`, ``end`` is its time in seconds since 1970."""
+
+    base: Base
+    identities: Sequence[Any]
+    signed_by: Sequence[str]
+    end: int = 0
+    later: bool = False
+    """The log continues with a segment of a later release."""
+
+    def build(self, snapshot: IO[bytes], how: Recovery, out: IO[bytes]) -> RecoveryReport:
+        """Apply the log to the verified ``snapshot`` of the base. Raises Refused, StoreTrouble and OSError.
+
+        The part before a bad segment can be restored, but only by asking for a moment in that part.
+        """
+        account, name = RecoveryReport(complete=False), self.base.sidecar.name
+        until, wanted = how.until, Recovery(base=name, until=how.until, decrypt=how.decrypt)
+        with contextlib.closing(Entries()) as entries:
+            try:
+                fault = self.load(opened(snapshot).applied(), entries)
+                self._note(account, fault, until)
+                rebuild(snapshot, LogToApply(entries, entries.last), wanted, out, account)
+            except NotBolt as error:
+                raise Refused(f"{name} {error}", reference="snapshot-invalid") from error
+            except Refused as error:
+                if fault and error.reference in TOO_NEW:
+                    raise self._unusable(f"{fault}; {error.message}") from error
+                raise
+        if fault and not until:
+            said = f"{fault}; the intact part ends at until={account.revision} ({rfc3339(self.end)})"
+            raise self._unusable(said)
+        return account
+
+    def _unusable(self, said: str) -> Refused:
+        if self.later:
+            return Refused(said, reference="later-release")
+        return Refused(said, reference="followed-log-broken")
+
+    def load(self, index: int, entries: Entries) -> str:
+        """Add the entries after ``index``. Return what is wrong with the first bad segment, or ""."""
+        sidecar, keys = self.base.sidecar, sshsig.public_keys(self.signed_by)
+        self.end, good = int(sidecar.taken.timestamp()), 0
+        try:
+            for found in self.base.read_segments():
+                if self.signed_by and not found.is_signed(keys):
+                    raise Unsealable("is not signed by a key in signedBy")
+                data = list(found.entries(self.identities))
+                if found.header.last != index + len(data):
+                    raise Unsealable("does not continue the log")
+                for number, one in enumerate(data, index + 1):
+                    entries.add(records.Entry(number, 0, records.NORMAL, one))
+                index, self.end, good = found.header.last, found.header.at, good + 1
+        except Unsealable as error:
+            self.later = isinstance(error, segment.LaterSegment)
+            return f"{self.base.store.url}/{segment_name(sidecar.name, good)} {error}"
+        return ""
+
+    def _note(self, account: RecoveryReport, fault: str, until: str) -> None:
+        name, end = self.base.sidecar.name, rfc3339(self.end)
+        if self.base.segments:
+            saw = f"applies the shipped log to {name}; the log has the writes up to {end}"
+            account.note("followed", saw, end=end, segments=len(self.base.segments))
+        else:
+            saw = f"{name} has no shipped log, so the data ends at {end}"
+            account.note("not-followed", saw, "if a member's disk is left, member://freshest has newer data", end=end)
+        if self.base.unread:
+            account.note(LATER, not_read(self.base.unread), formats.UPGRADE)
+        faulty = [one for one in self.base.faulty if (at := named_time(one.name)) and at.timestamp() > self.end]
+        if faulty and (not until or until.startswith(BEFORE_DELETE)):  # a time or a revision is in this log, or refused
+            warning = not_good(faulty)
+            account.note(warning.id, warning.saw, warning.do)
+        if fault:
+            do = formats.UPGRADE if self.later else "find out who changed the store"
+            account.note("broken", f"{fault}; later changes are unknown", do)

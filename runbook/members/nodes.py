@@ -1,0 +1,17 @@
+"""Read the Nodes in a snapshot or a member's database."""
+
+from __future__ import annotations
+
+from typing import IO
+
+from runbook.base.untrusted import Untrusted
+from runbook.cluster import kubernetes
+from runbook.cluster.host_config import ETCD_PREFIX
+from runbook.etcd_files.objects.index import Index, Wanted
+from runbook.members.recovery.rebuild import opened
+
+
+def nodes_in(file: IO[bytes], prefix: str = ETCD_PREFIX) -> tuple[kubernetes.KubeNode, ...]:
+    """Raises Refused and NotBolt."""
+    index = Index("the database", opened(file), Wanted(prefix=f"{prefix}/minions/".encode()), ())
+    return tuple(kubernetes.node(Untrusted(index.object(key).body, "Node")) for key in sorted(index.live))

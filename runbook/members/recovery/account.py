@@ -1,0 +1,70 @@
+"""What a responder must know about a snapshot that was built from a log. It has names of objects, but no values."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from runbook.base.text import listed
+from runbook.etcd_files.format.object_names import kind_of, name_of
+from runbook.etcd_files.wal.writes import shown
+
+NAMES = 20
+"""Objects that one note lists."""
+SALVAGED = "the data was salvaged from a damaged disk, which cannot show all that it has lost"
+"""Why the loss of a salvage is not counted."""
+BUILT_EARLIER = "built-earlier"
+"""The note of a snapshot that an earlier command has built. The disks may have changed since."""
+
+
+@dataclass
+class RecoveryReport:
+    """Plain JSON data, for the journal. Each note has an ``id``, ``saw``, ``do`` ("" if all is well) and ``data``.
+
+    ``complete`` is False if acknowledged writes may be missing from the log. ``lost`` counts the objects that were
+    created, changed and deleted after ``revision``. ``last_index`` is the last entry of the log that was used.
+    ``base`` is the name of the snapshot that the log continues.
+    ``listing`` is a salvage's whole text, which may be too long for the journal, and is left out there.
+    """
+
+    member: str = ""
+    revision: int = 0
+    complete: bool = True
+    last_index: int = 0
+    lost: dict[str, int] = field(default_factory=lambda: dict.fromkeys(("created", "changed", "deleted"), 0))
+    notes: list[dict[str, Any]] = field(default_factory=list)
+    base: str = ""
+    listing: list[str] = field(default_factory=list)
+
+    def note(self, id_: str, saw: str, do: str = "", **data: object) -> None:
+        """Add a note."""
+        self.notes.append({"id": id_, "saw": saw, "do": do, "data": data})
+
+
+def names(keys: Iterable[bytes]) -> list[str]:
+    """Return printable names of objects."""
+    return [shown(name_of(key)) for key in keys]
+
+
+def by_kind_and_name(keys: Sequence[bytes]) -> str:
+    """Count objects by kind, and name some. Rare kinds come first, so that pods do not hide a namespace."""
+    kinds = Counter(map(kind_of, keys))
+    first = names(sorted(keys, key=lambda key: kinds[kind_of(key)])[:NAMES])
+    more = f", and {len(keys) - NAMES} more" if len(keys) > NAMES else ""
+    counts = listed(f"{shown(kind.encode())} {count}" for kind, count in kinds.most_common(NAMES))
+    return f"{counts} ({listed(first)}{more})"
+
+
+@dataclass(frozen=True)
+class PassedOver:
+    """The members that may have writes which the restored data lacks. ``loses`` says that in a clause."""
+
+    names: tuple[str, ...] = ()
+    loses: str = ""
+
+    def joined(self, other: PassedOver) -> PassedOver:
+        """Return the members and the losses of both."""
+        everyone = tuple(dict.fromkeys((*self.names, *other.names)))
+        return PassedOver(everyone, "; ".join(said for said in (self.loses, other.loses) if said))

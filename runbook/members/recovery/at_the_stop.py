@@ -1,0 +1,328 @@
+"""Compare the members' data, as it was when etcd stopped, with the snapshot that has replaced it."""
+
+from __future__ import annotations
+
+import collections
+import functools
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import IO, Any
+
+from runbook.base import scratch
+from runbook.base.errors import Refused
+from runbook.base.text import listed
+from runbook.cluster.host_config import ETCD_PREFIX
+from runbook.cluster.identity import is_kubeadm_config, is_workload
+from runbook.etcd_files import changes
+from runbook.etcd_files.changes import Changes, Stamp
+from runbook.etcd_files.format.identity_keys import prefix_of
+from runbook.etcd_files.format.object_names import RESTLESS
+from runbook.etcd_files.format.protobuf import job_ended
+from runbook.etcd_files.format.verification import verified_changes
+from runbook.etcd_files.wal.records import MOST
+from runbook.hosts.upload import SourceTrouble
+from runbook.members.recovery import unstarted
+from runbook.members.recovery.candidate import Candidate, started_empty
+from runbook.members.recovery.disks import Disk, HostDisk, in_parallel
+from runbook.members.recovery.dissent import point_of
+from runbook.members.recovery.election import Election, Standing, undisputed
+from runbook.members.recovery.keyspace import Change, Keyspace
+from runbook.members.recovery.outline import copy_outline, log_end
+from runbook.members.recovery.rebuild import LogToApply, opened, readable, replay
+from runbook.members.remote_reader import Unreadable
+from runbook.stores.copying.on_host import shortened
+
+_UNDELETABLE = tuple(b"/registry/namespaces/" + name for name in (b"kube-system", b"kube-public", b"default"))
+IN_STEP = 5
+"""Entries that the last member may apply after the first has stopped: elections, ends of leases."""
+
+
+@dataclass(frozen=True)
+class Beside:
+    """A cluster that is not the snapshot's: its hosts, the writes that it took, and its keys at the end."""
+
+    hosts: Sequence[str]
+    writes: int
+    keys: Sequence[bytes]
+
+    @property
+    def set_up(self) -> bool:
+        """False for one that has started on empty disks, and was never set up."""
+        return _is_set_up(self.keys)
+
+
+@dataclass
+class Loss:
+    """``changes`` is None if no disk has data to compare. ``why`` says what is not counted; "" if everything is.
+
+    ``member`` is the one whose data was compared, and ``revision`` its last.
+    """
+
+    changes: Changes | None = None
+    member: str = ""
+    revision: int = 0
+    why: str = ""
+    beside: list[Beside] = field(default_factory=list)
+
+
+@dataclass(frozen=True)
+class Keys:
+    """The live keys at a revision, without Leases and events; and the Jobs among them that have not ended."""
+
+    revision: int
+    stamps: dict[bytes, Stamp]
+    unfinished: set[bytes]
+
+
+def count(
+    disks: Sequence[Disk],
+    snapshot: Callable[[], IO[bytes]],
+    account: Mapping[str, Any] | None = None,
+    *,
+    set_aside: bool = False,
+) -> Loss:
+    """Count the loss. ``disks``: all members, also unread ones; the others have their positions and the logs' ends.
+
+    ``snapshot`` opens the restored snapshot, and ``account`` is its own if it was built from a log. ``set_aside``:
+    that log was in a directory that had been set aside, and so is none of these. Raises Refused, SourceTrouble and
+    OSError.
+    """
+    keys = functools.cache(lambda: stored_keys(snapshot()))
+    loss, rest = Loss(), list(disks)
+    for hosts in _empty_clusters(disks):
+        if not _is_in_account(hosts[0], account) and (own := last_keys(hosts)) and not _continues(own[1], keys()):
+            loss.beside.append(Beside([d.name for d in hosts], own[1].revision - 1, sorted(own[1].stamps)))
+            rest = [disk for disk in rest if disk not in hosts]
+    source = account["member"] if account and set_aside else ""
+    return _counted(loss, disks, rest, keys, account, source)
+
+
+def _counted(
+    loss: Loss,
+    disks: Sequence[Disk],
+    rest: Sequence[Disk],
+    keys: Callable[[], Keys],
+    account: Mapping[str, Any] | None,
+    source: str,
+) -> Loss:
+    """Count on the best of the ``rest`` that is of the snapshot's cluster. ``source`` is as for :func:`_uncounted`."""
+    chosen = _elected(disks, rest)
+    history = [disk for disk in rest if chosen and chosen.standing[disk.name] is Standing.SAME]
+    history.sort(key=lambda disk: disk.candidate().log_end, reverse=True)
+    if not chosen or not history:
+        other = f"no host had any data of the old cluster but that which was set aside on {source}"
+        loss.why = other if source else "no host had the old cluster's data any more"
+        return loss
+    if account and _is_in_account(history[0], account) and _is_unchanged(history[0], account):
+        loss.changes, loss.member, loss.revision = Changes(), history[0].name, account["revision"]
+    elif found := last_keys(history):
+        disk, last = found
+        if _is_another_cluster(last, keys()):
+            hosts = [one for one in rest if chosen.standing[one.name] in (Standing.SAME, Standing.BEHIND)]
+            loss.beside.append(Beside([one.name for one in hosts], last.revision - 1, sorted(last.stamps)))
+            return _counted(loss, disks, [one for one in rest if one not in hosts], keys, account, source)
+        behind = last.revision < keys().revision and changes.continues(keys().stamps, last.stamps, last.revision)
+        loss.changes = (
+            Changes() if behind else changes.compare(keys().stamps, last.stamps, keys().unfinished.__contains__)
+        )
+        loss.member, loss.revision = disk.name, last.revision
+        history = [one for one in history if one.candidate().log_end <= disk.candidate().log_end]
+    else:
+        loss.why = f"the old data cannot be read: {'; '.join(f'{disk.name}: {disk.why}' for disk in history)}"
+        return loss
+    others = [name for name, standing in chosen.standing.items() if standing is Standing.OTHER]
+    candidates = [disk.candidate() for disk in disks]
+    if (
+        not unstarted.has_every_write(chosen, candidates)
+        or others
+        or chosen.winner not in {disk.name for disk in history}
+    ):
+        ran = (d for d in disks if d.name not in unstarted.hosts(chosen, candidates))
+        missing = [d.name for d in ran if d not in history or not d.candidate().intact]
+        loss.why = _uncounted(missing, source if account and not _is_cut(account) else "")
+        if account and account["member"] in others and not (source or _is_cut(account)):
+            loss.why = _beside_a_rival([disk for disk in disks if disk.name in missing], account)
+            if not (loss.why or chosen.complete):
+                loss.why = f"any writes of the other side that {loss.member} lacked"
+    if any(point_of(disk).differs_from(point_of(other)) for disk in history for other in history):
+        loss.why = ", and ".join(
+            filter(None, [loss.why, "objects that only some members had, since their data differed"])
+        )
+    return loss
+
+
+def count_without_logs(disks: Sequence[HostDisk], snapshot: Callable[[], IO[bytes]]) -> Loss | None:
+    """Count the loss of members that were stopped in good order. Return None for all others: they need :func:`count`.
+
+    All members are of one cluster and stopped at about the same entry, the snapshot is of their history, and one
+    database has every write of every log. Then there is nothing to elect or to replay, and no log has to travel.
+    """
+    in_parallel(disks, Disk.read_position)
+    best = max(disks, key=lambda disk: disk.applied)
+    if not all(
+        disk.applied and 0 <= best.revision - disk.revision <= best.applied - disk.applied <= IN_STEP for disk in disks
+    ):
+        return None
+    try:
+        ends = in_parallel(disks, log_end)
+        for disk, end in zip(disks, ends, strict=True):
+            if end.cluster != ends[0].cluster or end.last < disk.applied or end.last_write > best.applied:
+                return None
+        with scratch.room(0) as copy, readable():
+            copy_outline(best, copy)
+            collections.deque(verified_changes(opened(copy)), 0)
+            last = stored_keys(copy, with_values=False)
+    except (Refused, Unreadable, SourceTrouble):
+        return None
+    restored = stored_keys(snapshot())
+    if not _continues(last, restored):
+        return None
+    return Loss(
+        changes.compare(restored.stamps, last.stamps, restored.unfinished.__contains__), best.name, last.revision
+    )
+
+
+def _uncounted(missing: Sequence[str], source: str) -> str:
+    """``source`` is the member whose set-aside data was restored in full, so only its later writes can be lost."""
+    others = [name for name in missing if name != source]
+    parts = [f"writes that only {listed(others) or 'other members'} had"] if others or not missing else []
+    parts += [f"any writes that {source} took after its data was set aside"] if source in missing else []
+    return ", and ".join(parts)
+
+
+def _beside_a_rival(missing: Sequence[Disk], account: Mapping[str, Any]) -> str:
+    """Return what is not counted if a rival was compared. The restored history can only lose its later writes."""
+    noted = [note["data"] for note in account["notes"] if note["id"] == "disk"]
+    restored = {one["name"] for one in noted if one.get("standing") == Standing.SAME}
+    own = [d for d in missing if d.name in restored and d.candidate().intact]
+    parts = []
+    if others := [d.name for d in missing if d not in own]:
+        parts.append(f"writes that only {listed(others)} had")
+    last = account.get("last_index", 0)
+    if later := [d.name for d in own if not _is_in_account(d, account) or d.entries.last > last]:
+        parts.append(f"any writes that {listed(later)} took after the restored data was read")
+    return ", and ".join(parts)
+
+
+def read_ends(disks: Sequence[Disk]) -> None:
+    """Read each database's position, and the part of the log that follows it."""
+    in_parallel(disks, Disk.read_position)
+    in_parallel(disks, lambda disk: disk.read_log(disk.applied))
+
+
+def _empty_clusters(disks: Sequence[Disk]) -> list[list[Disk]]:
+    """Group the members that look as if they had started empty, the newest log first."""
+    found: dict[object, list[Disk]] = {}
+    for disk in sorted(disks, key=lambda disk: disk.candidate().log_end, reverse=True):
+        if disk.log and started_empty(disk.candidate()):
+            found.setdefault((disk.log.cluster_id, disk.log.voters), []).append(disk)
+    return list(found.values())
+
+
+def _elected(disks: Sequence[Disk], rest: Sequence[Disk]) -> Election | None:
+    """If the histories compete, the one with the highest revision has the most to lose."""
+    candidates = [disk.candidate() if disk in rest else Candidate(disk.name, None, disk.entries) for disk in disks]
+    best = max(rest, key=lambda disk: disk.revision, default=None)
+    for member in (), (best.name,) if best else ():
+        try:
+            return undisputed(candidates, *member)
+        except Refused:
+            continue
+    return None
+
+
+def _is_in_account(disk: Disk, account: Mapping[str, Any] | None) -> bool:
+    """Return True if the snapshot was built from this member's history, and its log has not changed since."""
+    disks = {note["data"]["name"]: note["data"] for note in (account or {}).get("notes", ()) if note["id"] == "disk"}
+    noted = disks.get(disk.name, {})
+    end = (noted.get("term"), noted.get("index"))
+    return noted.get("standing") == Standing.SAME and end == disk.candidate().log_end
+
+
+def _is_unchanged(disk: Disk, account: Mapping[str, Any]) -> bool:
+    """Return True if the snapshot has all of this log. Then nothing needs to be copied."""
+    cut = any(note["id"] in ("window", "uncertain") for note in account["notes"])
+    return not cut and disk.entries.last == account.get("last_index")
+
+
+def _is_cut(account: Mapping[str, Any]) -> bool:
+    """Return True if the snapshot may end before its log does."""
+    return any(note["id"] == "window" or note["data"].get("kept") is False for note in account["notes"])
+
+
+def _is_set_up(keys: Iterable[bytes]) -> bool:
+    return any(is_kubeadm_config(key) or is_workload(key) for key in keys)
+
+
+def _is_another_cluster(own: Keys, restored: Keys) -> bool:
+    """An outline has no UIDs. But in one cluster, these namespaces are created once, and a revision has one content."""
+    if _is_set_up(own.stamps) and not _is_set_up(restored.stamps):  # the snapshot is the empty one
+        return False
+    pairs = [
+        (own.stamps[key], restored.stamps[key]) for key in _UNDELETABLE if key in own.stamps and key in restored.stamps
+    ]
+    if any(now == then for now, then in pairs):
+        return False
+    return any(now.created != then.created or now.changed == then.changed for now, then in pairs)
+
+
+def _continues(own: Keys, restored: Keys) -> bool:
+    """An etcd that is not kubeadm's looks like an empty cluster, but the snapshot is of its history."""
+    shared = any(restored.stamps.get(key) == stamp for key, stamp in own.stamps.items())
+    return (
+        shared
+        and own.revision >= restored.revision
+        and changes.continues(own.stamps, restored.stamps, restored.revision)
+    )
+
+
+def last_keys(history: Sequence[Disk], *, may_run: bool = False) -> tuple[Disk, Keys] | None:
+    """Return the first member whose data can be read, and its keys at the end of its log."""
+    for disk in history:
+        try:
+            with scratch.room(0) as copy, scratch.room(0) as spool, readable():
+                if may_run:  # an outline is read from the file, which must not change meanwhile
+                    disk.copy_database(copy)
+                else:
+                    copy_outline(disk, copy)
+                keyspace = Keyspace(opened(copy), spool)
+                replay(keyspace, LogToApply(disk.entries, disk.entries.last))
+                return disk, _keys(keyspace.revision, keyspace.newest_first())
+        except Refused as error:
+            disk.why = error.message
+        except (Unreadable, SourceTrouble) as error:
+            disk.why = str(error)
+    return None
+
+
+def stored_keys(file: IO[bytes], *, with_values: bool = True) -> Keys:
+    """Return the keys of a database or a snapshot. Raises Refused."""
+    with readable():
+        database = opened(file)
+        entries = (Change(name, stored) for name, stored, _, _ in database.newest_first(b"key", MOST))
+        return _keys(database.revision(), entries, with_values=with_values)
+
+
+def _keys(revision: int, newest_first: Iterable[Change], *, with_values: bool = False) -> Keys:
+    found, seen = Keys(revision, {}, set()), {b""}
+    for change in newest_first:
+        key = change.key
+        if key in seen or key.startswith(RESTLESS):
+            continue
+        seen.add(key)
+        if not change.deletes:
+            entry = change.parsed()
+            found.stamps[key] = Stamp(entry.changed, entry.created, hash(shortened(entry.value)))
+            if with_values and b"/jobs/" in key and not job_ended(entry.value):
+                found.unfinished.add(key)
+    return _below_registry(found)
+
+
+def _below_registry(found: Keys) -> Keys:
+    """Put ``/registry`` in the place of a cluster's own prefix, so that its keys are known as objects."""
+    own, usual = f"{prefix_of(found.stamps)}/".encode(), f"{ETCD_PREFIX}/".encode()
+    if own == usual:
+        return found
+    moved = {key: usual + key.removeprefix(own) if key.startswith(own) else key for key in found.stamps}
+    stamps = {moved[key]: stamp for key, stamp in found.stamps.items() if not moved[key].startswith(RESTLESS)}
+    return Keys(found.revision, stamps, {moved[key] for key in found.unfinished})

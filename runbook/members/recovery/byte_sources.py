@@ -1,0 +1,178 @@
+"""How the bytes of a member's files get here: a listing, and byte ranges. ``disks`` has all rules about them."""
+
+from __future__ import annotations
+
+import contextlib
+from abc import ABC, abstractmethod
+from collections.abc import Generator, Iterable, Iterator, Sequence
+from pathlib import Path
+from typing import IO
+
+from runbook.base import scratch
+from runbook.etcd_files.format.bolt import Database
+from runbook.hosts.upload import SourceTrouble
+from runbook.members import remote_database, remote_reader
+from runbook.members.recovery.stored_values import StoredValues
+from runbook.members.remote_reader import STRIDE, Unanswered, Unreadable
+from runbook.model.step import Command, Result
+from runbook.model.transport import Hosts
+from runbook.stores.copying.host_files import HostFile, HostFiles
+from runbook.stores.copying.on_host import BLOCK
+from runbook.stores.copying.wire import Failed
+
+AT_ONCE = 4
+"""Pieces in one round trip."""
+MOST_BYTES = 16 << 30
+"""Of one file. That is twice etcd's largest quota."""
+
+
+class ByteSource(ABC):
+    """The methods raise Unreadable and SourceTrouble, and OSError for this machine's disk."""
+
+    parallel = True
+    """Whether it may be read in another thread."""
+    sends_zeros = False
+    """Whether the zeros that etcd preallocates would have to travel."""
+
+    @abstractmethod
+    def logs(self, directory: str) -> dict[str, int]:
+        """Return the size of each file of a log, by its name."""
+
+    @abstractmethod
+    def read(self, path: str, offset: int, length: int) -> bytes:
+        """Return a short part of a file; less if the file ends before."""
+
+    @abstractmethod
+    def blocks(self, path: str) -> Generator[bytes, None, None]:
+        """Yield all of a file."""
+
+    @abstractmethod
+    def database(self, path: str) -> Database:
+        """Open a database, whose pages are read when they are needed. Also raises NotBolt."""
+
+    def one_look(self) -> contextlib.AbstractContextManager[None]:
+        """Return a context in which a file that is read again need not travel again."""
+        return contextlib.nullcontext()
+
+
+def is_silence(error: Exception) -> bool:
+    """Return True if the host was lost. That must not count as unusable data, or an older member's would be taken."""
+    return isinstance(error, Unanswered | SourceTrouble) and not isinstance(error, Failed)
+
+
+class OnThisMachine(ByteSource):
+    """Local files."""
+
+    def logs(self, directory: str) -> dict[str, int]:
+        """See :class:`ByteSource`."""
+        found = {}
+        for path in Path(directory).glob("*.wal"):
+            if remote_reader.NAME.fullmatch(path.name):
+                with contextlib.suppress(FileNotFoundError):  # a running etcd removes old files
+                    found[path.name] = path.stat().st_size
+        return found
+
+    def read(self, path: str, offset: int, length: int) -> bytes:
+        """See :class:`ByteSource`."""
+        with Path(path).open("rb") as file:
+            file.seek(offset)
+            return file.read(length)
+
+    def blocks(self, path: str) -> Generator[bytes, None, None]:
+        """See :class:`ByteSource`."""
+        with Path(path).open("rb") as file:
+            while block := file.read(BLOCK):
+                yield block
+
+    def database(self, path: str) -> Database:
+        """See :class:`ByteSource`."""
+        try:
+            return Database(lambda offset, length: self.read(path, offset, length), Path(path).stat().st_size)
+        except OSError as error:
+            raise Unreadable(f"{path}: {error.strerror}") from error
+
+
+class _OnHost(ByteSource):
+    @abstractmethod
+    def _ask(self, command: Command) -> Result: ...
+
+    def logs(self, directory: str) -> dict[str, int]:
+        return remote_reader.sizes(self._ask(remote_reader.command(remote_reader.LIST, directory)), directory)
+
+    def read(self, path: str, offset: int, length: int) -> bytes:
+        answer = self._ask(remote_database.piece_command(path, offset, length))
+        return remote_database.parsed_piece(answer, length, path)[1]
+
+    def database(self, path: str) -> Database:
+        return remote_database.remote_database(self._ask, path)
+
+
+class InAnswers(_OnHost):
+    """Pieces in the answers to a run's own questions. That needs no further login, and no room on this machine."""
+
+    parallel = False  # the run's sessions belong to the engine's thread
+    sends_zeros = True
+
+    def __init__(self, hosts: Hosts, name: str) -> None:
+        self._hosts, self._name = hosts, name
+
+    def blocks(self, path: str) -> Generator[bytes, None, None]:
+        """The first request is small, because many files are."""
+        offsets, count = range(0, MOST_BYTES, STRIDE), 1
+        while offsets:
+            for answer in self._ask_all(remote_database.piece_command(path, at, STRIDE) for at in offsets[:count]):
+                _, data = remote_database.parsed_piece(answer, STRIDE, path)
+                yield data
+                if len(data) < STRIDE:
+                    return
+            offsets, count = offsets[count:], AT_ONCE
+        raise Unreadable(f"{path} has more than {MOST_BYTES} bytes")
+
+    def _ask(self, command: Command) -> Result:
+        return self._ask_all([command])[0]
+
+    def _ask_all(self, commands: Iterable[Command]) -> Sequence[Result]:
+        asked = list(commands)
+        results = self._hosts.ask({self._name: asked}).get(self._name, ())
+        return [*results, *[Result(None)] * (len(asked) - len(results))]
+
+
+class Streamed(_OnHost):
+    """Compressed, over a connection of its own. The ``values`` that a database has already do not travel."""
+
+    def __init__(self, files: HostFiles) -> None:
+        self.values: StoredValues | None = None
+        self._files = files
+        self._copy: IO[bytes] | None = None
+        self._copied: HostFile | None = None
+
+    @contextlib.contextmanager
+    def one_look(self) -> Iterator[None]:
+        """Keep a copy of the file that was read last."""
+        try:
+            with scratch.spooled() as self._copy:
+                yield
+        finally:
+            self._copy = self._copied = None
+
+    def read(self, path: str, offset: int, length: int) -> bytes:
+        """See :class:`ByteSource`."""
+        if not (self._copy and self._copied and self._copied.path == path):
+            return super().read(path, offset, length)
+        self._copy.seek(offset)
+        return self._copy.read(length).ljust(min(length, self._copied.size - offset), b"\0")
+
+    def blocks(self, path: str) -> Generator[bytes, None, None]:
+        """See :class:`ByteSource`."""
+        if not self._copy:
+            yield from self._files.whole(path)
+            return
+        if not self._copied or self._copied.path != path:
+            (file,) = self._files.measure([path])
+            self._files.copy(file, self._copy, self.values.in_log(self._files, file) if self.values else None)
+            self._copied = file
+        for at in range(0, self._copied.size, BLOCK):
+            yield self.read(path, at, BLOCK)
+
+    def _ask(self, command: Command) -> Result:
+        return self._files.ask(command)

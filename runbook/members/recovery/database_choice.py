@@ -1,0 +1,151 @@
+"""The one choice of the database that an election's log is applied to. For ``member://``, rollback and triage."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from runbook.base.errors import Refused
+from runbook.base.text import listed
+from runbook.members.recovery import databases, dissent, passed_over
+from runbook.members.recovery.disks import Disk
+from runbook.members.recovery.election import Election, Standing
+from runbook.members.recovery.raft_order import figures
+from runbook.sources.copies.copy import Copy, Kind
+from runbook.sources.copies.ranking import rank
+
+_ABOUT_DATA = ("members-disagree", "member-data-unreadable")
+_ONLY_ETCD_CAN_APPLY = ("wal-needs-auth", "wal-ambiguous")
+
+
+class Disputed(Refused):
+    """Only a person can choose between the ``sides``, each of which lists its members."""
+
+    def __init__(self, why: str, sides: Sequence[tuple[str, ...]], disks: Sequence[Disk]) -> None:
+        super().__init__(f"{why}; {figures([disk.candidate() for disk in disks])}", reference="members-disagree")
+        self.why, self.sides = why, tuple(sides)
+
+
+@dataclass(frozen=True)
+class Shortlist:
+    """The ``usable`` databases of all ``disks``, after their election. Methods raise Refused.
+
+    ``named``: a person has chosen the winner, whose database is then only compared with the others. ``own_log``: the
+    database will get no other member's log. ``of_all`` is the election before any disk was ruled out, if one was.
+    """
+
+    disks: Sequence[Disk]
+    usable: Sequence[Disk]
+    election: Election
+    named: bool = False
+    own_log: bool = False
+    of_all: Election | None = None
+
+    @property
+    def winner(self) -> Disk:
+        """The disk whose log is applied."""
+        return next(disk for disk in self.disks if disk.name == self.election.winner)
+
+    def in_order(self) -> list[Disk]:
+        """Return the disks whose databases may fit the winner's log, the best first; of equal ones, the cheapest."""
+        winner, fit = self.winner, (Standing.SAME, Standing.NO_LOG)
+        fitting = [
+            disk
+            for disk in self.usable
+            if disk is winner or (self.election.standing[disk.name] in fit and (disk.log or disk.applied))
+        ] or list(self.usable)
+        fitting.sort(key=lambda disk: (disk.is_at_hand(), disk is winner, disk.applied), reverse=True)
+        by_name = {disk.name: disk for disk in fitting}
+        ranked = rank([self._as_copy(disk) for disk in fitting]).copies
+        return [by_name[one.source] for one in sorted(ranked, key=lambda one: bool(one.withheld))]
+
+    def _as_copy(self, disk: Disk) -> Copy:
+        """Describe the state that a database has once the log is applied. One that is ahead of the log stays so."""
+        end, obeyed, withheld = self.winner.candidate().log_end, "", ""
+        is_ahead = disk.candidate().is_newer_than(end)
+        if disk is self.winner and (self.named or (self.own_log and self.election.complete)):
+            obeyed = "it was named, or its own log has every write"
+        elif is_ahead and self.election.complete:
+            withheld = "it has entries that the logs of a majority lack"
+        else:
+            if not disk.log and disk is not self.winner:
+                withheld = "no log of its own vouches for it"
+            if is_ahead:
+                end = (disk.position.term or end[0], disk.applied)
+        return Copy(disk.name, Kind.MEMBER, history=self.winner.name, log_end=end, obeyed=obeyed, withheld=withheld)
+
+    @contextlib.contextmanager
+    def chosen(self) -> Iterator[databases.Choice]:
+        """Yield the best database that is verified and not outvoted, with the log applied. Also raises OSError."""
+        ordered, only_first = self.in_order(), self.named or self.own_log
+        with databases.trusted(ordered, self.winner, self.election.committed, only_first=only_first) as choice:
+            if not self.named:
+                self._weigh_dissent(choice)
+                self._undisputed(choice.disk)
+            yield choice
+
+    def best(self) -> tuple[Disk, str]:
+        """Like :meth:`chosen`, for a caller that needs no copy. Also return why it could not be verified, or ""."""
+        try:
+            with self.chosen() as choice:
+                return choice.disk, ""
+        except OSError as error:
+            why = str(error)
+        except Refused as error:
+            if error.reference not in _ONLY_ETCD_CAN_APPLY:
+                raise
+            why = error.message
+        return self._undisputed(self.in_order()[0]), why
+
+    def best_of_verified(self) -> Disk:
+        """Like :meth:`chosen`, if each database was verified with its own log, and compared with the others.
+
+        They are read again only where a member's own log cannot vouch for one. The only refusal is Disputed.
+        """
+        ordered = self.in_order()
+        try:
+            if self._needs_vote(ordered):
+                return self.best()[0]
+        except Disputed:
+            raise
+        except Refused as error:
+            if error.reference in _ABOUT_DATA and not any(disk.silent for disk in ordered):
+                raise self._dispute("no database agrees with both the freshest log and the other databases") from error
+        return self._undisputed(ordered[0])
+
+    def _needs_vote(self, ordered: Sequence[Disk]) -> bool:
+        winner = self.winner
+        if not any(disk.log for disk in self.disks) or any(disk.skimmed for disk in (winner, *ordered)):
+            return False
+        if ordered[0] is not winner and ordered[0].candidate().is_past_its_log:
+            return True
+        voting = (disk for disk in ordered if _may_vote(disk, winner))
+        return len(ordered) > 1 and any(passed_over.is_rival(disk, winner, self.election) for disk in voting)
+
+    def _weigh_dissent(self, choice: databases.Choice) -> None:
+        """Let the larger side replace the smaller one only if its objects allow that."""
+        ours, others = (choice.disk.name, *choice.confirmed_by), tuple(disk.name for disk in choice.dissenters)
+        said = f"the database of {choice.disk.name} has other data than that of {listed(others)}"
+        for other in choice.dissenters:
+            own, theirs = dissent.compared(choice.disk, other, self.winner.entries)
+            if not choice.confirmed_by and len(others) > 1 and theirs.outweighs(own):
+                raise Refused(said, reference="member-data-unreadable")
+            if not (choice.confirmed_by and own.outweighs(theirs)):
+                raise Disputed(f"{said}: {dissent.described(own, theirs)}", (ours, others), self.disks)
+            if lacks := own.lacks(theirs):
+                choice.gives_up[other.name] = lacks
+
+    def _undisputed(self, used: Disk) -> Disk:
+        if not self.named and (why := passed_over.dispute(used, self.disks, self.of_all or self.election)):
+            raise self._dispute(why)
+        return used
+
+    def _dispute(self, why: str) -> Disputed:
+        return Disputed(why, passed_over.histories(self.usable, self.disks, self.election), self.disks)
+
+
+def _may_vote(disk: Disk, winner: Disk) -> bool:
+    """Return False for an older database without a log that the winner's log does not reach: the vote leaves it out."""
+    is_reached = bool(winner.log and winner.log.first_index <= disk.applied)
+    return bool(disk.log) or is_reached or disk.candidate().is_newer_than(winner.candidate().log_end)

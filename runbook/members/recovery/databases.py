@@ -1,0 +1,230 @@
+"""The vote among databases: each is verified with a log, and compared with another member's if possible."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import IO
+
+from runbook.base import scratch
+from runbook.base.errors import Refused
+from runbook.base.text import listed
+from runbook.etcd_files.format.bolt import NotBolt
+from runbook.etcd_files.wal.entries import Entries
+from runbook.hosts.upload import SourceTrouble
+from runbook.members.recovery import comparison
+from runbook.members.recovery.account import RecoveryReport
+from runbook.members.recovery.byte_sources import is_silence
+from runbook.members.recovery.disks import Disk, in_parallel
+from runbook.members.recovery.dissent import minority, point_of
+from runbook.members.recovery.fingerprint import Fingerprint
+from runbook.members.recovery.keyspace import Keyspace
+from runbook.members.recovery.rebuild import LogToApply, Replayed, granted, opened, readable, replay
+from runbook.members.remote_reader import Unreadable
+
+_TRY_ANOTHER = ("member-data-unreadable", "wal-gap", "wal-of-other-cluster")
+
+
+@dataclass(eq=False)
+class _Copy:
+    """One member's database on this machine. ``fault`` says why it cannot be used; ``damaged``: it was read."""
+
+    disk: Disk
+    file: IO[bytes]
+    fetched: bool = False
+    fault: str = ""
+    damaged: bool = False
+    fingerprint: Fingerprint | None = None
+    logged: bool = False
+    """Whether its values were compared with the log."""
+
+
+@dataclass
+class Choice:
+    """The database of ``disk``, with the log applied. ``faults`` says for other members why theirs is not used."""
+
+    disk: Disk
+    replayed: Replayed
+    confirmed_by: list[str] = field(default_factory=list)
+    dissenters: list[Disk] = field(default_factory=list)
+    """The members with a verified database that has other data."""
+    faults: dict[str, str] = field(default_factory=dict)
+    gives_up: dict[str, str] = field(default_factory=dict)
+    """Says for dissenters which of their objects this database lacks."""
+
+    def note(self, account: RecoveryReport) -> None:
+        """Say what was verified, and what was not."""
+        name = self.disk.name
+        for other, fault in self.faults.items():
+            account.note("database-unused", f"the database of {other} is not used: {fault}", name=other)
+        for other, lacks in self.gives_up.items():
+            account.note("passed-over", lacks, f"to keep those instead, use member://{other}", names=[other])
+        if self.dissenters and not self.confirmed_by:
+            saw = f"the database of {name} has other data than that of {listed(d.name for d in self.dissenters)}"
+            account.note("database-differs", saw, "one of them is damaged; make sure that you named the right one")
+        elif self.confirmed_by:
+            saw = f"the database of {name} is verified, and has the same data as that of {listed(self.confirmed_by)}"
+            account.note("verified", saw, name=name, confirmed_by=self.confirmed_by)
+        else:
+            saw = f"the database of {name} has all of its revisions, but there is no second one to compare it with, so "
+            account.note("verified", saw + "a changed value may go unnoticed", name=name, confirmed_by=[])
+
+
+@contextlib.contextmanager
+def trusted(disks: Sequence[Disk], winner: Disk, committed: int, *, only_first: bool = False) -> Iterator[Choice]:
+    """Yield the first database that is verified and not outvoted, with the log of ``winner`` applied.
+
+    With ``only_first``, the other disks are only compared with it. Raises Refused and OSError.
+    """
+    with contextlib.ExitStack() as held:
+        copies = [_Copy(disk, held.enter_context(scratch.room(0))) for disk in disks]
+        yield held.enter_context(contextlib.closing(_Vote(copies, winner, committed, only_first))).choice()
+
+
+class _Vote:
+    """Only one keyspace is in memory at a time. The first two copies usually decide, so the others wait."""
+
+    def __init__(self, copies: list[_Copy], winner: Disk, committed: int, only_first: bool) -> None:
+        self.copies, self.winner, self.committed = copies, winner, committed
+        self.wanted = copies[:1] if only_first else copies
+        self.only_first = only_first
+        self._held = contextlib.ExitStack()
+        self._loaded: tuple[_Copy, Replayed] | None = None
+        self._horizon = 0
+
+    def close(self) -> None:
+        self._loaded = None
+        self._held.close()
+
+    def choice(self) -> Choice:
+        first = {copy.disk: copy for copy in self.copies[:2]}
+        in_parallel(list(first), lambda disk: self._fetch(first[disk]))
+        apart = minority([copy.disk for copy in self.copies])
+        self._horizon = max(self._compacted(copy) for copy in self.copies if copy.disk.name not in apart)
+        for copy in (*reversed(first.values()), *self.copies[2:]):
+            if copy in first.values() or not self._decided() or any(_are_apart(copy, one) for one in self.copies):
+                self._examine(copy)
+        if not self._decided():
+            for copy in self._verified():
+                self._examine(copy, with_values=True)
+        chosen = self._preferred()
+        if not chosen:
+            raise self._refusal()
+        agree, differ = self._votes(chosen)
+        # Members whose databases could not be copied have still told their revisions.
+        unread = [c.disk for c in self.copies if c.fault and not c.damaged and c.disk.settled and c.disk.log]
+        landmarks = () if agree else tuple((disk.applied, disk.revision) for disk in unread)
+        replayed = self._load(chosen, landmarks)
+        faults = {c.disk.name: c.fault for c in self.copies if c.damaged}
+        if agree:
+            faults |= {c.disk.name: f"its data differs from that of {chosen.disk.name}" for c in differ}
+        return Choice(chosen.disk, replayed, [c.disk.name for c in agree], [c.disk for c in differ], faults)
+
+    def _fetch(self, copy: _Copy) -> None:
+        if not copy.fetched:
+            copy.fetched = True
+            with self._failing(copy):
+                copy.disk.copy_database(copy.file)
+
+    def _compacted(self, copy: _Copy) -> int:
+        with contextlib.suppress(NotBolt):
+            if copy.fetched and not copy.fault:
+                return opened(copy.file).compacted()
+        return copy.disk.compacted
+
+    def _examine(self, copy: _Copy, *, with_values: bool = False) -> None:
+        self._fetch(copy)
+        if copy.fault:
+            return
+        with self._failing(copy):
+            copy.logged = with_values or len(self.copies) == 1
+            keyspace = self._load(copy, again=with_values and len(self.copies) > 1).keyspace
+            if len(self.copies) > 1 and not copy.fingerprint:
+                copy.fingerprint = keyspace.fingerprint(self._horizon)
+
+    def _load(self, copy: _Copy, landmarks: tuple[tuple[int, int], ...] = (), *, again: bool = False) -> Replayed:
+        if self._loaded and self._loaded[0] is copy and not landmarks and not again:
+            return self._loaded[1]
+        self.close()
+        with readable():
+            horizon = self._horizon if len(self.copies) > 1 and not copy.fingerprint else None
+            keyspace = Keyspace(opened(copy.file), self._held.enter_context(scratch.room(0)), horizon)
+            comparison.has_a_logged_term(keyspace.database, copy.disk.log)
+            entries, log = self.winner.entries, self.winner.log
+            if not log or keyspace.database.term() > log.last_term:  # the log is of a leader that was deposed
+                entries = self._held.enter_context(contextlib.closing(Entries()))
+            fits = comparison.ends_as_the_log(keyspace, entries, grown=copy.disk.has_grown(keyspace.applied))
+            if not (fits or copy.disk.log or copy.disk is self.winner):
+                raise Unreadable("nothing shows that its database belongs to this log")
+            if copy.logged:
+                comparison.has_the_logged_values(keyspace, entries)
+                comparison.has_its_leases(keyspace)
+                if not fits:
+                    comparison.explains_its_last_revision(keyspace, entries)
+                    comparison.is_not_ahead_of_its_index(keyspace, entries)
+                if log and not log.restored:
+                    comparison.equals_the_whole_log(keyspace, entries)
+                keyspace.ttls |= granted(entries)  # the log has checksums
+            replayed = replay(keyspace, LogToApply(entries, min(self.committed, entries.last), landmarks))
+        self._loaded = copy, replayed
+        return replayed
+
+    @contextlib.contextmanager
+    def _failing(self, copy: _Copy) -> Iterator[None]:
+        try:
+            with readable():
+                yield
+        except (Unreadable, SourceTrouble) as error:
+            copy.fault = str(error)
+            copy.disk.silent |= is_silence(error)
+        except Refused as error:
+            if error.reference not in _TRY_ANOTHER:
+                raise
+            copy.fault, copy.damaged = error.message, True
+
+    def _verified(self) -> list[_Copy]:
+        return [copy for copy in self.copies if copy.fetched and not copy.fault]
+
+    def _votes(self, copy: _Copy) -> tuple[list[_Copy], list[_Copy]]:
+        """Return the copies that have the same data, and those that have other data."""
+        votes = [(other, _agree(copy, other)) for other in self._verified() if other is not copy]
+        return [other for other, vote in votes if vote], [other for other, vote in votes if vote is False]
+
+    def _preferred(self) -> _Copy | None:
+        for copy in (copy for copy in self._verified() if copy in self.wanted):
+            agree, differ = self._votes(copy)
+            if agree or not differ or self.only_first:
+                return copy
+        return None
+
+    def _decided(self) -> bool:
+        """Return True if a second database confirms all of the preferred one."""
+        copy = self._preferred()
+        if not copy or not copy.fingerprint:
+            return self.only_first and not copy
+        revision = copy.fingerprint.revision
+        return any(other.fingerprint and other.fingerprint.revision >= revision for other in self._votes(copy)[0])
+
+    def _refusal(self) -> Refused:
+        if self.only_first:  # the caller knows whose it is
+            return Refused(self.copies[0].fault, reference="member-data-unreadable")
+        faults = [f"{copy.disk.name}: {copy.fault}" for copy in self.wanted if copy.fault]
+        if left := [copy for copy in self._verified() if copy in self.wanted]:
+            said = f"the databases of {listed(copy.disk.name for copy in left)} have different data, and nothing shows "
+            shown = [f"{copy.disk.name}: {copy.disk.candidate().described()}" for copy in left]
+            return Refused("; ".join([f"{said}which is right", *shown, *faults]), reference="members-disagree")
+        return Refused("; ".join(faults), reference="member-data-unreadable")
+
+
+def _are_apart(one: _Copy, other: _Copy) -> bool:
+    return point_of(one.disk).differs_from(point_of(other.disk))
+
+
+def _agree(one: _Copy, other: _Copy) -> bool | None:
+    """Return None if nothing shows it. Members that run are copied at different entries."""
+    if not (one.fingerprint and other.fingerprint):
+        return None
+    if one.fingerprint.applied != other.fingerprint.applied and _are_apart(one, other):
+        return False
+    return one.fingerprint.agrees(other.fingerprint)

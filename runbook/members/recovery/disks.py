@@ -1,0 +1,599 @@
+"""Read a member's data directory, on its host or as a copy on this machine. Nothing is written there."""
+
+from __future__ import annotations
+
+import base64
+import collections
+import contextlib
+import os
+import threading
+from collections.abc import Callable, Generator, Iterator, Sequence
+from concurrent.futures import wait
+from dataclasses import dataclass, replace
+from enum import StrEnum
+from functools import partial
+from pathlib import Path, PurePosixPath
+from typing import IO, TypeVar
+from urllib.parse import urlsplit
+
+from runbook.base import scratch
+from runbook.base.errors import Refused
+from runbook.cluster import identity
+from runbook.cluster.clients import etcdctl
+from runbook.etcd_files.format.bolt import Database, NotBolt
+from runbook.etcd_files.format.bolt_writer import write_snapshot
+from runbook.etcd_files.format.position import Position, is_blank, position_of
+from runbook.etcd_files.format.reader import beside
+from runbook.etcd_files.format.verification import verified_changes
+from runbook.etcd_files.wal import holes, records
+from runbook.etcd_files.wal.entries import Entries
+from runbook.etcd_files.wal.reader import Reader
+from runbook.etcd_files.wal.summary import Log, Tail
+from runbook.hosts.address import Address
+from runbook.hosts.connection import WINDOW, Link
+from runbook.hosts.upload import SourceTrouble
+from runbook.members import remote_reader
+from runbook.members.recovery import comparison
+from runbook.members.recovery.byte_sources import ByteSource, OnThisMachine, Streamed, is_silence
+from runbook.members.recovery.candidate import Candidate, started_empty
+from runbook.members.recovery.fingerprint import Fingerprint
+from runbook.members.recovery.keyspace import Keyspace
+from runbook.members.recovery.rebuild import opened, readable
+from runbook.members.recovery.stored_values import StoredValues
+from runbook.members.remote_database import position_at_once, position_in
+from runbook.members.remote_reader import Unanswered, Unreadable
+from runbook.model.step import Command, Result, Target
+from runbook.stores.copying import shared_copy
+from runbook.stores.copying.host_files import HostFiles
+from runbook.stores.copying.wire import Failed
+
+BLOCK = 1 << 20
+_ZEROS = bytes(BLOCK)
+ATTEMPTS = 3
+"""A running member changes its files while they are read."""
+ALL_FILES = -1
+"""For ``read_log``: skip no file, not even a damaged one that the database does not need."""
+_ONE_KEYSPACE = threading.Lock()
+"""Databases are copied side by side, but verified in turn: all keys of one are in memory meanwhile."""
+_NOT_COPIED = (Unreadable, SourceTrouble, OSError)
+T = TypeVar("T")
+D = TypeVar("D", bound="Disk")
+
+
+class Changing(Unreadable):
+    """A running etcd wrote to the database while it was read. That is no sign of damage."""
+
+
+class _NoEntries(Unreadable):
+    """The log has no valid entry before its end, or before its first damage."""
+
+
+class State(StrEnum):
+    """What is known about a member's data."""
+
+    VERIFIED = "verified"
+    DAMAGED = "damaged"
+    UNKNOWN = "unknown"
+
+
+@dataclass(frozen=True)
+class Verdict:
+    """Whether etcd can start on a disk, with all of its data. ``fault`` is an ID, and ``why`` its explanation."""
+
+    state: State
+    fault: str = ""
+    why: str = ""
+    fingerprint: Fingerprint | None = None
+
+
+class Disk:
+    """One member's data: the directory ``snap`` with its database, and ``logs`` with its log.
+
+    ``why`` says what could not be read, and ``silent`` that its host did not answer.
+
+    The figures in ``position`` belong together only if ``settled``. ``changing``: the database could not be read,
+    because etcd kept writing to it. ``old_damage`` is in a file of the log that the database does not need any more;
+    etcd reads that file at its start anyway. ``shortened``: the log's last file lacks the zeros that etcd preallocates.
+    """
+
+    setup = identity.BY_KUBEADM
+    peer_urls: frozenset[str] = frozenset()
+    """Those of the member that is meant to run on it, if they are known."""
+
+    def __init__(self, name: str, source: ByteSource, snap: str, logs: str) -> None:
+        self._source, self._snap, self._logs = source, snap, logs
+        self.parallel = source.parallel
+        self.name, self.why, self.silent = name, "", False
+        self.position, self.settled, self.changing = Position(), False, False
+        self.log: Log | None = None
+        self.entries = Entries()
+        self.old_damage, self.shortened = "", False
+        self.marks: identity.Marks | None = None
+        self.serves = False
+        self.detached = False
+        """Whether no running etcd uses these files, so that none may be asked about them."""
+        self.skimmed = False
+        """Whether its database is left unread, and its log may be only the end."""
+        self.continues: frozenset[str] = frozenset()
+        self._file = "db"
+        self._fingerprint: Fingerprint | None = None
+        self._contradicted: dict[Disk, bool] = {}
+
+    @property
+    def applied(self) -> int:
+        """The index of the last log entry in the database; 0 if unknown."""
+        return self.position.applied
+
+    @property
+    def revision(self) -> int:
+        """The database's revision; 0 if unknown."""
+        return self.position.revision
+
+    @property
+    def compacted(self) -> int:
+        """The revision of the database's last compaction."""
+        return self.position.compacted
+
+    @property
+    def copied_from(self) -> str:
+        """The peer URL of the member whose log this is, if the database lists this host as another one; else ""."""
+        members = self.position.members
+        own = [number for number, peer in members.items() if peer.name == self.name and peer.peer_urls & self.peer_urls]
+        if not (own and self.log) or self.log.node_id in own or self.log.node_id not in members:
+            return ""
+        return min(members[self.log.node_id].peer_urls, default="")
+
+    @property
+    def database_path(self) -> str:
+        """The database's file."""
+        return f"{self._snap}/{self._file}"
+
+    def log_paths(self) -> list[str]:
+        """Return the log's files, the oldest first. Raises Unreadable."""
+        return [f"{self._logs}/{name}" for name in sorted(self._wal_files())]
+
+    def candidate(self) -> Candidate:
+        """Return what was read, for the election."""
+        read = Candidate(self.name, self.log, self.entries, self.position, self.why, self.shortened, self.setup)
+        return replace(
+            read, marks=self.marks, serves=self.serves, continues=self.continues, copy=bool(self.copied_from)
+        )
+
+    def read_marks(self) -> None:
+        """Read which cluster the database holds, if it can be read. That takes a copy of it."""
+        if self.marks or self.silent or self.skimmed or self.revision <= 1:
+            return
+        with contextlib.suppress(Refused, *_NOT_COPIED), self._keyspace() as keyspace:
+            self.marks = keyspace.marks(self.setup)
+
+    def fingerprint(self) -> Fingerprint | None:
+        """Return the checksums of the database, if it can be read. That takes a copy, unless it was verified."""
+        if not (self._fingerprint or self.silent or self.skimmed):
+            with contextlib.suppress(Refused, *_NOT_COPIED), self._keyspace() as keyspace:
+                self._fingerprint = keyspace.fingerprint(self.compacted)
+        return self._fingerprint
+
+    def may_contradict(self, other: Disk) -> bool:
+        """Return True if the database may have other writes than another member's log. That takes a copy of it."""
+        if other not in self._contradicted:
+            self._contradicted[other] = self.silent or self._may_contradict(other.entries)
+        return self._contradicted[other]
+
+    def _may_contradict(self, entries: Entries) -> bool:
+        try:
+            with self._keyspace() as keyspace:
+                return comparison.may_contradict(keyspace, entries)
+        except (Refused, *_NOT_COPIED):  # a salvage can get writes out of a damaged database too
+            return True
+
+    @contextlib.contextmanager
+    def _keyspace(self) -> Iterator[Keyspace]:
+        with scratch.room(0) as copy, scratch.room(0) as spool, readable():
+            self._copy_without_quorum(copy)
+            yield Keyspace(opened(copy), spool)
+
+    def has_grown(self, applied: int) -> bool:
+        """Return True if a copy that ends at this entry shows that a running etcd went on since the first look."""
+        return self.changing or 0 < self.applied < applied
+
+    def read_position(self) -> None:
+        """Read how far the database is."""
+        try:
+            if position := self._position_at_once():
+                self.position, self.settled, self.changing, self.why = position, True, False, ""
+                return
+            for _ in range(ATTEMPTS):
+                database, fault = self._database(), ""
+                try:
+                    self.position = position_of(database)
+                except NotBolt as error:
+                    fault = f"the database {error}"
+                unchanged = self._database().meta.txid == database.meta.txid
+                self.settled, self.changing = unchanged and not fault, not unchanged and not self.revision
+                self.why = "the database changed while it was read" if self.changing else fault * unchanged
+                if unchanged:
+                    return
+        except NotBolt as error:
+            self.why = f"the database {error}"
+        except Unreadable as error:
+            self.why, self.silent = str(error), isinstance(error, Unanswered)
+
+    def _position_at_once(self) -> Position | None:
+        """Return the position of one commit, if there is a faster way than page by page."""
+        return None
+
+    def is_blank(self) -> bool:
+        """Return True if there is no usable log, and a database that has never held anything. Both were read."""
+        try:
+            return not (self.silent or self.log or self.applied) and is_blank(self._database())
+        except (NotBolt, Unreadable):
+            return False
+
+    def read_log(self, after: int = 0) -> None:
+        """Read the log, without files that end before the entry ``after``. Raises OSError for this machine's disk."""
+        self._read_log(after)
+        if started_empty(self.candidate()):  # the database may be older than the log
+            self.read_marks()
+
+    def _read_log(self, after: int) -> None:
+        damage, damaged_after = "", 0
+        for _ in range(0 if self.silent else ATTEMPTS):
+            try:
+                self.silent = False
+                names = sorted(self._wal_files())
+                begun = [number for number, name in enumerate(names) if remote_reader.first_index(name) <= after]
+                skipped = names[: max(begun, default=0)]
+                log = self._read(names[len(skipped) :])
+                if log.tail is Tail.CORRUPT and not after:
+                    # It may be in a file that the database does not need, or be a record that etcd was just writing.
+                    after, damage, damaged_after = self.applied, log.why, log.last_index
+                if log.tail is not Tail.CORRUPT and max(self._wal_files(), default="") == names[-1]:
+                    self.old_damage = damage if skipped and damaged_after < log.first_index else ""
+                    return
+            except (Unreadable, SourceTrouble) as error:
+                self.log, self.silent = None, is_silence(error)
+                self.why = str(error) if self.applied or self.silent else self.why or str(error)
+                if isinstance(error, Unanswered):
+                    return
+                if isinstance(error, _NoEntries) and not after:
+                    after, damage = self.applied, str(error)
+
+    def scan_log(self, upto: int | None = None, known: int | None = None) -> Log:
+        """Return the figures of the log, and keep no entry. The arguments are those of :class:`Reader`.
+
+        Raises Unreadable and SourceTrouble.
+        """
+        names = sorted(self._wal_files())
+        for attempts_left in reversed(range(ATTEMPTS)):
+            try:
+                log, _ = self._parsed(names, Reader(upto, known))
+            except Unreadable as error:
+                if is_silence(error) or not attempts_left or names == (names := sorted(self._wal_files())):
+                    raise
+            else:  # a running etcd begins new files, and removes old ones
+                if names[-1:] == (names := sorted(self._wal_files()))[-1:]:
+                    break
+        if not log.end.file:
+            raise Unreadable(f"{self._logs}: {log.why or 'there is no write-ahead log'}")
+        return log
+
+    def take_log(self, log: Log, size: int) -> Log:
+        """Take the log whose entries were read, whole or only at its end, and see whether the database fits it.
+
+        Its last file has at least ``size`` bytes. Raises Unreadable.
+        """
+        self.shortened = log.tail is not Tail.CORRUPT and (size <= log.end.offset or size < self._end_of_torn(log))
+        if log.snapshot_index > self.applied:
+            self._take_leaders_snapshot(log.snapshot_index)
+        if log.last_index < self.applied:
+            log = replace(log, tail=Tail.CORRUPT, why=log.why or "the log ends before the database does")
+        self.log = log
+        return log
+
+    def _take_leaders_snapshot(self, index: int) -> None:
+        """A member logs the leader's snapshot before it renames the file. etcd finishes that at its next start."""
+        before = self._file, self.position, self.settled, self.changing, self.why, self.silent
+        self._file = f"{index:016x}.snap.db"
+        self.read_position()
+        if self.applied < index:
+            self._file, self.position, self.settled, self.changing, self.why, self.silent = before
+
+    def verify(self, horizon: int | None = None) -> Verdict:
+        """Copy the database, and check it and the log. Both were read. Raises OSError for this machine's disk.
+
+        With the members' last compaction as ``horizon``, a verified database gets a fingerprint.
+        """
+        if self.skimmed and not self.silent:
+            return Verdict(State.UNKNOWN)
+        try:
+            if self.silent:
+                raise Unanswered(self.why)
+            applied, fingerprint = self._verified_database(horizon)
+        except Changing as error:
+            return Verdict(State.UNKNOWN, "changed-while-read", str(error))
+        except (Unreadable, SourceTrouble) as error:
+            return Verdict(State.UNKNOWN, "not-read", str(error))
+        except Refused as error:
+            return Verdict(State.DAMAGED, "database-damaged", error.message)
+        return self.judge_log(applied, fingerprint)
+
+    def judge_log(self, applied: int, fingerprint: Fingerprint | None = None) -> Verdict:
+        """Judge what was read of the log, beside a sound database that ends at the entry ``applied``."""
+        log = self.log
+        if not log:
+            return Verdict(State.DAMAGED, "no-log", self.why)
+        if log.tail is Tail.CORRUPT:
+            return Verdict(State.DAMAGED, "log-damaged", log.why)
+        if self.old_damage:
+            return Verdict(State.DAMAGED, "old-log-damaged", self.old_damage)
+        if applied < log.snapshot_index:
+            why = f"the database ends at entry {applied}, but the member has a snapshot of entry {log.snapshot_index}"
+            return Verdict(State.DAMAGED, "database-behind-snap-file", why)
+        return Verdict(State.VERIFIED, fingerprint=fingerprint)
+
+    def _verified_database(self, horizon: int | None) -> tuple[int, Fingerprint | None]:
+        """Return the index of its last entry and its fingerprint, and keep its marks. Raises Refused for damage."""
+        with scratch.room(0) as copy, scratch.room(0) as spool, readable(), contextlib.ExitStack() as held:
+            self.copy_database(copy)
+            held.enter_context(_ONE_KEYSPACE)
+            database = opened(copy)
+            comparison.has_a_logged_term(database, self.log)
+            if database.asks_for_a_login():  # then the log does not show which requests were refused
+                collections.deque(verified_changes(database), 0)
+                return database.applied(), None
+            keyspace = Keyspace(database, spool, horizon)
+            if self.log and database.term() <= self.log.last_term:
+                comparison.ends_as_the_log(keyspace, self.entries, grown=self.has_grown(keyspace.applied))
+                comparison.has_the_logged_values(keyspace, self.entries)
+            self._fingerprint = None if horizon is None else keyspace.fingerprint(horizon)
+            self.marks = keyspace.marks(self.setup)
+            return database.applied(), self._fingerprint
+
+    def _read(self, names: Sequence[str]) -> Log:
+        self.entries.truncate(0)
+        with self._source.one_look():
+            log, size = self._parsed(names, Reader(sink=self.entries))
+            if not log.last_index:
+                raise _NoEntries(log.why or "there is no write-ahead log")
+            if log.tail is not Tail.WHOLE or not self._source.sends_zeros:
+                log = holes.judged(log, self._wal(log.end.file))
+            return self.take_log(log, size)
+
+    def _parsed(self, names: Sequence[str], reader: Reader) -> tuple[Log, int]:
+        """Feed these files to a reader, up to any damage. Also return the bytes that it has needed of the last one."""
+        size = 0
+        for name in names:
+            reader.begin(name)
+            size = 0
+            with contextlib.closing(self._wal(name)) as blocks:
+                for block in blocks:
+                    size += len(block)
+                    if not reader.feed(block):
+                        break
+            reader.finish()
+            if reader.broken:
+                break
+        try:
+            return reader.log(names), size
+        except ValueError as error:
+            raise Unreadable(f"{self._logs}: {error}") from None
+
+    def _end_of_torn(self, log: Log) -> int:
+        """Return where the torn record would end; 0 if there is none."""
+        if log.tail is not Tail.TORN:
+            return 0
+        return holes.end_of_next(log, self._source.read(f"{self._logs}/{log.end.file}", log.end.offset, records.HEADER))
+
+    def close(self) -> None:
+        """Remove the copy of the log."""
+        self.entries.close()
+
+    def is_at_hand(self) -> bool:
+        """Return True if most of its database need not travel again."""
+        return False
+
+    def has_quorum(self) -> bool:
+        """Return True if the member runs, and its cluster commits."""
+        return False
+
+    def _copy_without_quorum(self, out: IO[bytes]) -> None:
+        """Copy the database of a member that may have no quorum."""
+        self.copy_database(out)
+
+    def copy_database(self, out: IO[bytes]) -> None:
+        """Write a consistent copy of the database. Raises Unreadable, SourceTrouble, NotBolt and OSError."""
+        for _ in range(ATTEMPTS):
+            before = self._database().meta.txid
+            out.truncate(out.seek(0))
+            self.copy_as_it_is(out)
+            if before == self._database().meta.txid:
+                return
+        raise Changing(f"a running etcd writes to {self.database_path}")
+
+    def log_files(self) -> Iterator[tuple[str, bytes]]:
+        """Yield name and content of each file of the log, unchecked. Raises Unanswered, SourceTrouble and OSError."""
+        try:
+            names = sorted(self._wal_files())
+        except Unanswered:
+            raise
+        except Unreadable:
+            return
+        for name in names:
+            with self._source.one_look():
+                blocks = [_ZEROS if block == _ZEROS else block for block in self._wal(name)]
+            while len(blocks) > 1 and blocks[-2] is _ZEROS and blocks[-1] == _ZEROS[: len(blocks[-1])]:
+                blocks.pop()  # most of what etcd has preallocated
+            yield name, b"".join(blocks)
+
+    def copy_as_it_is(self, out: IO[bytes]) -> None:
+        """Write the database's file, however damaged; nothing if there is none. Raises SourceTrouble and OSError."""
+        with contextlib.suppress(FileNotFoundError):
+            out.writelines(self._source.blocks(self.database_path))
+        out.flush()
+
+    def _database(self) -> Database:
+        return self._source.database(self.database_path)
+
+    def _wal_files(self) -> list[str]:
+        return list(self._source.logs(self._logs))
+
+    def _wal(self, name: str) -> Generator[bytes, None, None]:
+        return self._source.blocks(f"{self._logs}/{name}")
+
+
+class CopiedDisk(Disk):
+    """A directory on this machine with ``member``. A separate WAL directory belongs in ``member/wal`` or ``wal``."""
+
+    def __init__(self, directory: Path, name: str = "") -> None:
+        logs = directory / ("wal" if (directory / "wal").is_dir() else "member/wal")
+        super().__init__(name or str(directory), OnThisMachine(), str(directory / "member/snap"), str(logs))
+
+
+class HostDisk(Disk):
+    """A node's data directory, over its own SSH connection, with at most ``window`` bytes in flight.
+
+    ``member_dir`` names data that was set aside: a directory with ``snap`` and ``wal``. No running etcd is asked then.
+    ``wal_dir`` names its log, if that is elsewhere.
+    """
+
+    def __init__(self, n: Target, window: int = WINDOW, *, member_dir: str = "", wal_dir: str = "") -> None:
+        self._target, self._paths, self._no_quorum = n, n.node.paths, False
+        self._link = Link(Address.to(n.name, n.node.host, n.node.ssh), window)
+        self.files = HostFiles(self._link)
+        self.stream = Streamed(self.files)
+        member = member_dir or f"{self._paths.data_dir}/member"
+        logs = (wal_dir if member_dir else self._paths.wal_dir) or f"{member}/wal"
+        super().__init__(n.name, self.stream, f"{member}/snap", logs)
+        self.setup, self.peer_urls = identity.setup_of(n.plan), frozenset(n.node.peer_urls)
+        self.detached = bool(member_dir)
+        self._again = partial(type(self), n, window, member_dir=member_dir, wal_dir=wal_dir)
+        self._other_logs: list[str] = []
+        if member_dir and not wal_dir and self._paths.wal_dir:  # where a repair and a restore put a separate log
+            hidden = PurePosixPath(member_dir).parent
+            if hidden.name.startswith("."):
+                self._other_logs = [f"{hidden}/wal", f"{self._paths.wal_dir}/{hidden.name}"]
+
+    def close(self) -> None:
+        """Also drop the connection."""
+        self._link.drop()
+        super().close()
+
+    def _position_at_once(self) -> Position | None:
+        path = self.database_path
+        with contextlib.suppress(SourceTrouble):
+            return position_at_once(self.ask, path) or position_in(self.files.task("position", path))
+        return None
+
+    def is_at_hand(self) -> bool:
+        """See :class:`Disk`."""
+        return shared_copy.has_database(self._link.address.host)
+
+    def copy_beside(self, out: IO[bytes], *, if_serving: bool) -> None:
+        """Copy the database over a second connection, while another thread uses this disk."""
+        with contextlib.closing(self._again()) as twin:
+            twin.detached = self.detached
+            if not twin.has_quorum() or if_serving:
+                twin.copy_database(out)
+
+    def has_quorum(self) -> bool:
+        """A linearizable read needs quorum. Unlike `endpoint health`, it also works during an alarm."""
+        if self.detached:
+            return False
+        self._no_quorum = not self.ask(etcdctl(self._target, "get", "health", "--keys-only", timeout=4, early=True)).ok
+        return not self._no_quorum
+
+    def download(self, path: str, out: IO[bytes]) -> None:
+        """Replace the content of ``out`` with a file of the host. Raises SourceTrouble and OSError."""
+        self.files.download(path, out)
+
+    def download_keys(self, path: str, prefix: str, out: IO[bytes]) -> None:
+        """Like :meth:`download`, for a database of which only the current keys with this prefix are needed."""
+        try:
+            rows = self.files.task("newest", path, prefix)
+            write_snapshot(out, {b"key": ((base64.b64decode(name), base64.b64decode(stored)) for name, stored in rows)})
+        except Failed:
+            self.download(path, out)
+
+    def copy_database(self, out: IO[bytes]) -> None:
+        """Ask a running etcd, or copy the file, which is consistent if nothing was committed meanwhile.
+
+        Without quorum the file comes first: a member that started without quorum accepts a request, but never answers.
+        """
+        ways = (self._copied, self._streamed) if self._no_quorum else (self._streamed, self._copied)
+        if not (self._copied(out) if self.detached else any(way(out) for way in ways)):
+            raise Changing("etcd writes to its database, and gives no snapshot; use a snapshot with until=")
+        shared_copy.note_database(self._link.address.host)
+
+    def _copy_without_quorum(self, out: IO[bytes]) -> None:
+        if not self._copied(out):
+            self.copy_database(out)
+
+    def copy_as_it_is(self, out: IO[bytes]) -> None:
+        """See :class:`Disk`."""
+        if not self.ask(Command(("test", "!", "-s", self.database_path), changes=False)).ok:
+            self.download(self.database_path, out)
+        out.flush()
+
+    def _copied(self, out: IO[bytes]) -> bool:
+        """Each commit changes one of the first two pages. One before these were read may have made the file longer."""
+        for _ in range(ATTEMPTS):
+            file = self.files.download(self.database_path, out)
+            length = min(2 * opened(out).meta.page_size, file.size)
+            unchanged = self.files.read(file.path, 0, length) == os.pread(out.fileno(), length, 0)
+            if unchanged and self.files.measure([file.path]) == [file]:
+                return True
+        return False
+
+    def _streamed(self, out: IO[bytes]) -> bool:
+        paths, address = self._paths, urlsplit(self._target.node.client_urls[0]).netloc
+        size = 0
+        with contextlib.suppress(SourceTrouble):  # etcd may run on a file that was removed
+            size = self.files.measure([self.database_path])[0].used
+        return self.files.snapshot((address, paths.etcd_ca, paths.etcd_cert, paths.etcd_key), size, out)
+
+    def ask(self, command: Command) -> Result:
+        """Put a read-only question to the host."""
+        return self.files.ask(command)
+
+    def _wal_files(self) -> list[str]:
+        for directory in self._other_logs:
+            with contextlib.suppress(Unreadable):
+                if names := list(self.stream.logs(directory)):
+                    self._logs = directory
+                    return names
+        return super()._wal_files()
+
+
+def in_parallel(disks: Sequence[D], work: Callable[[D], T]) -> list[T]:
+    """Return the result for each disk."""
+    if not all(disk.parallel for disk in disks):
+        return [work(disk) for disk in disks]
+    futures = [beside(partial(work, disk)) for disk in disks]
+    wait(futures)  # after an error, the caller may use the disks again
+    return [future.result() for future in futures]
+
+
+def read_whole_logs(disks: Sequence[Disk], member: str = "", *, if_serving: bool = True, after: int = 0) -> None:
+    """Read all logs, for a caller that then copies a database: that of ``member``, if this names one. Raises OSError.
+
+    Without ``if_serving``, the caller needs no database of a cluster with quorum. ``after`` is for ``read_log``.
+    """
+    remote = [disk for disk in disks if isinstance(disk, HostDisk)]
+    with contextlib.ExitStack() as held:
+        if stored := [disk for disk in remote if disk.applied]:
+            best = max(stored, key=lambda disk: (disk.name == member, disk.is_at_hand(), disk.applied))
+            values = StoredValues(partial(best.copy_beside, if_serving=if_serving))
+            held.callback(values.close)
+            for disk in remote:
+                disk.stream.values = values
+                held.callback(setattr, disk.stream, "values", None)
+        in_parallel(disks, lambda disk: disk.read_log(after))
+
+
+@contextlib.contextmanager
+def host_disks(nodes: Sequence[Target], window: int = WINDOW, member_dir: str = "") -> Iterator[list[HostDisk]]:
+    """Yield the disks of these nodes, with the positions of their databases."""
+    with contextlib.ExitStack() as held:
+        disks = [held.enter_context(contextlib.closing(HostDisk(n, window, member_dir=member_dir))) for n in nodes]
+        in_parallel(disks, Disk.read_position)
+        yield disks

@@ -1,0 +1,169 @@
+"""Weigh a member's data against that of others with the same log. A majority is only a hint, so the objects decide."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from runbook.base import scratch
+from runbook.base.errors import Refused
+from runbook.base.text import listed, plural
+from runbook.cluster.divergence import Point, sides
+from runbook.etcd_files.format.object_names import ROUTINE
+from runbook.etcd_files.wal.entries import Entries
+from runbook.hosts.upload import SourceTrouble
+from runbook.members.recovery.account import names
+from runbook.members.recovery.disks import Disk
+from runbook.members.recovery.fingerprint import Fingerprint
+from runbook.members.recovery.keyspace import Keyspace
+from runbook.members.recovery.rebuild import opened, readable
+from runbook.members.remote_reader import Unreadable
+from runbook.sources.copies.lineage import spans_a_bump
+
+IN_ONE_PAGE = 30
+"""The most deleted objects that a page with its earlier content brings back."""
+_NAMED = 3
+_NOT_READ = (Refused, Unreadable, SourceTrouble)
+
+
+class Version(NamedTuple):
+    """An object's last revision, and a hash of its value; None if the value was not read."""
+
+    revision: int
+    value: int | None = None
+
+    def is_later_than(self, other: Version) -> bool:
+        """Without the values, only the revisions can show an update."""
+        if self.value is None or other.value is None:
+            return self.revision > other.revision and not spans_a_bump(self.revision, other.revision)
+        return self.revision > other.revision and self.value != other.value
+
+
+@dataclass(frozen=True)
+class Holdings:
+    """What one member has. ``objects`` is None if they could not be read. ``set_up`` is as in ``Marks``."""
+
+    name: str
+    point: Point
+    objects: Mapping[bytes, Version] | None = None
+    set_up: bool = False
+
+    @property
+    def lacks_setup(self) -> bool:
+        """Whether it is known not to be set up."""
+        return self.objects is not None and not self.set_up
+
+    def has_written_more(self, other: Holdings) -> bool:
+        """Return True if it is ahead, and no restore's bump explains that."""
+        return self.point.is_ahead_of(other.point) and not spans_a_bump(self.point.revision, other.point.revision)
+
+    def beyond(self, other: Holdings) -> list[bytes]:
+        """Return the objects that the other member lacks, or has with an older content, apart from routine ones."""
+        if self.objects is None or other.objects is None:
+            return []
+        found = []
+        for key, own in self.objects.items():
+            theirs = other.objects.get(key)
+            is_later = not theirs or own.is_later_than(theirs)
+            if is_later and not _is_routine(key):
+                found.append(key)
+        return found
+
+    def outweighs(self, other: Holdings) -> bool:
+        """Return True if a majority with this data may replace the other member's without a person's choice."""
+        if self.lacks_setup and not other.lacks_setup:
+            return False
+        if self.objects is None or other.objects is None:
+            return self.has_written_more(other) or not self.point.differs_from(other.point)
+        kept, lost = len(self.beyond(other)), len(other.beyond(self))
+        if not self.point.differs_from(other.point):  # both have taken the same writes, so one is damaged
+            return lost <= kept + IN_ONE_PAGE
+        # An older state also has objects of its own: those that were deleted since.
+        if self._may_have_missed_deletions(other):
+            return False
+        return not lost or (self.point.is_ahead_of(other.point) and kept > lost)
+
+    def _may_have_missed_deletions(self, other: Holdings) -> bool:
+        is_emptied = self.set_up and other.lacks_setup
+        if is_emptied or not (self.objects and (extra := self.beyond(other))):
+            return False
+        if self.point.is_ahead_of(other.point) and not self.has_written_more(other):
+            # A bump hides who is further. An older state would lack only what was written after its revision.
+            return all(self.objects[key].revision <= other.point.revision for key in extra)
+        return other.has_written_more(self)
+
+    def lacks(self, other: Holdings) -> str:
+        """Say which of the other member's objects or deletions this one lacks; "" if it is proven to lack none."""
+        if self.objects is None or other.objects is None:
+            return f"{self.name} may lack objects of {other.name}"
+        if not (keys := other.beyond(self)):
+            if self._may_have_missed_deletions(other):
+                extra = plural(len(self.beyond(other)), "object")
+                return f"{self.name} still has {extra} that {other.name} may have deleted"
+            return ""
+        more = " and more" if len(keys) > _NAMED else ""
+        return f"{self.name} lacks {plural(len(keys), 'object')} of {other.name} ({listed(names(keys[:_NAMED]))}{more})"
+
+
+def _is_routine(key: bytes) -> bool:
+    """A cluster may have another prefix."""
+    _, _, below_prefix = key[1:].partition(b"/")
+    return (b"/registry/" + below_prefix).startswith(ROUTINE)
+
+
+def described(one: Holdings, other: Holdings) -> str:
+    """Say what each of two members lacks."""
+    lacking = [said for said in (one.lacks(other), other.lacks(one)) if said]
+    return ", and ".join(lacking) or f"neither {one.name} nor {other.name} lacks an object"
+
+
+def point_of(disk: Disk) -> Point:
+    """Return where a database is in its log. That is unknown unless the log has its last entry."""
+    if not disk.settled or disk.candidate().is_past_its_log:
+        return Point()
+    return Point(disk.applied, disk.revision)
+
+
+def minority(disks: Sequence[Disk]) -> set[str]:
+    """Return the members whose revisions differ from those of a larger side. Their compactions say nothing of it."""
+    found = sides({disk.name: point_of(disk) for disk in disks})
+    return {name for side in found if len(side) < len(found[0]) for name in side}
+
+
+def compared(one: Disk, other: Disk, log: Entries) -> tuple[Holdings, Holdings]:
+    """Read both databases at the same entry, as far as the log allows. Raises OSError for this machine's disk."""
+    index = max(one.applied, other.applied)
+    return _holdings(one, log, index), _holdings(other, log, index)
+
+
+def fingerprint_at(disk: Disk, log: Entries, index: int, horizon: int) -> Fingerprint | None:
+    """Return the checksums that a member which lags will have at this entry; None if unknown. Raises OSError."""
+    if log.first - 1 <= disk.applied < index:
+        with contextlib.suppress(*_NOT_READ), _brought_to(disk, log, index) as keyspace:
+            return keyspace.fingerprint(horizon)
+    return None
+
+
+def _holdings(disk: Disk, log: Entries, index: int) -> Holdings:
+    with contextlib.suppress(*_NOT_READ), _brought_to(disk, log, index) as keyspace:
+        point = Point(keyspace.applied, keyspace.revision)
+        if keyspace.applied > index and disk.settled and disk.revision >= keyspace.database.compacted():
+            point = Point(disk.applied, disk.revision)  # it runs, and all positions were read at one moment
+        changes = (change for change, _ in keyspace.compacted(point.revision, point.revision))
+        live = (change for change in changes if change.stored and not change.deletes)
+        objects = {change.key: Version(change.revision, hash(change.parsed().value)) for change in live}
+        return Holdings(disk.name, point, objects, any(map(disk.setup.is_shown_by, objects)))
+    return Holdings(disk.name, point_of(disk))
+
+
+@contextlib.contextmanager
+def _brought_to(disk: Disk, log: Entries, index: int) -> Iterator[Keyspace]:
+    with scratch.room(0) as copy, scratch.room(0) as spool, readable():
+        disk.copy_database(copy)
+        keyspace = Keyspace(opened(copy), spool)
+        if keyspace.applied >= log.first - 1:
+            for _, data in log.between(keyspace.applied, min(index, log.last)):
+                keyspace.apply(data)
+        yield keyspace

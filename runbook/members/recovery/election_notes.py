@@ -1,0 +1,99 @@
+"""Tell the responder what the election saw, and what its choice may lose."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from runbook.etcd_files.wal.summary import Tail
+from runbook.members.recovery.account import RecoveryReport
+from runbook.members.recovery.databases import Choice
+from runbook.members.recovery.disks import Disk
+from runbook.members.recovery.election import Election, Standing, elect
+from runbook.model.recovery_url import FRESHEST
+
+_ANOTHER_DISK = "if another member's disk can be brought back, do that first"
+
+
+def note(chosen: Election, database: Choice, disks: Sequence[Disk], member: str, account: RecoveryReport) -> None:
+    """Note each disk's figures, the data that is used, and what is left out. ``member``: a name, or ``freshest``."""
+    for disk in disks:
+        _note_disk(disk, chosen.standing[disk.name], account)
+    winner = next(disk for disk in disks if disk.name == chosen.winner)
+    note_damage(winner, account)
+    for disk in disks:
+        if chosen.standing[disk.name] in (Standing.EMPTY, Standing.OTHER):
+            saw = f"{disk.name} has diverged, up to revision {disk.revision}; its writes are not restored"
+            account.note("other-history", saw, "no action needed if it started with an empty disk", name=disk.name)
+    if chosen.empty and len(disks) > 1:
+        saw = f"{winner.name} started on an empty disk, and its cluster never had a {winner.setup.name}"
+        account.note("empty", saw, "this is what a wiped node looks like; use another member, or a snapshot")
+    if winner.shortened and not chosen.complete:
+        saw = f"the log of {winner.name} may have been cut after entry {winner.entries.last}: its last file lacks the "
+        account.note("shortened", f"{saw}zeros that etcd preallocates", "if this is a copy, make sure that it is whole")
+    if winner.log:
+        _note_log(chosen, database, disks, member, account)
+    else:
+        _note_no_log(database.disk, account)
+    if (used := database.disk.name) != winner.name:
+        how = "the log is applied to" if winner.log else f"in place of that of {winner.name}, the data is from"
+        account.note("database", f"{how} the database of {used}", name=used)
+    database.note(account)
+
+
+def note_damage(disk: Disk, account: RecoveryReport) -> None:
+    """Warn if the log that is used was cut."""
+    if disk.log and disk.log.tail is Tail.CORRUPT:
+        saw = f"the log of {disk.name} is damaged, and its entries after {disk.log.last_index} are lost: {disk.log.why}"
+        account.note("damaged", saw, _ANOTHER_DISK)
+
+
+def _note_no_log(used: Disk, account: RecoveryReport) -> None:
+    saw = f"uses the database of {used.name} without a log, so all writes after revision {used.revision} are lost; "
+    saw += "a running member's database is up to 0.1 s behind its log"
+    account.note("no-log", saw, _ANOTHER_DISK, name=used.name, revision=used.revision)
+
+
+def _note_log(chosen: Election, database: Choice, disks: Sequence[Disk], member: str, account: RecoveryReport) -> None:
+    winner = next(disk for disk in disks if disk.name == chosen.winner)
+    why = "its log ends with the highest term and index of its cluster" if member == FRESHEST else "the plan names it"
+    saw = f"uses the data of {winner.name}, because {why}"
+    best = next(disk for disk in disks if disk.name == chosen.best)
+    own, newest = winner.candidate(), best.candidate().log_end
+    if account.complete:
+        logs = "a majority of the logs" if chosen.complete else "the log of every member that has ever run"
+        saw += f"; {logs} is intact, so it has every write that a majority has acknowledged so far"
+        account.note("majority", saw)
+    elif own.log_end == newest:
+        saw += "; no majority of the logs is intact, so writes that only the other members had are lost"
+        account.note("minority", saw, _ANOTHER_DISK)
+    elif own.end >= newest and winner.applied >= best.entries.last:
+        saw += f"; the log of {best.name} is longer, but goes no further than this database"
+        account.note("behind", saw, _ANOTHER_DISK, source="")
+    else:
+        source, do = _to_the_newest_log(winner, best, disks, database)
+        account.note("behind", f"{saw}; but the log of {best.name} is newer", do, source=source)
+
+
+def _to_the_newest_log(named: Disk, best: Disk, disks: Sequence[Disk], database: Choice) -> tuple[str, str]:
+    """Return the source that takes the log of ``best``, or "", and the advice. The databases may still refuse it."""
+    first = best.log.first_index if best.log else 0
+    usable = [disk for disk in disks if disk.applied and disk.applied + 1 >= first and disk.name not in database.faults]
+    if not usable:
+        return "", "those writes are not restored, because no usable database reaches the start of that log"
+    freshest = elect([disk.candidate() for disk in disks])
+    if freshest.winner == best.name and not freshest.dispute:
+        source, unless = f"member://{FRESHEST}", "the databases disagree, or none fits that log"
+    elif best in usable:
+        source, unless = f"member://{best.name}", "its database is damaged"
+    else:
+        why = f"the members have diverged (split brain), and {best.name} has no usable database"
+        return "", f"those writes are not restored, because {why}"
+    return source, f"put {source} in place of member://{named.name}: that uses the newer log, unless {unless}"
+
+
+def _note_disk(disk: Disk, standing: Standing, account: RecoveryReport) -> None:
+    facts: dict[str, object] = {"name": disk.name, "revision": disk.revision, "standing": str(standing)}
+    if log := disk.log:
+        facts |= {"term": log.last_term, "index": log.last_index, "commit": log.known_commit, "tail": log.tail}
+        facts |= {"cluster_id": f"{log.cluster_id:x}", "end": [log.end.file, log.end.offset, log.end.crc]}
+    account.note("disk", f"{disk.name}: {disk.candidate().described()}", "", **facts)

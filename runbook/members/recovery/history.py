@@ -1,0 +1,240 @@
+"""List the changes in a log without its database, in constant memory. Values are never kept.
+
+A log has requests, but neither their outcome nor their revisions. Both are inferred. Kubernetes writes a key only if
+it still has the revision that the writer has read. So a second request with the same revision fails, and a request with
+a higher one shows the revision of the write before it. Where the outcome is unknown, success is guessed. Revisions are
+counted from the nearest known one, and are exact if no guess in between can be wrong.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import sqlite3
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from runbook.base.errors import Refused
+from runbook.etcd_files.format.protobuf import terminating
+from runbook.etcd_files.wal import requests as pb
+from runbook.members.recovery.disks import Disk
+from runbook.members.recovery.moment import lease_time
+
+DELETIONS = ("delete", "delete-range", "terminate")
+_TABLES = """
+PRAGMA cache_size = -1000;
+CREATE TABLE keys (key PRIMARY KEY, alive, seen, write, guesses, lease) WITHOUT ROWID;
+CREATE INDEX leased ON keys (lease) WHERE lease IS NOT NULL;
+CREATE TABLE events (write, guesses, guessed, time, verb, key, range_end, size);
+CREATE TABLE hints (write INTEGER PRIMARY KEY, guesses, shift);
+CREATE TABLE anchors (write INTEGER PRIMARY KEY, guesses, shift);
+"""
+"""``write`` counts the requests that wrote, and ``guesses`` the guesses so far. ``shift`` is revision minus write."""
+_HIGHEST = 2**62
+_GUESSED = -1
+"""In place of a key's last write, if that may have failed."""
+
+
+@dataclass(frozen=True)
+class Event:
+    """One change. ``time`` is that of the last Lease renewal before it, in seconds since 1970; ``size`` is in bytes.
+
+    ``time`` and ``revision`` are 0 if unknown. ``end`` is the end of a deleted range.
+    """
+
+    revision: int
+    exact: bool
+    time: int
+    verb: str
+    key: bytes
+    end: bytes
+    size: int
+
+
+def newest_log(disks: Sequence[Disk]) -> Disk:
+    """Read the log of the member with the highest revision that has one. Raises Refused and OSError."""
+    for disk in sorted(disks, key=lambda disk: (-disk.revision, -disk.applied)):
+        disk.read_log()
+        if disk.log:
+            return disk
+    raise Refused("; ".join(f"{disk.name}: {disk.why}" for disk in disks), reference="member-data-unreadable")
+
+
+def events(disk: Disk, *, uncertain: bool = False) -> Iterator[Event]:
+    """Yield the committed changes in a log that was read, oldest first.
+
+    ``uncertain``: also those at its end, which may have been acknowledged although their commit is not on record.
+    """
+    last = max(disk.applied, disk.log.known_commit if disk.log else 0, disk.entries.last if uncertain else 0)
+    with contextlib.closing(sqlite3.connect("")) as db:  # an unnamed temporary file
+        db.executescript(_TABLES)
+        tracker = _Tracker(db)
+        for index, data in disk.entries.between(0, last):
+            with contextlib.suppress(IndexError, ValueError, TypeError, AttributeError, RecursionError):
+                tracker.take(*pb.request(data))
+            if index == disk.applied and disk.settled:
+                tracker.hint(tracker.writes, tracker.guesses, disk.revision)
+        _confirm(db)
+        yield from _numbered(db)
+
+
+@dataclass(frozen=True)
+class Picked:
+    """An entry of an excerpt. Before it came ``writes`` requests that may have written, and a renewal at ``time``.
+
+    ``lasting`` counts the puts before it that the excerpt leaves out, without Leases and events.
+    """
+
+    data: bytes
+    writes: int
+    lasting: int
+    time: int
+
+
+def events_of_excerpt(entries: Sequence[Picked], revisions: Mapping[int, int]) -> Iterator[Event]:
+    """Like :func:`events`. ``revisions`` has those of some writes; the outcome of every other write is a guess.
+
+    Each lasting put that was left out is an event without a key. So is the log's first write.
+    """
+    with contextlib.closing(sqlite3.connect(":memory:")) as db:
+        db.executescript(_TABLES)
+        tracker, lasting = _Tracker(db), -1
+        for entry in entries:
+            tracker.left_out(entry.lasting - lasting)
+            tracker.writes = tracker.guesses = entry.writes
+            tracker.time, lasting = entry.time, entry.lasting
+            with contextlib.suppress(IndexError, ValueError, TypeError, AttributeError, RecursionError):
+                tracker.take(*pb.request(entry.data))
+        for write, revision in revisions.items():
+            tracker.hint(write, write, revision)
+        _confirm(db)
+        for event in _numbered(db):
+            yield from [event] if event.key or event.end else itertools.repeat(replace(event, size=0), event.size)
+
+
+def _confirm(db: sqlite3.Connection) -> None:
+    """Keep the hints that agree with later ones: each wrong guess lowers the shift by one, and nothing raises it."""
+    later = None
+    for write, guesses, shift in db.execute("SELECT * FROM hints ORDER BY write DESC"):
+        if later is None or 0 <= shift - later[1] <= later[0] - guesses:
+            db.execute("INSERT INTO anchors VALUES (?, ?, ?)", (write, guesses, shift))
+            later = (guesses, shift)
+
+
+def _numbered(db: sqlite3.Connection) -> Iterator[Event]:
+    anchors = db.execute("SELECT * FROM anchors ORDER BY write")
+    before, after = None, anchors.fetchone()
+    for write, guesses, guessed, *rest in db.execute("SELECT * FROM events ORDER BY rowid"):
+        while after and after[0] < write:
+            before, after = after, anchors.fetchone()
+        near = sorted(filter(None, (after, before)), key=lambda anchor: abs(anchor[1] - guesses))
+        exact = bool(near) and (
+            (near[0][1] == guesses and not guessed) or (len(near) == 2 and near[0][2] == near[1][2])
+        )
+        yield Event(max(0, write + near[0][2]) if near else 0, exact, *rest)
+
+
+class _Tracker:
+    """What the requests so far show about each key."""
+
+    def __init__(self, db: sqlite3.Connection) -> None:
+        self.db = db
+        self.writes = self.guesses = self.time = 0
+        self.guessed = False
+        self.granted: set[int] = set()
+        self.alarms: set[tuple[int, int]] = set()
+        self.compared: dict[bytes, tuple[int, int]] = {}
+        """Target and operand of the current request's comparisons, by key."""
+
+    def hint(self, write: int, guesses: int, revision: int) -> None:
+        self.db.execute("REPLACE INTO hints VALUES (?, ?, ?)", (write, guesses, min(revision, _HIGHEST) - write))
+
+    def left_out(self, puts: int) -> None:
+        self._event("put", b"", size=puts)
+
+    def take(self, kind: int, body: bytes) -> None:
+        self.compared, self.guessed = {}, False
+        if kind == pb.ALARM:
+            pb.change_alarms(self.alarms, body)
+        elif pb.refused(self.alarms, kind, body):
+            return
+        elif kind == pb.GRANT:
+            self.granted.add(pb.message(body).get(2, 0))
+        elif kind == pb.REVOKE:
+            self.writes += self._revoke(pb.message(body).get(1, 0))
+        elif kind in (pb.PUT, pb.DELETE, pb.TXN):
+            asked = [pair for pair in pb.operations(kind, body, self._holds) if pair[0] != pb.RANGE]
+            wrote = [self._put(request) if what == pb.PUT else self._delete(request) for what, request in asked]
+            self.writes += any(wrote)
+
+    def _known(self, key: bytes) -> tuple[int | None, int, int, int]:
+        """Whether the key exists; the highest number that it was compared with; its last guarded write and guesses."""
+        found = self.db.execute("SELECT alive, seen, write, guesses FROM keys WHERE key = ?", (key,)).fetchone()
+        return found or (None, 0, 0, 0)
+
+    def _holds(self, compare: pb.Message) -> bool:
+        key, target = compare.get(pb.COMPARED_KEY, b""), compare.get(pb.TARGET, 0)
+        if target <= pb.BY_CHANGE and pb.RELATION not in compare and pb.COMPARED_END not in compare:
+            number = min(compare.get(pb.OPERANDS + target, 0), _HIGHEST)
+            self.compared[key] = (target, number)
+            alive, seen, write, guesses = self._known(key)
+            if 0 < number <= seen and target != pb.BY_CREATION:
+                return False
+            if alive is not None and not number and (write != _GUESSED or not seen):
+                return not alive
+            if write and number and target == pb.BY_CHANGE:
+                if alive and write != _GUESSED:
+                    self.hint(write, guesses, number)
+                return True
+        self.guesses += 1
+        self.guessed = True
+        return True
+
+    def _put(self, request: pb.Message) -> bool:
+        key, value = request.get(pb.KEY, b""), request.get(pb.VALUE, b"")
+        self.time = lease_time(key, value) or self.time
+        existed = self.compared[key][1] if key in self.compared else self._known(key)[0]
+        verb = "terminate" if terminating(value) else "put" if existed is None else "update" if existed else "create"
+        self._event(verb, key, size=len(value))
+        self._remember(key, True, request.get(pb.LEASE, 0))
+        return True
+
+    def _delete(self, request: pb.Message) -> bool:
+        start, end = request.get(pb.KEY, b""), request.get(pb.END, b"")
+        bounds = (start, start + b"\0" if not end else b"\xff" * 8 if end == b"\0" else end)
+        keys = self.db.execute("SELECT key FROM keys WHERE alive AND key >= ? AND key < ?", bounds).fetchall()
+        if not keys and not end and self._known(start)[0] is not None and not self.compared.get(start, (0, 0))[1]:
+            return False
+        self.guesses += not keys and start not in self.compared
+        if end:
+            self._event("delete-range", start, end)
+        for (key,) in keys if end else [(start,)]:
+            self._event("delete", key)
+            self._remember(key, False)
+        return True
+
+    def _revoke(self, lease: int) -> bool:
+        keys = self.db.execute("SELECT key FROM keys WHERE lease = ? ORDER BY key", (str(lease),)).fetchall()
+        for (key,) in keys:
+            self._event("expire", key)
+            self._remember(key, False)
+        guessed = not keys and lease not in self.granted
+        self.guesses += guessed
+        return bool(keys) or guessed
+
+    def _event(self, verb: str, key: bytes, end: bytes = b"", size: int = 0) -> None:
+        row = (self.writes + 1, self.guesses, self.guessed, self.time, verb, key, end, size)
+        self.db.execute("INSERT INTO events VALUES (?, ?, ?, ?, ?, ?, ?, ?)", row)
+
+    def _remember(self, key: bytes, alive: bool, lease: int = 0) -> None:
+        write = _GUESSED if self.guessed else (self.writes + 1) * (key in self.compared)
+        seen = max(self._known(key)[1], self.compared.get(key, (0, 0))[1])
+        row = (
+            key,
+            alive,
+            seen,
+            write,
+            self.guesses,
+            str(lease) if lease else None,
+        )
+        self.db.execute("REPLACE INTO keys VALUES (?, ?, ?, ?, ?, ?)", row)

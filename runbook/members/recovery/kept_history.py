@@ -1,0 +1,160 @@
+"""Go back before a deletion that the members have forgotten, with what runs keep until `runbook finish`.
+
+A repair lets etcd compact, but has saved a database, which the members' log continues. A restore begins a new log, but
+has kept the old one with its database.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import posixpath
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import IO
+
+from runbook.base import scratch
+from runbook.base.errors import Refused
+from runbook.etcd_files.format.bolt import NotBolt
+from runbook.etcd_files.format.object_names import matches
+from runbook.etcd_files.format.position import position_of
+from runbook.etcd_files.wal.entries import Entries
+from runbook.members.recovery.account import RecoveryReport
+from runbook.members.recovery.disks import Disk, HostDisk, in_parallel
+from runbook.members.recovery.early_copy import COMPACTED
+from runbook.members.recovery.history import DELETIONS, events
+from runbook.members.recovery.rebuild import LogToApply, rebuild
+from runbook.members.recovery.sources import from_snapshot
+from runbook.members.remote_database import remote_database
+from runbook.members.remote_reader import Unreadable
+from runbook.model.object_name import ObjectName
+from runbook.model.plan import Recovery
+from runbook.model.recovery_url import deleted_object
+from runbook.model.step import Target
+from runbook.sources.copies import search
+
+_FORGOTTEN = (*COMPACTED, "wal-of-other-cluster", "wal-gap")
+Build = Callable[[Sequence[HostDisk]], RecoveryReport]
+"""Writes the snapshot from these disks. Raises Refused."""
+
+
+@dataclass(frozen=True)
+class _Kept:
+    disk: HostDisk
+    path: str
+    time: int
+
+    @property
+    def is_database(self) -> bool:
+        return self.path.endswith(".db")
+
+    def __str__(self) -> str:
+        return f"{self.path} on {self.disk.name}"
+
+
+def first_revision(nodes: Sequence[Target], disks: Sequence[HostDisk], logged: int) -> int | None:
+    """Return the oldest revision in the saved databases that a log from revision ``logged`` continues, if any."""
+    found = []
+    for kept in (kept for kept in _find(nodes, disks) if kept.is_database):
+        with contextlib.suppress(NotBolt, Unreadable):
+            position = position_of(remote_database(kept.disk.ask, kept.path))
+            if position.revision + 1 >= logged:
+                found.append(position.compacted)
+    return min(found, default=None)
+
+
+def reaching_back(
+    build: Build, nodes: Sequence[Target], disks: Sequence[HostDisk], how: Recovery, out: IO[bytes]
+) -> RecoveryReport:
+    """Return ``build(disks)``. If those disks have forgotten the deletion, try what was kept, the newest first.
+
+    Raises the first refusal if nothing has it; also SourceTrouble and OSError.
+    """
+    try:
+        return build(disks)
+    except Refused as refusal:
+        name = deleted_object(how.until)
+        if not name or how.member_dir or refusal.reference not in _FORGOTTEN:
+            raise
+        kept = _find(nodes, disks)
+        if kept and (account := _from_kept(build, kept, nodes, disks, name, how, out)):
+            return account
+        raise
+
+
+def _from_kept(
+    build: Build,
+    kept: Sequence[_Kept],
+    nodes: Sequence[Target],
+    disks: Sequence[Disk],
+    name: ObjectName,
+    how: Recovery,
+    out: IO[bytes],
+) -> RecoveryReport | None:
+    """Stop at the first log that shows the deletion: older data could only have an earlier one of the same name."""
+    databases = [one for one in kept if one.is_database and not how.base]
+    if (account := _from_database(databases, disks, how, out)) or _shows(disks, name):
+        return account
+    for directory in dict.fromkeys(posixpath.basename(one.path) for one in kept if not one.is_database):
+        with _old_disks(nodes, directory, kept) as old:
+            try:
+                account = build(old)
+            except Refused:
+                account = _from_database(databases, old, how, out)
+            if account:
+                return _without_later_changes(account, f"the old data in {directory}")
+            if _shows(old, name):
+                return None
+    return _from_database(databases, (), how, out)
+
+
+def _from_database(
+    databases: Sequence[_Kept], logs: Sequence[Disk], how: Recovery, out: IO[bytes]
+) -> RecoveryReport | None:
+    """Build from the first database that has the moment: with one of these logs, or alone if there is none."""
+    for kept in databases:
+        with contextlib.suppress(Refused, NotBolt), scratch.room(0) as file:
+            kept.disk.download(kept.path, file)
+            if logs:
+                account = from_snapshot(file, logs, how, out)
+                account.note("saved", f"etcd has compacted; the old revisions are from {kept}", path=kept.path)
+                return account
+            account = RecoveryReport(kept.disk.name)
+            out.truncate(out.seek(0))
+            with contextlib.closing(Entries()) as no_entries:
+                rebuild(file, LogToApply(no_entries, 0), how, out, account)
+            return _without_later_changes(account, str(kept))
+    return None
+
+
+def _without_later_changes(account: RecoveryReport, source: str) -> RecoveryReport:
+    saw = f"the deletion was found only in {source}, which a run has kept; every change since that run is lost too"
+    account.note("earlier-run", saw, "make sure that this is the deletion that you mean")
+    return account
+
+
+def _shows(disks: Sequence[Disk], name: ObjectName) -> bool:
+    in_parallel(disks, Disk.read_log)
+    return any(one.verb in DELETIONS and matches(name, one.key) for disk in disks if disk.log for one in events(disk))
+
+
+def _find(nodes: Sequence[Target], disks: Sequence[HostDisk]) -> list[_Kept]:
+    """Return what the hosts have, the newest first."""
+    found = []
+    for n, disk in zip(nodes, disks, strict=True):
+        if not disk.silent:
+            hits = search.Listing.of(disk.ask(search.question("of_runs", n.node.paths))).hits
+            found += [_Kept(disk, one.path, one.at) for one in hits if not one.path.endswith("/snapshot.db")]
+    return sorted(found, key=lambda kept: -kept.time)
+
+
+@contextlib.contextmanager
+def _old_disks(nodes: Sequence[Target], directory: str, kept: Sequence[_Kept]) -> Iterator[list[HostDisk]]:
+    with contextlib.ExitStack() as held:
+        disks, paths = [], {one.disk.name: one.path for one in kept if posixpath.basename(one.path) == directory}
+        for n in nodes:
+            data, wal = n.node.paths.data_dir, n.node.paths.wal_dir
+            old = paths.get(n.name, f"{data}/{directory}")
+            disk = HostDisk(n, member_dir=f"{old}/member", wal_dir=f"{wal}/{directory}" if wal else "")
+            disks.append(held.enter_context(contextlib.closing(disk)))
+        in_parallel(disks, Disk.read_position)
+        yield disks

@@ -1,0 +1,191 @@
+"""Find the writes that members have taken since a snapshot was built from their data. Read-only.
+
+The logs are asked, not the servers: etcd may be down again, and its database lags behind what it has acknowledged. The
+account says where each log ended, so only what follows is read: one round trip, if nothing was written. The checksums
+chain, so a record that continues there also proves that it is still the same log, and not a wiped node's new one.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from runbook.cluster.identity import BY_KUBEADM, Setup
+from runbook.etcd_files.format.object_names import RESTLESS, name_of
+from runbook.etcd_files.wal import records, requests
+from runbook.etcd_files.wal.reader import AHEAD, Reader
+from runbook.etcd_files.wal.summary import Cut, Tail
+from runbook.etcd_files.wal.writes import shown
+from runbook.members import remote_reader
+from runbook.members.recovery.byte_sources import InAnswers
+from runbook.members.recovery.candidate import started_empty
+from runbook.members.recovery.disks import ALL_FILES, Disk
+from runbook.members.recovery.election import Standing
+from runbook.members.remote_reader import STRIDE, Unanswered, Unreadable
+from runbook.model.step import Command, Result
+from runbook.model.transport import Hosts
+
+_WRITING = (requests.PUT, requests.DELETE, requests.TXN, requests.REVOKE)
+_FIRST = 2 * AHEAD
+"""Bytes in the first request."""
+
+
+@dataclass(frozen=True)
+class Later:
+    """One member's writes since. ``names`` are the first objects. ``silent``: why its host did not answer."""
+
+    writes: int = 0
+    names: tuple[str, ...] = ()
+    silent: str = ""
+
+
+@dataclass(frozen=True)
+class _Built:
+    """What an account says about the members. ``end`` has term and index of the last entry that was used."""
+
+    disks: Mapping[str, Mapping[str, Any]]
+    end: tuple[int, int]
+    revision: int
+    cluster_id: str
+    setup: Setup
+
+    @classmethod
+    def of(cls, account: Mapping[str, Any], setup: Setup) -> _Built:
+        """An account of runbook 0.2.0 has no standing, no cluster ID and no position."""
+        notes = account["notes"]
+        others = {note["data"]["name"] for note in notes if note["id"] == "other-history"}
+        disks = {}
+        for data in (note["data"] for note in notes if note["id"] == "disk"):
+            usual = Standing.SAME if "index" in data else Standing.NO_LOG
+            disks[data["name"]] = {"standing": Standing.OTHER if data["name"] in others else usual, **data}
+        winner = disks.get(account["member"], {})
+        end = (winner.get("term", 0), max(winner.get("index", 0), account.get("last_index", 0)))
+        return cls(disks, end, account["revision"], winner.get("cluster_id", ""), setup)
+
+
+@dataclass
+class _Writes:
+    """The writing entries after ``end``, by index, each with its first key. A sink for a reader."""
+
+    end: tuple[int, int]
+    found: list[tuple[int, bytes]] = field(default_factory=list)
+
+    def add(self, entry: records.Entry) -> None:
+        if entry.kind != records.NORMAL:
+            # With --force-new-cluster, a member that was behind goes on from its own last entry.
+            self.end = min(self.end, (entry.term, entry.index))
+        elif (entry.term, entry.index) > self.end:
+            self.take(entry.index, entry.data)
+
+    def take(self, index: int, data: bytes) -> None:
+        with contextlib.suppress(IndexError, ValueError, RecursionError):  # etcd could not apply it either
+            kind, body = requests.request(data)
+            if kind in _WRITING:
+                keys = (write.get(requests.KEY, b"") for _, write in requests.possible_writes(kind, body))
+                self.found.append((index, next(keys, b"")))
+
+    def truncate(self, last: int) -> None:
+        while self.found and self.found[-1][0] > last:
+            self.found.pop()
+
+    def later(self, least: int = 0) -> Later:
+        keys = dict.fromkeys(key for _, key in self.found if key and not key.startswith(RESTLESS))
+        return Later(max(least, len(self.found)), tuple(shown(name_of(key)) for key in list(keys)[:3]))
+
+
+def later_writes(
+    hosts: Hosts, places: Mapping[str, tuple[str, str]], account: Mapping[str, Any], setup: Setup = BY_KUBEADM
+) -> dict[str, Later]:
+    """Return the members of the account's history that have later writes, and those whose hosts do not answer.
+
+    ``places`` has each member's data directory and the directory of its log. A write counts once it is in a log: etcd
+    does not record in time whether it has acknowledged one. Raises OSError for this machine's disk.
+    """
+    built = _Built.of(account, setup)
+    noted = {name: built.disks.get(name, {}) for name in places}
+    asked = {n: data for n, data in noted.items() if data.get("standing") not in (Standing.EMPTY, Standing.OTHER)}
+    ends = {name: Cut(data["index"], *data["end"]) for name, data in asked.items() if "end" in data}
+    asks = {name: [remote_reader.command(remote_reader.LIST, places[name][1])] for name in asked}
+    for name, end in ends.items():
+        asks[name].append(_piece(places[name][1], end.file, end.offset, _FIRST))
+    found = {}
+    for name, answers in (hosts.ask(asks) if asks else {}).items():
+        try:
+            found[name] = _of_member(hosts, name, places[name], answers, ends.get(name), built)
+        except Unanswered as error:
+            found[name] = Later(silent=str(error))
+    return {name: later for name, later in found.items() if later.writes or later.silent}
+
+
+def _of_member(
+    hosts: Hosts, name: str, place: tuple[str, str], answers: Sequence[Result], end: Cut | None, built: _Built
+) -> Later:
+    """Raises Unanswered."""
+    writes = _Writes(built.end)
+    try:
+        files = sorted(remote_reader.sizes(answers[0], place[1]))
+        if end and end.file in files and _continued(hosts, name, place[1], files, end, answers[1], writes):
+            return writes.later()
+    except Unanswered:
+        raise
+    except Unreadable as error:
+        if end and answers[0].code != remote_reader.NO_DIRECTORY and not writes.found:
+            return Later(silent=str(error))  # it had a log, which may have grown
+        files = []
+    if writes.found or not files:
+        return writes.later()
+    data, logs = place
+    with contextlib.closing(Disk(name, InAnswers(hosts, name), f"{data}/member/snap", logs)) as disk:
+        disk.setup = built.setup
+        return _of_whole_disk(disk, built)
+
+
+def _piece(directory: str, file: str, offset: int, length: int) -> Command:
+    return remote_reader.command(remote_reader.PIECE, directory, file, str(offset + 1), str(length))
+
+
+def _continued(
+    hosts: Hosts, name: str, directory: str, files: Sequence[str], end: Cut, first: Result, writes: _Writes
+) -> bool:
+    """Read the log after ``end``. Return False if something else follows there. Raises Unreadable."""
+    reader = Reader(sink=writes)
+    reader.resume(end)
+    answer, offset, length = first, end.offset, _FIRST
+    for file in files[files.index(end.file) :]:
+        if file != end.file:
+            reader.begin(file)
+            offset, length = 0, STRIDE
+            (answer,) = hosts.ask({name: [_piece(directory, file, offset, length)]})[name]
+        while (
+            reader.feed(data := remote_reader.piece(remote_reader.checked(answer, file), file)) and len(data) == length
+        ):
+            offset, length = offset + length, STRIDE
+            (answer,) = hosts.ask({name: [_piece(directory, file, offset, length)]})[name]
+        reader.finish()
+        if reader.broken:
+            break
+    return reader.log(files).tail is not Tail.CORRUPT
+
+
+def _of_whole_disk(disk: Disk, built: _Built) -> Later:
+    """For a log that was unreadable then, or is damaged or replaced now. Raises Unanswered."""
+    disk.read_position()
+    disk.read_log(ALL_FILES)
+    if disk.silent:
+        raise Unanswered(disk.why)
+    noted, candidate, writes = built.disks.get(disk.name, {}), disk.candidate(), _Writes(built.end)
+    if disk.log and built.cluster_id not in ("", f"{disk.log.cluster_id:x}"):
+        return Later()
+    if "end" in noted or "index" not in noted:
+        if started_empty(candidate):
+            return Later()
+    elif candidate.intact and candidate.log_end < (noted["term"], noted["index"]):
+        return Later()
+    if candidate.log_end > built.end:
+        for index, data in disk.entries.between(built.end[1], disk.entries.last):
+            writes.take(index, data)
+    # A later leader has replaced the end of the log that the snapshot was built from, so its entries are all new.
+    replaced = candidate.log_end > built.end and candidate.log_end[1] <= built.end[1]
+    return writes.later(max(int(replaced), disk.revision - max(built.revision, noted.get("revision", 0))))

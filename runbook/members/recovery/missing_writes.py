@@ -1,0 +1,75 @@
+"""Find the writes on a former member's disk that a serving cluster lacks.
+
+Revisions of two clusters cannot be compared, because a restore raises them. But it keeps the revision of each key. So
+the disk's writes are looked up from the newest on, until one is found that the cluster has too: it then has all older
+ones as well.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, field
+
+from runbook.etcd_files.format.bolt import Database
+from runbook.etcd_files.format.object_names import ROUTINE
+from runbook.etcd_files.format.protobuf import fields
+from runbook.etcd_files.wal import requests
+from runbook.members.recovery.candidate import Candidate
+
+LOOKUPS, ROUTINE_LOOKUPS, ENOUGH = 200, 40, 5
+"""The most keys that are looked up, the most routine ones among them, and how many missing ones are worth naming."""
+
+
+@dataclass(frozen=True)
+class Write:
+    """One write. For one that is only in the log, ``revision`` is the lowest that it can have."""
+
+    key: bytes
+    revision: int
+    deletes: bool = False
+    is_in_database: bool = True
+
+
+@dataclass
+class Difference:
+    """``missing`` are the keys whose write the cluster lacks. The cluster has written ``overwritten`` keys later."""
+
+    missing: list[bytes] = field(default_factory=list)
+    overwritten: list[bytes] = field(default_factory=list)
+
+
+def writes_of(database: Database, disk: Candidate) -> Iterator[Write]:
+    """Yield the writes of the log's end and of the database, newest first. Raises NotBolt, IndexError, ValueError."""
+    following = database.revision() + 1
+    logged = [
+        Write(write.get(requests.KEY, b""), following, kind == requests.DELETE, is_in_database=False)
+        for _, data in disk.entries.between(database.applied(), disk.log_end[1])
+        for kind, write in requests.possible_writes(*requests.request(data))
+    ]
+    yield from reversed(logged)
+    for revision, head, _, size in database.newest_first(b"key"):
+        if size:  # a restore with --bump-revision writes an empty entry
+            _, key = next(fields(head, cut=True))
+            yield Write(key, int.from_bytes(revision[:8], "big"), deletes=revision.endswith(b"t", 17))
+
+
+def compare(writes: Iterable[Write], revision_of: Callable[[bytes], int], prefix: bytes) -> Difference:
+    """Look the writes up. ``revision_of`` returns a key's revision in the cluster, or 0; ``prefix`` is Kubernetes'."""
+    found, seen, routine_lookups = Difference(), set[bytes](), 0
+    for write in writes:
+        is_routine = write.key.replace(prefix, b"/registry", 1).startswith(ROUTINE)
+        if write.key in seen or (is_routine and routine_lookups == ROUTINE_LOOKUPS):
+            continue
+        seen.add(write.key)
+        theirs = revision_of(write.key)
+        if theirs == write.revision and write.is_in_database:
+            break
+        if is_routine:
+            routine_lookups += 1
+        elif theirs >= write.revision:
+            found.overwritten.append(write.key)
+        elif theirs or not write.deletes:
+            found.missing.append(write.key)
+        if len(seen) == LOOKUPS or len(found.missing) == ENOUGH:
+            break
+    return found

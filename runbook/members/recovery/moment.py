@@ -1,0 +1,182 @@
+"""Find the revision that ``until=`` means, and what was written after it."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+from collections.abc import Iterator
+from dataclasses import dataclass
+from datetime import UTC, datetime
+
+from runbook.base.errors import NotFound, Refused
+from runbook.base.text import listed, revisions, visible
+from runbook.etcd_files.format.object_names import RESTLESS, matches, namespace_of
+from runbook.etcd_files.format.protobuf import renewed, terminating
+from runbook.etcd_files.format.similar_names import similar
+from runbook.members.recovery import hidden_marks
+from runbook.members.recovery.account import RecoveryReport
+from runbook.members.recovery.keyspace import ENCRYPTED, Change, Keyspace
+from runbook.model.object_name import ObjectName
+from runbook.model.plan import Recovery
+from runbook.model.recovery_url import BEFORE_DELETE, deleted_object
+from runbook.model.times import parse_time
+
+LEASES, NAMESPACES = b"/registry/leases/", hidden_marks.NAMESPACES
+_YEAR_3000 = 32_503_680_000
+
+
+def lease_time(key: bytes, value: bytes) -> int:
+    """Return when a Lease was renewed, in seconds since 1970; 0 for other keys. A log has no other clock."""
+    seconds = int(renewed(value)) if key.startswith(LEASES) else 0
+    return seconds if 0 < seconds < _YEAR_3000 else 0
+
+
+def rfc3339(seconds: int) -> str:
+    """Return a time as ``until=`` takes it; "" for 0."""
+    return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%dT%H:%M:%SZ") if seconds else ""
+
+
+@dataclass(frozen=True)
+class Window:
+    """The revisions that can be restored. ``clock`` has revision and time of each Lease renewal, oldest first."""
+
+    first: int
+    last: int
+    clock: tuple[tuple[int, int], ...]
+
+    @property
+    def skew(self) -> int:
+        """The most seconds by which the time goes back from one renewal to the next."""
+        return max((one - then for (_, one), (_, then) in itertools.pairwise(self.clock)), default=0)
+
+    def around(self, revision: int) -> tuple[str, str]:
+        """Return the times of the renewals before and after a revision; "" if there is none."""
+        before = next((at for written, at in reversed(self.clock) if written <= revision), 0)
+        return rfc3339(before), rfc3339(next((at for written, at in self.clock if written > revision), 0))
+
+    def __str__(self) -> str:
+        if self.first == self.last:
+            return f"only revision {self.first}"
+        times = f", from about {rfc3339(self.clock[0][1])} to {rfc3339(self.clock[-1][1])}" if self.clock else ""
+        return revisions(self.first, self.last) + times
+
+
+def window_of(keyspace: Keyspace, first: int) -> Window:
+    """Return the window from the revision ``first`` to the end."""
+    clock = []
+    for change in keyspace.newest_first():
+        if change.key.startswith(LEASES) and (at := lease_time(change.key, change.parsed().value)):
+            clock.append((change.revision, at))
+            if change.revision <= first:
+                break
+    return Window(first, keyspace.revision, tuple(reversed(clock)))
+
+
+def find(keyspace: Keyspace, window: Window, wanted: Recovery, account: RecoveryReport) -> tuple[int, str]:
+    """Return the revision, and how exact it is. Raises Refused if it is outside the window."""
+    until = wanted.until
+    if name := deleted_object(until):
+        revision, how = _before_delete(keyspace, window, name, wanted, account)
+    elif until.isdecimal():
+        revision, how = int(until), "exactly the requested revision"
+    elif until:
+        revision, how = _at_time(window, until), f"the last Lease renewal before {until}"
+    else:
+        revision, how = window.last, "the end of the log"
+    if not window.first <= revision <= window.last:
+        said = f"until={until} is outside the window of this source, which has {window}"
+        said += "" if until.startswith(BEFORE_DELETE) else f"; {_instead(window, until)}"
+        raise Refused(said, reference="moment-outside-window")
+    return revision, how
+
+
+def nearest(window: Window, until: str) -> int | None:
+    """Return the last revision that is certainly not after a moment outside the window; None if there is none."""
+    if until.isdecimal():
+        return window.last if int(until) > window.last else None
+    return max(window.clock[-1][0], window.first) if _at_time(window, until) > window.last else None
+
+
+def _instead(window: Window, until: str) -> str:
+    """A point after the moment is never suggested, because it may include the accident."""
+    if revision := nearest(window, until):
+        return f"the nearest point is until={revision}"
+    return "it has nothing from before that moment, so use an older snapshot"
+
+
+def _at_time(window: Window, until: str) -> int:
+    """The fastest clock decides, because a moment after the accident is worse than one that is too early."""
+    if not window.clock:
+        said = f"until={until}: no Lease shows the time in {window}; give a revision"
+        raise Refused(said, reference="moment-outside-window")
+    wanted, revision = int(parse_time(until).timestamp()), 0
+    for written, at in window.clock:
+        if at >= wanted:
+            return revision
+        revision = max(written, window.first)
+    return window.last + 1
+
+
+def _before_delete(
+    keyspace: Keyspace, window: Window, name: ObjectName, wanted: Recovery, account: RecoveryReport
+) -> tuple[int, str]:
+    """Find the start of the newest deletion. Kubernetes first marks an object, and removes its key last."""
+    start: Change | None = None
+    unread = False
+    how = f"the last revision before the deletion of {name} began"
+    for change in keyspace.newest_first():
+        only = start.key if start else name.key.encode()  # never a prefix: it has many deletions
+        if not (change.key == only if only else matches(name, change.key)):
+            continue
+        value = change.parsed().value
+        if wanted.decrypt:
+            with contextlib.suppress(Refused):
+                value = wanted.decrypt(change.key, value)
+        unread = value.startswith(ENCRYPTED)
+        if (change.deletes and not start) or terminating(value):
+            start = change
+        elif start:
+            if unread:
+                start = hidden_marks.first_step(keyspace, start, window.first, name, account)
+            break
+    if start is None:
+        raise _not_deleted(keyspace, window, name, encrypted=unread)
+    if start.deletes and start.key.startswith(NAMESPACES):
+        return _before_emptying(keyspace, start), how
+    return start.revision - 1, how
+
+
+def _not_deleted(keyspace: Keyspace, window: Window, name: ObjectName, *, encrypted: bool) -> NotFound:
+    recent = itertools.takewhile(lambda change: change.revision > window.first, keyspace.newest_first())
+    lasting = (change for change in recent if not change.key.startswith(RESTLESS))
+    near = similar(name, (change.key for change in lasting if change.deletes or terminating(change.parsed().value)))
+    said = f"{name} {name.fault}" if name.fault else f"{name} was not deleted in {window}"
+    if near:
+        said += visible(f"; the nearest names that were deleted: {listed(near)}")
+    if encrypted:
+        said += "; it is encrypted, so a deletion that is still under way cannot be seen"
+    return NotFound(said, reference="deletion-not-found", wanted=str(name), nearest=near)
+
+
+def _before_emptying(keyspace: Keyspace, deletion: Change) -> int:
+    """A namespace without a mark was deleted directly in etcd. Include the deletions in it that came just before."""
+    revision, namespace = deletion.revision, deletion.key.removeprefix(NAMESPACES)
+    for change in keyspace.newest_first():
+        if change.revision < revision and not change.key.startswith(RESTLESS):
+            if not change.deletes or namespace_of(change.key) != namespace:
+                break
+            revision = change.revision
+    return revision - 1
+
+
+def changes_between(keyspace: Keyspace, after: int, last: int) -> Iterator[tuple[str, bytes]]:
+    """Yield each key that differs between two revisions: created, changed or deleted. Not Leases and events."""
+    exists: dict[bytes, bool] = {}
+    existed: dict[bytes, bool] = {}
+    for change in itertools.takewhile(lambda change: change.revision > after, keyspace.newest_first()):
+        if change.revision <= last and not change.key.startswith(RESTLESS):
+            exists.setdefault(change.key, not change.deletes)
+            existed[change.key] = change.parsed().version != 1
+    for key in sorted(exists):
+        if exists[key] or existed[key]:
+            yield ("created" if not existed[key] else "changed" if exists[key] else "deleted"), key

@@ -1,0 +1,210 @@
+"""Replay a log on a database, find the moment, and write the snapshot of that moment."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import IO
+
+from runbook.base import scratch
+from runbook.base.errors import Refused
+from runbook.base.text import revisions
+from runbook.etcd_files import changes
+from runbook.etcd_files.format.bolt import Database, NotBolt
+from runbook.etcd_files.format.bolt_writer import Pair, write_snapshot
+from runbook.etcd_files.wal import requests
+from runbook.etcd_files.wal.entries import Entries
+from runbook.etcd_files.wal.records import MOST, numbers, sparse
+from runbook.etcd_files.wal.writes import shown
+from runbook.members.recovery import moment
+from runbook.members.recovery.account import NAMES, RecoveryReport, by_kind_and_name, names
+from runbook.members.recovery.keyspace import Keyspace
+from runbook.members.recovery.undone import undone
+from runbook.model.plan import Recovery
+
+CLOCKS_AGREE = 15
+"""Seconds. A renewal may take this long to arrive."""
+UNKNOWN_TTL = 60
+"""Seconds for a lease that neither the database nor the log has any more. Without a lease, its keys would stay."""
+_LOST = {
+    "created": "created after that moment, and will be gone",
+    "changed": "changed after that moment, and will have their earlier content",
+    "deleted": "deleted after that moment, and will be back",
+}
+
+
+@dataclass(frozen=True)
+class LogToApply:
+    """A log to apply. Entries above ``committed`` may or may not have been acknowledged.
+
+    ``landmarks`` are pairs of index and revision from real members. The replay must reach the same revisions.
+    """
+
+    entries: Entries
+    committed: int
+    landmarks: tuple[tuple[int, int], ...] = ()
+
+
+def opened(file: IO[bytes]) -> Database:
+    """Open a database or a snapshot. Raises NotBolt."""
+    size = os.fstat(file.fileno()).st_size
+    return Database(file.fileno(), size - size % 512)
+
+
+@dataclass(frozen=True)
+class Replayed:
+    """A database with a log applied. ``base`` is its revision before the log, ``certain`` the last committed one."""
+
+    keyspace: Keyspace
+    entries: Entries
+    base: int
+    certain: int
+
+
+@contextlib.contextmanager
+def readable() -> Iterator[None]:
+    """Raise Refused for damage that is found in the block."""
+    try:
+        yield
+    except NotBolt as error:
+        raise Refused(f"the database {error}", reference="member-data-unreadable") from error
+    except (IndexError, ValueError, TypeError, RecursionError) as error:
+        said = "the database or the log has an entry that etcd did not write"
+        raise Refused(said, reference="member-data-unreadable") from error
+
+
+def rebuild(base: IO[bytes], log: LogToApply, how: Recovery, out: IO[bytes], account: RecoveryReport) -> None:
+    """Apply a log to the snapshot ``base``, and continue as :func:`write_moment`. Raises Refused and OSError."""
+    with readable(), scratch.room(0) as spool:
+        write_moment(replay(Keyspace(opened(base), spool), log), how, out, account)
+
+
+def replay(keyspace: Keyspace, log: LogToApply) -> Replayed:
+    """Apply all of the log. Raises Refused, and what :func:`readable` translates."""
+    base = keyspace.revision
+    _at_landmark(keyspace, log)
+    _replay(keyspace, log, log.committed)
+    certain = keyspace.revision
+    _replay(keyspace, log, log.entries.last)
+    return Replayed(keyspace, log.entries, base, certain)
+
+
+def write_moment(replayed: Replayed, how: Recovery, out: IO[bytes], account: RecoveryReport) -> None:
+    """Write a snapshot to ``out``, and complete the account. Raises Refused and OSError.
+
+    The database is a snapshot if ``how.base`` is set. Otherwise it is a member's, and the window also has the revisions
+    since its last compaction.
+    """
+    keyspace, certain = replayed.keyspace, replayed.certain
+    with readable():
+        window = moment.window_of(keyspace, replayed.base if how.base else max(1, keyspace.database.compacted()))
+        revision, exact = moment.find(keyspace, window, how, account)
+        if revision > certain:
+            _uncertain(keyspace, certain, revision, how.drop_uncertain, account)
+            if how.drop_uncertain:
+                revision, exact = certain, "the last revision that is known to be committed"
+        account.revision, account.last_index = revision, keyspace.applied
+        _describe(keyspace, window, exact, how, account)
+        if revision < window.last and not how.base:  # at the end of the log, every lease that is in use is known
+            keyspace.ttls |= granted(replayed.entries)
+        write_at(keyspace, revision, out)
+
+
+def _replay(keyspace: Keyspace, log: LogToApply, last: int) -> None:
+    if keyspace.applied < last and not log.entries.first - 1 <= keyspace.applied <= last <= log.entries.last:
+        has = f"the log has only the entries {log.entries.first} to {log.entries.last}"
+        said = f"the data ends at entry {keyspace.applied} (revision {keyspace.revision}), but {has}"
+        raise Refused(said, reference="wal-gap")
+    for _, data in log.entries.between(keyspace.applied, last):
+        keyspace.apply(data)
+        _at_landmark(keyspace, log)
+
+
+def _at_landmark(keyspace: Keyspace, log: LogToApply) -> None:
+    for index, revision in log.landmarks:
+        if index == keyspace.applied:
+            if revision != keyspace.revision:
+                said = f"at entry {index}, a member has revision {revision}, but the replay has {keyspace.revision}"
+                raise Refused(said, reference="wal-of-other-cluster")
+            keyspace.confirmed = revision
+
+
+def granted(entries: Entries) -> dict[int, int]:
+    """Return the seconds of all leases in the log: a member's database has forgotten those that have expired."""
+    asked = (requests.request(data) for _, data in entries.between(0, entries.last))
+    return {lease: ttl for ttl, lease in (numbers(body, 1, 2) for kind, body in asked if kind == requests.GRANT)}
+
+
+def _uncertain(keyspace: Keyspace, certain: int, last: int, drop: bool, account: RecoveryReport) -> None:
+    keys: dict[str, None] = {}
+    for change in keyspace.newest_first():
+        if change.revision <= certain:
+            break
+        if change.revision <= last:
+            keys[shown(change.key)] = None
+    saw = f"{revisions(certain + 1, last)} may or may not have been acknowledged to clients"
+    saw += f", and will be {'dropped' if drop else 'kept'}; written there: {', '.join(reversed(keys))}"
+    other = "to keep them, remove uncertain=drop from" if drop else "to drop them, add the option uncertain=drop to"
+    account.note("uncertain", saw, f"{other} spec.snapshot.from", keys=list(reversed(keys)), kept=not drop)
+
+
+def _describe(keyspace: Keyspace, window: moment.Window, exact: str, how: Recovery, account: RecoveryReport) -> None:
+    revision = account.revision
+    before, after = window.around(revision)
+    when = f"; the next Lease renewal is at {after}" if after else ""
+    account.note("moment", f"restores revision {revision}: {exact}{when}", revision=revision, times=[before, after])
+    if how.base and keyspace.confirmed <= window.first < revision:
+        saw = "no member and no client confirms the revisions after the snapshot"
+        account.note("unconfirmed", saw, "make sure that the cluster was not set up anew after the snapshot")
+    if window.skew > CLOCKS_AGREE:
+        saw = f"the nodes' clocks differ by {window.skew} s; until=TIME goes by the fastest one"
+        account.note("skew", saw, "to be exact, take a revision from `runbook history`", seconds=window.skew)
+    if how.until:
+        account.note("window", f"this source can restore {window}", first=window.first, last=window.last)
+    if how.base and (kept := [key for _, key in moment.changes_between(keyspace, window.first, revision)]):
+        account.note("kept", f"changes that the log adds to the snapshot: {by_kind_and_name(kept)}", count=len(kept))
+    lost = undone(keyspace, revision)
+    account.note("changes", changes.effects(lost.summary()) or "the log has no later change", **lost.summary())
+    for verb, keys in lost.keys().items():
+        said, account.lost[verb] = _LOST[verb], len(keys)
+        if keys:
+            do = "" if verb == "deleted" else "save what you need first; `runbook history` lists every change"
+            account.note(verb, f"{said}: {by_kind_and_name(keys)}", do, count=len(keys), names=names(keys[:NAMES]))
+    if any(alarm == requests.CORRUPT for _, alarm in keyspace.alarms) and not how.base:
+        saw = "the cluster has a CORRUPT alarm: its members have different data, and this member's may be wrong"
+        account.note("corrupt", saw, "prefer a snapshot from before the alarm, with until=")
+
+
+def write_at(keyspace: Keyspace, revision: int, out: IO[bytes]) -> None:
+    """Write what etcd had right after this revision.
+
+    Alarms, leases without keys, and the position in the log are left out. They mean nothing to the new cluster, and
+    they would differ when a resumed run builds its snapshot again.
+    """
+    database, leases = keyspace.database, set[int]()
+    compacted = max(to for at, to in keyspace.compactions if at < revision)
+
+    def copied(bucket: bytes) -> Iterator[Pair]:
+        return ((key, value) for key, value, _, _ in database.newest_first(bucket, MOST))
+
+    def in_use() -> Iterator[Pair]:
+        for lease in sorted(leases - {0}, reverse=True):
+            yield lease.to_bytes(8, "big"), sparse(lease, keyspace.ttls.get(lease, UNKNOWN_TTL))
+
+    meta = dict(copied(b"meta"))
+    meta |= {name: (1).to_bytes(8, "big") for name in (b"consistent_index", b"term") if name in meta}
+    if compacted:
+        meta[b"scheduledCompactRev"] = meta[b"finishedCompactRev"] = compacted.to_bytes(8, "big") + b"_" + bytes(8)
+    own = {b"key": _history(keyspace, compacted, revision, leases), b"lease": in_use(), b"alarm": iter(())}
+    own[b"meta"] = iter(sorted(meta.items(), reverse=True))
+    write_snapshot(out, own | {name: copied(name) for name in database.buckets() if name not in own})
+
+
+def _history(keyspace: Keyspace, compacted: int, last: int, leases: set[int]) -> Iterator[Pair]:
+    """Yield the changes that a compaction leaves, and collect the leases of the keys that exist at the end."""
+    for change, newest in keyspace.compacted(compacted, last):
+        if newest:
+            leases.add(change.lease)
+        yield change

@@ -1,0 +1,74 @@
+"""Take the large values of a log from a database that has to be copied anyway, so that they do not travel twice.
+
+A value is taken only if it has the checksum that the host has found in the log, and the log's own checksums then
+confirm it. So the log is as independent of the database as if all of it had been sent.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import os
+import threading
+from collections.abc import Callable
+from typing import IO
+
+from runbook.base import scratch
+from runbook.etcd_files.wal.records import MOST
+from runbook.hosts.upload import SourceTrouble
+from runbook.members.recovery.keyspace import Change
+from runbook.members.recovery.rebuild import opened
+from runbook.members.remote_reader import Unreadable
+from runbook.stores.copying.host_files import LARGE, AtHand, HostFile, HostFiles
+from runbook.stores.copying.on_host import LARGE_VALUE, value_name
+
+NEWEST = 400_000
+"""Values that are looked at. The five files that etcd keeps of its log have room for fewer."""
+
+
+class StoredValues:
+    """``copy`` writes the database into a file. It is called once, for the first log that has many values to send."""
+
+    def __init__(self, copy: Callable[[IO[bytes]], None]) -> None:
+        self._copy, self._lock = copy, threading.Lock()
+        self._database: IO[bytes] | None = None
+        self._offsets: dict[int, int] = {}
+
+    def close(self) -> None:
+        """Remove the database."""
+        self._offsets = {}
+        if self._database:
+            self._database.close()
+
+    def in_log(self, host: HostFiles, file: HostFile) -> AtHand | None:
+        """Return the parts of a log's file that need not be sent; None if all must be. Raises OSError."""
+        kept = host.kept(file.used)
+        if not kept.grows:  # the database would travel twice instead
+            return None
+        try:
+            rows = host.task("values", file.path, kept=kept)
+            wanted = [(int(at), int(length), int(name, 16)) for at, length, name in rows]
+        except (SourceTrouble, ValueError, TypeError):
+            return None
+        if sum(length for _, length, _ in wanted) < LARGE // 2:
+            return None
+        database = self._loaded().fileno()
+        found = ((at, length, self._offsets.get(name)) for at, length, name in wanted)
+        parts = [(at, length, here) for at, length, here in found if here and at + length <= file.used]
+        return AtHand(parts, lambda here, length: os.pread(database, length, here))
+
+    def _loaded(self) -> IO[bytes]:
+        with self._lock:
+            if not self._database:
+                self._database = scratch.room(0)
+                # A damaged database is reported when it is verified.
+                with contextlib.suppress(SourceTrouble, Unreadable, ValueError, IndexError, TypeError):
+                    self._copy(self._database)
+                    self._index(self._database)
+            return self._database
+
+    def _index(self, database: IO[bytes]) -> None:
+        large = (entry for entry in opened(database).newest_first(b"key", MOST) if len(entry[1]) > LARGE_VALUE)
+        for name, stored, offset, _ in itertools.islice(large, NEWEST):
+            value = Change(name, stored).parsed().value
+            self._offsets[int(value_name(value), 16)] = offset + stored.rindex(value)

@@ -1,0 +1,92 @@
+"""Read a member's database over SSH, read-only, in pieces. Its position needs only a few, whatever its size."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any
+
+from runbook.base.shell import Script, load
+from runbook.etcd_files.format import bolt
+from runbook.etcd_files.format.position import Position, position_of
+from runbook.members.remote_reader import AS_TEXT, Unanswered, Unreadable, checked, command, piece
+from runbook.model.step import Command, Result
+
+PIECE = Script("remote_database.PIECE", AS_TEXT + load(__file__, "read_database"))
+"""Arguments: the file, number of the first byte (from 1), number of bytes. Read-only. The first line is the
+file's size in bytes."""
+PAGES = load(__file__, "position_pages", "remote_database.PAGES")
+LENGTH = 128 * 1024
+"""Bytes per piece. The first piece has all possible positions of the second meta page."""
+MOST_PIECES = 64
+TIME = 60.0
+Ask = Callable[[Command], Result | None]
+
+
+def remote_database(ask: Ask, path: str) -> bolt.Database:
+    """Open a database file on a host. This and all its methods raise NotBolt and Unreadable."""
+    pieces = _Pieces(ask, path)
+    pieces.piece(0)
+    return bolt.Database(pieces.read, pieces.size)
+
+
+def position_at_once(ask: Ask, path: str) -> Position | None:
+    """Return a database's position with one question; None if anything is unusual. Raises Unanswered."""
+    try:
+        return position_in(map(str.split, checked(ask(command(PAGES, path)), "the database").splitlines()))
+    except Unanswered:
+        raise
+    except Unreadable:
+        return None
+
+
+def position_in(rows: Iterable[Sequence[Any]]) -> Position | None:
+    """Parse a row with a database's size, and rows with offset and hex of its pages. None if that is not enough."""
+
+    def read(offset: int, length: int) -> bytes:
+        for start, data in pages:
+            if start <= offset <= start + len(data) - length:
+                return data[offset - start :][:length]
+        raise bolt.NotBolt("needs another page")
+
+    try:
+        (size,), *rest = rows
+        pages = [(int(start), bytes.fromhex(data)) for start, data in rest]
+        return position_of(bolt.Database(read, int(size)))
+    except (TypeError, ValueError):
+        return None
+
+
+class _Pieces:
+    """The pieces of one file that were read so far."""
+
+    def __init__(self, ask: Ask, path: str) -> None:
+        self.ask, self.path = ask, path
+        self.size = 0
+        self.known: dict[int, bytes] = {}
+
+    def read(self, offset: int, length: int) -> bytes:
+        """Return ``length`` bytes from ``offset``. Raises Unreadable."""
+        first, last = offset // LENGTH, max(offset, offset + length - 1) // LENGTH
+        data = b"".join(self.piece(number) for number in range(first, last + 1))
+        return data[offset - first * LENGTH :][:length]
+
+    def piece(self, number: int) -> bytes:
+        """Return the piece of this number, from 0. Raises Unreadable."""
+        if number not in self.known:
+            if len(self.known) >= MOST_PIECES:
+                raise Unreadable("not an etcd database: too many of its pages refer to other pages")
+            (self.size, self.known[number]) = parsed_piece(self.ask(piece_command(self.path, number * LENGTH, LENGTH)))
+        return self.known[number]
+
+
+def piece_command(path: str, offset: int, length: int) -> Command:
+    """Return the command that reads a piece of a file."""
+    return Command(("sh", "-c", PIECE, "runbook", path, str(offset + 1), str(length)), TIME, changes=False)
+
+
+def parsed_piece(result: Result | None, most: int = LENGTH, what: str = "the database") -> tuple[int, bytes]:
+    """Return the size of the file, and the piece. Raises Unreadable."""
+    size, _, text = checked(result, what).partition("\n")
+    if not size.isdecimal() or len(size) > 15:
+        raise Unreadable(f"the host did not report the size of {what}")
+    return int(size), piece(text, what, most)

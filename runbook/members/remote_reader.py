@@ -1,0 +1,93 @@
+"""The read-only questions for a log's files on a host, and how their answers are decoded.
+
+A log contains every Secret of the cluster, so no text that leaves this module contains any of its data.
+"""
+
+from __future__ import annotations
+
+import base64
+import binascii
+import contextlib
+import re
+import zlib
+
+from runbook.base.shell import Script, load
+from runbook.base.untrusted import CUT
+from runbook.model.step import Command, Result
+
+LIST = load(__file__, "list_wal", "remote_reader.LIST")
+"""Argument: WAL directory. Read-only. Prints size and name of each file of the log."""
+AS_TEXT = load(__file__, "as_text", "remote_reader.AS_TEXT")
+PIECE = Script("remote_reader.PIECE", AS_TEXT + load(__file__, "read_wal"))
+"""Arguments: WAL directory, file, number of the first byte (from 1), number of bytes. Read-only. Exit code 2: the file
+is gone."""
+STRIDE = 1024 * 1024
+NAME = re.compile(r"[0-9a-f]{16}-[0-9a-f]{16}\.wal")
+TIME = 60.0
+NO_DIRECTORY = 3
+"""The exit code of :data:`LIST` for a missing directory."""
+TIMED_OUT = 124
+"""The exit code of a command that timed out."""
+
+
+def command(script: str, *words: str) -> Command:
+    """Return the read-only command for :data:`LIST` or :data:`PIECE`."""
+    return Command(("sh", "-c", script, "runbook", *words), TIME, changes=False)
+
+
+def first_index(path: str) -> int:
+    """Return the entry with which a file of the log begins, from its name."""
+    return int(path[-20:-4], 16)
+
+
+class Unreadable(Exception):
+    """A host's log or database cannot be read; the message says why."""
+
+
+class Unanswered(Unreadable):
+    """The host did not answer, or not in time."""
+
+
+def checked(result: Result | None, what: str) -> str:
+    """Return the output of a command. Raises Unreadable if it failed; the message quotes only errors, never output."""
+    if result is None or result.unknown:
+        raise Unanswered((result.err.strip() if result else "") or "the host did not answer")
+    if not result.ok:
+        kind = Unanswered if result.code == TIMED_OUT else Unreadable
+        raise kind(f"{what}: {Result(result.code, err=result.err).tail() or f'exit code {result.code}'}")
+    if CUT in result.out[-200:]:
+        raise Unreadable(f"{what}: the host's answer was too long")
+    return result.out
+
+
+def sizes(result: Result, directory: str) -> dict[str, int]:
+    """Parse the answer to :data:`LIST`: bytes by file name. Raises Unreadable."""
+    found = {}
+    for line in checked(result, directory).splitlines():
+        size, _, name = line.partition(" ")
+        if NAME.fullmatch(name) and size.isdecimal() and len(size) < 16:
+            found[name] = int(size)
+    return found
+
+
+def piece(text: str, what: str, most: int = STRIDE) -> bytes:
+    """Decode a piece of a file, at most ``most`` bytes. Raises Unreadable."""
+    try:
+        data = base64.b64decode(text.removeprefix("gzip:"), validate=True)
+    except (binascii.Error, ValueError):
+        raise Unreadable(f"{what}: the host's answer is not valid base64") from None
+    if text.startswith("gzip:"):
+        data = _unpacked(data, what, most + 1)
+    if len(data) > most:
+        raise Unreadable(f"{what}: the host's answer has more data than requested")
+    return data
+
+
+def _unpacked(packed: bytes, what: str, most: int) -> bytes:
+    """An answer that was cut must not look like the end of the file."""
+    unpacker = zlib.decompressobj(wbits=31)
+    with contextlib.suppress(zlib.error):
+        data = unpacker.decompress(packed, most)
+        if unpacker.eof or len(data) == most:
+            return data
+    raise Unreadable(f"{what}: the host's answer is damaged")

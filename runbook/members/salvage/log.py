@@ -1,0 +1,221 @@
+"""What is left of a log: the requests that may have changed keys, and the gaps between them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import IO, NamedTuple
+
+from runbook.etcd_files.wal import records
+from runbook.etcd_files.wal import requests as pb
+from runbook.members.recovery.keyspace import no_auth
+from runbook.members.salvage.frames import Damage, Record, frames
+from runbook.members.salvage.spans import ENDLESS
+from runbook.members.salvage.values import Value
+
+_KEY = re.compile(rb"[\n\x1a]([\x0b-\x7f])(/registry/[!-~]+)")
+_SMALLEST = 16
+"""No record has fewer bytes."""
+
+
+class Write(NamedTuple):
+    """A put; without a ``value``, the deletion of a key or of a range."""
+
+    key: bytes
+    value: Value | None = None
+    end: bytes = b""
+
+
+class Condition(NamedTuple):
+    """The revision that a key must have: 0 if it must not exist, and None for any other comparison."""
+
+    key: bytes
+    revision: int | None
+
+
+@dataclass(slots=True)
+class Request:
+    """It makes one revision, or none. It is ``doubtful`` if it has no checksum, or may never have been committed."""
+
+    index: int
+    writes: tuple[Write, ...] = ()
+    conditions: tuple[Condition, ...] = ()
+    revokes: int = 0
+    doubtful: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Gap:
+    """At most ``size`` requests are unknown. ``keys`` could be read in them."""
+
+    index: int
+    size: int = ENDLESS
+    keys: tuple[bytes, ...] = ()
+
+
+class _Other(NamedTuple):
+    """The grant of a lease, or a change of the alarms."""
+
+    at: int
+    kind: int
+    body: bytes
+
+
+@dataclass
+class Log:
+    """``first`` and ``last`` are indexes. ``damage`` has the first damaged byte of each file that has one."""
+
+    steps: list[Request | Gap] = field(default_factory=list)
+    first: int = 0
+    last: int = 0
+    commit: int = 0
+    restored: bool = False
+    damage: dict[str, int] = field(default_factory=dict)
+    lost: int = 0
+    """The number of entries between ``first`` and ``last`` that it lacks."""
+    lost_end: Gap | None = None
+    ttls: dict[int, int] = field(default_factory=dict)
+    granted_at: dict[int, int] = field(default_factory=dict)
+    revoked: set[int] = field(default_factory=set)
+
+
+def read(files: Iterable[tuple[str, bytes]], spool: IO[bytes], alarms: set[tuple[int, int]]) -> Log:
+    """Read the files, and put the values into ``spool``. ``alarms`` are the database's. Raises Refused and OSError."""
+    reader = _Reader(spool)
+    for name, content in files:
+        reader.read(name, content)
+    spool.flush()
+    return reader.finish(alarms)
+
+
+def keys_in(data: bytes) -> Iterator[bytes]:
+    """Yield the keys of objects that damaged bytes still show."""
+    for length, text in _KEY.findall(data):
+        if len(text) >= ord(length):
+            yield text[: ord(length)]
+
+
+class _Reader:
+    def __init__(self, spool: IO[bytes]) -> None:
+        self.log, self._spool = Log(), spool
+        self._found: list[tuple[int, Request | Gap | _Other]] = []
+        self._term = self._skipped = 0
+        self._keys: list[bytes] = []
+
+    def read(self, name: str, content: bytes) -> None:
+        has_entry = False
+        for frame in frames(content):
+            try:
+                if isinstance(frame, Damage):
+                    raise ValueError("no record")  # noqa: TRY004 - bad data, not a bad argument
+                self._take(frame, follows=has_entry)
+                has_entry |= frame.kind == records.ENTRY
+            except (IndexError, ValueError, TypeError, RecursionError):
+                self._skip(name, frame)
+        if not content.endswith(bytes(records.HEADER)) or not any(content[: records.HEADER]):
+            self._skipped += _SMALLEST  # the last file ends in zeros, unless it was cut
+
+    def _skip(self, name: str, frame: Record | Damage) -> None:
+        self.log.damage.setdefault(name, frame.offset)
+        self._skipped += len(frame.data) + _SMALLEST
+        self._keys += keys_in(frame.data)
+
+    def _take(self, record: Record, *, follows: bool) -> None:
+        """The checksum does not cover a record's type, so the content must fit it."""
+        log = self.log
+        if record.kind == records.ENTRY:
+            entry = records.entry(record.data)
+            is_too_far = follows and self._skipped and entry.index > log.last + 1 + self._skipped // _SMALLEST
+            if entry.index <= min(log.commit, log.last) or (is_too_far and not record.verified):
+                raise ValueError("not of this place")
+            self._entry(entry, record.verified)
+        elif record.kind == records.STATE:
+            commit = records.state(record.data)[2]
+            log.commit = commit if record.verified else log.commit
+        elif record.kind == records.SNAPSHOT:
+            log.restored |= records.snapshot(record.data)[1] == 1
+        elif record.kind not in (records.CRC, records.METADATA) or follows:
+            raise ValueError("unknown type")
+
+    def _entry(self, entry: records.Entry, verified: bool) -> None:
+        log = self.log
+        # --force-new-cluster drops entries that the database may have.
+        is_forced = any(change.forced for change in records.changes(entry))
+        step = self._step(entry, verified) if entry.kind == records.NORMAL else None
+        kept = min(log.last, entry.index - 1)
+        if entry.index > log.last + 1 and entry.term != self._term:  # a new leader may have replaced the last ones
+            kept = min(kept, log.commit)
+        while self._found and self._found[-1][0] > kept:
+            self._found.pop()
+        if log.first and (lost := entry.index - kept - 1):
+            log.lost += lost
+            self._found.append((kept + 1, Gap(kept + 1, lost, tuple(self._keys))))
+        if found := Gap(entry.index) if is_forced else step:
+            self._found.append((entry.index, found))
+        log.first, log.last = log.first or entry.index, entry.index
+        self._term, self._skipped, self._keys = entry.term, 0, []
+
+    def _step(self, entry: records.Entry, verified: bool) -> Request | Gap | _Other | None:
+        kind, body = pb.request(entry.data)
+        if kind == pb.ENABLE_AUTH:
+            raise no_auth()
+        if kind in (pb.GRANT, pb.ALARM):
+            records.numbers(body)
+            return _Other(entry.index, kind, body)
+        if kind == pb.REVOKE:
+            return Request(entry.index, revokes=records.numbers(body, 1)[0], doubtful=not verified)
+        if not (possible := list(pb.possible_writes(kind, body))):
+            return None
+        conditions = []
+
+        def holds(compare: pb.Message) -> bool:
+            conditions.append(_condition(compare))
+            return True
+
+        taken = [one for one in pb.operations(kind, body, holds) if one[0] in (pb.PUT, pb.DELETE)]
+        keeps = any(k == pb.PUT and (put.get(pb.KEEP_VALUE) or put.get(pb.KEEP_LEASE)) for k, put in taken)
+        if keeps or taken != possible or (len(conditions) > 1 and len(taken) > 1):  # Kubernetes sends none of these
+            return Gap(entry.index, 1, tuple(request.get(pb.KEY, b"") for _, request in possible))
+        return Request(entry.index, tuple(self._write(*one) for one in taken), tuple(conditions), doubtful=not verified)
+
+    def _write(self, kind: int, request: pb.Message) -> Write:
+        key = request.get(pb.KEY, b"")
+        if kind == pb.DELETE:
+            return Write(key, end=request.get(pb.END, b""))
+        content = request.get(pb.VALUE, b"")
+        value = Value.of(content, request.get(pb.LEASE, 0), self._spool.fileno(), self._spool.tell())
+        self._spool.write(content)
+        return Write(key, value)
+
+    def finish(self, stored: set[tuple[int, int]]) -> Log:
+        """Leave out the requests that etcd has refused because of an alarm or a lease."""
+        log, steps = self.log, [step for _, step in self._found]
+        changed = (step.body for step in steps if isinstance(step, _Other) and step.kind == pb.ALARM)
+        alarms = stored - {records.numbers(body, 2, 3) for body in changed}
+        for step in steps:
+            if isinstance(step, Gap):
+                alarms &= stored  # the others may have ended here
+                log.steps.append(step)
+            elif isinstance(step, Request):
+                leases = {write.value.lease for write in step.writes if write.value}
+                if not (leases & log.revoked or pb.refused(alarms, pb.PUT if leases else pb.DELETE, b"")):
+                    log.steps.append(step)
+                    log.revoked |= {step.revokes} - {0}
+            elif step.kind == pb.ALARM:
+                pb.change_alarms(alarms, step.body)
+            else:
+                ttl, lease = records.numbers(step.body, 1, 2)
+                log.ttls[lease], log.granted_at[lease] = ttl, step.at
+                log.revoked.discard(lease)
+        if self._skipped or not log.last or log.commit > log.last:
+            log.lost_end = Gap(log.last + 1, keys=tuple(self._keys))
+        return log
+
+
+def _condition(compare: pb.Message) -> Condition:
+    target = compare.get(pb.TARGET, 0)
+    operand = compare.get(pb.OPERANDS + target, 0)
+    is_plain = not (compare.get(pb.RELATION) or compare.get(pb.COMPARED_END))
+    is_revision = target == pb.BY_CHANGE or (target in (pb.BY_VERSION, pb.BY_CREATION) and not operand)
+    return Condition(compare.get(pb.COMPARED_KEY, b""), operand if is_plain and is_revision else None)

@@ -1,0 +1,164 @@
+"""Say what a salvage has found, what it lacks, what it has changed, and what cannot be known."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
+
+from runbook.base.text import listed, plural, revisions
+from runbook.cluster.host_config import ETCD_PREFIX
+from runbook.cluster.kubernetes import PLACEHOLDER
+from runbook.etcd_files.wal.writes import shown
+from runbook.members.recovery.account import RecoveryReport, names
+from runbook.members.salvage.database import Remains
+from runbook.members.salvage.log import Log
+from runbook.members.salvage.objects import LEADER
+from runbook.members.salvage.protection import FORMER_POLICY, LOST_OWNERS, Protection
+from runbook.members.salvage.spans import ENDLESS, Span
+from runbook.members.salvage.survivors import Survivors
+from runbook.model.kinds import RESTLESS
+
+SWITCH_OFF = (
+    "before the run, add -garbagecollector,-persistentvolume-binder,-podgc to --controllers of "
+    "kube-controller-manager, until you have checked them"
+)
+_SHOWN = 8
+_LISTED = 5000
+"""Names or pages in one note's data, which every host gets with the journal."""
+_COMPARE = "compare the cluster with your manifests, and apply what is missing"
+_LISTS = {
+    "missing": (
+        "missing, unless they were deleted",
+        "create them again; a lost Namespace or CRD gets its objects back that way",
+    ),
+    "stale": (
+        "restored, but perhaps outdated, damaged or deleted since",
+        "check each of them, above all Secrets and bindings",
+    ),
+    "retained": (
+        "volumes that are set to Retain, because they or their claims are missing or in doubt",
+        "create a lost claim with spec.volumeName, and remove spec.claimRef.uid from its volume; a StatefulSet may "
+        f"create an empty claim first. The annotation {FORMER_POLICY} has the former policy",
+    ),
+    "orphaned": (
+        "detached from a missing owner, so that Kubernetes does not delete them",
+        f"create their owners again, or delete them. The annotation {LOST_OWNERS} has the references",
+    ),
+    "placeholder": (
+        "missing, and replaced by a placeholder, so that their pods or tokens stay",
+        "such a Node is cordoned: give it its labels and taints again, check its pod network, uncordon it, and remove "
+        f"its annotation {PLACEHOLDER}",
+    ),
+    "endpoints": (
+        "Endpoints of a missing Service, annotated so that Kubernetes does not delete them",
+        f"create the Service again, and then remove the annotation {LEADER}",
+    ),
+    "unprotected": (
+        "not protected, because runbook lacks a key or does not know the kind; Kubernetes deletes those whose owner, "
+        "Node or claim is missing",
+        SWITCH_OFF,
+    ),
+}
+"""What the notes that name objects say, and their advice."""
+
+
+def describe(account: RecoveryReport, remains: Remains, log: Log, found: Survivors, protection: Protection) -> None:
+    """Add all notes, and the listing."""
+    _overview(account, remains, log, found)
+    if found.lost:
+        where = listed(map(_words, found.lost))
+        if found.lost[_SHOWN:]:
+            where = f"{len(found.lost)} ranges within {_words(Span(found.lost[0].low, found.lost[-1].high))}"
+        saw = f"objects that were last written in {where} may be missing"
+        spans = [[low, None if high == ENDLESS else high] for low, high in found.lost]
+        account.note("lost-revisions", f"{saw}; only those that others need can be named", _COMPARE, spans=spans)
+    if found.stale_below:
+        below = min(found.stale_below, account.revision + 1)
+        which = "any object" if below > account.revision else f"any object with a resourceVersion below {below}"
+        saw = f"some writes are in neither the database nor the log: {which} may be outdated, or deleted since"
+        account.note("lost-writes", saw, "repeat your last changes and deletions", below=below)
+    if found.unlocated:
+        saw = "the database has damage that cannot be located: any older object may be missing, wrong, or back"
+        account.note("unlocated", saw, _COMPARE)
+    absent = (key for key in protection.absent if key not in found.deleted)
+    _name(account, "missing", [*found.missing, *absent], protection.lost_owners)
+    _of_kubeadm(account, protection)
+    _name(account, "stale", found.stale)
+    _name(account, "retained", protection.retained)
+    _name(account, "orphaned", protection.orphans)
+    _name(account, "placeholder", protection.placeholders)
+    _name(account, "endpoints", protection.endpoints)
+    _name(account, "unprotected", [*protection.closed, *protection.exposed])
+    unverified = sum(not survivor.is_verified for survivor in found.live.values())
+    saw = "it cannot be known whether the log has lost its end"
+    if unverified:
+        saw += f", or whether damage without a trace has changed any of {plural(unverified, 'key')} that the log lacks"
+    do = "pause operators and GitOps tools that delete what has no object; a kubelet stops a pod whose object is lost"
+    account.note("unknowable", saw, do, unverified=unverified)
+    account.listing = list(lines(account.notes))
+    for note in account.notes:
+        for name in note["data"].keys() & {"names", "pages"}:
+            note["data"][name] = note["data"][name][:_LISTED]
+
+
+def _overview(account: RecoveryReport, remains: Remains, log: Log, found: Survivors) -> None:
+    database = "shows no damage" if remains.is_whole else "is damaged"
+    pages = remains.damaged_pages
+    if pages[_SHOWN:]:
+        database += f" at {len(pages)} pages"
+    elif pages:
+        database += f" at {'pages' if pages[1:] else 'page'} {listed(pages)}"
+    logged = f"has the entries {log.first} to {log.last}" if log.last else "has no readable entry"
+    if log.lost:
+        logged += f", without {log.lost} of them"
+    for file, offset in log.damage.items():
+        logged += f", and damage from byte {offset} of {file}"
+    saw = (
+        f"salvaged {plural(len(found.live), 'key')} from {account.member}, {found.from_log} of them from the log; "
+        f"others may be lost. The database {database}. The log {logged}"
+    )
+    do = "keep the damaged files: a run sets them aside until `runbook finish`"
+    figures = {"keys": len(found.live), "from_log": found.from_log, "pages": pages, "page_count": len(pages)}
+    account.note("salvaged", saw, do, revision=account.revision, lost_entries=log.lost, **figures)
+
+
+def _of_kubeadm(account: RecoveryReport, protection: Protection) -> None:
+    lost, tasks = [], []
+    for phase in protection.of_kubeadm:
+        lost += (own := names(f"{ETCD_PREFIX}{key}".encode() for key in phase.keys))
+        tasks.append(
+            {"why": f"on the control plane, create {listed(own)} again; {phase.remark}", "command": phase.command}
+        )
+    if tasks:
+        do = f"after the run, on the control plane: {'; '.join(task['command'] for task in tasks)}"
+        account.note("kubeadm", f"missing, and only kubeadm creates them: {_some(lost)}", do, names=lost, tasks=tasks)
+
+
+def _name(account: RecoveryReport, id_: str, keys: Iterable[bytes], more: Iterable[str] = ()) -> None:
+    found = {*names(keys), *(shown(name.encode(errors="replace")) for name in more)}
+    if ordered := sorted(found, key=lambda name: (name.partition("/")[0] in ("pods", *RESTLESS), name)):
+        said, do = _LISTS[id_]
+        if ordered[_SHOWN:]:
+            do += ". `runbook preview --check --output json` has more names"
+        account.note(id_, f"{said}: {_some(ordered)}", do, count=len(ordered), names=ordered)
+
+
+def _some(words: list[str]) -> str:
+    return listed(words[:_SHOWN]) + (f", and {len(words) - _SHOWN} more" if words[_SHOWN:] else "")
+
+
+def _words(span: Span) -> str:
+    return f"revision {span.low} or later" if span.high == ENDLESS else revisions(*span)
+
+
+def lines(notes: Iterable[Mapping[str, Any]]) -> Iterator[str]:
+    """Yield a salvage's notes as a text, with one line for each object, damaged page, and range of lost revisions."""
+    for note in notes:
+        id_, data = note["id"], note["data"]
+        saw, do = _LISTS.get(id_, (note["saw"], note["do"]))
+        rows = [f"{id_}  {name}" for name in data.get("names", ())]
+        rows += [f"damaged  page {page}" for page in data.get("pages", ())]
+        rows += [f"{id_}  {_words(Span(low, high or ENDLESS))}" for low, high in data.get("spans", ())]
+        yield from (f"# {saw}", f"# To do: {do}", *rows)
+        if (rest := data.get("count", data.get("page_count", 0)) - len(rows)) > 0:
+            yield f"# {rest} more are not listed"

@@ -1,0 +1,141 @@
+"""Read the salvaged values as Kubernetes' objects, and leave out those that would do harm."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from runbook.base.errors import Refused
+from runbook.etcd_files.format.tally import ENCRYPTED, place_of
+from runbook.etcd_files.objects.cleaning import at
+from runbook.etcd_files.objects.decoding import PROTOBUF, Json, decode, has_unknown_kind
+from runbook.etcd_files.objects.encryption import EncryptionKey, decrypt
+from runbook.members.salvage.mending import only_difference
+from runbook.members.salvage.survivors import Survivors
+
+LEADER = "control-plane.alpha.kubernetes.io/leader"
+"""Kubernetes deletes Endpoints without a Service at its start, unless they have this annotation."""
+_CONTAINERS = ("Namespace", "CustomResourceDefinition")
+_MOUNTED = {
+    ("persistentVolumeClaim", "claimName"): "persistentvolumeclaims",
+    ("secret", "secretName"): "secrets",
+    ("configMap", "name"): "configmaps",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Outline:
+    """What ties an object to others. ``needs`` has their keys, without the API server's prefix."""
+
+    kind: str
+    uid: str
+    is_terminating: bool
+    owners: tuple[Json, ...]
+    needs: tuple[str, ...]
+
+
+@dataclass
+class Objects:
+    """``closed`` are encrypted with a key that is not at hand, or of an unknown kind."""
+
+    outlines: dict[bytes, Outline] = field(default_factory=dict)
+    closed: set[bytes] = field(default_factory=set)
+
+
+def examine(found: Survivors, keys: Sequence[EncryptionKey]) -> Objects:
+    """Read every value. Raises OSError.
+
+    One value that an API server cannot decode fails each list of its kind, so it is dropped from ``found``. So is a
+    doubtful object whose deletion had begun: a Namespace or a CRD would take its successor's content with it.
+    """
+    objects, failed, balance = Objects(), {}, Counter[bytes]()
+    for key, survivor in list(found.live.items()):
+        value = plain = survivor.value.read()
+        try:
+            plain = decrypt(key, value, keys)
+            body = decode(plain).body
+        except Refused:
+            if has_unknown_kind(plain) and not survivor.is_torn:
+                objects.closed.add(key)
+            else:
+                failed[key] = _form(value)
+                balance[_form(value)] -= 1
+            continue
+        balance[_form(value)] += 1
+        outline = _outline(body)
+        may_be_replaced = outline.kind in _CONTAINERS and survivor.revision < found.stale_below
+        if outline.is_terminating and (key in found.stale or may_be_replaced):
+            found.drop(key)
+            continue
+        objects.outlines[key] = outline
+        if not (survivor.is_verified or key.decode(errors="replace").endswith(str(body["metadata"].get("name", "")))):
+            found.stale.add(key)
+    kinds, good = Counter(map(_place, objects.outlines)), [form for form, count in balance.items() if count > 0]
+    kinds.subtract(map(_place, failed))
+    for key, form in failed.items():
+        survivor = found.live[key]
+        # If most values like it fail, then the key is wrong, or they are not Kubernetes' objects.
+        if not form:
+            is_damaged = kinds[_place(key)] >= 0
+        elif balance[form] >= 0:
+            is_damaged = _is_among(key, objects)
+        else:
+            is_damaged = balance[form] == -1 and any(only_difference(form, other) is not None for other in good)
+        if survivor.is_torn or (is_damaged and not survivor.is_verified):
+            found.drop(key)
+        elif ENCRYPTED.match(form):
+            objects.closed.add(key)
+        elif not (form or survivor.is_verified) and place_of(key) and len(objects.outlines) > len(failed):
+            found.stale.add(key)
+    return objects
+
+
+def _place(key: bytes) -> bytes:
+    return place_of(key) or key.rpartition(b"/")[0]
+
+
+def _is_among(key: bytes, objects: Objects) -> bool:
+    """Other programs may keep their own JSON in the same etcd."""
+    return any(other.startswith(key[: key.find(b"/", 1) + 1] or key) for other in objects.outlines)
+
+
+def _form(value: bytes) -> bytes:
+    if encrypted := ENCRYPTED.match(value):
+        return encrypted[0]
+    return next((start for start in (PROTOBUF, b'{"') if value.startswith(start)), b"")
+
+
+def _outline(body: Json) -> Outline:
+    meta = body["metadata"]
+    owners, is_terminating = tuple(_maps(meta.get("ownerReferences"))), bool(meta.get("deletionTimestamp"))
+    return Outline(str(body.get("kind", "")), str(meta.get("uid", "")), is_terminating, owners, tuple(_needs(body)))
+
+
+def _maps(value: Any) -> list[Json]:
+    return value if isinstance(value, list) and all(isinstance(one, dict) for one in value) else []
+
+
+def _needs(body: Json) -> Iterator[str]:
+    namespace = body["metadata"].get("namespace")
+    kind = body.get("kind") if body.get("apiVersion") == "v1" else ""
+    if namespace and kind != "Event":
+        yield f"namespaces/{namespace}"
+    if kind == "PersistentVolumeClaim" and (volume := at(body, ("spec", "volumeName"))):
+        yield f"persistentvolumes/{volume}"
+    # An API server announces its address as Endpoints without a namespace.
+    if kind == "Endpoints" and namespace and not at(body, ("metadata", "annotations", LEADER)):
+        yield f"services/specs/{namespace}/{body['metadata'].get('name')}"
+    is_token = kind == "Secret" and body.get("type") == "kubernetes.io/service-account-token"
+    if is_token and (account := at(body, ("metadata", "annotations", "kubernetes.io/service-account.name"))):
+        yield f"serviceaccounts/{namespace}/{account}"
+    if kind == "Pod":
+        if node := at(body, ("spec", "nodeName")):
+            yield f"minions/{node}"
+        if account := at(body, ("spec", "serviceAccountName")):
+            yield f"serviceaccounts/{namespace}/{account}"
+        for volume in _maps(at(body, ("spec", "volumes"))):
+            for path, place in _MOUNTED.items():
+                if (name := at(volume, path)) and not at(volume, (path[0], "optional")):
+                    yield f"{place}/{namespace}/{name}"

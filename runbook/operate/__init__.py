@@ -1,0 +1,1 @@
+"""Run, resume, roll back, finish and adopt, for any plan."""

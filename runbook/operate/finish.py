@@ -1,0 +1,77 @@
+"""``runbook finish``: remove the files of a run from its hosts."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from runbook.guidance import preconditions
+from runbook.guidance.approved_plan import bound_plan
+from runbook.model.command_lines import again
+from runbook.model.events import Event
+from runbook.model.plan import Plan
+from runbook.operate import deleted_copies
+from runbook.operate.session import EngineSession, carry_out
+from runbook.procedures.replay import replay
+from runbook.runs import directory as runs
+from runbook.runs.run_state import RunState
+
+if TYPE_CHECKING:
+    from runbook.engine.engine import Engine
+    from runbook.runs.journal import Journal
+    from runbook.view.progress.listener import Progress
+
+UNDO_FIRST = "To undo a deletion from before this run, do that first: it may need these files."
+
+
+def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress: Progress) -> tuple[RunState, str]:
+    """Remove everything that the run left on the hosts.
+
+    The run is not locked while the responder is asked, so that an open question does not block a rollback. Raises
+    UsageError if the journal has grown in the meantime.
+    """
+    typed_ = again("finish", run.id, (), "--accept" if accept else "")
+    with run.locked() as journal:
+        asked = journal.lines[-1:]
+        past = replay(journal.lines)
+        if word := preconditions.finish(past, run.id, accept=accept):
+            return past, word
+        plan, _ = bound_plan(run, past, typed_)
+    confirm(_question(plan, past))
+
+    def work(engine: Engine, journal: Journal) -> None:
+        if accept and (past.absent or past.state in ("unverified", "halted")):
+            without = {"hosts": list(past.absent)} if past.absent else {}
+            journal.append(Event.ACCEPTED, {"text": "finish --accept", **without})
+        engine.lock.not_anothers()  # another run may be restoring here: keep its rollback possible
+        deleted_copies.count(plan, bound, past, engine.hosts)
+        engine.operation.sweep(accept=accept)
+
+    with run.locked() as journal:
+        past = replay(journal.lines)
+        if journal.lines[-1:] != asked:
+            raise preconditions.moved_on(past, run.id)
+        plan, bound = bound_plan(run, past, typed_)
+        past = carry_out(EngineSession("finish", run, journal, plan, bound, progress), work)
+    for said in deleted_copies.release(plan, past):
+        print(said, file=sys.stderr)
+    return past, ""
+
+
+def _question(plan: Plan, past: RunState) -> str:
+    names = ", ".join(n.name for n in plan.nodes if n.name not in past.away)
+    if not all(repair.changes_hosts for repair in plan.repair):
+        return f"Remove the copies of the objects from {names}? A rollback is impossible afterwards."
+    if plan.repair:
+        return f"{UNDO_FIRST}\nRemove what the repair has kept (old data, old files, the snapshot) from {names}?"
+    old = "the files that were in the way" if plan.fresh_hosts else "the old data"
+    kept = "the discarded restored data" if past.state == "rolled-back" else old
+    said = f"Remove {kept}, the snapshot copies and the run's directory from {names}?"
+    if not plan.fresh_hosts:
+        said = f"{UNDO_FIRST}\n{said}"
+    if plan.restore.snapshot.is_salvaged and past.state != "rolled-back":
+        said = f"The damaged files are the only trace of what the salvage could not read. Copy them first.\n{said}"
+    if past.only_copy:
+        said = f"The old data on {', '.join(past.only_copy)} may be the only copy of some writes.\n{said}"
+    return f"{said} A rollback is impossible afterwards."

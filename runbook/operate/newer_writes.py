@@ -1,0 +1,74 @@
+"""Keep the promise of a plain ``member://freshest``: no acknowledged write is lost.
+
+The cluster may come back while the run prepares. So the members' logs are read again before the outage, which spares a
+cluster that serves, and once more before the swap, when no etcd runs that could take another write.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from runbook.base.errors import Halted
+from runbook.base.text import listed, plural
+from runbook.cluster.identity import setup_of
+from runbook.engine.live_run import LiveRun
+from runbook.guidance import next_steps
+from runbook.members.recovery.later_writes import Later, later_writes
+from runbook.model import data_places
+from runbook.model.plan import Plan, RestorePlan
+from runbook.model.reason import NEWER_WRITES, NO_ANSWER, Reason
+from runbook.model.recovery_url import FRESHEST
+from runbook.model.services import ETCD
+from runbook.model.states import Verdict, View, Views
+from runbook.model.step import Effect, Step, Target
+from runbook.procedures.kept_data import place_in_use
+from runbook.runs.entries import Absence, StateChange
+from runbook.runs.run_state import RECOVERED, RunState
+
+
+def promises_all_writes(plan: Plan) -> bool:
+    """Return True for ``member://freshest`` without ``until=`` and ``force=true``."""
+    how = plan.snapshot.recovery if isinstance(plan, RestorePlan) else None
+    return bool(how and how.member == FRESHEST and not (how.until or how.force or how.salvage))
+
+
+def objections(live: LiveRun, step: Step, nodes: Sequence[Target]) -> dict[str, View]:
+    """Return the views of the hosts on which this step must not begin."""
+    if not promises_all_writes(live.plan):
+        return {}
+    past, nodes = live.past, [n for n in nodes if n.runs(ETCD)]
+    account = past.header.get(RECOVERED)
+    guarded = Effect.BEGINS_OUTAGE in step.effects or Effect.REPLACES_DATA in step.effects
+    if not (nodes and account and guarded) or nodes[0].bound.joining:
+        return {}
+    places = {n.name: (data_places.before_swap(n), place_in_use(n)) for n in nodes}
+    try:
+        found = later_writes(live.hosts, places, account, setup_of(nodes[0].plan))
+    except OSError as error:
+        found = {n.name: Later(silent=f"its log could not be copied: {error}") for n in nodes}
+    views = {name: _view(later) for name, later in found.items()}
+    if not views and (left_out := _left_out_since_a_halt(past)):
+        said = f"this run has found newer writes than its snapshot has, and {listed(left_out)} may still have them"
+        return {n.name: View(Verdict.NO, (Reason(NEWER_WRITES, said),)) for n in nodes}
+    return views
+
+
+def halted(live: LiveRun, views: Views) -> Halted | None:
+    """Return the error for a step that newer writes have halted; else None."""
+    newer = {host: View(Verdict.NO, (r,)) for host, view in views.items() if (r := view.reason(NEWER_WRITES))}
+    said = f"halted, because the restore would lose newer writes: {next_steps.objections(newer)}"
+    return Halted(said, reference="newer-writes", **live.situation(views)) if newer else None
+
+
+def _view(later: Later) -> View:
+    if later.silent:
+        return View(Verdict.UNKNOWN, (Reason(NO_ANSWER, later.silent),))
+    first = f", first to {listed(later.names)}" if later.names else ""
+    said = f"etcd has taken {plural(later.writes, 'write')} since the snapshot was built{first}"
+    return View(Verdict.NO, (Reason(NEWER_WRITES, said),))
+
+
+def _left_out_since_a_halt(past: RunState) -> list[str]:
+    """``resume --without`` must not hide the only host that has the writes."""
+    halt = next((change for change in past.entries(StateChange) if change.reason == NEWER_WRITES), None)
+    return [name for absence in past.entries(Absence) if halt and absence.seq > halt.seq for name in absence.hosts]

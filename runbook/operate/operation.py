@@ -1,0 +1,104 @@
+"""What a restore or a repair hands to the engine; see :class:`runbook.engine.operation.Operation`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from runbook.base.errors import Halted
+from runbook.checks.preflight.snapshot_integrity import summed_up
+from runbook.engine.live_run import LiveRun
+from runbook.engine.operation import Operation
+from runbook.engine.probing import ask_once
+from runbook.model.check import CheckStep
+from runbook.model.events import Event
+from runbook.model.plan import Plan
+from runbook.model.states import Verdict, Views
+from runbook.model.step import Action, Effect, Phase, Step, Target
+from runbook.model.workers import further
+from runbook.operate import changed_manifests, newer_writes, removal, workers
+from runbook.operate.checking import Agreed, Checking, record
+from runbook.operate.final_count import Counting
+from runbook.operate.relay import relayed
+from runbook.operate.rollback_data import RollbackData
+from runbook.view.preview.document import digest
+
+
+@dataclass
+class EtcdOperation(Operation):
+    """``accepting``: nodes whose changed manifests the responder accepts. ``fetch`` brings the plan's snapshot here."""
+
+    live: LiveRun
+    agreed: Agreed | None = None
+    accepting: Sequence[str] = ()
+    fetch: Callable[[Plan], Plan] = lambda plan: plan
+    directory: Path | None = None
+    """The run's directory on this machine, if hosts can be reached over further connections to copy files."""
+
+    def __post_init__(self) -> None:
+        self.checks = Checking(self.live, self.agreed)
+        self.unjournalled = further(self.live.approved)
+        self._counting = Counting(self.live, self.directory)
+
+    def before(self, step: Step) -> None:
+        live = self.live
+        if step.phase is Phase.VERIFY:
+            self._counting.begin()
+        if live.back.number:
+            RollbackData(live).before(step)
+        elif not (live.bound.known or isinstance(step, CheckStep)):
+            known = self.learn()
+            live.journal.append(Event.BOUND, known)
+            live.bound = replace(live.bound, sha256=known["snapshot_sha256"])
+            live.executor.bind(live.bound)
+
+    def learn(self) -> Mapping[str, str]:
+        """Return the fields of the journal line ``bound``: the SHA-256 of the checked snapshot, and the run's digest.
+
+        The file is not read again: if it was replaced since, the new file is unchecked.
+        """
+        whole = replace(self.live.bound, sha256=summed_up(self.checks.findings))
+        return {"snapshot_sha256": whole.sha256, "preview_digest": digest(self.live.plan, whole, self.live.procedure)}
+
+    def conclude(self) -> None:
+        self._counting.end()
+
+    def objections(self, step: Step, nodes: Sequence[Target]) -> Views:
+        return newer_writes.objections(self.live, step, nodes)
+
+    def excuse(self, step: Step, views: Views) -> Collection[str]:
+        """These are the workers that fail, and were not seen to work before the run."""
+        plan, spare = self.live.plan, self.unjournalled.union(workers.before(self.live.past).unfit)
+        left = {host: view.saw for host, view in views.items() if host in spare and view.verdict is not Verdict.YES}
+        many = {host: why for host, why in left.items() if host in self.unjournalled}
+        record(self.live, step, [workers.by_hand(plan, host, left[host]) for host in left if host not in many])
+        if many:
+            record(self.live, step, [workers.many_by_hand(plan, many)])
+        return left
+
+    def require_unchanged(self, nodes: Sequence[Target], *, back: bool) -> None:
+        changed_manifests.settle(self.live, nodes, self.accepting, back=back)
+
+    def explain(self, step: Step, views: Views, said: str) -> Halted | None:
+        if step.phase is not Phase.OUTAGE:
+            return None
+        return newer_writes.halted(self.live, views) or changed_manifests.halted(self.live, views, said)
+
+    def supply(self, pending: Sequence[Step]) -> Plan:
+        """If the plan takes the snapshot from a node, take it from any node that has it: the first may be gone."""
+        live = self.live
+        if not (staged := next((step for step in pending if Effect.STAGES_SNAPSHOT in step.effects), None)):
+            return live.plan
+        live.plan = plan = self.fetch(live.plan).restore
+        source = plan.snapshot
+        for n in sorted(live.executor.members, key=lambda n: n.name != source.node) if source.node else ():
+            if ask_once(live.hosts, {n.name: staged.done(n)})[n.name].verdict is Verdict.YES:
+                return replace(plan, snapshot=replace(source, node=n.name, path=live.back.snapshot(n.run_dir)))
+        return plan
+
+    def route(self, actions: Mapping[str, Sequence[Action]]) -> Mapping[str, Sequence[Action]]:
+        return relayed(self.live.approved, actions) if self.directory else actions
+
+    def sweep(self, *, accept: bool = False) -> None:
+        removal.sweep(self.live, accept=accept)

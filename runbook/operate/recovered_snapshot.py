@@ -1,0 +1,105 @@
+"""Build a plan's snapshot from a write-ahead log. From then on, it is treated like a downloaded snapshot."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, replace
+from pathlib import Path
+from typing import IO, Any
+
+from runbook.base import scratch
+from runbook.base.errors import Refused
+from runbook.etcd_files.format.reader import beside
+from runbook.hosts.connecting import enter_lab
+from runbook.hosts.upload import SourceTrouble
+from runbook.members.followed.restoring import StoredLog
+from runbook.members.recovery import kept_history, sources
+from runbook.members.recovery.account import RecoveryReport
+from runbook.members.recovery.disks import CopiedDisk, HostDisk, host_disks
+from runbook.members.salvage.build import salvage
+from runbook.model.plan import Recovery, RestorePlan, Snapshot
+from runbook.model.step import RunInputs, Target
+from runbook.operate.host_keys import keys_of
+from runbook.runs import directory as runs
+from runbook.sources.opening.flaws import Flawed, Use
+from runbook.sources.opening.opener import open_snapshot
+
+
+def built(
+    plan: RestorePlan, how: Recovery, base: Snapshot | None, held: contextlib.ExitStack, log: StoredLog | None
+) -> RestorePlan:
+    """Return the plan with its snapshot, until ``held`` is closed. A ``base`` from a store is fetched already.
+
+    With a ``log`` from the store, no host is asked. Raises Refused, SourceTrouble, StoreTrouble and OSError.
+    """
+    out, path = held.enter_context(scratch.held(0, runs.state_dir))
+    if base and log:
+        with base.path.open("rb") as file:
+            account = log.build(file, how, out)
+    elif how.directory:
+        with contextlib.closing(CopiedDisk(Path(how.directory))) as disk:
+            disk.read_position()
+            account = (
+                salvage([disk], how, out, keys_of(plan)) if how.salvage else sources.from_members([disk], how, out)
+            )
+    elif not plan.members:
+        raise Refused(
+            f"{plan.snapshot.source} needs the members' logs, but no plan names their hosts", reference="hosts-unknown"
+        )
+    else:
+        if base and not base.node:
+            beside(lambda: open_snapshot(base, Use.IDENTIFY))
+        enter_lab(plan)
+        nodes = [Target(plan, RunInputs(), node) for node in plan.members]
+
+        def build(disks: Sequence[HostDisk]) -> RecoveryReport:
+            return _on_snapshot(base, disks, how, out) if base else sources.from_members(disks, how, out)
+
+        with host_disks(nodes, member_dir=how.member_dir) as disks:
+            if how.salvage:
+                account = salvage(disks, how, out, keys_of(plan))
+            else:
+                account = kept_history.reaching_back(build, nodes, disks, how, out)
+    told = json.dumps(asdict(replace(account, base=base.name if base else "")))
+    made = replace(plan.snapshot, path=path, account=told, fingerprints=base.fingerprints if base else ())
+    return replace(plan, snapshot=replace(made, bundle=base.bundle, by_date=base.by_date) if base else made)
+
+
+def _on_snapshot(base: Snapshot, disks: Sequence[HostDisk], how: Recovery, out: IO[bytes]) -> RecoveryReport:
+    if not base.node:
+        open_snapshot(base, Use.IDENTIFY)  # waits for the verification that `built` has started
+    with scratch.room(0) if base.node else base.path.open("rb") as file:
+        if base.node:
+            next(disk for disk in disks if disk.name == base.node).download(str(base.path), file)
+            open_snapshot(
+                file, Use.IDENTIFY, name=str(base.path), allow_raw=base.allow_missing_trailer, sha256=base.sha256
+            )
+        return sources.from_snapshot(file, disks, how, out)
+
+
+def pinned(source: Snapshot, account: Mapping[str, Any]) -> Snapshot:
+    """Return the source with the choices that a run has journalled, so that it gives the same snapshot again."""
+    if not source.recovery or source.is_salvaged:
+        return source
+    base = source.base and replace(source.base, name=str(account.get("base", "")))
+    again = replace(source.recovery, until=str(account.get("revision", "")), drop_uncertain=False)
+    return replace(source, recovery=again, base=base)
+
+
+def from_a_host(plan: RestorePlan, bound: RunInputs, held: contextlib.ExitStack) -> RestorePlan | None:
+    """Return the plan with the snapshot that this run has already sent to some host; None if no host has it."""
+
+    def fetch() -> bool:
+        enter_lab(plan)
+        for n in (Target(plan, bound, node) for node in plan.members):
+            with contextlib.suppress(SourceTrouble, Flawed), contextlib.closing(HostDisk(n)) as disk:
+                disk.download(str(bound.back.snapshot(n.run_dir)), out)
+                open_snapshot(out, Use.IDENTIFY, sha256=bound.sha256)
+                return True
+        return False
+
+    out, path = held.enter_context(scratch.held(0, runs.state_dir))
+    # In a thread, because no store can be reached from a lab's network.
+    return replace(plan, snapshot=replace(plan.snapshot, path=path)) if beside(fetch).result() else None

@@ -1,0 +1,93 @@
+"""``runbook resume``: continue a run."""
+
+from __future__ import annotations
+
+import shlex
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from runbook.base.errors import Refused, UsageError
+from runbook.guidance import next_steps, preconditions, run_commands
+from runbook.guidance.approved_plan import bound_plan, keep_settings, newer_settings
+from runbook.model.command_lines import again
+from runbook.model.events import Event
+from runbook.model.reason import PREPARING_FAILED
+from runbook.operate import changed_manifests, deleted_objects
+from runbook.operate import snapshot_supply as supply
+from runbook.operate.session import EngineSession, carry_out
+from runbook.procedures.registry import of_run
+from runbook.procedures.replay import replay
+from runbook.runs import directory as runs
+from runbook.runs import local_checks
+from runbook.runs.run_state import RunState
+
+if TYPE_CHECKING:
+    from runbook.engine.engine import Engine
+    from runbook.runs.journal import Journal
+    from runbook.view.progress.listener import Progress
+
+
+def resume(
+    run: runs.Run,
+    plan_file: Path | None,
+    progress: Progress,
+    without: Sequence[str] = (),
+    accepting: Sequence[str] = (),
+    approve_local: str = "",
+) -> tuple[RunState, str]:
+    """Continue a run. Return its state, and a message if there was nothing to do.
+
+    ``accepting``: nodes with changed manifests that the responder accepts. ``approve_local``: the digest of an adopted
+    run's local checks; they run from now on.
+    """
+
+    def work(engine: Engine, journal: Journal) -> None:
+        if plan_file:
+            keep_settings(run, plan_file, journal, engine.plan, replay(journal.lines))
+        _go_on(engine, journal)
+
+    with run.locked() as journal:
+        past = replay(journal.lines)
+        if approve_local and local_checks.approved(past, approve_local, run.id):
+            journal.append(Event.LOCAL, {"digest": approve_local, "holder": runs.holder()})
+            past = replay(journal.lines)
+        if word := preconditions.resume(past, run.id):
+            return past, word
+        preconditions.may_do_without(past, run.id, without)
+        typed_ = again("resume", run.id, without)
+        plan, bound = bound_plan(run, past, typed_, settings=plan_file is None)
+        changed_manifests.named(plan, accepting, typed_)
+        if plan_file:
+            plan, typed_ = newer_settings(plan, plan_file, past), f"{typed_} --plan {shlex.quote(str(plan_file))}"
+        plan = deleted_objects.for_resume(plan, past, typed_, sys.stderr)
+        with supply.Supply(past, bound.sha256, typed_) as bring:
+            plan = bring.at_first(plan, of_run(past.header).steps, sys.stderr)
+            on = EngineSession("resume", run, journal, plan, bound, progress, without, bring, accepting=accepting)
+            return carry_out(on, work), ""
+
+
+def _go_on(engine: Engine, journal: Journal) -> None:
+    if engine.run.state in ("rolling-back", "stuck"):
+        past, run = replay(journal.lines), engine.bound.run
+        if (
+            past.served or past.back.number
+        ) and not past.consented:  # the consent was lost with its journal, or never recorded
+            raise UsageError(
+                "this rollback discards all writes to the restored cluster, and the journal does not record that you "
+                "agreed: the command needs --discard-writes; nothing was changed just now",
+                reference="consent-needed",
+                **next_steps.remembered(past, run) | {"next": (run_commands.back(past, run),)},
+            )
+        if past.back.number:
+            engine.forward()
+            return
+        why = past.rollback_why
+        engine.backward(why or "resumed", past.rollback_reason)
+        if past.rollback_reason == PREPARING_FAILED:
+            raise Refused(
+                why, reference="checks-failed", **next_steps.describe(replay(journal.lines), engine.bound.run)
+            )
+        return
+    engine.forward()

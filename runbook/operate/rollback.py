@@ -1,0 +1,124 @@
+"""``runbook rollback``: return to the old data or, after that, to the restored data."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+from typing import TYPE_CHECKING
+
+from runbook.base.errors import UsageError
+from runbook.base.text import listed, stamp
+from runbook.base.untrusted import shown
+from runbook.guidance import preconditions
+from runbook.guidance.approved_plan import bound_plan
+from runbook.model.command_lines import again
+from runbook.model.events import Event
+from runbook.model.generation import OLD, RESTORED, Options
+from runbook.operate import changed_manifests, discarded_writes
+from runbook.operate.session import EngineSession, carry_out
+from runbook.procedures.replay import replay
+from runbook.runs import directory as runs
+from runbook.runs.run_state import RunState
+from runbook.stores.copying import shared_copy
+
+if TYPE_CHECKING:
+    from runbook.engine.engine import Engine
+    from runbook.runs.journal import Journal
+    from runbook.view.progress.listener import Progress
+
+EMPTY = """End the restored cluster, and empty the new machines?
+There is no other control plane to go back to. Their pods are stopped, and their certificates removed.
+etcd's data is kept on each host until `runbook finish`."""
+
+
+@dataclass(frozen=True)
+class GoBack:
+    """Options of ``runbook rollback``: target data, consent, absent nodes.
+
+    ``accepting`` as in :func:`resume`.
+    """
+
+    to: str = OLD
+    discard: bool = False
+    without: Sequence[str] = ()
+    accepting: Sequence[str] = ()
+    options: Options = field(default_factory=Options)
+    give_up: bool = False
+
+    def typed(self, run: str) -> str:
+        """Return the same command."""
+        words = ["--to-restored"] * (self.to == RESTORED) + ["--discard-writes"] * self.discard
+        words += ["--give-up"] * self.give_up
+        return again("rollback", run, self.without, *words, *self.options.words())
+
+
+def rollback(
+    run: runs.Run, back: GoBack, progress: Progress, confirm: Callable[[str], None] | None = None
+) -> tuple[RunState, str]:
+    """Put the old data, manifests and services back or, after that, the restored data.
+
+    The responder is asked with ``confirm``, if there is one, and only if writes are discarded. The run is not locked
+    during the question.
+    """
+
+    def work(engine: Engine, journal: Journal) -> None:
+        if engine.plan.repair:
+            if back.give_up:
+                journal.append(Event.CONSENT, {"text": "--give-up: the repair ends half-way"})
+        elif back.discard:
+            journal.append(Event.CONSENT, {"text": "--discard-writes: writes to the current data are discarded"})
+        engine.options = back.options
+        with shared_copy.meanwhile(engine.plan):
+            engine.back_to(back.to, "requested by the user")
+
+    with run.locked() as journal:
+        asked, past = journal.lines[-1:], replay(journal.lines)
+        if word := preconditions.rollback(past, run.id, discard=back.discard, to=back.to, give_up=back.give_up):
+            return past, word
+        _check_source(past, back, run.id)
+    if confirm and past.shown and past.back.to != back.to:
+        confirm(_thrown_away(past, discarded_writes.counted(*bound_plan(run, past, back.typed(run.id)), past)))
+    elif confirm and past.fresh_hosts and past.served and not past.consented:
+        confirm(EMPTY)
+    with run.locked() as journal:
+        past = replay(journal.lines)
+        if journal.lines[-1:] != asked:
+            raise preconditions.moved_on(past, run.id)
+        typed_ = back.typed(run.id)
+        plan, bound = bound_plan(run, past, typed_)
+        changed_manifests.named(plan, back.accepting, typed_)
+        on = EngineSession("rollback", run, journal, plan, bound, progress, back.without, accepting=back.accepting)
+        return carry_out(on, work), ""
+
+
+def _check_source(past: RunState, back: GoBack, run: str) -> None:
+    """Raise UsageError for a ``--from`` that cannot be followed."""
+    source, nodes = back.options.source, past.members
+    if not source:
+        return
+    if source not in nodes:
+        why = f"the run has no such node; its nodes are {listed(nodes)}"
+    elif source in (*back.without, *past.absent):
+        why = "that node is absent, so its data cannot be read"
+    elif not (past.served or past.back.number):
+        why = "no restored API server was started, so each host gets its own old data back"
+    elif past.back.to == back.to and past.back.source not in ("", source):
+        why = f"this rollback has already chosen the data of {past.back.source}"
+    else:
+        return
+    plain = replace(back, options=replace(back.options, source=""))
+    raise UsageError(f"--from {shown(source)}: {why}", reference="rollback-source", next=(plain.typed(run),))
+
+
+def _thrown_away(past: RunState, written: discarded_writes.Writes) -> str:
+    """Describe the effects of a rollback that restores, for the question."""
+    new, kept = past.back.incoming, past.back.outgoing
+    since = stamp(past.outage_to.isoformat()) if past.outage_to else "the API servers were started"
+    said = [
+        f"{'Roll back' if kept == OLD else 'Return'} to the {kept} data?",
+        f"All writes to the cluster since {since} are discarded.",
+        written.words(),
+        "The API is down while the data is swapped.",
+        f"The {new} data is kept on each host until `runbook finish`.",
+    ]
+    return "\n".join(said)

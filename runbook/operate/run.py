@@ -1,0 +1,192 @@
+"""``runbook run``: carry out a new run from start to end."""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+from runbook.base.errors import Refused
+from runbook.checks.preflight.snapshot_integrity import summed_up
+from runbook.checks.undelete.beforehand import NO_WORK
+from runbook.hosts.connecting import hosts_of
+from runbook.model.finding import Finding
+from runbook.model.plan import Plan, RestorePlan
+from runbook.model.plan_digest import plan_digest
+from runbook.model.repairs import as_journalled
+from runbook.model.transport import Claim
+from runbook.operate import builds, deleted_copies, kept_moment
+from runbook.operate import snapshot_supply as supply
+from runbook.operate.absent_hosts import without_silent
+from runbook.operate.binding import full_binding, is_late
+from runbook.operate.checking import LOSS_AGREED, Agreed
+from runbook.operate.deleted_objects import secured
+from runbook.operate.final_count import list_salvage
+from runbook.operate.preflight import checked, require_files, way_out
+from runbook.operate.session import EngineSession, carry_out
+from runbook.runs import directory as runs
+from runbook.runs.run_state import FOUND, LEFT_OUT, RECOVERED, RunState
+from runbook.view.preview import consent as consent_view
+from runbook.view.preview import repair as repair_view
+
+if TYPE_CHECKING:
+    from runbook.engine.engine import Engine
+    from runbook.operate.prepare import Restore
+    from runbook.view.progress.listener import Progress
+
+AGAIN = (
+    "\nYou may lose more than the first summary showed. The locks were released, and no host is changed.\n"
+    "This is the last prompt: whatever is written from now until the outage is lost too.\n\n"
+)
+
+
+@dataclass(frozen=True)
+class Needless:
+    """No run was started, because it would change nothing. ``said`` explains that."""
+
+    said: str
+
+
+def start(
+    restore: Restore,
+    listener: Callable[[], Progress],
+    consent: Callable[[str], None] | None = None,
+    *,
+    ask_again: bool = True,
+) -> RunState | Needless:
+    """Carry out a new run from start to end. The binding's absent nodes catch up later.
+
+    A snapshot in a store is downloaded first. With ``consent``, all checks run before it gets a summary; it raises if
+    the responder declines. Such a run repeats the checks under the lock, and is undone if one blocks or the loss is
+    worse. After a worse loss, ``ask_again`` asks once more and starts a new run, which only reports a further loss: a
+    busy cluster never stops changing. ``listener`` returns a view for each run, so none reads keys at a question.
+    """
+    if restore.plan.repair:
+        return _repair(restore, listener, consent)
+    with supply.local_snapshot(restore.plan, f"runbook run {restore.typed}", sys.stderr) as here:
+        if not consent:
+            return _begin(restore, here, listener())
+        agreed = Agreed(_ask(restore, here, consent))
+        try:
+            return _begin(restore, here, listener(), agreed)
+        except Refused:
+            if not (agreed.worse and ask_again):
+                raise
+        agreed = Agreed(_ask(restore, here, consent, AGAIN), any_loss=True)
+        return _begin(restore, here, listener(), agreed)
+
+
+def _ask(restore: Restore, plan: Plan, consent: Callable[[str], None], preface: str = "") -> Sequence[Finding]:
+    """Run all checks, and return their findings once the responder has agreed."""
+    verdict = checked(plan, restore.bound, measure=True)
+    if refusal := verdict.refusal():
+        raise refusal
+    consent(preface + consent_view.render(plan, restore.bound, restore.note, verdict.findings, verdict.rate))
+    return verdict.findings
+
+
+def _repair(
+    repair: Restore, listener: Callable[[], Progress], consent: Callable[[str], None] | None
+) -> RunState | Needless:
+    """With ``consent``, the checks run before the question, and again under the lock.
+
+    Those of an undelete always run first, because its objects may exist.
+    """
+    plan, digest = secured(repair.plan, f"runbook run {repair.typed}", sys.stderr), repair.digest
+    repair = replace(repair, bound=without_silent(plan, repair.bound))
+    if consent or plan.deleted_objects:
+        verdict = checked(plan, repair.bound)
+        if refusal := verdict.refusal():
+            raise refusal
+        if any(found.has(NO_WORK) for found in verdict.findings):
+            return Needless(
+                "\n".join([repair_view.needless(verdict.findings), *deleted_copies.unneeded(verdict.findings)])
+            )
+        if consent:
+            consent(repair_view.question(plan, repair.bound, repair.procedure, verdict.findings))
+    return _begin(repair, plan, listener(), Agreed(verdict.findings) if consent else None, digest)
+
+
+def _forward(engine: Engine) -> None:
+    """Run all steps. If silent nodes are a reason for a refusal, name the commands that restore without them."""
+    try:
+        engine.forward()
+    except Refused as error:
+        if not engine.lock.begun:
+            error.message = f"refused: {error.message}"
+        if steps := way_out(engine.plan, engine.bound, engine.operation.checks.findings):
+            error.next = (*error.next[:1], *steps)
+        raise
+
+
+def _begin(
+    restore: Restore, plan: Plan, progress: Progress, agreed: Agreed | None = None, digest: str = ""
+) -> RunState:
+    """``plan`` is the restore's, with the snapshot on this machine.
+
+    If the first checks complete the binding, the journal's first line has "" for unknown values. ``digest`` is the
+    previewed one, if hosts were left out since.
+    """
+    bound = restore.bound
+    if agreed and not bound.known and plan.restore.snapshot.node:  # the consent is for the file that was checked
+        bound = replace(bound, sha256=summed_up(agreed.shown) or bound.sha256)
+    connect = hosts_of(plan, Claim(0))
+    require_files(plan, bound)
+    late = restore.agreed and is_late(plan, bound)
+    bound = bound if late else full_binding(plan, bound, connect)
+    bound = replace(bound, run=runs.new_id(plan.name), holder=runs.holder())
+    header = {
+        "plan": plan.name,
+        "plan_file": str(plan.file.absolute()),
+        "plan_base": str(plan.file.absolute().parent),
+        "procedure": restore.procedure.name,
+        "plan_digest": plan_digest(plan),
+        "plan_sha256": plan.text_sha256,
+        "ticket": plan.ticket,
+        **_snapshot_fields(plan),
+        "snapshot_sha256": "" if late else bound.sha256,
+        "etcdctl_sha256": bound.etcdctl_sha256,
+        "etcdutl_sha256": bound.etcdutl_sha256,
+        "crictl_sha256": bound.crictl_sha256,
+        "gathers_tools": bound.gathers_tools,
+        "preview_digest": "" if late else digest or restore.digest,
+        **builds.this_build(restore.plan, restore.procedure),
+        "holder": bound.holder,
+        "nodes": [n.name for n in plan.nodes],
+        **({"api_hosts": [n.name for n in plan.api_only]} if plan.api_only else {}),
+        **_unit_fields(plan),
+        **({"fresh_hosts": True} if plan.fresh_hosts else {}),
+        "workers": [w.name for w in plan.workers],
+    }
+    if agreed and not agreed.any_loss:
+        header[LOSS_AGREED] = True
+    absent = bound.absent
+    if plan.repair:
+        nodes, absent = [n.name for n in plan.nodes if n.name not in absent], ()
+        header |= {"repair": as_journalled(plan.repair), "nodes": nodes, LEFT_OUT: list(bound.absent)}
+    run = runs.create(bound.run, plan.text, header)
+    list_salvage(run.path, plan)
+    with run.locked() as journal:
+        kept_moment.hold(plan, run.id)
+        on = EngineSession("run", run, journal, plan, bound, progress, absent, agreed=agreed)
+        return carry_out(on, lambda engine, _: _forward(engine))
+
+
+def _unit_fields(plan: Plan) -> dict[str, object]:
+    etcd_only = [n.name for n in plan.members if not n.is_api_host]
+    return {"etcd_unit": unit, "etcd_only": etcd_only} if (unit := plan.runs_as.etcd_unit) else {}
+
+
+def _snapshot_fields(plan: Plan) -> dict[str, object]:
+    """Return what the journal's first line says about the snapshot. Every first line has the field ``snapshot``."""
+    if not isinstance(plan, RestorePlan):
+        return {"snapshot": ""}
+    account = json.loads(plan.snapshot.account or "{}")
+    account.pop("listing", None)
+    return {
+        "snapshot": plan.snapshot.source,
+        **({FOUND: plan.snapshot.shown} if plan.snapshot.store else {}),
+        **({RECOVERED: account} if account else {}),
+    }

@@ -1,0 +1,177 @@
+"""One session of the engine on a run: epoch, connections, view, interrupts."""
+
+from __future__ import annotations
+
+import contextlib
+import secrets
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from runbook import __version__
+from runbook.base import debug_log
+from runbook.base.clock import RealClock
+from runbook.base.errors import Halted, Interrupted, RunbookError, Unverified
+from runbook.base.process import polite_end
+from runbook.base.redaction import redact
+from runbook.engine.context import RunContext
+from runbook.engine.engine import Engine
+from runbook.guidance import findings, next_steps
+from runbook.hosts.connecting import hosts_of, missing_files
+from runbook.hosts.parallel import Fleet
+from runbook.model.events import Event
+from runbook.model.plan import Plan
+from runbook.model.states import UNDER_WAY
+from runbook.model.step import RunInputs
+from runbook.model.transport import Claim
+from runbook.operate import builds, deleted_copies, growing, kept_moment
+from runbook.operate.absent_hosts import declare
+from runbook.operate.checking import Agreed
+from runbook.operate.operation import EtcdOperation
+from runbook.procedures.registry import of_run
+from runbook.procedures.replay import replay
+from runbook.runs import crash_log, program_source, silent_hosts
+from runbook.runs import directory as runs
+from runbook.runs.run_state import RunState
+from runbook.view.notify.notifier import Notifier
+from runbook.view.progress.listener import Watched
+from runbook.view.progress.relay import Relay
+from runbook.view.report import aftercare
+
+if TYPE_CHECKING:
+    from runbook.model.procedure import Procedure
+    from runbook.runs.journal import Journal, Line
+    from runbook.view.progress.listener import Progress
+
+
+@dataclass(frozen=True)
+class EngineSession:
+    """Context of a session: a run with its locked journal, and the progress view.
+
+    ``without``: newly absent nodes. ``supply`` downloads a snapshot from a store for a node that is back.
+    """
+
+    command: str
+    run: runs.Run
+    journal: Journal
+    plan: Plan
+    bound: RunInputs
+    progress: Progress
+    without: Sequence[str] = ()
+    supply: Callable[[Plan], Plan] = lambda plan: plan
+    agreed: Agreed | None = None
+    accepting: Sequence[str] = ()
+
+
+def carry_out(on: EngineSession, work: Callable[[Engine, Journal], None]) -> RunState:
+    """Run one session of the engine, with epoch, connections, view and interrupts. Return the run's state.
+
+    The caller holds the journal's lock, and has checked the run's state under the same lock.
+    """
+    progress = Relay(on.progress)  # a view may block or fail; the run must not
+    run, journal = on.run, on.journal
+    procedure = of_run(replay(journal.lines).header)
+    notifier = Notifier(on.plan, procedure, run.id, journal.lines)
+
+    def heard(line: Line) -> None:
+        progress(line)
+        notifier(line)
+
+    failure = None
+    with polite_end():
+        journal.epoch += 1
+        journal.listener = heard
+        progress.start(on.plan, procedure, run.id, journal.lines, on.bound)
+        with contextlib.suppress(OSError):  # restore even if the debug log cannot be written
+            debug_log.open_log(run.path / debug_log.NAME)
+        try:
+            with _engine(on, procedure, progress) as engine:
+                work(engine, journal)
+        except RunbookError as error:
+            failure = error
+        except KeyboardInterrupt:
+            failure = _interrupted(run, journal)
+        except Exception as error:
+            debug_log.logger().error("internal error", exc_info=True)
+            failure = _crashed(error, run, journal)
+        finally:
+            notifier.close(journal)
+            journal.listener = lambda _: None
+            debug_log.close_log()
+        past = replay(journal.lines)
+        if on.command != "finish":
+            deleted_copies.settle(on.plan, past)
+        kept_moment.settle(past)
+        growing.write_plan(run, past, on.plan)
+        progress.stop(failure, past)
+    if failure:
+        failure.told = True
+        with contextlib.suppress(Exception):  # a bug in a text must not change the exit code
+            if isinstance(failure, Unverified):
+                failure.aftercare = aftercare.text(past, on.plan)
+                failure.essentials, failure.above = aftercare.essentials(past, on.plan), aftercare.above(past, on.plan)
+        raise failure
+    return past
+
+
+@contextlib.contextmanager
+def _engine(on: EngineSession, procedure: Procedure, progress: Progress) -> Iterator[Engine]:
+    """Announce the engine in the journal and yield it with its connections, which are closed at the end."""
+    run, journal, plan = on.run, on.journal, on.plan
+    owner = secrets.token_hex(8)
+    connect = hosts_of(plan, Claim(journal.epoch, owner, replay(journal.lines).owners, journal.public))
+    _may_log_in(plan, run, journal)
+    said = {"command": on.command, "holder": runs.holder(), "version": __version__, "owner": owner}
+    journal.append(Event.ENGINE, {**said, "installed": program_source.origin()})
+    if on.command != "run":
+        builds.note_other_steps(run, journal, replay(journal.lines), procedure)
+    declare(plan, journal, on.without, resumes=on.command == "resume")
+    fleet = connect(on.bound)
+    hosts = Watched(fleet, progress.answered)
+    try:
+        context = RunContext(plan, on.bound, procedure, hosts, journal, RealClock(), run.files, on.without)
+        directory = run.path if isinstance(fleet, Fleet) else None
+        with silent_hosts.noted(run.path):
+            yield Engine(context, lambda live: EtcdOperation(live, on.agreed, on.accepting, on.supply, directory))
+    finally:
+        hosts.close()
+
+
+def _may_log_in(plan: Plan, run: runs.Run, journal: Journal) -> None:
+    """Raise Halted, with the run unchanged, if this machine lacks a file that it needs to log in to a host."""
+    past = replay(journal.lines)
+    own, copy = "", ""
+    if plan.file.parent == run.path:  # not a file from `resume --plan`
+        own = run.id
+        if past.state not in ("complete", "rolled-back"):
+            # the plan's relative paths are valid only in this directory
+            base = Path(past.settings_base if plan.file == run.settings_path else past.header["plan_base"])
+            copy = str((base if base.is_dir() else Path()) / f"{plan.name}-resumed.yaml")
+    lacking = missing_files(plan, own, copy)
+    if lacking:
+        message = findings.reason("this machine cannot log in to the hosts", findings.grouped(lacking))
+        raise Halted(message, reference="login-files-missing", **next_steps.remembered(past, run.id))
+
+
+def _interrupted(run: runs.Run, journal: Journal) -> Interrupted:
+    past = replay(journal.lines)
+    if past.state in UNDER_WAY:
+        with contextlib.suppress(Halted):  # disk full: the run can be resumed without this line
+            journal.append(Event.STATE, {"from": past.state, "to": "halted", "why": "interrupted"})
+        past = replay(journal.lines)
+    return Interrupted(
+        "interrupted; commands already started on the hosts keep running",
+        reference="interrupted",
+        **next_steps.describe(past, run.id),
+    )
+
+
+def _crashed(error: Exception, run: runs.Run, journal: Journal) -> RunbookError:
+    """Return the error for a bug during a run; the journal has the run's state."""
+    report = crash_log.keep(error) or run.path / "debug.log"
+    return RunbookError(
+        f"internal error: {type(error).__name__}: {redact(str(error))}; details are in {report}",
+        reference="internal-error",
+        **next_steps.describe(replay(journal.lines), run.id),
+    )

@@ -1,1 +1,0 @@
-"""Use cases of a restore: run, resume, roll back, finish, adopt."""

@@ -1,1 +1,0 @@
-"""Read, verify, store and select etcd snapshots."""

@@ -1,1 +1,0 @@
-"""The places where snapshots are kept, one module for each kind of store."""

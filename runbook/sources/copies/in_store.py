@@ -1,0 +1,179 @@
+"""Other tools' backups in a store or directory that was named, with its folders."""
+
+from __future__ import annotations
+
+import posixpath
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime
+from functools import partial
+
+from runbook.base.text import plural, some
+from runbook.etcd_files.format.content import Content
+from runbook.model.plan import ChoiceWarning
+from runbook.model.snapshot_url import PACKED
+from runbook.sources.copies import lineage
+from runbook.sources.copies.copy import Copy, described
+from runbook.sources.copies.ranking import Ranking
+from runbook.sources.copies.reading import Lead, Read, Reading
+from runbook.sources.foreign import names
+from runbook.sources.opening.stored import Backup
+from runbook.stores.base import Store, StoreTrouble
+from runbook.stores.sidecar import is_name
+
+UNSEARCHED = "folders-unsearched"
+STRANGE_OWNER = "strange-owner"
+NAME_ONE = "if one has this cluster's backups, name it instead; for a link, name its target, and mount that if need be"
+
+
+@dataclass(frozen=True)
+class Shelf:
+    """A store's files. ``backups`` are other tools', by their dates the newest first."""
+
+    store: Store
+    backups: tuple[Backup, ...]
+    own: tuple[str, ...]
+    """The folders with snapshots of runbook; "" for the store itself. Each of them is a store."""
+    filled: frozenset[str]
+    """The first part of each file's path."""
+
+    @classmethod
+    def of(cls, store: Store) -> Shelf:
+        """List a store. Raises StoreTrouble, but not for the folders beside snapshots of runbook."""
+        try:
+            entries = store.tree()
+        except StoreTrouble:
+            entries = store.entries()
+            if not any(is_name(one.name) for one in entries):
+                raise
+            store.unlisted = tuple(store.folders())
+        own = {one.name for one in entries if is_name(posixpath.basename(one.name))}
+        others = [one for one in entries if one.name not in own and names.may_be_backup(one.name)]
+        others.sort(key=names.order_among(others), reverse=True)
+        folders, filled = set(map(posixpath.dirname, own)), frozenset(one.name.partition("/")[0] for one in entries)
+        return cls(store, tuple(Backup(store, one) for one in others), tuple(sorted(folders)), filled)
+
+    @property
+    def is_another_tools(self) -> bool:
+        """Whether it has backups, and none of runbook. No shipped log continues those."""
+        return bool(self.backups) and "" not in self.own
+
+    @property
+    def at_home(self) -> list[Backup]:
+        """The backups in the store itself and in its dated folders. Other folders may be of other clusters."""
+        return self.near("")
+
+    def near(self, name: str) -> list[Backup]:
+        """Return the backups in the same part of the store as this file."""
+        return [one for one in self.backups if _folder(one.entry.name) == _folder(name)]
+
+    def up_to(self, until: datetime | None) -> Shelf:
+        """Leave out the backups that are dated after a time."""
+        return replace(self, backups=tuple(one for one in self.backups if not until or one.taken <= until))
+
+    def unsearched(self) -> list[str]:
+        """Return the folders and links that may hide backups. An empty folder may be a mount point."""
+        every = self.store.folders()
+        empty = (name for name in every if name.startswith(".") or not (name in self.filled or names.has_date(name)))
+        folders = {f"{name}/" for name in (*empty, *self.store.unlisted) if name != "lost+found"}
+        found = (*folders, *self.store.unfollowed_links())
+        return sorted(name for name in found if names.may_hide_backups(name))
+
+    def read(self, reading: Reading, known: Sequence[Copy] = (), withheld: str = "") -> None:
+        """Read what may be the best backup. Raises StoreTrouble and OSError."""
+        likely = {one for one in self.backups if names.is_likely(one.entry)}
+        likely |= {one for one in self.at_home if one.entry.name.endswith(PACKED) or not (likely or known)}
+        folders: dict[str, list[Lead]] = {"": []}
+        for one in self.backups:
+            folders.setdefault(_folder(one.entry.name), []).append(Lead(one, withheld, one in likely))
+        reading.add(folders.pop(""), known)
+        if home := reading.ranked(known).chosen:
+            leads = [lead for own in folders.values() for lead in own]
+            reading.add(leads, known, partial(_beside, home, reading.of(home)))
+        else:
+            for leads in folders.values():
+                reading.add(leads, on_their_own=True)
+
+
+def _folder(name: str) -> str:
+    folder = posixpath.dirname(name)
+    first = folder.partition("/")[0]
+    return "" if names.has_date(first) or (names.has_date(folder) and not any(map(str.isalpha, first))) else first
+
+
+def _beside(home: Copy, file: Read | None, copy: Copy, content: Content) -> Copy:
+    """Judge a backup in a folder. A cluster that was built from a snapshot has its UID, but other members."""
+    if not lineage.are_of_one_cluster(copy, home) and copy.evidence <= home.evidence:
+        return replace(copy, unusable=f"it is of another cluster than {home.source}")
+    ours = {url for member in file.opened.content.members for url in member.peer_urls} if file and file.opened else None
+    if ours and ours.isdisjoint(url for member in content.members for url in member.peer_urls):
+        return replace(copy, withheld=f"it has other members than {home.source}, so it may be of a clone")
+    return copy
+
+
+@dataclass(frozen=True)
+class Choice:
+    """How the copies of one store were ranked."""
+
+    reading: Reading
+    ranking: Ranking
+    of_the_place: tuple[ChoiceWarning, ...] = ()
+
+    @property
+    def chosen(self) -> Read | None:
+        """The best copy, if it is another tool's file."""
+        return self.reading.of(self.ranking.chosen)
+
+    @property
+    def effort(self) -> str:
+        """How many files were compared; "" if all were."""
+        unread = sum(one.count for one in self.reading.unread())
+        return f"{plural(len(self.reading.read), 'file')} read, {unread} unread" if unread else ""
+
+    def warnings(self) -> tuple[ChoiceWarning, ...]:
+        """Return the warnings about what was passed over, and about the places that were not searched."""
+        newer = about_newer(self.ranking.newer, self.ranking)
+        return (*about_reading(self.reading, self.ranking), *newer, *self.of_the_place)
+
+
+def about_reading(reading: Reading, ranking: Ranking) -> Iterator[ChoiceWarning]:
+    """Yield the warnings about files that claim to be newer than the chosen copy, and were of no use or not read."""
+    if skipped := reading.skipped(ranking):
+        saw = f"skipped {plural(len(skipped), 'newer backup' if ranking.chosen else 'backup')}: {faults(skipped)}"
+        yield ChoiceWarning("newer-faulty", saw, "if you have a good copy of a newer backup, name that instead")
+    for saw in reading.limits():
+        yield ChoiceWarning("backups-unread", saw, "if you know the newest file, name it instead")
+
+
+def faults(skipped: Sequence[Read]) -> str:
+    """Name files with the reasons against them."""
+    return some([f"{one.backup.entry.name} ({one.copy.unusable or one.copy.withheld})" for one in skipped])
+
+
+def about_newer(newer: Sequence[Copy], ranking: Ranking) -> Iterator[ChoiceWarning]:
+    """Yield a warning if usable copies have writes that the chosen one lacks."""
+    if newer:
+        named = [f"{described(one.source, one.revision, one.last_write)}: {ranking.reason(one)}" for one in newer]
+        yield ChoiceWarning("newer-copy", f"newer writes may be in {some(named, 3)}", "to use such a file, name it")
+
+
+def about_unsearched(places: Sequence[str]) -> Iterator[ChoiceWarning]:
+    """Yield a warning if there are such places."""
+    if places:
+        saw = f"these folders or links were not searched, and may have newer backups: {some(places)}"
+        yield ChoiceWarning(UNSEARCHED, saw, NAME_ONE)
+
+
+def missing_disks(store: Store) -> tuple[ChoiceWarning, ...]:
+    """Return the warnings about a store's disks that are not mounted, whoever wrote it. Raises StoreTrouble."""
+    do = "note the date of the newest backup there, mount the disk, and compare"
+    return tuple(ChoiceWarning(UNSEARCHED, saw, do) for saw in store.missing_disks())
+
+
+def strange_owner(store: Store, name: str) -> tuple[ChoiceWarning, ...]:
+    """Return a warning if somebody else has put this file into a store that the user has named. Raises StoreTrouble."""
+    if not (owner := store.strange_owner(name)):
+        return ()
+    saw = f"{store.url}/{name} is owned by the user {owner}, who is not root, the login, "
+    saw += "or the owner of that directory or of etcd's data"
+    return (ChoiceWarning(STRANGE_OWNER, saw, "if you do not trust that account with the cluster, name another file"),)

@@ -1,0 +1,129 @@
+"""The one search for copies on a host: where it looks, and what it has found.
+
+It is asked in parts, so that a dead mount among the backups cannot hide the data that a run has kept.
+"""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from typing import Literal
+
+from runbook.base.shell import Script, load
+from runbook.base.text import listed, some
+from runbook.cluster import mounts, writers
+from runbook.cluster.commands import script
+from runbook.model.plan import Paths
+from runbook.model.step import Command, Result
+from runbook.sources.foreign import names
+from runbook.stores.base import DEPTH, Entry
+
+_PARENTS = ("", "/root", "/home", "/home/*", "/opt", "/srv", "/data", "/mnt", "/var", "/var/lib")
+FOR_BACKUPS = (
+    *("/opt/backup", "/var/backups", "/backup", "/srv/backup", "/data/backup", "/mnt/backup", "/root/backup"),
+    *("/home/core/assets/backup", "/etc/kubernetes/cluster-backup", "/etc/kubernetes/tmp/kubeadm-backup-etcd*"),
+    *(f"{parent}/*{word}*" for parent in _PARENTS for word in ("etcd", "backup", "snapshot")),
+)
+"""Searched with their folders, like the data directory. Only a whole name shows that a disk is not mounted there."""
+FOR_WORK = ("/root", "/home/*", "/opt", "/tmp", "/var/tmp")  # noqa: S108
+"""Searched for data directories, and for single files with etcd, snap or backup in their names."""
+WHERE = f"etcd's data directory, and names like /var/backups or /etcd-backup in /{listed(_PARENTS)}"
+MOST = 4000
+"""Files that one host lists."""
+SEARCH = Script("copies.SEARCH", mounts.FUNCTIONS + writers.FUNCTIONS + load(__file__, "search"))
+_LINE = re.compile(r"(?P<what>[a-z]+) (?:(?P<at>\d{1,10})(?:\.\d+)? )?(?:(?P<size>\d{1,18}) )?(?P<path>/.*)", re.ASCII)
+_SECONDS = 20.0
+
+
+def question(
+    part: Literal["backups", "set_aside", "of_runs"], paths: Paths, etcd_user: int = 0, workspaces: Sequence[str] = ()
+) -> Command:
+    """Return the question for one part of the search. ``workspaces`` are further ones that runs may have used."""
+    lists = ("\n".join(dict.fromkeys(one)) for one in ((paths.workspace, *workspaces), FOR_BACKUPS, FOR_WORK))
+    asked = script(SEARCH, part, paths.data_dir, str(etcd_user), *lists, str(DEPTH), str(MOST), timeout=_SECONDS)
+    return replace(asked, changes=False, large=True)
+
+
+@dataclass(frozen=True)
+class Hit:
+    """A file or directory on a host; ``at`` in seconds since the epoch."""
+
+    path: str
+    size: int = 0
+    at: int = 0
+    exposed: str = ""
+    """Why an unprivileged account could have written it."""
+    what: str = "file"
+    """The first word of its line; see search.sh."""
+
+    @property
+    def entry(self) -> Entry:
+        """The file as a store lists it."""
+        return Entry(self.path, self.size, datetime.fromtimestamp(self.at, UTC))
+
+
+@dataclass(frozen=True)
+class Listing:
+    """A host's answer."""
+
+    hits: tuple[Hit, ...] = ()
+    unmounted: tuple[mounts.Mount, ...] = ()
+    finished: bool = True
+
+    @classmethod
+    def of(cls, result: Result) -> Listing:
+        """Parse the answer to a :func:`question`."""
+        hits = []
+        for line in writers.lines(result.out):
+            if (found := _LINE.fullmatch(line.text)) and ".." not in found["path"].split("/"):
+                size, at = int(found["size"] or 0), int(found["at"] or 0)
+                hits.append(Hit(found["path"], size, at, line.exposed, found["what"]))
+        return cls(tuple(hits), mounts.unmounted(result), result.ok)
+
+    def every(self, *whats: str) -> list[Hit]:
+        """Return the lines that begin with one of these words."""
+        return [one for one in self.hits if one.what in whats]
+
+    def backups(self, *, exposed: bool = False) -> list[Hit]:
+        """Return the files that look like backups of etcd, by their dates the newest first."""
+        files = self.every("file", "kept")
+        own = [one for one in files if bool(one.exposed) == exposed and names.is_likely(one.entry)]
+        order = names.order_among(one.entry for one in own)
+        return sorted(own, key=lambda one: order(one.entry), reverse=True)
+
+    @property
+    def broken_links(self) -> list[str]:
+        """The links that may lead to backups, on a disk that is not mounted."""
+        places = {one.path for one in self.every("place")}
+
+        def may_be_folder(path: str) -> bool:
+            parent, name = posixpath.split(path)
+            return "." not in name and (path in places or parent in places or bool(re.search(r"\d\d", name)))
+
+        links = (one.path for one in self.every("broken") if names.may_be_backup(one.path))
+        return sorted({path for path in links if names.suggests_cluster(path) or may_be_folder(path)})
+
+    def strangers(self, host: str, known: Collection[str] = ()) -> Iterator[str]:
+        """Yield a warning about the backups that an unprivileged account could have written, but for ``known`` URLs."""
+        if found := [one for one in self.backups(exposed=True) if f"host://{host}{one.path}" not in known]:
+            newest, *older = found
+            saw = f"host://{host}{newest.path} is {writers.NOT_CHOSEN} ({newest.exposed})"
+            more = f", and the same holds for {some([one.path for one in older])}" if older else ""
+            yield f"{saw}{more}: if you trust such a file, name it with --snapshot"
+
+    def gaps(self, host: str) -> Iterator[str]:
+        """Yield a warning for each reason why the host may have copies that are not listed."""
+        advice = f"if backups are there, name their directory with --snapshot host://{host}/DIRECTORY"
+        yield from (mounts.hidden_backups(mount, host) for mount in self.unmounted)
+        if links := [f"host://{host}{path}" for path in self.broken_links]:
+            yield f"these links lead to nothing; if backups belong there, mount their disk: {some(links)}"
+        if (slow := [one.path for one in self.every("slow")]) or not self.finished:
+            where = f" in {some(slow)}" if slow else ""
+            yield f"the search on {host} did not finish{where}, perhaps because a mount hangs: {advice}"
+        if deep := [one.path for one in self.every("deep")]:
+            yield f"the search on {host} ends {DEPTH} folders deep, so {some(deep, 1)} was not searched: {advice}"
+        if crowded := sorted((one.path for one in self.every("more")), key=names.suggests_cluster, reverse=True):
+            yield f"{host} has too many files, so the oldest in {some(crowded, 2)} were not searched: {advice}"

@@ -1,0 +1,86 @@
+"""Decide whether a snapshot without a sidecar is of the cluster on some hosts. Pure."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from cryptography import x509
+from cryptography.exceptions import UnsupportedAlgorithm
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
+
+from runbook.base.text import listed, printable
+from runbook.cluster.identity import Marks
+from runbook.etcd_files.format.content import Content
+from runbook.model.plan import Node
+
+_OTHER_UID = "its namespace kube-system has another UID"
+_OTHER_CA = "it does not know the hosts' CA"
+UNPROVEN = "neither a UID nor a CA could be compared, and other clusters may have members of the same names"
+
+
+@dataclass(frozen=True)
+class Wanted:
+    """What the hosts show of their cluster; see :func:`objection`. ``by_kubeadm``: it has had kubeadm's ConfigMap."""
+
+    members: Sequence[Node] = ()
+    cas: Sequence[str] = ()
+    uids: Collection[str] = ()
+    by_kubeadm: bool = False
+    fingerprints: Mapping[str, str] = field(default_factory=dict)
+    """Of the CAs, as a sidecar names them."""
+
+    def objection(self, content: Content) -> str:
+        """Return why a snapshot is of another cluster, or ""."""
+        return objection(content, self.members, self.cas, self.uids)
+
+    def is_certain(self, content: Content) -> bool:
+        """Return True if that rests on more than the members' names."""
+        return is_certain(content, self.cas, self.uids)
+
+    def other_uid(self, uid: str) -> str:
+        """Like :meth:`objection`, for data of which only the UID is known."""
+        return f"it is of another cluster: {_OTHER_UID}" if uid and self.uids and uid not in self.uids else ""
+
+    def objection_to_disk(self, marks: Marks) -> str:
+        """Like :meth:`objection`, for a database whose members fit."""
+        if marks.readable_uid and self.uids:
+            return self.other_uid(marks.readable_uid)
+        ours, theirs = _keys(self.cas), _keys(marks.authorities)
+        return f"it is of another cluster: {_OTHER_CA}" if ours and theirs and ours.isdisjoint(theirs) else ""
+
+    def has_other_ca(self, fingerprints: Mapping[str, str]) -> bool:
+        """Return True if a sidecar names another certificate, which may also be a renewed one."""
+        return any(fingerprints.get(file, own) != own for file, own in self.fingerprints.items())
+
+
+def is_certain(content: Content, cas: Iterable[str], uids: Collection[str]) -> bool:
+    """Return True if :func:`objection` has better evidence than the members."""
+    return bool((content.identity.uid and uids) or (_keys(cas) and _keys(content.authorities)))
+
+
+def objection(content: Content, members: Iterable[Node], cas: Iterable[str], uids: Collection[str] = ()) -> str:
+    """Return why the snapshot is of another cluster; "" if nothing shows that. The best evidence decides.
+
+    ``cas`` are the hosts' ca.crt in PEM. ``uids`` are those of kube-system in the hosts' data, unless that is empty.
+    """
+    if content.identity.uid and uids:
+        is_same, differs = content.identity.uid in uids, _OTHER_UID
+    elif (ours := _keys(cas)) and (theirs := _keys(content.authorities)):
+        is_same, differs = bool(ours & theirs), _OTHER_CA
+    else:
+        known = {word for node in members for word in (node.name, *node.peer_urls)}
+        is_same = not content.members or any(known & {m.name, *m.peer_urls} for m in content.members)
+        differs = printable(f"its members are {listed(m.name for m in content.members[:7])}")
+    return "" if is_same else f"it is of another cluster: {differs}"
+
+
+def _keys(texts: Iterable[str]) -> set[bytes]:
+    """Return the certificates' public keys, because a renewed CA keeps its key."""
+    found = set()
+    for text in texts:
+        with contextlib.suppress(ValueError, UnsupportedAlgorithm):
+            for one in x509.load_pem_x509_certificates(text.encode()):
+                found.add(one.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo))
+    return found

@@ -1,0 +1,245 @@
+"""Take the snapshot out of a stream that may be compressed, an archive, or both. Only the content tells the format.
+
+Nothing in an archive is trusted. No entry is written by its name: the snapshot goes into the caller's file, and small
+files stay in memory. A database's first pages and an archive's headers state their sizes, so a file beyond the limit is
+refused before it is unpacked.
+"""
+
+from __future__ import annotations
+
+import itertools
+import os
+import tarfile
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+from typing import IO
+
+from runbook.base import scratch, tars
+from runbook.base.errors import Refused
+from runbook.base.packing import HEAD, READABLE, packing
+from runbook.base.tars import Stream
+from runbook.base.text import listed, printable, size
+from runbook.etcd_files import zipped
+from runbook.etcd_files.format.bolt import MAGIC, Database, NotBolt
+from runbook.etcd_files.format.file_facts import TRAILER
+from runbook.etcd_files.zipped import LIMIT, UNUSED
+from runbook.model.bundle import File
+from runbook.sources.foreign import decompression, endings, names
+from runbook.stores.sealing import Counted
+
+ENTRIES = 20_000
+"""The most entries of an archive."""
+_PIECE = 1 << 20
+_PAGE = 4096
+"""The smallest page of a database."""
+_LAYERS = 4
+"""Enough for a compressed archive inside another."""
+_SMALL, _ALL_SMALL = 4 << 20, 64 << 20
+"""The most bytes of one small file, and of all."""
+
+
+class BadArchive(Refused):
+    """A file gives no snapshot. ``found`` says why, without the file's name."""
+
+    def __init__(self, name: str, found: str, *, reference: str) -> None:
+        self.found, self.reference = found, reference
+        super().__init__(f"{name}: {found}", reference=self.reference)
+
+
+class NoSnapshot(BadArchive):
+    """The file holds something else."""
+
+
+@dataclass
+class Unpacked:
+    """The format of a file, "" for a plain one; and the small files in it, by their names in the archive."""
+
+    packing: str = ""
+    files: list[File] = field(default_factory=list)
+    sha256: str = ""
+    """Of the packed file."""
+
+
+def unpack(
+    pieces: Iterable[bytes], name: str, into: IO[bytes], where: str, *, only_snapshots: bool = False
+) -> Unpacked:
+    """Write the snapshot to ``into``, an empty file in the directory ``where``. The caller verifies it.
+
+    A file that is not packed is copied as it is, unless it is no database and ``only_snapshots`` is set.
+    Raises Refused, OSError, and what ``pieces`` raises.
+    """
+    stored = Counted(pieces)
+    stream, search = Stream(stored), _Search(name, into, where)
+    kind = packing(stream.peek(HEAD))
+    if kind == "zip":
+        with scratch.room(0) as whole:  # a zip has its list of files at its end
+            scratch.write(stream, whole, scratch.place())
+            with zipped.opened(os.dup(whole.fileno()), name) as inside:
+                scratch.require_room(where, inside.size)
+                inside.unpack(into)
+    elif kind in READABLE:
+        search.look(stream)
+        search.require_one(kind)
+    elif only_snapshots and not _is_database(stream.peek(HEAD)):
+        found = "it is encrypted, or not an etcd snapshot" if stream.peek(1) else "the file is empty"
+        raise NoSnapshot(name, f"runbook does not unpack {kind}" if kind else found, reference="snapshot-invalid")
+    else:
+        scratch.write(stream, into, where)
+        return Unpacked()
+    return Unpacked(kind, search.files, stored.sha256)
+
+
+def small_files(pieces: Iterable[bytes], name: str) -> list[File]:
+    """Return the small files of an archive; none for any other file. Raises Refused, and what ``pieces`` raises."""
+    search = _Search(name, None, "")
+    search.look(Stream(pieces))
+    return search.files
+
+
+class _Search:
+    """One pass through all layers of a file. Without a file to write ``into``, databases are passed over."""
+
+    def __init__(self, name: str, into: IO[bytes] | None, where: str) -> None:
+        self._name, self._into, self._where = name, into, where
+        self.files: list[File] = []
+        self._snapshots: list[str] = []
+        self._raw: list[str] = []
+        """Databases without a checksum, such as member/snap/db. They count only if there is no snapshot."""
+        self._holders: list[str] = []
+        """The entry that is the first snapshot, and those that it lies in."""
+        self._others: dict[str, int] = {}
+        """The lengths of the entries that are neither packed nor databases."""
+        self._declared = self._entries = self._in_memory = 0
+        self._too_deep = False
+        self._made = [0] * _LAYERS
+        """The decompressed bytes of each layer. An archive's headers do not show those of a compressed entry."""
+
+    def look(
+        self, stream: Stream, entry: tarfile.TarInfo | None = None, layer: int = 0, *, as_stored: bool = True
+    ) -> None:
+        """``as_stored`` is False for data that was decompressed: that is no small file of the archive."""
+        head = stream.peek(HEAD)
+        kind = packing(head)
+        if _is_database(head):
+            self._database(stream, entry)
+        elif kind and layer >= _LAYERS:
+            self._too_deep = True
+        elif kind in decompression.KINDS:
+            self.look(Stream(self._decompressed(stream, kind, entry, layer)), entry, layer + 1, as_stored=False)
+        elif kind == "tar":
+            self._archive(stream, entry, layer)
+        elif entry and as_stored:
+            self._other_file(stream, entry)
+
+    def require_one(self, kind: str) -> None:
+        found = self._snapshots or self._raw
+        if not found and self._too_deep:
+            raise self._too_large(f"it has more than {_LAYERS} layers of archives and compression, which is the limit")
+        if not found:
+            said = f"this {kind} file has no etcd snapshot in it"
+            if self._others:
+                largest = printable(max(self._others, key=self._others.__getitem__)[-80:])
+                said += f"; its largest file is {largest}: if that is encrypted, unpack and decrypt it first"
+            raise NoSnapshot(self._name, said, reference="snapshot-invalid")
+        if len(found) > 1:
+            some = listed(printable(name[-80:]) for name in found[:3])
+            said = f"it has {len(found)} databases ({some}), so take the right one out yourself"
+            raise BadArchive(self._name, said, reference="archive-ambiguous")
+        for name, length in self._others.items():
+            if self._snapshots and self._was_a_snapshot(name, length):
+                said = f"its entry {printable(name[-80:])} looks like a second snapshot whose start is damaged"
+                raise BadArchive(self._name, said, reference="archive-damaged")
+
+    def _was_a_snapshot(self, name: str, length: int) -> bool:
+        """Go by name and length, because the content no longer tells."""
+        if names.promises_snapshot(name) and length > _PAGE and length % _PAGE == TRAILER:
+            return True
+        return length > 0 and any(names.are_alike(name, other) for other in self._holders)
+
+    def _other_file(self, stream: Stream, entry: tarfile.TarInfo) -> None:
+        self._others[entry.name] = entry.size
+        if entry.size <= _SMALL and self._in_memory < _ALL_SMALL:
+            self._in_memory += entry.size
+            self.files.append(File(entry.name, stream.read(_SMALL), entry.mode))
+
+    def _decompressed(self, stream: Stream, kind: str, entry: tarfile.TarInfo | None, layer: int) -> Iterator[bytes]:
+        try:
+            for piece in decompression.decompressed(stream, kind):
+                self._made[layer] += len(piece)
+                if self._made[layer] > LIMIT:
+                    raise self._too_large(f"it unpacks to more than the limit of {size(LIMIT)}")
+                yield piece
+        except endings.Damaged as error:
+            raise self._damaged(f"this {kind} file {error}", entry) from None
+        if not (layer or self._made[layer]):
+            raise self._damaged(f"this {kind} file is empty", entry)
+
+    def _archive(self, stream: Stream, outer: tarfile.TarInfo | None, layer: int) -> None:
+        try:
+            for entry, file in tars.entries(stream):
+                self._count(max(0, entry.size) + entry.offset_data - entry.offset)
+                self._in_memory += entry.offset_data - entry.offset  # a small file is kept with its name
+                if file:
+                    had_one = bool(self._snapshots)
+                    self.look(Stream(_pieces(file)), entry, layer + 1)
+                    if self._snapshots and not had_one:
+                        self._holders.append(entry.name)
+        except tars.DAMAGE:
+            raise self._damaged("this tar archive is cut short or damaged", outer) from None
+        self._require_end(stream, outer)
+
+    def _require_end(self, stream: Stream, outer: tarfile.TarInfo | None) -> None:
+        """Read what follows an archive's end marker, up to the checksum of the compression. It must hide no entry."""
+        marker = stream.tell()
+        stray = sum(len(piece) - piece.count(0) for piece in itertools.islice(stream, UNUSED // _PIECE))
+        if stream.peek(1):
+            raise self._too_large(f"more than {size(UNUSED)} follow the end of the archive")
+        padded_to = stream.tell() - stray
+        try:
+            endings.require_harmless(zeros=padded_to - marker, stray=stray, padded_to=padded_to)
+        except endings.Damaged as error:
+            raise self._damaged(f"this tar archive {error}", outer) from None
+
+    def _count(self, octets: int) -> None:
+        self._declared += octets
+        self._entries += 1
+        if self._declared > LIMIT:
+            raise self._too_large(f"it unpacks to at least {size(self._declared)}, but the limit is {size(LIMIT)}")
+        if self._entries > ENTRIES or self._in_memory > 2 * _ALL_SMALL:
+            raise self._too_large(f"its list of files is too long; the limit is {ENTRIES} entries")
+
+    def _database(self, stream: Stream, entry: tarfile.TarInfo | None) -> None:
+        is_raw = entry is not None and (entry.size % 512 != TRAILER and "/snap/" in f"/{entry.name}")
+        (self._raw if is_raw else self._snapshots).append(entry.name if entry else "")
+        is_best = len(self._snapshots) + (len(self._raw) if is_raw else 0) == 1
+        if self._into is None or not is_best:
+            return
+        head = stream.peek(_PIECE)
+        try:
+            used = Database(lambda offset, length: head[offset : offset + length], len(head)).meta.size
+        except NotBolt as error:
+            raise self._damaged(f"the database in it {error}", entry) from None
+        if used > LIMIT:
+            raise self._too_large(f"the database in it has {size(used)}, but the limit is {size(LIMIT)}")
+        self._into.truncate(self._into.seek(0))
+        scratch.require_room(self._where, used)
+        scratch.write(itertools.islice(stream, (used + UNUSED) // _PIECE + 1), self._into, self._where)
+        if stream.peek(1):
+            raise self._too_large(f"it unpacks to far more than the {size(used)} of the database in it")
+
+    def _damaged(self, found: str, entry: tarfile.TarInfo | None) -> BadArchive:
+        if entry:
+            found = f"its entry {printable(entry.name[-80:])}: {found}"
+        return BadArchive(self._name, found, reference="archive-damaged")
+
+    def _too_large(self, found: str) -> BadArchive:
+        return BadArchive(self._name, found, reference="archive-too-large")
+
+
+def _is_database(head: bytes) -> bool:
+    """Zstd may leave the magic number uncompressed, and at the same offset."""
+    return head[16:20] == MAGIC.to_bytes(4, "little") and not packing(head)
+
+
+def _pieces(file: IO[bytes]) -> Iterator[bytes]:
+    return iter(lambda: file.read(_PIECE), b"")

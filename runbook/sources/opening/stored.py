@@ -1,0 +1,129 @@
+"""Download a store's file into a plain local one: read, decrypt and unpack it in one stream."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import time
+from collections.abc import Generator, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from datetime import datetime
+from functools import partial
+from typing import IO, Any
+
+from runbook.base import scratch
+from runbook.base.packing import HEAD, packing
+from runbook.base.text import duration, size, so_far
+from runbook.base.waits import WAITS
+from runbook.planfile.sources import url_of
+from runbook.sources.foreign import names
+from runbook.sources.foreign.unpacking import Unpacked, unpack
+from runbook.stores import sealing
+from runbook.stores.base import Entry, Store
+from runbook.stores.copying import shared_copy
+from runbook.stores.sealing import PIECE, Unsealable
+from runbook.stores.sidecar import Sidecar
+
+
+@dataclass(frozen=True)
+class Backup:
+    """A file in a store that may hold a snapshot. Only runbook's own have a ``sidecar``."""
+
+    store: Store
+    entry: Entry
+    sidecar: Sidecar | None = field(default=None, compare=False)
+
+    @property
+    def place(self) -> str:
+        """Where it is, for messages."""
+        return f"{self.store.url}/{self.entry.name}"
+
+    @property
+    def taken(self) -> datetime:
+        """When the sidecar, the name or the store says that it was taken."""
+        return self.sidecar.taken if self.sidecar else names.taken(self.entry)
+
+    @property
+    def version(self) -> str:
+        """What changes when the file does."""
+        return repr((self.store.endpoint, self.sidecar.stored if self.sidecar else (self.entry.size, self.entry.at)))
+
+    def url(self, packed_as: str = "") -> str:
+        """Return the URL that names exactly this file."""
+        is_sealed = self.sidecar and (self.sidecar.stored.compressed or self.sidecar.stored.recipients)
+        return url_of(self.store.url, self.entry.name, plain=not (packed_as or is_sealed))
+
+    def stored(self) -> Generator[bytes, None, None]:
+        """Yield the file as the store has it, perhaps from an earlier command's download."""
+        version, read = partial(self.store.version, self.entry.name), partial(self.store.read, self.entry.name)
+        return shared_copy.downloaded_once(self.place, self.entry.size, version, read)
+
+    def pieces(self) -> Generator[bytes, None, None]:
+        """Yield the file. Raises Unsealable if its size is not the listed one, so that no store can fill the disk."""
+        came, size = 0, self.entry.size
+        for piece in self.stored():
+            came += len(piece)
+            if came > size:
+                raise Unsealable(f"the store sent more than the {size} bytes that it lists")
+            yield piece
+        if came != size:
+            raise Unsealable(f"the download is incomplete: {came} of {size} bytes")
+
+
+class Coming:
+    """The progress of a download. Read by a different thread than the one that downloads."""
+
+    def __init__(self, what: str, size: int) -> None:
+        """``what`` names the snapshot in messages, ``size`` is its stored size in bytes."""
+        self.what, self.size, self.came = what, size, 0
+        self._began = time.monotonic()
+
+    def __str__(self) -> str:
+        came = so_far(self.came, self.size)
+        if self.came >= self.size:
+            return f"{self.what}: {came} downloaded, verifying"
+        if self.came and (seconds := time.monotonic() - self._began) >= WAITS.first_notice:
+            rate = self.came / seconds
+            came += f", {size(round(rate))}/s, {duration(round((self.size - self.came) / rate))} left"
+        return f"{self.what}: {came if self.came else 'waiting for the store'}"
+
+
+def bring(
+    backup: Backup, identities: Sequence[Any], into: IO[bytes], where: str, coming: Coming, *, only_snapshots: bool
+) -> Unpacked:
+    """Write the plain snapshot to ``into``, an open file in the directory ``where``, and return how it was packed.
+
+    Raises:
+        Unsealable: the content does not match the sidecar, or none of ``identities`` can decrypt it.
+        Refused: another tool's file cannot be unpacked.
+        StoreTrouble: the store did not answer, or no longer has the snapshot.
+        OSError: the local disk failed.
+    """
+    name = backup.entry.name
+    if backup.sidecar:
+        stored = _watched(backup.stored(), coming)
+        with contextlib.closing(sealing.Opened(stored, backup.sidecar, identities)) as plain:
+            scratch.write(plain, into, where)
+        return Unpacked()
+    # Any other file than a .db is streamed, because its first bytes may show that it is none.
+    if only_snapshots and name.endswith(".db") and backup.store.copy_compressed(name, into):
+        if not packing(os.pread(into.fileno(), HEAD, 0)):
+            return Unpacked()
+        with scratch.room(backup.entry.size) as packed:
+            scratch.write(from_the_start(into), packed, scratch.place())
+            into.truncate(into.seek(0))
+            return unpack(from_the_start(packed), backup.place, into, where)
+    with contextlib.closing(backup.pieces()) as pieces:
+        return unpack(_watched(pieces, coming), backup.place, into, where, only_snapshots=only_snapshots)
+
+
+def from_the_start(file: IO[bytes]) -> Iterator[bytes]:
+    """Yield a whole open file in pieces."""
+    file.seek(0)
+    yield from iter(lambda: file.read(PIECE), b"")
+
+
+def _watched(pieces: Iterable[bytes], coming: Coming) -> Iterator[bytes]:
+    for piece in pieces:
+        coming.came += len(piece)
+        yield piece

@@ -1,0 +1,318 @@
+"""Select a snapshot from a store: by name, the newest verified one, or the newest verified one before a time.
+
+The sidecar is written last, so a snapshot without a readable sidecar is never selected as the newest. The same applies
+to a snapshot that is suspect, that was never verified, or that was taken in the future because a clock was wrong.
+Other tools' backups in the store are read, and ranked with it (``copies``).
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+
+from runbook.base import formats
+from runbook.base.text import duration, some, utc
+from runbook.etcd_files.format.content import Content
+from runbook.model.plan import ChoiceWarning
+from runbook.model.snapshot_url import PACKED, SEALED, Reference
+from runbook.sources.copies import in_store, lineage
+from runbook.sources.copies.copy import Copy, of_sidecar
+from runbook.sources.copies.in_store import Choice, Shelf
+from runbook.sources.copies.reading import Read, Reading
+from runbook.sources.foreign import names
+from runbook.stores import catalogue, cluster_names
+from runbook.stores.base import Entry, NotThere, Store, StoreTrouble
+from runbook.stores.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar, is_name
+
+_MOUNT = "mount the disk, and try again"
+_TOLD = 3
+"""How many snapshots the message lists if none fits."""
+
+
+class NoneFits(StoreTrouble):
+    """The store has no snapshot that fits the request; ``what`` describes what it has instead."""
+
+
+@dataclass(frozen=True)
+class Found:
+    """A snapshot in a store: ``size`` in bytes as stored. ``sidecar`` is None for another tool's file.
+
+    ``taken`` is when the snapshot was taken; for another tool's file, its last write, or else its date.
+    """
+
+    name: str
+    sidecar: Sidecar | None = None
+    size: int = 0
+    taken: datetime | None = None
+    among: catalogue.Catalogue | None = field(default=None, compare=False, repr=False)
+    """The store's content, if the snapshot was not requested by name."""
+    entry: Entry | None = field(default=None, compare=False, repr=False)
+    """Another tool's file as the store lists it."""
+    chosen: Choice | None = field(default=None, compare=False, repr=False)
+    """How another tool's file was chosen, if it was not requested by name."""
+    beside: tuple[ChoiceWarning, ...] = field(default=(), compare=False, repr=False)
+    """What the comparison with the store's other copies has shown, if a snapshot of runbook was chosen."""
+    overtaken: Sidecar | None = field(default=None, compare=False, repr=False)
+    """The newest snapshot of runbook, if another tool's file is later."""
+
+    @property
+    def sha256(self) -> str:
+        """SHA-256 of the plain file in hex, from the sidecar; "" without a sidecar."""
+        return self.sidecar.sha256 if self.sidecar else ""
+
+    @property
+    def plain_size(self) -> int:
+        """The size of the plain file in bytes."""
+        return self.sidecar.size if self.sidecar else self.size
+
+
+def sidecar_of(store: Store, name: str) -> Sidecar:
+    """Return a snapshot's sidecar. Raises NotThere, or NoneFits if it is invalid or another snapshot's."""
+    try:
+        sidecar = Sidecar.from_json(store.read_small(name + SUFFIX, MAX_BYTES))
+    except LaterSidecar as error:
+        raise NoneFits(f"{store.url}/{name} is {error}", formats.UPGRADE, "later-release") from None
+    except NoSidecar as error:
+        if not is_name(name):  # a script may keep the output of `snapshot status` under that name
+            raise NotThere(f"{store.url}/{name} has no metadata file", "") from None
+        do = "use another snapshot, or unpack this one by hand (age, zstd) and store it with `runbook snapshot push`"
+        raise NoneFits(f"{store.url}/{name}{SUFFIX} cannot be read: {error}", do) from None
+    if sidecar.name != name:
+        do = "use another snapshot: one of the two files was renamed or replaced"
+        raise NoneFits(f"{store.url}/{name}{SUFFIX} belongs to another snapshot, {sidecar.name}", do)
+    return sidecar
+
+
+def find(
+    store: Store,
+    reference: Reference,
+    now: datetime,
+    cluster: str = "",
+    *,
+    own_only: bool = False,
+    needs_bundle: bool = False,
+    listed: catalogue.Catalogue | None = None,
+) -> Found:
+    """Return the requested snapshot, as of ``now``. Of runbook's snapshots, only the sidecars are read.
+
+    If several clusters share the store, only the snapshots of ``cluster`` count. With ``own_only``, no other tool's
+    backup is read. With ``needs_bundle``, none is chosen over a snapshot of runbook.
+    ``listed`` is the store's content, if the caller has read it.
+
+    Raises:
+        NoneFits: no snapshot fits, or the cluster is unclear; the message lists what exists.
+        StoreTrouble: the store did not answer, or gave an invalid answer.
+    """
+    if reference.name:
+        return _named(store, reference.name)
+    listed = listed or catalogue.read(store, now)
+    shelf = None if own_only else Shelf.of(store)
+    if shelf and only_others_count(shelf, listed):
+        best, chosen = newest_good(shelf, reference.moment, listed=listed)
+        return _of_another_tool(best.backup.entry, chosen)
+    if shelf and not (listed.items or listed.orphans):
+        _refuse_unsearched(shelf)
+    good = usable(store, listed, reference.moment, now, cluster)
+    newest = good[0]
+    refuse_gap(store, listed, newest, reference.moment)
+    found = Found(newest.name, newest, newest.stored.size, newest.taken, listed)
+    if not shelf or reference.at:
+        return found
+    chosen = beside_own(shelf, good, needs_bundle=needs_bundle)
+    if chosen.chosen:
+        return replace(_of_another_tool(chosen.chosen.backup.entry, chosen), among=listed, overtaken=newest)
+    return replace(found, beside=chosen.warnings())
+
+
+def only_others_count(shelf: Shelf, listed: catalogue.Catalogue) -> bool:
+    """Return True if a store has other tools' backups, and no snapshot of runbook that is or may be good."""
+    return bool(shelf.backups) and not any(one.good or one.trouble or one.later or one.ahead for one in listed.items)
+
+
+def ends(good: Sequence[Sidecar]) -> list[Sidecar]:
+    """Return the newest of a cluster's snapshots, and each one that the next does not continue."""
+    copies = [of_sidecar(one.name, one) for one in good]
+    found = {good[0].name}
+    ids = {one.name: one.cluster_id for one in good}
+    for later, earlier in itertools.pairwise(copies):
+        was_restored = len({ids[later.source], ids[earlier.source]} - {""}) > 1
+        if lineage.are_of_one_cluster(earlier, copies[0]) and (was_restored or not lineage.continues(later, earlier)):
+            found.add(earlier.source)
+    return [one for one in good if one.name in found]
+
+
+def beside_own(shelf: Shelf, good: Sequence[Sidecar], log: Copy | None = None, *, needs_bundle: bool = False) -> Choice:
+    """Rank a store's other copies with runbook's newest snapshot, or with the end of its ``log``."""
+    newest, *older = (of_sidecar(f"{shelf.store.url}/{one.name}", one) for one in ends(good))
+    newest = log or newest
+    why = "it has a higher revision, but was taken earlier: before a restore, or from a member that was further"
+    known = [newest, *(replace(one, withheld=why) for one in older if one.revision > newest.revision)]
+
+    def of_another_cluster(content: Content) -> str:
+        is_other = newest.uid and content.identity.uid != newest.uid
+        return f"it is of another cluster than {good[0].name}" if is_other else ""
+
+    withheld = "" if newest.uid else f"nothing shows that it is of the same cluster as {good[0].name}"
+    reading = Reading(of_another_cluster)
+    shelf.read(reading, known, "it has no bundle for new machines" if needs_bundle else withheld)
+    found = Choice(reading, reading.ranked(known))
+    if found.chosen:
+        return replace(found, of_the_place=_about_the_place(shelf, found.chosen))
+    return replace(found, of_the_place=tuple(in_store.about_unsearched(_unsearched(shelf))))
+
+
+def _unsearched(shelf: Shelf) -> list[str]:
+    """A folder with snapshots of runbook is a store of its own."""
+    return [*shelf.unsearched(), *(f"{folder}/" for folder in shelf.own if folder)]
+
+
+def _about_the_place(shelf: Shelf, chosen: Read) -> tuple[ChoiceWarning, ...]:
+    store, unsearched = shelf.store, in_store.about_unsearched(_unsearched(shelf))
+    return (*unsearched, *in_store.missing_disks(store), *in_store.strange_owner(store, chosen.backup.entry.name))
+
+
+def _refuse_unsearched(shelf: Shelf) -> None:
+    """Raise NoneFits if a store that looks empty may have backups that were not seen."""
+    store = shelf.store
+    if disks := store.missing_disks():
+        raise NoneFits(f"{store.url} has no snapshot; {'; '.join(disks)}", _MOUNT)
+    if places := _unsearched(shelf):
+        what = f"{store.url} has no snapshot, but these folders or links were not searched: {some(places, _TOLD)}"
+        raise NoneFits(what, in_store.NAME_ONE)
+
+
+def _too_new(until: datetime | None, revision: int | None, content: Content) -> str:
+    """Return why a backup is after this time or revision, or "". A name may have only the day, or local time."""
+    if until and content.renewed > until.timestamp():
+        return f"it has writes after {utc(until)}"
+    return f"it has writes after revision {revision}" if revision and content.revision > revision else ""
+
+
+def newest_good(
+    shelf: Shelf,
+    until: datetime | None,
+    revision: int | None = None,
+    listed: catalogue.Catalogue | None = None,
+    objection: Callable[[Content], str] = lambda _: "",
+) -> tuple[Read, Choice]:
+    """Return the best of other tools' backups that is not after that time or revision. Raises StoreTrouble."""
+    store, reading = shelf.store, Reading(lambda content: _too_new(until, revision, content) or objection(content))
+    try:
+        shelf.up_to(until).read(reading)
+    except OSError as error:
+        raise StoreTrouble(f"cannot read the backups in {store.url}: {error}", "no partial copy was kept") from error
+    found = Choice(reading, reading.ranked())
+    faulty = some([f"{one.name} ({one.why or 'not verified'})" for one in listed.items]) if listed else ""
+    if not (best := found.chosen):
+        what = f"{store.url} has no usable backup{f' taken up to {utc(until)}' if until else ''}"
+        saw = in_store.faults(reading.skipped(found.ranking) or reading.read)
+        hidden = (one.saw for one in in_store.about_unsearched(_unsearched(shelf)))
+        said = (f"{what}: {saw}" if saw else what, faulty, *hidden, *store.missing_disks())
+        raise NoneFits("; ".join(filter(None, said)), "look for backups in another place")
+    rivals = [one.source for one in found.ranking.newer if not lineage.are_of_one_cluster(one, best.copy)]
+    if rivals and best.backup not in shelf.at_home:
+        what = f"the folders of {store.url} have backups of several clusters: {some([best.copy.source, *rivals])}"
+        raise NoneFits(what, "name this cluster's folder")
+    warnings = _about_the_place(shelf, best)
+    if faulty:
+        do = f"look at `{store.typed('list')}`: newer data may still be usable"
+        warnings += (ChoiceWarning("newer-faulty", f"passing over the snapshots of runbook: {faulty}", do),)
+    return best, replace(found, of_the_place=warnings)
+
+
+def _of_another_tool(entry: Entry, chosen: Choice | None = None) -> Found:
+    written = chosen.chosen.copy.last_write if chosen and chosen.chosen else 0
+    taken = datetime.fromtimestamp(written, UTC) if written else names.taken(entry)
+    return Found(entry.name, None, entry.size, taken, entry=entry, chosen=chosen)
+
+
+def usable(
+    store: Store, listed: catalogue.Catalogue, until: datetime | None, now: datetime, cluster: str
+) -> list[Sidecar]:
+    """Return the cluster's good snapshots up to a time, newest first. Raises NoneFits instead of returning none."""
+    seen = cluster_names.of_cluster(listed.items, cluster)
+    if seen is None:
+        raise NoneFits(f"{store.url} has {cluster_names.several(listed.items)}", cluster_names.CHOOSE)
+    good = [i.sidecar for i in seen if i.good and i.sidecar and (until is None or i.sidecar.taken <= until)]
+    if not good and (hidden := [i for i in listed.unreadable("", None, until) if i in seen]):
+        raise _unreadable(hidden[0], "")
+    if not good:
+        before = f" taken up to {utc(until)}" if until else ""
+        what = f"{store.url} has no verified snapshot{before}; {_there(seen, now)}"
+        do = f"choose a snapshot by name, or verify one: {store.typed('verify', 'NAME')}"
+        if listed.unread(cluster, None, until):
+            do = formats.UPGRADE
+        if disks := store.missing_disks():
+            what, do = "; ".join((what, *disks)), f"{_MOUNT}; or {do}"
+        raise NoneFits(what, do)
+    ahead = [i.name for i in seen if i.ahead]
+    if ahead and until is None:  # if the clock here is behind, an old snapshot would look like the newest
+        what = f"{store.url} has {ahead[0]}, which is from the future according to this machine's clock ({utc(now)})"
+        raise NoneFits(
+            what, "compare `date -u` on this machine and where snapshots are taken, or choose a snapshot by name"
+        )
+    return sorted(good, key=lambda sidecar: sidecar.order, reverse=True)
+
+
+def refuse_gap(store: Store, listed: catalogue.Catalogue, chosen: Sidecar, until: datetime | None) -> None:
+    """Raise StoreTrouble if a snapshot with an unreadable sidecar may fit better than the chosen one."""
+    own = sorted(cluster_names.names_of(listed.items, chosen.cluster))
+    if hidden := [item for name in own for item in listed.unreadable(name, chosen.taken, until)]:
+        raise _unreadable(hidden[0], f"; or name the older snapshot from {chosen.at}: {store.url}/{chosen.name}")
+
+
+def _unreadable(item: catalogue.Item, otherwise: str) -> StoreTrouble:
+    cause = item.trouble or StoreTrouble(item.why, "")
+    return StoreTrouble(
+        f"{item.name} may be the snapshot that was asked for: {cause.what}", cause.do + otherwise, cause.reason
+    )
+
+
+def _named(store: Store, name: str) -> Found:
+    try:
+        sidecar = sidecar_of(store, name)
+        return Found(name, sidecar, sidecar.stored.size, sidecar.taken)
+    except NotThere:
+        entries = {entry.name: entry for entry in store.entries()}
+    if name not in entries:
+        entries = {entry.name: entry for entry in store.tree()}
+    if name not in entries:
+        near = [n for n in entries if n.endswith((".db", ".age", *PACKED))] or [n for n in entries if "." not in n]
+        there = f"there are {some(sorted(near, reverse=True), _TOLD)}" if near else "it has no snapshot at all"
+        do = f"list its snapshots: {store.typed('list')}"
+        if "." not in name:
+            do += f"; or, if {name} is a folder of snapshots, use its newest one: {store.url}/{name}?latest=verified"
+        raise NoneFits(f"{store.url} has no {name}; {there}", do)
+    if name.endswith(SEALED if is_name(name) else ".age"):
+        what = f"{store.url}/{name} has no metadata file ({name}{SUFFIX}), so it cannot be verified"
+        raise NoneFits(
+            what, "put the metadata file back, or unpack the snapshot by hand (age, zstd) and use the unpacked file"
+        )
+    return _of_another_tool(entries[name])
+
+
+def _there(seen: Sequence[catalogue.Item], now: datetime) -> str:
+    """List the existing snapshots, for the message that none fits."""
+    if not seen:
+        return "it has no snapshot made by runbook, so check its prefix"
+    return f"there are {some([f'{s.name} ({described(s, now)})' for s in seen], _TOLD)}"
+
+
+def described(seen: catalogue.Item, now: datetime) -> str:
+    """Return the age and state of a snapshot, or the problem with it."""
+    words: Iterable[str] = (seen.why,)
+    if seen.sidecar and not seen.why:
+        verified = "verified" if seen.sidecar.verified else "not verified"
+        words = (aged(seen.sidecar.taken, now), verified, f"of {seen.sidecar.cluster}")
+    return ", ".join(words)
+
+
+def aged(taken: datetime, now: datetime) -> str:
+    """Return how long ago a snapshot was taken, as text."""
+    seconds = (now - taken).total_seconds()
+    if seconds < 0:
+        return f"taken {duration(-seconds)} in the future"
+    days = int(seconds // 86400)
+    return f"{days} d old" if days > 2 else f"{duration(seconds)} old"

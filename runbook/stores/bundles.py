@@ -1,0 +1,136 @@
+"""A bundle in a store: ``SNAPSHOT.bundle``, a tar archive that age has encrypted. The snapshot's sidecar names it."""
+
+from __future__ import annotations
+
+import hashlib
+import io
+import json
+import posixpath
+import tarfile
+from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime
+from typing import Any
+
+import pyrage
+
+from runbook.base import formats, tars
+from runbook.base.age_keys import recipient
+from runbook.base.untrusted import Untrusted, load
+from runbook.model.bundle import MODES, Bundle, File
+from runbook.planfile.locations import host_path
+from runbook.stores import catalogue
+from runbook.stores.base import NotThere, Store, StoreTrouble
+from runbook.stores.provenance import is_signed
+from runbook.stores.sealing import Locked, Unsealable
+from runbook.stores.sidecar import BUNDLE, Sidecar, StoredBundle
+
+MAX_BYTES = 16 << 20
+"""Of the stored file. kubeadm's own files take about 60 KiB."""
+_ABOUT, _CLUSTER, _KUBELET, _FILES = "bundle.json", "ClusterConfiguration.yaml", "KubeletConfiguration.yaml", "files"
+
+
+class NoBundle(StoreTrouble):
+    """The store has no bundle for a snapshot."""
+
+
+def write(store: Store, snapshot: str, bundle: Bundle, recipients: Sequence[str]) -> StoredBundle:
+    """Encrypt and store the bundle of that snapshot. Raises StoreTrouble, and NoKey for an invalid recipient."""
+    stored = pyrage.encrypt(_archive(bundle), [recipient(text) for text in recipients])
+    if len(stored) > MAX_BYTES:
+        raise StoreTrouble(f"the bundle has more than {MAX_BYTES} bytes", "move large files out of the pods' volumes")
+    store.write(snapshot + BUNDLE, [stored])
+    return StoredBundle(snapshot + BUNDLE, len(stored), hashlib.sha256(stored).hexdigest(), bundle.complete)
+
+
+def read(store: Store, stored: StoredBundle, identities: Sequence[Any]) -> Bundle:
+    """Return a sidecar's bundle. Raises StoreTrouble, and Unsealable, which may be Locked."""
+    data = bytearray()
+    try:
+        for piece in store.read(stored.name):
+            data += piece
+            if len(data) > MAX_BYTES:  # the store works, so another try would not help
+                raise Unsealable(f"{stored.name} has more than {MAX_BYTES} bytes, so runbook did not write it")
+    except NotThere:
+        raise Unsealable(f"{stored.name} is missing from the store") from None
+    if hashlib.sha256(data).hexdigest() != stored.sha256:
+        raise Unsealable(f"{stored.name} does not have the SHA-256 that the metadata file names")
+    try:
+        return _opened(stored.name, pyrage.decrypt(bytes(data), list(identities)))
+    except pyrage.DecryptError as error:
+        raise Locked(f"{stored.name} cannot be decrypted with the given private key: {error}") from None
+
+
+def nearest(store: Store, sidecar: Sidecar | None, signed_by: Sequence[str] = ()) -> StoredBundle:
+    """Return the snapshot's own bundle, or else that of the cluster's good snapshot that is nearest in time.
+
+    An incomplete one of another snapshot comes last. The files rarely change, and the caller checks that they fit.
+    Raises StoreTrouble, which may be NoBundle.
+    """
+    if sidecar and sidecar.bundle:
+        return sidecar.bundle
+    items = catalogue.read(store, datetime.now(UTC)).items if sidecar else ()
+    others = [
+        ((one.bundle.is_incomplete, abs(one.taken - sidecar.taken)), one.bundle)
+        for item in items
+        if sidecar and item.good and (one := item.sidecar) and one.bundle and one.cluster == sidecar.cluster
+        if not signed_by or is_signed(one, signed_by)
+    ]
+    if not others:
+        do = "only a backup plan with `bundle: true` stores one; without it, new machines need the CAs from elsewhere"
+        raise NoBundle(f"{store.url} has no {'signed ' * bool(signed_by)}bundle of this snapshot's cluster", do)
+    return min(others, key=lambda pair: pair[0])[1]
+
+
+def _archive(bundle: Bundle) -> bytes:
+    about = {
+        formats.KEY: str(formats.BUNDLE),
+        "host": bundle.host,
+        "manifests": bundle.manifests,
+        "etcd_pki": bundle.etcd_pki,
+        "kubelet_flags": dict(bundle.kubelet_flags),
+        "not_files": bundle.not_files,
+    }
+    texts = {_ABOUT: json.dumps(about), _CLUSTER: bundle.cluster_configuration, _KUBELET: bundle.kubelet_configuration}
+    own = (File(name, text.encode()) for name, text in texts.items())
+    out = io.BytesIO()
+    with tarfile.open(fileobj=out, mode="w") as archive:
+        for file in (*own, *(File(_FILES + one.path, one.content, one.mode) for one in bundle.files)):
+            entry = tarfile.TarInfo(file.path)
+            entry.size, entry.mode = len(file.content), file.mode
+            archive.addfile(entry, io.BytesIO(file.content))
+    return out.getvalue()
+
+
+def _opened(name: str, data: bytes) -> Bundle:
+    """Nothing is unpacked to a disk, and only regular files count. Raises Unsealable."""
+    try:
+        found = {
+            entry.name: File(entry.name.removeprefix(_FILES), content.read(), entry.mode)
+            for entry, content in tars.entries(tars.Stream([data]))
+            if content and not entry.issparse()
+        }
+        about = load(found[_ABOUT].content)
+        if later := formats.BUNDLE.later(about[formats.KEY]):
+            raise StoreTrouble(f"{name} is {later}", formats.UPGRADE, "later-release")
+        return _bundle(name, about, found)
+    except (*tars.DAMAGE, KeyError, TypeError) as error:
+        raise Unsealable(f"{name} is not a bundle: {type(error).__name__}: {str(error)[:200]}") from None
+
+
+def _bundle(name: str, about: Mapping[str, Any], found: Mapping[str, File]) -> Bundle:
+    files = tuple(file for key, file in found.items() if key.startswith(f"{_FILES}/"))
+    for path in (str(about["manifests"]), *(file.path for file in files)):
+        if fault := host_path(path):
+            raise ValueError(f"the path {path!r} {fault}")
+    if odd := next((file for file in files if file.mode not in MODES), None):
+        raise ValueError(f"{odd.path} has the mode {odd.mode:o}")
+    cluster, kubelet = (found[key].content.decode() for key in (_CLUSTER, _KUBELET))
+    more, flags = Untrusted(about, _ABOUT), Untrusted(about, _ABOUT).maybe("kubelet_flags")
+    # A bundle of 0.3.0 has none of the further keys, but always etcd's CA.
+    of_etcd = [posixpath.dirname(file.path) for file in files if file.path.endswith("/etcd/ca.key")]
+    return Bundle(
+        *(str(about["host"]), about["manifests"], files, cluster, kubelet, name),
+        etcd_pki=more.text("etcd_pki", min(of_etcd, key=len, default=Bundle.etcd_pki)),
+        kubelet_flags=tuple((flag, flags.text(flag)) for flag in flags),
+        not_files=more.texts("not_files"),
+    )

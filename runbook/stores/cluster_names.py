@@ -1,0 +1,120 @@
+"""The names under which a store has one cluster's snapshots. Pure.
+
+Nearly every kubeadm cluster is called ``kubernetes``, so a new backup plan's name ends with the beginning of a CA's
+fingerprint. That is in each sidecar, and stays on the hosts when etcd's data is lost. Older plans have the bare name,
+so a store may have one cluster under two names. Only readers join them: a plan prunes nothing but its own name.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from runbook.cluster.identity import is_same
+from runbook.stores.catalogue import Item
+from runbook.stores.sidecar import Sidecar, cluster_of
+
+STOCK = ("kubernetes", "cluster-local")
+"""The names that kubeadm and Kubespray give to every cluster."""
+CHOOSE = "choose a snapshot by name, or the cluster: with --plan, `init --name`, or metadata.name in a restore plan"
+_DIGITS = 6
+_LONGEST = 40
+
+
+def distinct(name: str, fingerprint: str) -> str:
+    """Return the default name of a backup plan. ``fingerprint`` is in hex."""
+    return f"{name[: _LONGEST - _DIGITS - 1].rstrip('-')}-{fingerprint[:_DIGITS]}"
+
+
+def becomes(sidecar: Sidecar, name: str) -> bool:
+    """Return True if this snapshot has the bare name of the cluster whose distinct name is ``name``."""
+    return any(distinct(sidecar.cluster, one) == name for one in sidecar.fingerprints.values())
+
+
+def names_of(items: Sequence[Item], name: str) -> set[str]:
+    """Return all names of the cluster that has this one."""
+    series = _series(items)
+    if own := series.get(name):
+        others = {other for other, theirs in series.items() if _is_renamed(own, theirs) or _is_renamed(theirs, own)}
+        unread = {other for other in {*map(_owner, items)} - series.keys() if becomes(own[0], other)}
+        return {name, *others, *unread}
+    bare = {other for other, theirs in series.items() if becomes(theirs[0], name)}
+    longer = {other for other, theirs in series.items() if becomes(replace(theirs[0], cluster=name), other)}
+    # Any cluster may have the bare name, so it stands for a distinct one only if the store has no other.
+    return {name, *bare, *(longer if len({*map(_owner, items)} - {""}) == 1 else ())}
+
+
+def of_cluster(items: Sequence[Item], name: str) -> list[Item] | None:
+    """Return the snapshots of the cluster with this name, or else of the only one. None if that is unclear.
+
+    Faulty snapshots count too: if the cluster has only faulty ones, another cluster's must not be used instead.
+    """
+    there = set(map(_owner, items)) - {""}
+    if own := names_of(items, name) & there:
+        return [item for item in items if _owner(item) in ("", *own)]
+    if not there or any(names_of(items, one) >= there for one in there):
+        return list(items)
+    return None
+
+
+def several(items: Sequence[Item]) -> str:
+    """Say what the store has, if :func:`of_cluster` cannot choose."""
+    names = sorted(set(map(_owner, items)) - {""})
+    return f"snapshots of {len(names)} clusters: {', '.join(names)}"
+
+
+def of_hosts(items: Sequence[Item], fingerprints: Mapping[str, str]) -> str:
+    """Return the name of the cluster with these CAs; "" if the store needs no name, or does not show which it is."""
+    if of_cluster(items, "") is not None:
+        return ""
+    fitting = [own for own in _series(items).values() if _agree(own[0].fingerprints, fingerprints)]
+    if not fitting:
+        return ""
+    newest, *others = fitting
+    names = names_of(items, newest[0].cluster)
+    is_one = all(own[0].cluster in names or _share_an_etcd(own, newest) for own in others)
+    return newest[0].cluster if is_one else ""
+
+
+def _owner(item: Item) -> str:
+    if item.sidecar:
+        return item.sidecar.cluster
+    return cluster_of(item.name) if item.trouble or item.later else ""
+
+
+def _series(items: Sequence[Item]) -> dict[str, list[Sidecar]]:
+    """Return the sidecars that show whose a name is, newest first. A pushed file has no CAs, so it comes last."""
+    sidecars = (item.sidecar for item in items if item.sidecar and not item.sidecar.suspect)
+    found: dict[str, list[Sidecar]] = {}
+    for one in sorted(sidecars, key=lambda one: (bool(one.fingerprints), one.order), reverse=True):
+        found.setdefault(one.cluster, []).append(one)
+    return found
+
+
+def _is_renamed(old: Sequence[Sidecar], new: Sequence[Sidecar]) -> bool:
+    """Return True if a default name has given way to another. Two names that people have chosen stay apart.
+
+    A cluster that was built from another's snapshot has its UID, but not its etcd, and is saved during the same time.
+    """
+    last = old[0]
+    if becomes(last, new[0].cluster):  # but two clusters may have one CA
+        return len({one.identity.uid for one in (last, new[0]) if one.identity and one.identity.uid}) < 2
+    is_default = last.cluster in STOCK or becomes(replace(last, cluster=last.cluster.rpartition("-")[0]), last.cluster)
+    if not is_default or not is_same(last.identity, new[0].identity):
+        return False
+    if _share_an_etcd(old, new):
+        return True
+    if not (last.fingerprints and new[0].fingerprints):
+        return distinct(last.cluster, new[0].cluster[-_DIGITS:]) == new[0].cluster
+    return _agree(last.fingerprints, new[0].fingerprints) and all(last.taken < one.taken for one in new)
+
+
+def _share_an_etcd(one: Sequence[Sidecar], other: Sequence[Sidecar]) -> bool:
+    """Clusters on the same addresses have the same ID in etcd, so the UID must be the same too."""
+    ids = {sidecar.cluster_id for sidecar in one} - {""}
+    return is_same(one[0].identity, other[0].identity) and any(sidecar.cluster_id in ids for sidecar in other)
+
+
+def _agree(one: Mapping[str, str], other: Mapping[str, str]) -> bool:
+    files = one.keys() & other.keys()
+    return bool(files) and all(one[file] == other[file] for file in files)

@@ -1,0 +1,375 @@
+"""What has come from a host or a store, kept so that ``triage``, ``preview --check`` and ``run`` fetch it only once.
+
+A block is used again only if the host has just found the same checksum in its own file, and a store's file only if the
+store has just named the same version. So the copy is never out of date. It has every Secret: each block is encrypted
+with a ``boot_key``, of which there are ``spare_keys``.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import itertools
+import os
+import re
+import secrets
+import shutil
+import threading
+import time
+from collections.abc import Callable, Generator, Iterator, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import zstandard
+from cryptography.exceptions import InvalidTag
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
+from runbook.base import scratch
+from runbook.base.files import replace_file
+from runbook.base.state_directory import COPIES, state_path
+from runbook.hosts.upload import SourceTrouble
+from runbook.model.plan import Plan
+from runbook.stores.copying import boot_key, spare_keys
+from runbook.stores.copying.on_host import BLOCK, checksum
+
+LONGEST = 24 * 3600
+"""Seconds after a screen has last named a copy, at which it is given up."""
+_LONGEST_OF_A_RUN = 7 * LONGEST
+_NONCE = 12
+_ORDER, _HELD = ".order", ".held"
+_NAME = re.compile(r"[0-9a-f]{32}")
+_LOCK = threading.Lock()
+
+
+@dataclass(eq=False)
+class Keeping:
+    """A command that adds to the copy. It has ``used`` some directories, and ``begun`` some of these."""
+
+    used: set[Path] = field(default_factory=set)
+    begun: set[Path] = field(default_factory=set)
+    failure: str = ""
+    hosts: Plan | None = None
+    is_brief: bool = False
+    """Nothing new outlasts the block."""
+    has_the_only_copy: bool = False
+    """It has kept something that cannot be fetched again."""
+
+    def discard(self) -> None:
+        """Remove the copies that this command has begun, because no later one needs them."""
+        for directory in self.begun:
+            _remove(directory)
+        self.used, self.failure = self.used - self.begun, ""
+
+    def make_spare_keys(self) -> None:
+        """Ask the hosts, if a copy has no spare key yet. For the only copy, their secrets must be today's."""
+        if not self.hosts or (all(map(spare_keys.holders, self.used)) and not self.has_the_only_copy):
+            return
+        given = dict(spare_keys.secrets(self.hosts))
+        for directory in self.used:
+            with contextlib.suppress(OSError):
+                if given and (key := _key(directory)):
+                    spare_keys.add(directory, key, given)
+
+    def notes(self) -> Iterator[str]:
+        """Yield what the screen must say about the copy."""
+        if self.used:
+            said = f"An encrypted copy of the data is kept in {place()} for a day, so that it travels only once."
+            said += " `runbook finish` removes it."
+            holders = set.intersection(*(set(spare_keys.holders(directory)) for directory in self.used))
+            local = {node.name for node in self.hosts.members if node.ssh.is_local} if self.hosts else set()
+            if holders - local:
+                yield f"{said} Its key is in memory, and {' or '.join(sorted(holders - local))} can give it again."
+            elif holders:
+                yield f"{said} A reboot destroys its key."
+            else:
+                yield said
+                yield "warning: no host has given a key for this copy, so a logout or a reboot here can destroy it"
+        if self.failure:
+            yield f"New data cannot be kept in {place()}, so the next command fetches it again: {self.failure}."
+
+
+_KEEPING: list[Keeping] = []
+
+
+@contextlib.contextmanager
+def keeping(tell: Callable[[str], object], hosts: Plan | None = None) -> Iterator[Keeping]:
+    """Keep what is fetched in this block. Outside of it, a copy is only read. At its end, ``tell`` names the copy."""
+    _KEEPING.append(command := Keeping())
+    try:
+        _tidy()
+        if hosts:
+            take_keys_from(hosts)
+        yield command
+    except KeyboardInterrupt:
+        command.hosts = None  # Ctrl-C waits for no host
+        raise
+    finally:
+        _KEEPING.remove(command)
+        if not command.is_brief:
+            command.make_spare_keys()
+            for directory in command.used:
+                with contextlib.suppress(OSError):
+                    os.utime(directory)
+        for note in command.notes():
+            tell(note)
+
+
+@contextlib.contextmanager
+def meanwhile(hosts: Plan | None = None) -> Iterator[None]:
+    """Keep what is fetched for this block alone. A copy that an earlier command has named stays until ``finish``."""
+    with keeping(lambda _: None, hosts) as command:
+        command.is_brief = True
+        try:
+            yield
+        finally:
+            command.discard()
+
+
+def take_keys_from(hosts: Plan) -> None:
+    """Name the hosts for the spare keys of a command that keeps copies, and bring back the keys that were lost."""
+    if not _KEEPING:
+        return
+    _KEEPING[-1].hosts = hosts
+    locked = [directory for directory in _directories() if not _key(directory)]
+    names = {name for directory in locked for name in spare_keys.holders(directory)}
+    with contextlib.closing(spare_keys.secrets(hosts, names)) as answers:
+        for name, secret in answers:
+            for directory in locked:
+                if key := spare_keys.recover(directory, name, secret):
+                    with contextlib.suppress(OSError):
+                        boot_key.create(_key_name(directory), key)
+            if all(map(_key, locked)):
+                return
+
+
+def awaited_hosts(cluster: str, name: str) -> list[str]:
+    """Return the hosts of which one must answer before this file can be decrypted."""
+    own = (one for one in _directories(cluster) if not _key(one) and (one / (name + _ORDER)).exists())
+    return sorted({host for directory in own for host in spare_keys.holders(directory)})
+
+
+def place() -> Path:
+    """Return the directory that has the copies, one directory for each host and for each file of a store."""
+    return state_path() / COPIES
+
+
+def note_database(host: str) -> None:
+    """Note that the copy of this host, if there is one, has its database."""
+    for directory in _directories(host):
+        with contextlib.suppress(OSError):
+            (directory / "database").touch(0o600)
+
+
+def has_database(host: str) -> bool:
+    """Return True if that was noted."""
+    return any(os.path.exists(directory / "database") for directory in _directories(host) if _key(directory))
+
+
+def remove_fetched() -> bool:
+    """Remove the copies of all hosts, but no file that a run holds. Return True if there were any."""
+    found = [directory for directory in _directories() if not _is_held(directory)]
+    for directory in found:
+        _remove(directory)
+    return bool(found)
+
+
+def keep_whole(cluster: str, name: str, about: bytes, path: Path) -> bool:
+    """Keep a file that no host has, with the cluster in the place of a host. Return False if that has failed."""
+    try:
+        with keeping(lambda _: None) as own, path.open("rb") as file:
+            blocks, order = Blocks(cluster, 1), list[str]()  # the room is checked for each block
+            for block in itertools.chain([about], iter(lambda: file.read(BLOCK), b"")):
+                blocks.add(block)
+                if not blocks.grows:
+                    own.discard()
+                    return False
+                order.append(checksum(block))
+            blocks.name_file(name, order)
+    except OSError:
+        return False
+    for command in _KEEPING:
+        command.used |= own.used
+        command.has_the_only_copy = True
+    return True
+
+
+def downloaded_once(
+    url: str, size: int, version: Callable[[], str], download: Callable[[], Iterator[bytes]]
+) -> Generator[bytes, None, None]:
+    """Yield a store's file as it is stored: from the copy if that is of its ``version``, else as it is downloaded.
+
+    Only a command that keeps copies uses one. The others, such as a drill, are to show what the store gives now.
+    """
+    seen = version() if _KEEPING else ""
+    if not seen:
+        yield from download()
+        return
+    name, given, command = _label(seen), 0, _KEEPING[-1]
+    with contextlib.suppress(SourceTrouble):
+        for block in whole(url, name):
+            given += len(block)
+            yield block
+        if given == size:
+            command.used.update(filter(_key, _directories(url)))
+            return
+    for directory in _directories(url):  # of another version, or damaged
+        command.used.discard(directory)
+        _remove(directory)
+    blocks, order = Blocks(url, 0 if command.is_brief else size), list[str]()
+    for piece in download():
+        if blocks.grows:
+            blocks.add(piece)
+            order.append(checksum(piece))
+        if given < len(piece):
+            yield piece[given:]
+        given = max(0, given - len(piece))
+    if blocks.grows and version() == seen:
+        with contextlib.suppress(OSError):
+            blocks.name_file(name, order)
+
+
+def whole_files(cluster: str) -> list[str]:
+    """Return the names of those files."""
+    return sorted({file.stem for directory in _directories(cluster) for file in directory.glob(f"*{_ORDER}")})
+
+
+def whole(cluster: str, name: str) -> Iterator[bytes]:
+    """Yield ``about``, then the blocks. The name may be that of a run that holds the file. Raises SourceTrouble."""
+    for directory, suffix in itertools.product(filter(_key, _directories(cluster)), (_ORDER, _HELD)):
+        with contextlib.suppress(OSError, ValueError):
+            if order := (directory / (name + suffix)).read_text().split():
+                return map(Blocks(among=[directory]).get, order)
+    raise SourceTrouble(f"{place()} has no file of {name}")
+
+
+def hold(cluster: str, name: str, run: str) -> None:
+    """Let a file outlast `finish` and a newer one of its name, because this run may need it again."""
+    for directory in _directories(cluster):
+        with contextlib.suppress(OSError):
+            replace_file(directory / (run + _HELD), (directory / (name + _ORDER)).read_bytes())
+
+
+def release(run: str) -> None:
+    """End a run's hold."""
+    for directory in _directories():
+        with contextlib.suppress(OSError):
+            (directory / (run + _HELD)).unlink()
+
+
+def _is_held(directory: Path) -> bool:
+    with contextlib.suppress(OSError):
+        return any(directory.glob(f"*{_HELD}"))
+    return False
+
+
+def _label(host: str) -> str:
+    return hashlib.sha256(host.encode()).hexdigest()[:16]
+
+
+def _directories(host: str = "") -> list[Path]:
+    with contextlib.suppress(OSError):
+        return sorted(place().glob(f"{_label(host) if host else '[0-9a-f]' * 16}.{'[0-9a-f]' * 16}"))
+    return []
+
+
+def _key_name(directory: Path) -> str:
+    return directory.suffix[1:]
+
+
+def _key(directory: Path) -> bytes | None:
+    return boot_key.read(_key_name(directory))
+
+
+def _remove(directory: Path) -> None:
+    boot_key.destroy(_key_name(directory))
+    shutil.rmtree(directory, ignore_errors=True)
+    with contextlib.suppress(OSError):
+        directory.parent.rmdir()
+
+
+def remove_expired() -> None:
+    """Remove the copies whose time is over."""
+    for directory in _directories():
+        with contextlib.suppress(OSError):
+            longest = _LONGEST_OF_A_RUN if _is_held(directory) else LONGEST
+            if directory.stat().st_mtime < time.time() - longest:
+                _remove(directory)
+
+
+def _tidy() -> None:
+    remove_expired()
+    for directory in _directories():
+        with contextlib.suppress(OSError):
+            if not (_key(directory) or spare_keys.exist(directory)):
+                _remove(directory)
+
+
+class Blocks:
+    """What is kept of one host. Without a host, nothing is. ``grows``: whether new blocks are kept."""
+
+    def __init__(self, host: str = "", coming: int = 0, *, among: Sequence[Path] = ()) -> None:
+        """``coming`` is the size of the file that is about to be fetched. ``among`` are directories to read."""
+        self.grows = False
+        self._directory = Path()
+        self._cipher: AESGCM | None = None
+        self._unreadable = False
+        with _LOCK:
+            for directory in _directories(host) if host else among:
+                if key := _key(directory):
+                    self._directory, self._cipher = directory, AESGCM(key)
+            if host and coming and _KEEPING:
+                self._prepare(host, coming, _KEEPING[-1])
+
+    def _prepare(self, host: str, coming: int, command: Keeping) -> None:
+        try:
+            state_path().mkdir(mode=0o700, parents=True, exist_ok=True)
+            # The plain file and the snapshot from it come first, if they are on the same disk.
+            is_shared = state_path().stat().st_dev == Path(scratch.place()).stat().st_dev
+            scratch.require_room(str(state_path()), 4 * coming if is_shared else coming)
+            if not self._cipher:
+                directory = place() / f"{_label(host)}.{secrets.token_hex(8)}"
+                key = boot_key.create(_key_name(directory))
+                place().mkdir(mode=0o700, exist_ok=True)
+                directory.mkdir(mode=0o700)
+                self._directory, self._cipher = directory, AESGCM(key)
+                command.begun.add(directory)
+            self.grows = True
+        except OSError as error:
+            command.failure = error.strerror or "there is too little room"
+        if self._cipher:
+            command.used.add(self._directory)
+
+    def name_file(self, name: str, order: Sequence[str]) -> None:
+        """Record that these blocks make up a whole file. Raises OSError."""
+        replace_file(self._directory / (name + _ORDER), " ".join(order).encode())
+
+    def names(self) -> list[str]:
+        """Return the checksums of the blocks that the host need not send."""
+        with contextlib.suppress(OSError):
+            if self._cipher and not self._unreadable:
+                return [path.name for path in self._directory.iterdir() if _NAME.fullmatch(path.name)]
+        return []
+
+    def get(self, name: str) -> bytes:
+        """Return a block. Raises SourceTrouble if it is damaged or gone; the next attempt then does without any."""
+        with contextlib.suppress(OSError, ValueError, InvalidTag):
+            if self._cipher and _NAME.fullmatch(name):
+                sealed = (self._directory / name).read_bytes()
+                return zstandard.decompress(self._cipher.decrypt(sealed[:_NONCE], sealed[_NONCE:], name.encode()))
+        self._unreadable = True
+        raise SourceTrouble(f"the copy in {place()} is damaged")
+
+    def add(self, block: bytes) -> None:
+        """Keep a block, as long as that leaves room for the journal."""
+        if not (self.grows and self._cipher):
+            return
+        path, nonce = self._directory / checksum(block), os.urandom(_NONCE)
+        try:
+            if self._unreadable or not path.exists():
+                scratch.require_room(str(self._directory), len(block))
+                part = path.with_suffix(f".{nonce.hex()}")
+                part.touch(0o600)
+                part.write_bytes(nonce + self._cipher.encrypt(nonce, zstandard.compress(block, 1), path.name.encode()))
+                part.replace(path)
+        except OSError:
+            self.grows = False

@@ -1,0 +1,258 @@
+"""``file://``: a directory on this machine, or one mounted here (NFS).
+
+The directory must exist: if a mount is missing, the directory must not be created on the disk below it.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import fcntl
+import os
+import re
+import secrets
+import stat
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+from urllib.parse import quote
+
+from runbook.cluster import mounts
+from runbook.model.plan import Paths
+from runbook.stores.base import (
+    DEPTH,
+    MOST_LISTED,
+    NO_DIRECTORY,
+    NUMBERED,
+    AlreadyThere,
+    Entry,
+    NotThere,
+    Store,
+    StoreTrouble,
+    below,
+)
+
+_PIECE = 1 << 20
+_PART = re.compile(r"\.(?P<name>.+)\.[0-9a-f]{8}\.part")
+"""A file that is being written. Its writer holds a lock on it, so if the file can be locked, the writer is dead."""
+
+
+class Files(Store):
+    """The files in one directory."""
+
+    machine = "this machine"
+
+    def __init__(self, path: Path) -> None:
+        """``path`` is absolute."""
+        self.path, self.url = path, f"file://{quote(str(path))}"
+
+    def trial(self) -> None:
+        """Do all that a write does, under names that no list shows. For root, a check of permissions is not enough."""
+        self._tidy()
+        with self._translated("write into"):
+            part, fd = self._begun("trial")
+        linked = part.with_name(f".trial.{secrets.token_hex(4)}.part")
+        try:
+            with self._translated("write into"):
+                _all(fd, os.urandom(_PIECE))  # random, because a full disk with compression still has room for zeros
+                os.fsync(fd)
+                self._linked(part, linked)
+        finally:
+            for name in (linked, part):
+                with contextlib.suppress(OSError):
+                    name.unlink()
+            os.close(fd)
+
+    def entries(self) -> list[Entry]:
+        """Return regular files only, without those that are still being written."""
+        found = []
+        with self._translated("list"), os.scandir(self.path) as every:
+            for entry in every:
+                with contextlib.suppress(FileNotFoundError):  # removed in the meantime
+                    seen = entry.stat(follow_symlinks=False)
+                    if stat.S_ISREG(seen.st_mode) and not _PART.fullmatch(entry.name):
+                        found.append(Entry(entry.name, seen.st_size, datetime.fromtimestamp(seen.st_mtime, UTC)))
+        return sorted(found, key=lambda e: e.name)
+
+    def tree(self) -> list[Entry]:
+        """See :class:`Store`. A dated folder that cannot be listed is an error: it may have the newest backup."""
+        return [replace(one, name=f"{prefix}{one.name}") for prefix, files in self._walk().items() for one in files]
+
+    def unfollowed_links(self) -> list[str]:
+        """See :class:`Store`. No link is followed, but one to a file or folder that is searched hides nothing."""
+        folders, root = self._walk(strictly=False), Path(os.path.realpath(self.path))
+        searched = {
+            root / name for name in (*folders, *(prefix + one.name for prefix in folders for one in folders[prefix]))
+        }
+        found = []
+        for prefix in folders:
+            with self._translated("list"), os.scandir(self.path / prefix) as every:
+                links = [one for one in every if one.is_symlink()]
+            found += [f"{prefix}{one.name}" for one in links if Path(os.path.realpath(one)) not in searched]
+        return found
+
+    def strange_owner(self, name: str) -> str:
+        """See :class:`Store`. This machine may be a member's host."""
+        with self._translated(f"read the owner of {name} in"):
+            owner, usual = (self.path / below(name)).stat().st_uid, {0, os.geteuid(), self.path.stat().st_uid}
+        with contextlib.suppress(OSError):
+            usual.add(Path(Paths().data_dir).stat().st_uid)
+        return "" if owner in usual or str(owner) == os.environ.get("SUDO_UID") else str(owner)
+
+    def _walk(self, *, strictly: bool = True) -> dict[str, list[Entry]]:
+        """Return the files of this directory and of its folders, each after their prefix."""
+        found, unlisted, count = {}, [], 0
+        waiting = [""]
+        for prefix in waiting:
+            folder = Files(self.path / prefix) if prefix else self
+            if prefix.count("/") >= DEPTH or count > MOST_LISTED:
+                unlisted.append(prefix)
+                continue
+            try:
+                found[prefix] = folder.entries()
+                waiting += [f"{prefix}{name}/" for name in sorted(folder.folders()) if not name.startswith(".")]
+            except StoreTrouble:
+                if strictly and all(map(NUMBERED.search, prefix.split("/")[:-1])):
+                    raise
+                unlisted.append(prefix)
+            count += 1 + len(found.get(prefix, ()))
+        self.unlisted = tuple(prefix.removesuffix("/") for prefix in unlisted)
+        return found
+
+    def folders(self) -> list[str]:
+        """See :class:`Store`."""
+        with self._translated("list"), os.scandir(self.path) as every:
+            return [one.name for one in every if one.is_dir(follow_symlinks=False)]
+
+    def read(self, name: str) -> Iterator[bytes]:
+        """Read a file from beginning to end. Links are not followed."""
+        with self._translated(f"read {name} in"):
+            try:
+                fd = os.open(self.path / below(name), os.O_RDONLY | os.O_CLOEXEC | os.O_NOFOLLOW)
+            except FileNotFoundError:
+                raise NotThere(f"{self.url} has no {name}", f"list its snapshots: {self.typed('list')}") from None
+            with os.fdopen(fd, "rb", buffering=0) as file:
+                while piece := file.read(_PIECE):
+                    yield piece
+
+    def write(self, name: str, pieces: Iterable[bytes], *, over: bool = False) -> None:
+        """Write and sync a temporary file, then give it its name. The next write removes leftovers of a crash."""
+        self._place(name)
+        self._tidy()
+        with self._translated(f"write {name} into"):
+            part, fd = self._begun(name)
+        try:
+            for piece in pieces:
+                with self._translated(f"write {name} into"):
+                    _all(fd, piece)
+            with self._translated(f"write {name} into"):
+                os.fsync(fd)
+                self._name(part, name, over=over)
+        finally:
+            with contextlib.suppress(OSError):
+                part.unlink()
+            os.close(fd)
+
+    def remove(self, name: str) -> None:
+        """Remove a file and sync the directory, so that the file does not reappear."""
+        with self._translated(f"remove {name} from"):
+            with contextlib.suppress(FileNotFoundError):
+                os.unlink(self._place(name))
+            self._sync()
+
+    def _unmounted(self, script: str) -> tuple[mounts.Mount, ...]:
+        return mounts.unmounted_here(script, str(self.path))
+
+    def _begun(self, name: str) -> tuple[Path, int]:
+        """Create a temporary file and lock it. Start again if another writer removed the file before it was locked."""
+        while True:
+            part = self.path / f".{name}.{secrets.token_hex(4)}.part"
+            fd = os.open(part, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)
+            try:
+                fcntl.flock(fd, fcntl.LOCK_EX)
+                if os.fstat(fd).st_nlink:
+                    return part, fd
+            except BaseException:
+                os.close(fd)
+                raise
+            os.close(fd)
+
+    def _place(self, name: str) -> Path:
+        if "/" in name or name in ("", ".", ".."):
+            raise ValueError(f"{name!r} is not a valid file name in a store")
+        return self.path / name
+
+    def _name(self, part: Path, name: str, *, over: bool) -> None:
+        place = self._place(name)
+        if over:
+            os.replace(part, place)
+        else:
+            try:
+                self._linked(part, place)
+            except FileExistsError:
+                raise AlreadyThere(
+                    f"{self.url} already has {name}",
+                    "nothing was overwritten; remove that file, or try again in a second",
+                ) from None
+        self._sync()
+
+    def _linked(self, part: Path, place: Path) -> None:
+        """Add a second name. Unlike a rename, a link never replaces an existing file."""
+        try:
+            os.link(part, place)
+        except OSError as error:
+            if error.errno not in (errno.EPERM, errno.EOPNOTSUPP, errno.ENOSYS):
+                raise
+            raise StoreTrouble(
+                f"cannot write into {self.url}: its file system does not support hard links",
+                f"use a directory on ext4, xfs or NFS; to see the file system: df -T {self.path}",
+            ) from error
+
+    def _sync(self) -> None:
+        fd = os.open(self.path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+        try:
+            os.fsync(fd)
+        finally:
+            os.close(fd)
+
+    def _tidy(self) -> None:
+        """Remove the temporary files of killed writers."""
+        with self._translated("list"), os.scandir(self.path) as every:
+            left = [entry.name for entry in every if _PART.fullmatch(entry.name)]
+        for name in left:
+            with contextlib.suppress(OSError):
+                fd = os.open(self.path / name, os.O_WRONLY | os.O_CLOEXEC | os.O_NOFOLLOW)
+                try:
+                    fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                    os.unlink(self.path / name)
+                finally:
+                    os.close(fd)
+
+    @contextlib.contextmanager
+    def _translated(self, what: str) -> Iterator[None]:
+        """Turn an error of the disk into StoreTrouble."""
+        try:
+            yield
+        except OSError as error:
+            reason = {PermissionError: "denied", FileNotFoundError: NO_DIRECTORY}.get(type(error), "")
+            said = f"cannot {what} {self.url}: {error.strerror or error}"
+            if reason == NO_DIRECTORY and (disks := self._unmounted(mounts.ABOVE)):
+                raise StoreTrouble("; ".join((said, *map(str, disks))), "mount the disk", reason) from error
+            raise StoreTrouble(said, self._do(error), reason) from error
+
+    def _do(self, error: OSError) -> str:
+        match error.errno:
+            case errno.ENOENT | errno.ENOTDIR:
+                return f"create the directory or mount it; to check: ls -ld {self.path}"
+            case errno.ENOSPC | errno.EDQUOT:
+                return f"free some space in {self.path} (df -h), or remove older snapshots: runbook snapshot prune"
+            case errno.EACCES | errno.EPERM | errno.EROFS:
+                return f"let the user that runs this command write to it; to check: ls -ld {self.path}"
+        return f"check the directory: ls -l {self.path}"
+
+
+def _all(fd: int, data: bytes) -> None:
+    view = memoryview(data)
+    while view:
+        view = view[os.write(fd, view) :]

@@ -1,0 +1,244 @@
+"""``host://NODE/DIRECTORY``: a directory on the disk of a node of the plan, over SSH.
+
+The directory must exist, as for ``file://``. Snapshots on a cluster's own node are lost with it. So use this store
+together with another one, or to let a restore plan on another machine read the snapshots.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import threading
+from collections.abc import Iterable, Iterator
+from datetime import UTC, datetime
+from typing import IO
+
+from runbook.base.shell import Script, load
+from runbook.base.untrusted import whole
+from runbook.base.waits import WAITS
+from runbook.cluster import mounts, writers
+from runbook.hosts import remote_command, remote_script
+from runbook.hosts.address import Address
+from runbook.hosts.commands import ssh_command
+from runbook.hosts.connecting import enter_lab
+from runbook.hosts.connection import Link
+from runbook.hosts.login import Unreachable
+from runbook.hosts.remote_command import nonce
+from runbook.hosts.session import Ended, Frame, Lost, Session
+from runbook.hosts.upload import NodeFile, SourceTrouble
+from runbook.model.plan import Plan
+from runbook.model.step import Command, Result
+from runbook.stores.base import DEPTH, NO_DIRECTORY, AlreadyThere, Entry, NotThere, Store, StoreTrouble, below
+from runbook.stores.copying import host_files
+
+SECONDS = 60.0
+"""Timeout for a command, including the one that gives a file its name."""
+SLOWEST = 20e6
+"""The minimum speed of a host's disk, in bytes per second, for writing a file and for reading it to hash it."""
+CHUNK = 1 << 20
+GONE, TAKEN = 3, 4
+"""Exit codes of the scripts: the directory does not exist; the name is taken."""
+
+ENTRIES = load(__file__, "list_store", "host.ENTRIES")
+TREE = load(__file__, "list_tree", "host.TREE")
+FOLDERS = load(__file__, "list_folders", "host.FOLDERS")
+BROKEN_LINKS = load(__file__, "list_broken_links", "host.BROKEN_LINKS")
+STRANGE_OWNER = Script("host.STRANGE_OWNER", writers.FUNCTIONS + load(__file__, "strange_owner"))
+RECEIVE = load(__file__, "receive_file", "host.RECEIVE")
+NAME = load(__file__, "name_file", "host.NAME")
+"""Arguments: directory, name, nonce of the receiving script, SHA-256, and "" unless a file may be overwritten.
+
+Unlike a rename, a link never replaces an existing file."""
+TRIAL = load(__file__, "try_writing", "host.TRIAL")
+"""Does all that a write does, with random bytes: a full disk with compression still has room for zeros."""
+REMOVE = load(__file__, "remove_file", "host.REMOVE")
+
+
+class HostFiles(Store):
+    """The files in one directory of one node."""
+
+    at_once = 1
+
+    def __init__(self, plan: Plan, node: str, directory: str) -> None:
+        """``node`` is one of the plan's, ``directory`` an absolute path on it."""
+        enter_lab(plan)
+        place = plan.node(node)
+        self.url, self._dir = f"host://{node}{directory}", directory.rstrip("/")
+        self.plan, self.machine = str(plan.file), place.name
+        self._data_dir = place.paths.data_dir
+        self._listing = ssh_command(place, "ls", "-l", directory)
+        self._link = Link(Address.to(place.name, place.host, place.ssh))
+        self._mutex = threading.Lock()
+
+    def trial(self) -> None:
+        """Do all that a write does, under names that no list shows."""
+        self._ask("write into", TRIAL, nonce())
+
+    def entries(self) -> list[Entry]:
+        """Return regular files only, without those that are still being written."""
+        return self._listed(ENTRIES)
+
+    def tree(self) -> list[Entry]:
+        """See :class:`Store`. Links are followed."""
+        found = self._listed(TREE, str(DEPTH))
+        folders = [one.name for one in found if one.name.endswith("/")]
+        self.unlisted = tuple(name.removesuffix("/") for name in folders if name.count("/") >= DEPTH)
+        return [one for one in found if not one.name.endswith("/")]
+
+    def folders(self) -> list[str]:
+        """See :class:`Store`. A link to a folder elsewhere counts as one."""
+        return self._ask("list", FOLDERS).out.splitlines()
+
+    def unfollowed_links(self) -> list[str]:
+        """See :class:`Store`. These are the broken ones, such as those to a disk that is not mounted."""
+        return self._ask("list", BROKEN_LINKS, str(DEPTH)).out.splitlines()
+
+    def strange_owner(self, name: str) -> str:
+        """See :class:`Store`."""
+        return self._ask(f"read the owner of {name} in", STRANGE_OWNER, below(name), self._data_dir).out.strip()
+
+    def typed(self, verb: str, name: str = "", plan: str = "") -> str:
+        """See :class:`Store`. `snapshot list` would need a backup plan for this very directory."""
+        return self._listing if verb == "list" else super().typed(verb, name, plan)
+
+    def close(self) -> None:
+        """End the connection."""
+        self._link.drop()
+
+    def _unmounted(self, script: str) -> tuple[mounts.Mount, ...]:
+        with self._mutex:
+            return self._named_disks(script)
+
+    def _named_disks(self, script: str) -> tuple[mounts.Mount, ...]:
+        return mounts.unmounted(self._one(script, seconds=mounts.SECONDS))
+
+    def _listed(self, script: str, *words: str) -> list[Entry]:
+        result = self._ask("list", script, *words)
+        found = []
+        for line in result.out.splitlines():
+            size, at, name = [*line.split(" ", 2), "", ""][:3]
+            octets = whole(size)
+            if octets is None:  # the second line of a name with a line feed, which is not a snapshot
+                continue
+            try:
+                found.append(Entry(name.removeprefix("./"), octets, datetime.fromtimestamp(float(at), UTC)))
+            except (ValueError, OverflowError):
+                continue
+        return sorted(found, key=lambda e: e.name)
+
+    def read(self, name: str) -> Iterator[bytes]:
+        """Read a file from beginning to end."""
+        with self._mutex:
+            file = NodeFile(self._link, f"{self._dir}/{below(name)}")
+            try:
+                if file.open() < host_files.LARGE:
+                    yield from file.chunks(CHUNK)
+                else:
+                    file.close()
+                    yield from host_files.HostFiles(self._link).whole(f"{self._dir}/{below(name)}")
+            except SourceTrouble as error:
+                if "No such file" in str(error):
+                    raise NotThere(
+                        f"{self.url} has no {name}", "`runbook snapshot list` with your backup plan shows its snapshots"
+                    ) from None
+                raise StoreTrouble(f"cannot read {name} in {self.url}: {error}", "check that the host is up") from error
+            finally:
+                file.close()
+
+    def copy_compressed(self, name: str, into: IO[bytes]) -> bool:
+        """See :class:`Store`. Raises OSError for this machine's disk."""
+        try:
+            with self._mutex:
+                host_files.HostFiles(self._link).download(f"{self._dir}/{below(name)}", into)
+        except SourceTrouble as error:
+            raise StoreTrouble(f"cannot read {name} in {self.url}: {error}", "check that the host is up") from error
+        into.flush()
+        return True
+
+    def write(self, name: str, pieces: Iterable[bytes], *, over: bool = False) -> None:
+        """Write and sync a temporary file, compare its hash, then give it its name."""
+        with self._mutex:
+            try:
+                word, sha256, sent = self._received(_checked(name), pieces)
+            except (Unreachable, Lost, Ended) as error:
+                self._link.drop()
+                raise self._trouble(f"write {name} into", str(error)) from error
+            result = self._one(NAME, name, word, sha256, "over" if over else "", seconds=SECONDS + sent / SLOWEST)
+            if result.code == TAKEN:
+                do = "nothing was overwritten; remove that file, or try again in a second"
+                raise AlreadyThere(f"{self.url} already has {name}", do)
+            if not result.ok:
+                raise self._trouble(f"write {name} into", result.tail(1), gone=result.code == GONE)
+
+    def remove(self, name: str) -> None:
+        """Remove a file and sync the directory, so that the file does not reappear."""
+        self._ask(f"remove {name} from", REMOVE, _checked(name))
+
+    def _received(self, name: str, pieces: Iterable[bytes]) -> tuple[str, str, int]:
+        """Send all pieces. Return the nonce in the temporary file's name, and the hash and size of the data sent."""
+        word, digest, size = nonce(), hashlib.sha256(), 0
+        text = remote_script.streaming(word, [self._dir, name], RECEIVE)
+        shell = remote_script.streaming_shell(self._link.address.elevates, len(text))
+        with Session(self._link, shell, word, 1 << 16) as session:
+            session.send(text)
+            session.next(WAITS.shell_start)
+            frame = session.next(WAITS.shell_start)
+            if frame.name == "go":
+                for piece in pieces:
+                    digest.update(piece)
+                    size += len(piece)
+                    if not self._pushed(session, piece):
+                        break
+                session.finish()
+                frame = session.next(SECONDS + size / SLOWEST)
+        if frame.name != "got" or frame.code != str(size):
+            said = _said(frame) or f"{frame.code} of {size} bytes arrived"
+            raise self._trouble(f"write {name} into", said, gone=frame.name == "gone")
+        return word, digest.hexdigest(), size
+
+    def _pushed(self, session: Session, piece: bytes) -> bool:
+        step = session.packet
+        return all(session.push(piece[at : at + step], SECONDS) for at in range(0, len(piece), step))
+
+    def _ask(self, what: str, text: str, *words: str) -> Result:
+        with self._mutex:
+            result = self._one(text, *words)
+            if not result.ok:
+                raise self._trouble(what, result.tail(1), gone=result.code == GONE)
+        return result
+
+    def _one(self, text: str, *words: str, seconds: float = SECONDS) -> Result:
+        command = Command(("sh", "-c", text, "runbook", self._dir, *words), seconds, changes=False, large=True)
+        return remote_command.ask(self._link, [command])[0]
+
+    def _trouble(self, what: str, said: str, *, gone: bool = False) -> StoreTrouble:
+        """Return the error with its advice. The caller holds the mutex, because the host may be asked."""
+        node = self._link.address
+        if gone and (disks := self._named_disks(mounts.AROUND)):
+            return StoreTrouble(
+                f"cannot {what} {self.url}: {said}; {'; '.join(map(str, disks))}",
+                f"on {node.host}, mount the disk",
+                NO_DIRECTORY,
+            )
+        if gone:
+            return StoreTrouble(
+                f"cannot {what} {self.url}: {said}",
+                f"on {node.host}, create the directory: mkdir -m 700 {self._dir}",
+                NO_DIRECTORY,
+            )
+        if "No space" in said:
+            return StoreTrouble(
+                f"cannot {what} {self.url}: {said}", f"on {node.host}, free some disk space: df -h {self._dir}"
+            )
+        return StoreTrouble(
+            f"cannot {what} {self.url}: {said}", f"on {node.host}, check the directory: ls -ld {self._dir}"
+        )
+
+
+def _said(frame: Frame) -> str:
+    return frame.err.decode(errors="replace").strip() or frame.out.decode(errors="replace").strip()
+
+
+def _checked(name: str) -> str:
+    if "/" in name or name in ("", ".", ".."):
+        raise ValueError(f"{name!r} is not a valid file name in a store")
+    return name

@@ -1,0 +1,388 @@
+"""``s3://``, ``gs://``, ``az://``: buckets, through one library (obstore, which is Rust's object_store).
+
+The library streams, retries, and sends parts in parallel. An object becomes visible, complete, with its last part; an
+unfinished upload is aborted and never visible. Measurements are in docs/dev/figures.md.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import time
+from collections.abc import Callable, Iterable, Iterator
+from typing import TYPE_CHECKING, TypeVar
+
+import google_crc32c
+import obstore
+from obstore.exceptions import BaseError, PreconditionError
+from obstore.store import ObjectStore
+
+from runbook.base.background import Beside, Feed, ahead
+from runbook.base.waits import WAITS
+from runbook.model.backup_plan import StoreLocation
+from runbook.stores.base import MOST_LISTED, AlreadyThere, Entry, NotThere, Store, StoreTrouble, below
+from runbook.stores.bucket import Bucket
+from runbook.stores.bucket_errors import is_missing, is_taken, trouble
+from runbook.stores.stall_warning import Silence, Tell, nobody
+
+if TYPE_CHECKING:
+    from obstore import GetOptions, GetResult, PutMode, PutResult  # the library has these for type checkers only
+
+T = TypeVar("T")
+_READ, _WRITE, _REMOVE = "read {} in", "write {} into", "remove {} from"
+PART = 8 << 20
+"""Bytes per part of an upload. S3 allows 10,000 parts, which hold 80 GB; etcd holds a tenth of that."""
+AT_ONCE = 3
+"""Parts sent in parallel."""
+PIECE = 1 << 20
+"""Bytes passed on at a time by a read."""
+_DEPTH = 4
+"""Pieces that may wait between the library and the caller."""
+_CLEANING = 10.0
+"""Seconds for an interrupted upload to remove its parts."""
+
+_PAUSE = 0.8
+"""The longest pause before a request is repeated, in seconds: so short that the attempts count as one silence."""
+
+
+class _Source:
+    """The pieces of an upload, with their size and checksum so far.
+
+    The first pieces are kept until a refusal of the first parts must have arrived, so that the upload can begin again.
+    """
+
+    def __init__(self, pieces: Iterable[bytes]) -> None:
+        self._coming, self._kept = iter(pieces), list[bytes]()
+        self._spare = _DEPTH + 3  # pieces that are on their way to the library when it has all its parts in flight
+        self.size = self.crc = 0
+
+    def is_small(self) -> bool:
+        """Return True if one request is enough."""
+        return not any(self.size > PART for _ in self)
+
+    def can_repeat(self) -> bool:
+        """Return True if another iteration begins with the first piece."""
+        return self._spare >= 0
+
+    def __iter__(self) -> Iterator[bytes]:
+        yield from self._kept
+        for piece in self._coming:
+            if self.size > (AT_ONCE + 1) * PART:
+                self._spare -= 1
+            self.size, self.crc = self.size + len(piece), google_crc32c.extend(self.crc, bytes(piece))
+            if self.can_repeat():
+                self._kept.append(piece)
+            else:
+                self._kept.clear()
+            yield piece
+
+
+class Objects(Store):
+    """The objects directly below one prefix of a bucket. Objects of deeper prefixes belong to others."""
+
+    def __init__(self, place: StoreLocation, tell: Tell = nobody) -> None:
+        """Does not connect yet. Raises StoreTrouble for invalid settings or credentials.
+
+        ``tell`` is called with a line of text if the store is silent for long.
+        """
+        self.url, self.endpoint, self.region = place.url.rstrip("/"), place.endpoint, place.region
+        self._silence = Silence(self.url, tell)
+        self._bucket = Bucket(place)
+        self._conditional = True
+        """False once the store has said that it cannot refuse to overwrite."""
+        self._quick = self._bucket.client(
+            WAITS.store_first_request, min(WAITS.store_silence, WAITS.store_first_request * 2)
+        )
+
+    @property
+    def _store(self) -> ObjectStore:
+        return self._bucket.client(WAITS.store_transfer, WAITS.store_silence)
+
+    def trial(self) -> None:
+        """Do nothing: the credentials may not allow deletion, and a bucket with versions would keep the object."""
+
+    def entries(self) -> list[Entry]:
+        """Return the objects, sorted by name, without the "directories" that a provider's console creates."""
+        found = self._call("list", "", self._quick, lambda store: obstore.list_with_delimiter(store)["objects"])
+        entries = [Entry(o["path"], o["size"], o["last_modified"]) for o in found if o["path"]]
+        return sorted(entries, key=lambda e: e.name)
+
+    def tree(self) -> list[Entry]:
+        """See :class:`Store`. One listing of everything is quicker than one for each folder."""
+        top = self._call("list", "", self._quick, obstore.list_with_delimiter)
+        found, self.unlisted = list(top["objects"]), ()
+        if top["common_prefixes"]:
+            deeper = self._call("list", "", self._store, _in_folders)
+            if len(deeper) == MOST_LISTED:  # a store lists in the order of the names
+                last = deeper[-1]["path"].partition("/")[0]
+                self.unlisted = tuple(folder for folder in top["common_prefixes"] if f"{folder}/" >= f"{last}/")
+            found += deeper
+        folders = {o["path"].rpartition("/")[0] for o in found} | {"", *top["common_prefixes"]}
+        own = (o for o in found if o["path"] not in folders)
+        return [Entry(o["path"], o["size"], o["last_modified"]) for o in own]
+
+    def folders(self) -> list[str]:
+        """See :class:`Store`."""
+        return list(self._call("list", "", self._quick, obstore.list_with_delimiter)["common_prefixes"])
+
+    def version(self, name: str) -> str:
+        """See :class:`Store`. Trouble is left for the download to report."""
+        try:
+            seen = self._call(_READ, name, self._quick, lambda store: obstore.head(store, below(name)))
+        except StoreTrouble:
+            return ""
+        return f"{seen['e_tag']} {seen['size']} {seen['last_modified']}" if seen["e_tag"] else ""
+
+    def read(self, name: str) -> Iterator[bytes]:
+        """Read from beginning to end. Resume after a lost connection, as long as each attempt returns data."""
+        got = self._get(self._quick, below(name))
+        size, tag, at, tried = got.meta["size"], got.meta["e_tag"], 0, -1
+        while True:
+            try:
+                with self._translated(_READ, name):
+                    parts = (bytes(part) for part in got.stream(min_chunk_size=PIECE))
+                    for piece in self._waited(ahead(parts, _DEPTH, self._silence.look)):
+                        yield piece
+                        at += len(piece)
+                if at == size:
+                    return
+                raise StoreTrouble(
+                    f"cannot read {name} in {self.url}: the data ended after {at} of {size} bytes",
+                    "try again",
+                    "cut-short",
+                )
+            except StoreTrouble:
+                if at in (tried, size):
+                    raise
+            tried = at
+            got = self._get(self._store, name, at, tag)
+
+    def write(self, name: str, pieces: Iterable[bytes], *, over: bool = False) -> None:
+        """Write a complete object or nothing, even if interrupted. The stored size is compared with the size sent.
+
+        A small file is written by one request that fails if the name is taken. The library cannot do this for a larger
+        file. So the name is checked before the first part is sent, and again before the last one makes the object
+        visible. A second writer in the milliseconds after that check goes unnoticed: one of the two objects then
+        remains, complete. This is unlikely, because names have a random part.
+        """
+        _checked(name)
+        if not over:
+            self._absent(name)
+        source = _Source(pieces)
+        send = self._one if source.is_small() else self._parts
+        try:
+            tag = send(name, source, over=over)
+        except StoreTrouble as error:
+            if not (error.reason == "checksum" and source.can_repeat() and self._bucket.add_checksums()):
+                raise
+            tag = send(name, source, over=over)
+        try:
+            self._prove(name, tag, source, over=over)
+        except KeyboardInterrupt:
+            if not over:
+                self.remove(name)
+            raise
+
+    def remove(self, name: str) -> None:
+        """Remove an object; do nothing if it does not exist, which not every provider reports."""
+        _checked(name)
+        with contextlib.suppress(NotThere):
+            self._call(_REMOVE, name, self._quick, lambda store: obstore.delete(store, name))
+
+    def _get(self, store: ObjectStore, name: str, at: int = 0, tag: str | None = None) -> GetResult:
+        """Start to read at ``at``, from the version with that tag. Raises NotThere."""
+        options: GetOptions = {}
+        if at:
+            options["range"] = {"offset": at}
+        if tag:
+            options["if_match"] = tag
+        return self._call(_READ, name, store, lambda store: obstore.get(store, name, options=options))
+
+    def _absent(self, name: str) -> None:
+        """Raise AlreadyThere if the name is taken. Uses GET, because a response to HEAD has no error text."""
+        try:
+            self._get(self._quick, name)
+        except NotThere:
+            return
+        except StoreTrouble as error:
+            if error.reason != "archived":
+                raise
+        raise self._taken(name)
+
+    def _has(self, name: str, source: _Source) -> bool | None:
+        """Read the object, and return whether it is what was sent; None if the store does not tell."""
+        size = crc = 0
+        try:
+            for piece in self.read(name):
+                size, crc = size + len(piece), google_crc32c.extend(crc, piece)
+        except StoreTrouble:
+            return None
+        return (size, crc) == (source.size, source.crc)
+
+    def _taken(self, name: str) -> AlreadyThere:
+        return AlreadyThere(f"{self.url} already has {name}", "nothing was overwritten; remove the object first")
+
+    def _one(self, name: str, source: _Source, *, over: bool) -> str | None:
+        """Upload with one request. Return the object's tag, if it is known."""
+        if self._conditional and not over:
+            try:
+                return self._create(name, source)
+            except StoreTrouble as error:
+                if error.reason != "not-implemented":
+                    raise
+            self._conditional = False
+        return self._put(name, source, self._store, "overwrite", over=over)
+
+    def _create(self, name: str, source: _Source) -> str | None:
+        """Upload with a request that fails if the name is taken, and repeat it until the store answers.
+
+        The library would not repeat it after a lost connection, and would repeat it for a minute after status 501.
+        """
+        once = self._bucket.client(0, WAITS.store_silence)
+        until, pause, repeated = time.monotonic() + WAITS.store_transfer, 0.1, False
+        while True:
+            try:
+                return self._put(name, source, once, "create", over=False)
+            except StoreTrouble as error:
+                if not (error.transient or error.reason == "no-credentials") or time.monotonic() > until:
+                    if repeated and self._has(name, source):
+                        return None  # an earlier request arrived, and only its answer was lost
+                    raise
+            self._silence.look()
+            time.sleep(pause)
+            pause, repeated = min(2 * pause, _PAUSE), True
+
+    def _put(self, name: str, source: _Source, store: ObjectStore, mode: PutMode, *, over: bool) -> str | None:
+        data = b"".join(source)
+        sending = Beside(lambda: obstore.put(store, name, data, mode=mode, use_multipart=False))
+        with self._translated(_WRITE, name), self._undone(name, sending, over=over), self._taking():
+            return sending.result(self._silence.look)["e_tag"]
+
+    def _parts(self, name: str, source: _Source, *, over: bool) -> str | None:
+        """Upload in parts, as the pieces arrive. Return the object's tag, if it is known."""
+        feed, store, whole = Feed(_DEPTH), self._store, False
+        sending = Beside(
+            lambda: obstore.put(store, name, feed, use_multipart=True, chunk_size=PART, max_concurrency=AT_ONCE)
+        )
+        with self._undone(name, sending, feed, over=over):
+            for piece in source:
+                with self._taking():
+                    taken = feed.give(piece, sending, self._silence.look)
+                if not taken:
+                    break
+            else:
+                if not over:
+                    self._still_absent(name)
+                whole = feed.give(None, sending)
+            try:
+                with self._translated(_WRITE, name), self._taking():
+                    return sending.result(self._silence.look)["e_tag"]
+            except StoreTrouble:
+                if whole and self._has(name, source):
+                    return None  # the upload was completed, and only the answer was lost
+                raise
+
+    def _still_absent(self, name: str) -> None:
+        """Raise AlreadyThere if the name has been taken. A look that fails is not worth the upload."""
+        try:
+            self._absent(name)
+        except AlreadyThere:
+            raise
+        except StoreTrouble:
+            pass
+
+    @contextlib.contextmanager
+    def _undone(self, name: str, sending: Beside[PutResult], feed: Feed | None = None, *, over: bool) -> Iterator[None]:
+        """If the source fails or Ctrl-C is pressed, remove the parts, or the object if it was already complete."""
+        try:
+            yield
+        except BaseException:
+            if feed and not sending.ended():
+                feed.give_up()
+            if sending.ended(_CLEANING) and not over:
+                with contextlib.suppress(Exception):  # the upload failed, as intended, or the object is removed
+                    sending.result()
+                    self.remove(name)
+            raise
+
+    def _prove(self, name: str, tag: str | None, source: _Source, *, over: bool) -> None:
+        """Compare the stored object with what was sent. Raises StoreTrouble, and removes an incomplete object."""
+        size = source.size
+        try:
+            seen = self._call(_WRITE, name, self._store, lambda store: obstore.head(store, name))
+        except StoreTrouble as error:
+            if error.reason != "no-bucket":
+                return  # the store has confirmed the upload, and that is all that can be known
+            what = f"{self.url} accepted {name}, but does not have it"
+            raise StoreTrouble(what, "check the store, then try again") from None
+        if tag and seen["e_tag"] and _bare(seen["e_tag"]) != _bare(tag):
+            if over:
+                return  # a later writer has replaced the object
+            # Some stores give one object different tags, so only the content shows another writer.
+            if seen["size"] != size or self._has(name, source) is False:
+                raise self._taken(name)
+        if seen["size"] != size:
+            self.remove(name)
+            raise StoreTrouble(
+                f"cannot write {name} into {self.url}: {size} bytes were sent, but the store has {seen['size']}; "
+                "the object was removed",
+                "try again; if it happens again, check for a proxy between this machine and the store",
+            )
+
+    def _call(self, what: str, name: str, store: ObjectStore, work: Callable[[ObjectStore], T]) -> T:
+        """Call the library and translate its errors. Ctrl-C does not wait for the call."""
+        most = WAITS.store_first_request * 3 if store is self._quick else WAITS.store_transfer + WAITS.store_silence
+        with self._translated(what, name), self._silence.waiting("not answered", most):
+            return Beside(lambda: work(store)).result(self._silence.look)
+
+    def _taking(self) -> contextlib.AbstractContextManager[None]:
+        """Wait for the store to accept data. If it does not, the upload is aborted, which may take as long again.
+
+        Data in transit cannot be seen: only a part that has arrived makes room for more.
+        """
+        return self._silence.waiting("not confirmed any data", (WAITS.store_transfer + WAITS.store_silence) * 2)
+
+    def _waited(self, coming: Iterator[bytes]) -> Iterator[bytes]:
+        """Yield the pieces as they arrive. The time limit includes one more request for the data."""
+        most = WAITS.store_transfer + WAITS.store_silence * 2
+        while True:
+            with self._silence.waiting("sent almost no data", most):
+                piece = next(coming, None)
+            if piece is None:
+                return
+            yield piece
+
+    @contextlib.contextmanager
+    def _translated(self, what: str, name: str) -> Iterator[None]:
+        """Turn errors of the library or provider into StoreTrouble, without the original, which may contain a key."""
+        try:
+            yield
+        except NotImplementedError:  # AWS_CONDITIONAL_PUT=disabled
+            raise trouble(self.url, what.format(name), "<Code>NotImplemented</Code>") from None
+        except (BaseError, OSError, ValueError) as error:
+            said = str(error)
+            if failure := self._bucket.login_failure:
+                raise failure from None
+            if what == _WRITE and is_taken(said):
+                raise self._taken(name) from None
+            if what == _READ and isinstance(error, PreconditionError):
+                replaced = f"{name} in {self.url} was replaced while it was being read"
+                raise StoreTrouble(replaced, "try again", "replaced") from None
+            if what != _WRITE and isinstance(error, FileNotFoundError) and is_missing(said):
+                raise NotThere(f"{self.url} has no {name}", f"list its snapshots: {self.typed('list')}") from None
+            raise trouble(self.url, what.format(name), said, removing=what == _REMOVE) from None
+
+
+def _bare(tag: str) -> str:
+    """Ceph sends a tag with quotes or without, depending on the request. A proxy may mark it as weak."""
+    return tag.removeprefix("W/").strip('"').lower()
+
+
+def _checked(name: str) -> None:
+    if "/" in name or name in ("", ".", ".."):
+        raise ValueError(f"{name!r} is not a valid file name in a store")
+
+
+def _in_folders(store: ObjectStore) -> list[obstore.ObjectMeta]:
+    every = itertools.chain.from_iterable(obstore.list(store, chunk_size=1000))
+    return list(itertools.islice((one for one in every if "/" in one["path"]), MOST_LISTED))

@@ -1,0 +1,24 @@
+"""Open the store for a URL."""
+
+from __future__ import annotations
+
+import importlib
+
+from runbook.model.plan import Plan, StoreLocation
+from runbook.model.snapshot_url import SCHEMES
+from runbook.stores import schemes
+from runbook.stores.base import Store, StoreTrouble
+from runbook.stores.stall_warning import Tell, nobody
+
+
+def open_store(place: StoreLocation, hosts: Plan | None, tell: Tell = nobody) -> Store:
+    """Return the store at ``place``; see :mod:`runbook.stores.schemes`. Raises StoreTrouble.
+
+    Connects only if necessary.
+    """
+    scheme = place.url.partition("://")[0]
+    if scheme not in SCHEMES:
+        known = ", ".join(f"{name}://" for name in SCHEMES)
+        raise StoreTrouble(f"{place.url} has an unknown scheme", f"use one of {known}")
+    opened: Store = importlib.import_module(f"{schemes.__name__}.{scheme}").open_store(place, hosts, tell)
+    return opened

@@ -1,0 +1,13 @@
+"""Azure Blob Storage."""
+
+from __future__ import annotations
+
+from runbook.model.plan import Plan, StoreLocation
+from runbook.stores.base import Store
+from runbook.stores.objects import Objects
+from runbook.stores.stall_warning import Tell
+
+
+def open_store(place: StoreLocation, hosts: Plan | None, tell: Tell) -> Store:
+    """Return the store at ``place``."""
+    return Objects(place, tell)

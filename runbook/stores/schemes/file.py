@@ -1,0 +1,16 @@
+"""A directory on this machine."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from urllib.parse import unquote
+
+from runbook.model.plan import Plan, StoreLocation
+from runbook.stores.base import Store
+from runbook.stores.files import Files
+from runbook.stores.stall_warning import Tell
+
+
+def open_store(place: StoreLocation, hosts: Plan | None, tell: Tell) -> Store:
+    """Return the store at ``place``."""
+    return Files(Path(unquote(place.url.partition("://")[2])))

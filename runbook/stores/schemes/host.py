@@ -1,0 +1,16 @@
+"""A directory on a node of the plan."""
+
+from __future__ import annotations
+
+from runbook.model.plan import Plan, StoreLocation
+from runbook.stores.base import Store, StoreTrouble
+from runbook.stores.host import HostFiles
+from runbook.stores.stall_warning import Tell
+
+
+def open_store(place: StoreLocation, hosts: Plan | None, tell: Tell) -> Store:
+    """Return the store at ``place``. Raises StoreTrouble for a node that is not in the plan."""
+    node, _, directory = place.url.partition("://")[2].partition("/")
+    if hosts is None or node not in (n.name for n in hosts.nodes):
+        raise StoreTrouble(f"{place.url}: node {node} is not in the plan", "use the name of a node in the plan")
+    return HostFiles(hosts, node, f"/{directory}")

@@ -1,0 +1,250 @@
+"""Hash, compress, encrypt and hash a snapshot on its way to a store, and reverse this on the way back.
+
+zstd comes first, because encrypted data cannot be compressed; then age, with the plan's recipients (public keys of age
+or SSH). The identities for decryption come from the person who restores, never from a plan. The data is a stream of
+pieces, processed in one pass: memory does not grow with the snapshot, and no plain copy is written to this machine's
+disk.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import queue
+import threading
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from typing import IO, Any, cast
+
+import pyrage
+import zstandard
+
+from runbook.base.age_keys import recipient
+from runbook.etcd_files.format.trailer import Proven
+from runbook.stores.sidecar import Sidecar
+
+PIECE = 1 << 20
+"""Bytes passed on at a time."""
+LEVEL = 1
+"""The level of zstd, of 22. Uploads must be fast, and a higher level saves little on protobuf."""
+_STOP_TIMEOUT = 2.0
+"""Seconds for the worker thread to notice that its output is no longer read."""
+_DEPTH = 4
+"""Pieces that may wait between age and the reader."""
+
+
+class Unsealable(ValueError):
+    """The data from a store is not what was stored, or cannot be decrypted with these identities."""
+
+
+class Locked(Unsealable):
+    """The right identity was not given, so nothing is known about the stored data."""
+
+
+class Counted:
+    """Pass on pieces, and calculate their SHA-256 and their size in bytes."""
+
+    def __init__(self, source: Iterable[bytes]) -> None:
+        self._source, self._hash = iter(source), hashlib.sha256()
+        self.size = 0
+
+    def __iter__(self) -> Iterator[bytes]:
+        """Yield each piece once. A second iteration continues where the first one stopped."""
+        for piece in self._source:
+            self._hash.update(piece)
+            self.size += len(piece)
+            yield piece
+
+    @property
+    def sha256(self) -> str:
+        """SHA-256 of the data passed on so far, in hex."""
+        return self._hash.hexdigest()
+
+
+class Sealed:
+    """The pieces as they are stored. At the end, ``plain`` and ``stored`` have the hashes and sizes of both forms."""
+
+    def __init__(self, source: Iterable[bytes], recipients: Sequence[str] = (), *, compress: bool = True) -> None:
+        """Raises NoKey for an invalid recipient. A source that calculates its own hash is not hashed again."""
+        keys = [recipient(text) for text in recipients]
+        self.plain: Counted | Proven = source if isinstance(source, Proven) else Counted(source)
+        pieces: Iterable[bytes] = _compressed(self.plain) if compress else self.plain
+        self._worker = _encrypted(pieces, keys) if keys else None
+        self.stored = Counted(self._worker or pieces)
+
+    def __iter__(self) -> Iterator[bytes]:
+        return iter(self.stored)
+
+    def close(self) -> None:
+        """Stop the worker thread if the iteration ended early."""
+        if self._worker:
+            self._worker.close()
+
+
+class Opened:
+    """The plain pieces of a stored snapshot, verified against its sidecar.
+
+    The iteration raises Unsealable, at the latest at its end: the snapshot is verified only once the iteration is
+    complete. It never yields more bytes than the sidecar says, so that a forged file cannot fill a disk.
+    """
+
+    def __init__(self, stored: Iterable[bytes], sidecar: Sidecar, identities: Sequence[Any] = ()) -> None:
+        """``identities`` come from ``age_keys.identities_of``. Raises Locked if they are needed but empty."""
+        if sidecar.stored.recipients and not identities:
+            keys = ", ".join(sidecar.stored.recipients)
+            raise Locked(f"{sidecar.name} is encrypted for {keys}, and no private key was given to decrypt it")
+        self.sidecar, self.stored = sidecar, Counted(stored)
+        self._worker = _decrypted(self.stored, identities) if sidecar.stored.recipients else None
+        pieces = self._worker or self.stored
+        self.plain = Counted(_decompressed(pieces) if sidecar.stored.compressed else pieces)
+
+    def __iter__(self) -> Iterator[bytes]:
+        for piece in self.plain:
+            if self.plain.size > self.sidecar.size:
+                raise Unsealable(f"the unpacked file is larger than the {self.sidecar.size} bytes in its metadata file")
+            yield piece
+        for _ in self.stored:
+            pass  # data after the end is part of the stored file too, and of its hash
+        for kind, seen, expected in (
+            ("stored", self.stored, self.sidecar.stored),
+            ("unpacked", self.plain, self.sidecar),
+        ):
+            if (seen.size, seen.sha256) != (expected.size, expected.sha256):
+                raise Unsealable(
+                    f"the {kind} file has {seen.size} bytes and SHA-256 {seen.sha256}, "
+                    f"but its metadata file says {expected.size} and {expected.sha256}"
+                )
+
+    def close(self) -> None:
+        """Stop the worker thread if the iteration ended early."""
+        if self._worker:
+            self._worker.close()
+
+
+def _compressed(source: Iterable[bytes]) -> Iterator[bytes]:
+
+    chunker = zstandard.ZstdCompressor(level=LEVEL, write_checksum=True).chunker(chunk_size=PIECE)
+    for piece in source:
+        yield from chunker.compress(piece)
+    yield from chunker.finish()  # type: ignore[no-untyped-call] # the stub lacks the types
+
+
+def _decompressed(source: Iterable[bytes]) -> Iterator[bytes]:
+    """Yield pieces of limited size, regardless of the compression ratio."""
+    file = cast("IO[bytes]", _Reader(source))  # only the method read is called
+    reader = zstandard.ZstdDecompressor().stream_reader(file, read_size=PIECE)
+    try:
+        while piece := reader.read(PIECE):
+            yield piece
+    except zstandard.ZstdError as error:
+        raise Unsealable(f"the compressed data is damaged: {error}") from None
+
+
+def _encrypted(source: Iterable[bytes], keys: Sequence[Any]) -> Generator[bytes, None, None]:
+
+    return _through(lambda reader, writer: pyrage.encrypt_io(reader, writer, list(keys)), source)
+
+
+def _decrypted(source: Iterable[bytes], identities: Sequence[Any]) -> Generator[bytes, None, None]:
+
+    def decrypt(reader: _Reader, writer: _Writer) -> None:
+        try:
+            pyrage.decrypt_io(reader, writer, list(identities))
+        except pyrage.DecryptError as error:
+            raise Locked(f"the snapshot cannot be decrypted with the given private key: {error}") from None
+        except OSError as error:
+            if reader.failed or writer.left:
+                raise
+            raise Unsealable(f"the encrypted data is damaged or truncated: {error}") from None
+
+    return _through(decrypt, source)
+
+
+class _Left(Exception):
+    """The reader has stopped reading."""
+
+
+class _Reader:
+    """Pieces as a readable file. ``failed`` keeps an error of the source, because age replaces its text."""
+
+    def __init__(self, source: Iterable[bytes]) -> None:
+        self._pieces, self._rest = iter(source), memoryview(b"")
+        self.failed: BaseException | None = None
+
+    def read(self, size: int = -1) -> bytes:
+        """Return at most ``size`` bytes; b"" at the end."""
+        while not self._rest:
+            try:
+                piece = next(self._pieces, None)
+            except BaseException as error:
+                self.failed = error
+                raise
+            if piece is None:
+                return b""
+            self._rest = memoryview(piece)
+        size = len(self._rest) if size < 0 else size
+        taken, self._rest = self._rest[:size], self._rest[size:]
+        return bytes(taken)
+
+
+class _Writer:
+    """A writable file that passes the data to a queue. ``left``: the reader has stopped reading."""
+
+    def __init__(self) -> None:
+        self.queue: queue.Queue[bytes | None] = queue.Queue(_DEPTH)
+        self.left = False
+        self._waiting, self._size = list[bytes](), 0
+
+    def write(self, data: bytes) -> int:
+        """Block while the queue is full. Writes of some 64 KiB are collected, to wake the other thread less often."""
+        self._waiting.append(bytes(data))
+        self._size += len(data)
+        if self._size >= PIECE:
+            self._hand_on()
+        return len(data)
+
+    def end(self) -> None:
+        """Pass on the rest, and mark the end."""
+        self._hand_on()
+        self._put(None)
+
+    def _hand_on(self) -> None:
+        piece, self._waiting, self._size = b"".join(self._waiting), [], 0
+        if piece:
+            self._put(piece)
+
+    def _put(self, item: bytes | None) -> None:
+        while not self.left:
+            try:
+                return self.queue.put(item, timeout=0.2)
+            except queue.Full:
+                continue
+        raise _Left
+
+    def flush(self) -> None:
+        """Do nothing: the rest is passed on at the end."""
+
+
+def _through(work: Callable[[_Reader, _Writer], None], source: Iterable[bytes]) -> Generator[bytes, None, None]:
+    """Yield the output of ``work``, which reads ``source`` in a worker thread. The thread ends with the iteration."""
+    reader, writer = _Reader(source), _Writer()
+    wrong: list[BaseException] = []
+
+    def run() -> None:
+        try:
+            work(reader, writer)
+        except BaseException as error:
+            wrong.append(reader.failed or error)
+        finally:
+            with contextlib.suppress(_Left):
+                writer.end()
+
+    thread = threading.Thread(target=run, daemon=True)
+    thread.start()
+    try:
+        while (piece := writer.queue.get()) is not None:
+            yield piece
+        if wrong:
+            raise wrong[0]
+    finally:
+        writer.left = True
+        thread.join(_STOP_TIMEOUT)  # with a timeout, because the source may be a disk that does not respond

@@ -1,0 +1,291 @@
+"""The sidecar of a stored snapshot, ``NAME.json``: origin and date of the snapshot, and how it is stored.
+
+The sidecar is written last. So a snapshot without one is incomplete or not runbook's: ``?latest=`` never selects it,
+and it is never pruned. The sidecar contains no values and no names of objects; an attacker learns from it only how
+large and how old the cluster is, and its UID.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import secrets
+from collections.abc import Callable, Mapping
+from dataclasses import asdict, dataclass, field, replace
+from datetime import UTC, datetime
+from typing import Any
+
+from runbook.base import formats
+from runbook.base.untrusted import load
+from runbook.cluster.identity import Identity
+
+VERSION = str(formats.SIDECAR)
+KIND = "EtcdSnapshot"
+MAX_BYTES = 1 << 20
+"""More than any sidecar has: 2,000 kinds of objects take 100 KiB."""
+SUFFIX = ".json"
+BUNDLE = ".bundle"
+_STAMP = "%Y%m%dt%H%M%Sz"
+CLUSTER = r"[a-z0-9]([-a-z0-9]{0,38}[a-z0-9])?"
+_NAME = re.compile(rf"(?P<cluster>{CLUSTER})-(?P<at>\d{{8}}t\d{{6}}z)-[0-9a-f]{{4}}\.db(\.zst)?(\.age)?")
+
+
+class NoSidecar(ValueError):
+    """The text is not a valid sidecar; the message says why."""
+
+
+class LaterSidecar(NoSidecar):
+    """A later release of runbook wrote the sidecar. The message continues "NAME is …"."""
+
+
+def new_name(cluster: str, at: datetime, *, compressed: bool, encrypted: bool) -> str:
+    """Return the name for a new snapshot, for instance ``prod-eu1-20260409t140000z-3f2a.db.zst.age``.
+
+    Names have a random part: two schedules may save at once, and a clock may be set back.
+    """
+    stamp = at.astimezone(UTC).strftime(_STAMP)
+    ends = f"{'.zst' if compressed else ''}{'.age' if encrypted else ''}"
+    return f"{cluster}-{stamp}-{secrets.token_hex(2)}.db{ends}"
+
+
+def is_name(text: str) -> bool:
+    """Return True if the text has the form of a runbook snapshot's name."""
+    return _NAME.fullmatch(text) is not None
+
+
+def segment_name(base: str, number: int) -> str:
+    """Return the name of a segment of the log that follows the snapshot ``base``. Numbers begin at 0."""
+    return f"{base}.{number:08}.log"
+
+
+def base_of(name: str) -> str:
+    """Return the snapshot that a segment belongs to; "" for any other file."""
+    found = re.fullmatch(r"(.+)\.[0-9]{8}\.log", name)
+    return found[1] if found and is_name(found[1]) else ""
+
+
+def cluster_of(name: str) -> str:
+    """Return the cluster from a snapshot's name; "" if the name is not one of runbook's."""
+    found = _NAME.fullmatch(name)
+    return found["cluster"] if found else ""
+
+
+def named_time(name: str) -> datetime | None:
+    """Return the time in a snapshot's name; None if it has none."""
+    found = _NAME.fullmatch(name)
+    try:
+        return datetime.strptime(found["at"], _STAMP).replace(tzinfo=UTC) if found else None
+    except ValueError:
+        return None
+
+
+@dataclass(frozen=True)
+class Stored:
+    """The file in the store: its ``size`` in bytes, its ``sha256`` in hex, compression and encryption.
+
+    ``compressed`` is ``zstd`` or "". ``recipients`` are age's public keys, empty if the file is not encrypted.
+    """
+
+    size: int
+    sha256: str
+    compressed: str = ""
+    recipients: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class StoredBundle:
+    """A snapshot's bundle in the store: its name, its size in bytes, and the SHA-256 of the encrypted file."""
+
+    name: str
+    size: int
+    sha256: str
+    complete: bool | None = None
+    """Whether it has all that the control plane needs. None for one of 0.3.0, until `snapshot verify` has read it."""
+
+    @property
+    def is_incomplete(self) -> bool:
+        """True if it is known to lack something."""
+        return self.complete is False
+
+
+@dataclass(frozen=True)
+class Sidecar:
+    """The metadata of a snapshot. ``sha256`` (hex) and ``size`` (bytes) are the plain file's, including the trailer.
+
+    ``at`` is when the snapshot was taken, ``verified`` when it was last read in full and found intact, "" if never: RFC
+    3339 in UTC. ``damaged`` is the damage found during a read, "" if none. ``etcd`` and ``kubernetes`` are the versions
+    of the programs on the ``member``; "" for a pushed file, which does not contain them. ``fingerprints`` are SHA-256
+    sums of the cluster's CA certificates, by file name below the PKI directory: a restored cluster must have the same
+    ones.
+    """
+
+    name: str
+    cluster: str
+    at: str
+    sha256: str
+    size: int
+    stored: Stored
+    revision: int
+    kinds: Mapping[str, int] = field(default_factory=dict)
+    etcd: str = ""
+    kubernetes: str = ""
+    member: str = ""
+    cluster_id: str = ""
+    fingerprints: Mapping[str, str] = field(default_factory=dict)
+    verified: str = ""
+    damaged: str = ""
+    runbook: str = ""
+    signature: str = ""
+    """See :mod:`runbook.stores.provenance`; "" if the backup plan has no key."""
+    identity: Identity | None = None
+    """Which Kubernetes cluster the snapshot is of; None if that was not recorded."""
+    suspect: str = ""
+    """Why it is not of the cluster of the store's good snapshots: see :func:`runbook.cluster.identity.mismatch`."""
+    bundle: StoredBundle | None = None
+    read: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
+    """The document that this was read from, which may have keys of a later release."""
+
+    def document(self) -> dict[str, Any]:
+        """Return the keys that this program knows."""
+        left_out = ("read",) if self.bundle else ("read", "bundle")
+        return {key: value for key, value in asdict(replace(self, read={})).items() if key not in left_out}
+
+    def json(self) -> str:
+        """Return the text of the sidecar, with the unknown keys that it was read with."""
+        whole = {**self.read, "apiVersion": VERSION, "kind": KIND, **self.document()}
+        for key in ("stored", "identity", "bundle"):
+            if whole.get(key) and self.read.get(key):
+                whole[key] = self.read[key] | whole[key]
+        return json.dumps(whole, indent=2, sort_keys=False) + "\n"
+
+    @property
+    def taken(self) -> datetime:
+        """When the snapshot was taken."""
+        return datetime.fromisoformat(self.at)
+
+    @property
+    def order(self) -> tuple[datetime, int, str]:
+        """Sorts older snapshots first. A time has whole seconds, so the revision decides within one."""
+        return self.taken, self.revision, self.name
+
+    @staticmethod
+    def from_json(text: str | bytes) -> Sidecar:
+        """Parse the output of :meth:`json`. Raises NoSidecar, which may be a LaterSidecar."""
+        try:
+            value = load(text)
+        except ValueError as error:
+            raise NoSidecar(f"it is not JSON: {error}"[:200]) from None
+        named = value if isinstance(value, dict) else {}
+        try:
+            return Sidecar._of(named)
+        except NoSidecar:
+            if later := formats.SIDECAR.later(named.get("apiVersion")) or formats.later_writer(named.get("runbook")):
+                raise LaterSidecar(later) from None
+            raise
+
+    @staticmethod
+    def _of(value: Mapping[str, Any]) -> Sidecar:
+        if value.get("kind") != KIND or value.get("apiVersion") != VERSION:
+            raise NoSidecar(f"it does not have kind: {KIND} and apiVersion: {VERSION}")
+        stored = value.get("stored")
+        if not isinstance(stored, dict):
+            raise NoSidecar("the key stored is missing")
+        own = _known(value, _FIELDS) | {"stored": Stored(**_known(stored, _STORED, "stored."))}
+        if isinstance(own.get("identity"), dict):
+            own["identity"] = Identity(**_known(own["identity"], _IDENTITY, "identity."))
+        if isinstance(own.get("bundle"), dict):
+            own["bundle"] = StoredBundle(**_known(own["bundle"], _BUNDLE, "bundle."))
+            if own["bundle"].name != own["name"] + BUNDLE:
+                raise NoSidecar("invalid value: bundle.name is not that of this snapshot's bundle")
+        return Sidecar(**own, read=value)
+
+
+def _text(value: object) -> bool:
+    return isinstance(value, str)
+
+
+def _number(value: object) -> bool:
+    return isinstance(value, int) and not isinstance(value, bool) and 0 <= value < 2**63
+
+
+def _sum(value: object) -> bool:
+    return isinstance(value, str) and re.fullmatch(r"[0-9a-f]{64}", value) is not None
+
+
+def _time(value: object) -> bool:
+    """Return True for a time with a time zone that can be converted to UTC."""
+    try:
+        at = datetime.fromisoformat(value) if isinstance(value, str) else None
+        return at is not None and at.tzinfo is not None and at.astimezone(UTC) is not None
+    except (ValueError, OverflowError):
+        return False
+
+
+def _cluster(value: object) -> bool:
+    return isinstance(value, str) and re.fullmatch(CLUSTER, value) is not None
+
+
+def _own_name(value: object) -> bool:
+    return isinstance(value, str) and is_name(value)
+
+
+def _counts(value: object) -> bool:
+    return isinstance(value, dict) and all(_number(v) for v in value.values())
+
+
+def _texts(value: object) -> bool:
+    return isinstance(value, dict) and all(_text(v) for v in value.values())
+
+
+Test = Callable[[object], bool]
+_FIELDS: Mapping[str, tuple[Test, bool]] = {
+    "name": (_own_name, True),
+    "cluster": (_cluster, True),
+    "at": (_time, True),
+    "sha256": (_sum, True),
+    "size": (_number, True),
+    "revision": (_number, True),
+    "kinds": (_counts, False),
+    "etcd": (_text, False),
+    "kubernetes": (_text, False),
+    "member": (_text, False),
+    "cluster_id": (_text, False),
+    "fingerprints": (_texts, False),
+    "verified": (lambda value: value == "" or _time(value), False),
+    "damaged": (_text, False),
+    "runbook": (_text, False),
+    "signature": (_text, False),
+    "identity": (lambda value: value is None or isinstance(value, dict), False),
+    "suspect": (_text, False),
+    "bundle": (lambda value: value is None or isinstance(value, dict), False),
+}
+"""The test for each key, and whether the key is required."""
+_STORED: Mapping[str, tuple[Test, bool]] = {
+    "size": (_number, True),
+    "sha256": (_sum, True),
+    "compressed": (lambda value: value in ("", "zstd"), False),
+    "recipients": (lambda value: isinstance(value, list) and all(_text(v) for v in value), False),
+}
+_BUNDLE: Mapping[str, tuple[Test, bool]] = {
+    "name": (_text, True),
+    "size": (_number, True),
+    "sha256": (_sum, True),
+    "complete": (lambda value: value is None or isinstance(value, bool), False),
+}
+_IDENTITY: Mapping[str, tuple[Test, bool]] = {
+    "kube_system": (lambda value: isinstance(value, bool), True),
+    "kubeadm_config": (lambda value: isinstance(value, bool), True),
+    "uid": (_text, False),
+    "created": (_number, False),
+}
+
+
+def _known(value: Mapping[str, Any], tests: Mapping[str, tuple[Test, bool]], where: str = "") -> dict[str, Any]:
+    """Return the known keys, with lists as tuples. Raises NoSidecar for missing or invalid keys."""
+    missing = [where + key for key, (_, needed) in tests.items() if needed and key not in value]
+    if missing:
+        raise NoSidecar(f"missing keys: {', '.join(missing)}")
+    wrong = next((key for key, (good, _) in tests.items() if key in value and not good(value[key])), None)
+    if wrong:
+        raise NoSidecar(f"invalid value: {where}{wrong} is {value[wrong]!r}"[:200])
+    return {key: tuple(v) if isinstance(v := value[key], list) else v for key in tests if key in value}

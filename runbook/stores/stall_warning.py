@@ -1,0 +1,73 @@
+"""Report a silent store: runbook waits for minutes, and the responder must not think that it hangs.
+
+Only the time spent waiting for the store counts. If a host is slow to deliver the next piece, the store is not silent.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+from runbook.base.text import duration
+from runbook.base.waits import WAITS
+from runbook.stores.base import AlreadyThere, NotThere
+
+Tell = Callable[[str], None]
+AT_ONCE = 1.0
+"""A new attempt within this many seconds after a failure belongs to the same silence."""
+
+
+def nobody(_: str) -> None:
+    """Report nothing: for callers that report the wait themselves, or do not report at all."""
+
+
+class Silence:
+    """The time since data last moved to or from one store. Any number of waiting threads cause only one message."""
+
+    def __init__(self, url: str, tell: Tell = nobody) -> None:
+        """``tell`` is called with the message, one line."""
+        self._url, self._tell = url, tell
+        self._mutex = threading.Lock()
+        self._since: float | None = None
+        self._failed, self._next = 0.0, WAITS.store_notice
+        self._nothing, self._most = "", 0.0
+
+    @contextmanager
+    def waiting(self, nothing: str, most: float) -> Iterator[None]:
+        """Wait for the store while the block runs. The end of the block ends the silence, unless the block raises.
+
+        ``nothing`` is what the store has not done, as it reads after "has". ``most`` is the number of seconds from now
+        after which the attempt is given up.
+        """
+        with self._mutex:
+            now = time.monotonic()
+            if self._since is None or now - self._failed > AT_ONCE:
+                self._since, self._next = now, WAITS.store_notice
+            self._nothing, self._most = nothing, now - self._since + most
+        try:
+            yield
+        except (NotThere, AlreadyThere):  # these are answers
+            self._moved()
+            raise
+        except BaseException:
+            with self._mutex:
+                self._failed = time.monotonic()
+            raise
+        self._moved()
+
+    def _moved(self) -> None:
+        with self._mutex:
+            self._since = None
+
+    def look(self) -> None:
+        """Report the silence if it is long. To be called regularly during the wait."""
+        with self._mutex:
+            still = time.monotonic() - self._since if self._since is not None else 0.0
+            if still < self._next:
+                return
+            self._next = 2 * still
+            then = f"giving up after {duration(round(self._most))}" if still < self._most else "still waiting"
+            text = f"{self._url}: the store has {self._nothing} for {duration(round(still))}; {then}"
+        self._tell(text)

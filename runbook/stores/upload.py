@@ -1,0 +1,150 @@
+"""Upload a snapshot to a store: verify, hash, compress, encrypt and write it in one pass; its sidecar last."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+
+from runbook import __version__
+from runbook.base.sshsig import Key
+from runbook.cluster.identity import Identity
+from runbook.etcd_files.format.trailer import Proven
+from runbook.model.bundle import Bundle
+from runbook.stores import bundles
+from runbook.stores.base import AlreadyThere, Store, StoreTrouble
+from runbook.stores.provenance import signed
+from runbook.stores.sealing import Sealed
+from runbook.stores.sidecar import BUNDLE, MAX_BYTES, SUFFIX, Sidecar, Stored, StoredBundle, new_name
+
+
+@dataclass(frozen=True)
+class Facts:
+    """The metadata of a snapshot, as in :class:`runbook.stores.sidecar.Sidecar`."""
+
+    cluster: str
+    at: datetime
+    revision: int
+    kinds: dict[str, int] = field(default_factory=dict)
+    etcd: str = ""
+    kubernetes: str = ""
+    member: str = ""
+    cluster_id: str = ""
+    fingerprints: dict[str, str] = field(default_factory=dict)
+    identity: Identity | None = None
+    suspect: str = ""
+    damaged: str = ""
+
+
+def rfc3339(at: datetime) -> str:
+    """Return a time in UTC, to the second."""
+    return at.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+
+
+def ship(
+    store: Store,
+    plain: Iterable[bytes],
+    facts: Facts,
+    recipients: Sequence[str] = (),
+    *,
+    compress: bool = True,
+    late: Callable[[], Facts] | None = None,
+    sign: Key | None = None,
+    bundle: Bundle | None = None,
+    refused: Callable[[str], object] = str,
+) -> Sidecar:
+    """Write a snapshot and its sidecar, and return the sidecar. Nothing incomplete is left in the store.
+
+    A snapshot that has arrived stays, whichever request fails afterwards: it may be the last one of its cluster.
+    ``late`` returns the facts after the upload, if it takes that long to collect them. Raises NotASnapshot if the
+    snapshot is not intact, NoKey, StoreTrouble, and any error from ``plain``. If the store does not take the
+    ``bundle``, ``refused`` is called with the reason, and the sidecar names none.
+    """
+    name = new_name(facts.cluster, facts.at, compressed=compress, encrypted=bool(recipients))
+    proven = Proven(plain)
+    sealed = Sealed(proven, recipients, compress=compress)
+    with _cleaned_up(store, name) as ours:
+        try:
+            store.write(name, sealed)
+        finally:
+            sealed.close()
+        unlisted = _is_unlisted(store, name, sealed.stored.size)
+        facts = late() if late else facts
+        ours += [name + BUNDLE] * bool(bundle)
+        sidecar = Sidecar(
+            name=name,
+            at=rfc3339(facts.at),
+            sha256=proven.sha256,
+            size=proven.size,
+            stored=Stored(sealed.stored.size, sealed.stored.sha256, "zstd" if compress else "", tuple(recipients)),
+            verified="" if facts.damaged else rfc3339(datetime.now(UTC)),
+            runbook=__version__,
+            bundle=_with_bundle(store, name, bundle, recipients, refused) if bundle else None,
+            **{key: value for key, value in vars(facts).items() if key != "at"},
+        )
+        sidecar = signed(sidecar, sign) if sign else sidecar
+        ours.append(name + SUFFIX)
+        _write_sidecar(store, sidecar)
+    if unlisted:
+        what = f"{store.url} accepted {name} and its metadata file, but does not list the snapshot"
+        raise StoreTrouble(what, f"check the store: {store.typed('list')}")
+    return sidecar
+
+
+def _with_bundle(
+    store: Store, name: str, bundle: Bundle, recipients: Sequence[str], refused: Callable[[str], object]
+) -> StoredBundle | None:
+    try:
+        return bundles.write(store, name, bundle, recipients)
+    except StoreTrouble as error:
+        refused(f"cannot store the bundle: {error}")
+        return None
+
+
+def _is_unlisted(store: Store, name: str, size: int) -> bool:
+    """Return True if the store's list lacks the file. Raises StoreTrouble, and removes a file of another size."""
+    try:
+        found = next((e.size for e in store.entries() if e.name == name), None)
+    except StoreTrouble:
+        return False  # every reader of the sidecar compares the size too
+    if found not in (None, size):
+        store.remove(name)
+        what = f"{store.url} accepted {name} with {size} bytes, but lists {found} bytes"
+        raise StoreTrouble(what, "check the store, then try again")
+    return found is None
+
+
+def _write_sidecar(store: Store, sidecar: Sidecar) -> None:
+    """Write the sidecar, in a second attempt if need be. Raises StoreTrouble."""
+    name, text = sidecar.name + SUFFIX, sidecar.json().encode()
+    with contextlib.suppress(StoreTrouble):
+        store.write(name, [text])
+        return
+    try:
+        with contextlib.suppress(AlreadyThere):
+            store.write(name, [text])
+            return
+        if store.read_small(name, MAX_BYTES) == text:
+            return  # the first attempt arrived, and only its answer was lost
+    except StoreTrouble as error:
+        kept = f"{sidecar.name} itself is stored and stays, but ?latest does not find it without its metadata file"
+        do = f"{error.do}; then take another snapshot, or unpack this one by hand (age, zstd) and push it"
+        raise StoreTrouble(f"{error.what}. {kept}", do, error.reason) from None
+    store.remove(sidecar.name)  # the other sidecar would describe it wrongly
+    raise AlreadyThere(f"{store.url} already has {name}, of another snapshot", "nothing was overwritten; try again")
+
+
+@contextlib.contextmanager
+def _cleaned_up(store: Store, name: str) -> Iterator[list[str]]:
+    """Yield the names to remove if the block is interrupted or fails on this machine. A failing store removes none."""
+    ours = [name]
+    try:
+        yield ours
+    except StoreTrouble:
+        raise
+    except BaseException:
+        with contextlib.suppress(StoreTrouble):  # if the store does not answer, do not try the second file
+            for one in ours:
+                store.remove(one)
+        raise

@@ -1,0 +1,440 @@
+"""`snapshot extract` and `snapshot diff` on made objects. In tests/lab/test_objects.py, Kubernetes is the judge."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import json
+import random
+import tracemalloc
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pyrage
+import pytest
+import yaml
+from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+from nacl.secret import SecretBox
+
+from runbook.base.errors import Refused, Unavailable
+from runbook.drill import programs
+from runbook.etcd_files.format.bolt import Database
+from runbook.etcd_files.objects.cleaning import MASK
+from runbook.etcd_files.objects.comparison import Comparison
+from runbook.etcd_files.objects.decoding import decode
+from runbook.etcd_files.objects.index import Index, Wanted
+from runbook.view.objects import differences
+from tests.support.following import Site
+from tests.support.golden import golden
+from tests.support.members import b64, cluster
+from tests.support.objects import answer, typed
+from tests.support.snapshot_file import keyspace, opened, snapshot, text
+from tests.support.store import Shelf
+
+DB, PASSWORD, KEY = "secrets/shop/db", "hunter2-hunter2", bytes(range(32))
+PLANS = Path(__file__).parents[4] / "plans"
+
+
+def protobuf(kind: bytes, body: bytes) -> bytes:
+    return b"k8s\0" + text(1, text(1, b"v1") + text(2, kind)) + text(2, body)
+
+
+def secret(password: str = PASSWORD, more: bytes = b"") -> bytes:
+    pair = text(1, b"password") + text(2, password.encode())
+    metadata = text(1, b"db") + text(2, b"") + text(5, b"uid") + text(8, b"\x08\x3c") + text(12, pair)
+    return protobuf(b"Secret", text(1, metadata) + text(2, pair) + b"\x28\0" + more)
+
+
+def made(**body: object) -> bytes:
+    return json.dumps({"metadata": {}, **body}).encode()
+
+
+def saved(*writes: tuple[str, bytes | None], name: str = "a.db") -> Path:
+    history = [(number, f"/registry/{key}".encode(), value) for number, (key, value) in enumerate(writes, 2)]
+    Path(name).touch(0o600)
+    Path(name).write_bytes(snapshot(keyspace(history)))
+    return Path(name)
+
+
+@pytest.fixture(autouse=True)
+def _own_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("runbook.base.process.hurry", lambda *_: None)
+
+
+def test_the_newest_value_is_decoded_and_stripped() -> None:
+    file = saved((DB, secret("old")), (DB, None), (DB, secret()), ("secrets/other/db", secret("other")))
+    found = answer("extract", file, "Secret/shop/db", "--show-secrets")
+    metadata = {"name": "db", "annotations": {"password": PASSWORD}}
+    body = {"apiVersion": "v1", "kind": "Secret", "data": {"password": b64(PASSWORD)}, "immutable": False}
+    assert found["items"] == [{**body, "metadata": metadata}]
+    own = {"uid": "uid", "creationTimestamp": "1970-01-01T00:01:00Z", "resourceVersion": "4"}
+    assert found["stripped"] == {DB: [f"metadata.{name}" for name in own]}
+    assert answer("extract", file, DB, "--raw", "--show-secrets")["items"][0]["metadata"] == metadata | own
+
+
+@pytest.mark.parametrize("output", ["text", "json"])
+@pytest.mark.parametrize(
+    "words", [f"extract a.db {DB}", "extract a.db -n shop --raw", "diff a.db b.db --all", "diff empty.db a.db"]
+)
+def test_a_secret_is_masked_unless_it_is_asked_for(words: str, output: str) -> None:
+    for name, value in (("a.db", secret()), ("b.db", secret("new")), ("empty.db", made())):
+        saved((DB, value), name=name)
+    command = (*words.split(), f"--output={output}")
+    said = typed(*command, "--log-file=log").output + typed(*command, "-o", "out", "--log-file=log").output
+    assert MASK in said
+    for form in (PASSWORD, b64(PASSWORD)):
+        assert form not in said + Path("log").read_text()
+        assert form in Path("out").read_text()
+    assert typed(*command, "--show-secrets").stdout == Path("out").read_text()
+    assert Path("out").stat().st_mode & 0o777 == 0o600
+
+
+def config(provider: str, key: bytes) -> str:
+    keys = [{"name": "one", "secret": base64.b64encode(key).decode()}]
+    file = Path(f"{key[1]}.json")
+    file.write_text(json.dumps({"resources": [{"providers": [{provider: {"keys": keys}}, {"identity": {}}]}]}))
+    return f"--encryption-config={file}"
+
+
+def encrypted(provider: str, value: bytes) -> bytes:
+    pad = 16 - len(value) % 16
+    cbc = Cipher(algorithms.AES(KEY), modes.CBC(bytes(16))).encryptor().update(value + bytes([pad]) * pad)
+    gcm = AESGCM(KEY).encrypt(bytes(12), value, f"/registry/{DB}".encode())
+    data = {"aescbc": bytes(16) + cbc, "aesgcm": bytes(12) + gcm, "secretbox": bytes(SecretBox(KEY).encrypt(value))}
+    return f"k8s:enc:{provider}:v1:one:".encode() + data[provider]
+
+
+@pytest.mark.parametrize("provider", ["aescbc", "aesgcm", "secretbox"])
+def test_encrypted_values(provider: str) -> None:
+    file, plain = saved((DB, encrypted(provider, secret()))), saved((DB, secret()), name="b.db")
+    wrong, right = config(provider, bytes(32)), config(provider, KEY)
+    for keys in ((), (wrong,)):
+        assert answer("extract", file, DB, *keys, code=3)["reference"] == "object-encrypted"
+    assert answer("extract", file, DB, wrong, right)["items"] == answer("extract", plain, DB)["items"]
+    assert answer("diff", file, plain)["changed"] == [{"object": DB, "fields": [], "unreadable": "object-encrypted"}]
+    assert answer("diff", file, plain, right)["changed"] == []
+
+
+def test_a_namespace_is_ordered_and_has_only_what_is_needed() -> None:
+    owned = made(metadata={"ownerReferences": [{"controller": True}]}, status={"a": 1})
+    names = ("pods/shop/a", "a.io/apps/shop/a", "secrets/shop/a", "events/shop/a", "pods/shop2/shop", "minions/shop")
+    others = (("namespaces/shop", made()), (DB, b"k8s:enc:kms:v2:vault:x"), ("pods/shop/bare", made()))
+    words = ("extract", saved(*((name, owned) for name in names), *others), "-n", "shop")
+    assert answer(*words, code=3)["reference"] == "object-needs-kms"
+    found = answer(*words, "--skip-unreadable")
+    assert list(found["stripped"]) == ["namespaces/shop", "secrets/shop/a", "apps.a.io/shop/a", "pods/shop/bare"]
+    assert found["left_out"] == {"pods/shop/a": "controlled", "events/shop/a": "transient", DB: "object-needs-kms"}
+    golden(typed(*words, "--skip-unreadable").output)
+
+
+def test_the_group_chooses_between_kinds_of_one_name() -> None:
+    file = saved(("services/specs/a/b", made(n=1)), ("knative.dev/services/a/b", made(n=2)))
+    for name, number in (("service/a/b", 1), ("services.knative.dev/a/b", 2), ("/registry/services/specs/a/b", 1)):
+        assert [item["n"] for item in answer("extract", file, name)["items"]] == [number]
+
+
+def test_a_field_of_a_newer_kubernetes_is_never_dropped_silently() -> None:
+    file = saved((DB, secret(more=text(99, b"new"))))
+    assert answer("extract", file, DB)["unknown_fields"] == {DB: ["#99"]}
+    assert answer("diff", file, saved((DB, secret()), name="b.db"))["changed"][0]["unreadable"] == "object-undecodable"
+
+
+def test_yaml_is_exact_and_safe_for_a_terminal() -> None:
+    data = ["\x1b]52;\a", "a\u202eb", "\x85", " a\n b \n\n", "grün", "1e3", "y"]
+    printed = typed("extract", saved(("pods/a/b\nkind: \x1b", made(data=data))), "-n", "a").stdout
+    assert yaml.safe_load(printed) == {"metadata": {}, "data": data}
+    assert printed.replace("\n", "").isprintable()
+    assert {'"1e3"', '"y"'} < set(printed.split())
+
+
+def test_differences() -> None:
+    a, b = {"name": "a"}, {"name": "b"}
+    old = [(f"pods/shop/{name}", made()) for name in ("same", "gone", "status")]
+    old += [("pods/shop/web", made(env=[b], order=[a, b], file="1\n2\n", flag=0))]
+    new = [("pods/shop/gone", None), ("pods/shop/status", made(status=1)), ("leases/a/b", made()), (DB, secret())]
+    new += [("pods/shop/web", made(env=[a, b], order=[b, a], file="1\n3\n", flag=False))]
+    words = ("diff", saved(*old), saved(*old, *new, name="b.db"))
+    found, everything = answer(*words), answer(*words, "--all")
+    assert [found[key] for key in ("added", "removed", "unchanged", "ignored")] == [[DB], ["pods/shop/gone"], 1, 2]
+    paths = [one["path"] for change in found["changed"] for one in change["fields"]]
+    assert paths == ["env[name=a]", "order[0].name", "order[1].name", "file", "flag"]
+    assert (len(everything["added"]), len(everything["changed"])) == (2, 2)
+    assert answer(*words, "pod/shop/gone")["added"] == []
+    assert found["kinds"] == {
+        "pods": {"removed": 1, "added": 0, "changed": 1},
+        "secrets": {"removed": 0, "added": 1, "changed": 0},
+    }
+    golden(typed(*words).output)
+
+
+def test_differences_of_any_two_sets_of_keys() -> None:
+    chance = random.Random(1)  # noqa: S311 - test data
+    for _ in range(20):
+        a, b = (
+            {f"pods/a/{n}": made(n=chance.randrange(2)) for n in chance.sample(range(12), chance.randint(1, 9))}
+            for _ in "ab"
+        )
+        found = answer("diff", saved(*a.items()), saved(*b.items(), name="b.db"))
+        assert (found["removed"], found["added"]) == (sorted(a.keys() - b), sorted(b.keys() - a))
+        assert [one["object"] for one in found["changed"]] == sorted(key for key in a.keys() & b if a[key] != b[key])
+        assert found["unchanged"] == len(a.items() & b.items())
+
+
+@pytest.mark.slow
+def test_a_comparison_keeps_neither_keys_nor_differences() -> None:
+    def peak(count: int) -> int:
+        sides = [keyspace([(n + 2, b"/registry/pods/a/%d" % n, made(n=side)) for n in range(count)]) for side in "ab"]
+        with opened(sides[0]) as one, opened(sides[1]) as other:
+            databases = [Database(fd, len(data)) for fd, data in zip((one, other), sides, strict=True)]
+            tracemalloc.start()
+            try:
+                indexes = [Index("", database, Wanted(), ()) for database in databases]
+                pieces = sum(1 for _ in differences(Comparison(*indexes, everything=False, show_secrets=False)))
+                assert pieces > 2 * count
+                return tracemalloc.get_traced_memory()[1]
+            finally:
+                tracemalloc.stop()
+
+    assert peak(1500) - peak(500) < 1000 * 50
+
+
+@pytest.mark.parametrize(
+    ("words", "found"),
+    [
+        ("deploy/web -n shop", ["deployments/shop/web"]),
+        ("deploy web -n blog", ["deployments/blog/web"]),
+        ("deploy", ["deployments/blog/web", "deployments/shop/web"]),
+        ("deploy,cert -n shop", ["certificates.a.io/shop/web", "deployments/shop/web"]),
+        ("cert/shop/web", ["certificates.a.io/shop/web"]),
+    ],
+)
+def test_names_as_in_kubectl(words: str, found: list[str]) -> None:
+    names = {"plural": "certificates", "kind": "Certificate", "shortNames": ["cert"]}
+    definition = ("apiextensions.k8s.io/customresourcedefinitions/certificates.a.io", made(spec={"names": names}))
+    keys = ("deployments/shop/web", "deployments/blog/web", "a.io/certificates/shop/web")
+    file, empty = saved(definition, *((key, made()) for key in keys)), saved((DB, made()), name="b.db")
+    assert sorted(answer("extract", file, *words.split())["stripped"]) == found
+    assert sorted(answer("diff", file, empty, *words.split())["removed"]) == found
+
+
+@pytest.mark.parametrize(
+    "words", ["secret/db", "secret/shop/bd", "db", "secret -n shpo", "-n shpo", "cm secrets -n shop"]
+)
+def test_what_is_not_found_names_the_nearest(words: str) -> None:
+    file = saved((DB, secret()), ("pods/blog/web", made()))
+    said = answer("extract", file, *words.split(), code=3)
+    assert (said["reference"], DB in said["error"]) == ("object-not-found", True)
+    golden(said["error"])
+
+
+@pytest.mark.parametrize(
+    ("form", "encoding", "code"),
+    [("---\n{}---\n", "utf-8", 0), ("{}", "utf-16", 0), ("{}\t\n\tx: y\n", "utf-8", 2), ("a:\xa0b\n{}", "utf-8", 2)],
+)
+def test_an_encryption_configuration_as_it_is_saved(form: str, encoding: str, code: int) -> None:
+    body = yaml.safe_dump(json.loads(Path(config("aescbc", KEY).partition("=")[2]).read_text()))
+    Path("keys").write_text(form.format(body), encoding)
+    found = answer("extract", saved((DB, encrypted("aescbc", secret()))), DB, "--encryption-config=keys", code=code)
+    assert base64.b64encode(KEY).decode() not in str(found)
+    golden(found["error"] if code else found["masked"])
+
+
+def test_times_in_the_url_of_a_store(tmp_path: Path) -> None:
+    shelf, now = Shelf(tmp_path / "store"), datetime.now(UTC)
+    for hours in (1, 50):
+        shelf.put(saved((DB, made(hours=hours))).read_bytes(), hours=hours, now=now)
+    ahead = f"{now + timedelta(hours=2):%Y-%m-%d %H:%M} UTC"
+    for at, hours in (("10m ago", 1), ("2+days+ago", 50), (ahead, 1)):
+        done = typed("extract", f"{shelf.url}?at={at}", DB)
+        assert (yaml.safe_load(done.stdout)["hours"], "warning: at=" in done.stderr) == (hours, at == ahead)
+    assert typed("list", "store/").stdout.split()[:2] == typed("list", shelf.url).stdout.split()[:2]
+
+
+@pytest.mark.parametrize("name", ["store/", "store.eu1"])
+@pytest.mark.parametrize("plan", [(), ("--plan", PLANS / "ha.yaml")], ids=["alone", "with a plan"])
+def test_a_directory_is_a_store_whatever_its_name(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, plan: tuple[object, ...]
+) -> None:
+    monkeypatch.setattr("runbook.operate.recovered_snapshot.enter_lab", lambda _: None)
+    monkeypatch.setattr("runbook.operate.recovered_snapshot.host_disks", lambda *_, **__: contextlib.nullcontext([]))
+    shelf = Shelf(tmp_path / name)
+    shelf.put()
+    said = answer("extract", f"{tmp_path.as_uri()}/{name}?until=5", DB, *plan, code=3)
+    assert said["reference"] == "moment-outside-window"
+
+
+@pytest.mark.parametrize(
+    ("words", "code", "reference"),
+    [
+        ("extract a.db", 2, "wrong-usage"),
+        ("extract a.db db", 3, "object-not-found"),
+        ("extract a.db a/b/c/d", 2, "wrong-usage"),
+        (f"extract a.db {DB} -n blog", 2, "wrong-usage"),
+        (f"extract a.db {DB} -o yaml", 2, "wrong-usage"),
+        (f"extract a.db {DB} -o a.db", 2, "file-exists"),
+        (f"extract a.db {DB} -o no/out", 2, "file-unwritable"),
+        (f"extract a.db {DB} --encryption-config keys", 2, "encryption-config-invalid"),
+        (f"extract a.db {DB} pod/a/gone -o out", 3, "object-not-found"),
+        ("extract a.db secret/db", 3, "object-not-found"),
+        ("extract a.db pod/a/cut", 3, "object-undecodable"),
+        ("extract a.db pod/a/new", 3, "object-undecodable"),
+        (f"extract damaged.db {DB}", 3, "snapshot-invalid"),
+        ("diff a.db a.db -n shpo", 3, "object-not-found"),
+        ("diff a.db missing.db", 3, "snapshot-invalid"),
+        ("diff a.db missing.yaml", 2, "plan-invalid"),
+        (f"extract member://freshest {DB}", 3, "hosts-unknown"),
+        (f"extract a.db?until=3 {DB}", 3, "hosts-unknown"),
+        (f"extract member://freshest?until=soon {DB}", 2, "recovery-url-invalid"),
+        (f"extract member://m9 {DB} --plan {PLANS}/ha.yaml", 2, "recovery-url-invalid"),
+        (f"extract member://m9 {DB} --plan {PLANS}/backup.yaml", 2, "recovery-url-invalid"),
+        (f"extract missing.yaml?until=3 {DB}", 2, "plan-invalid"),
+    ],
+)
+def test_refusals(words: str, code: int, reference: str) -> None:
+    odd = (("pods/a/gone", None), ("pods/a/cut", secret()[:-3]), ("pods/a/new", protobuf(b"New", b"")))
+    file = saved((DB, secret()), ("pods/a/gone", made()), *odd)
+    Path("damaged.db").write_bytes(file.read_bytes().replace(b"hunter", b"Hunter"))
+    Path("keys").write_text(f"secret: {PASSWORD}: [")
+    found = answer(*words.split(), code=code)
+    assert (found["reference"], bool(found["next"]), Path("out").exists()) == (reference, True, False)
+    assert PASSWORD not in str(found)
+
+
+def test_a_damaged_value_is_refused_or_decoded() -> None:
+    chance, refused = random.Random(1), 0  # noqa: S311 - test data
+    for _ in range(3000):
+        value = bytearray(secret())
+        value[chance.randrange(len(value))] = chance.randrange(256)
+        try:
+            json.dumps(decode(bytes(value)).body)
+        except Refused:
+            refused += 1
+    assert 500 < refused < 2500
+
+
+def test_an_encrypted_snapshot_in_a_store(tmp_path: Path) -> None:
+    shelf, identity = Shelf(tmp_path / "store"), pyrage.x25519.Identity.generate()
+    shelf.put(saved((DB, secret())).read_bytes(), recipients=(str(identity.to_public()),))
+    Path("identity").write_text(str(identity))
+    words = ("extract", f"{shelf.url}?latest=verified", DB)
+    assert answer(*words, code=3)["reference"] == "snapshot-locked"
+    assert answer(*words, "--identity-file=identity")["masked"] == [DB]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("series", ["3.5", "3.6", "3.7"])
+def test_the_snapshots_of_a_real_etcd(series: str) -> None:
+    try:
+        programs.etcd(None, series)
+    except Unavailable as error:
+        pytest.skip(error.message)
+    long, value = f"configmaps/shop/{'n' * 253}", "v" * 200_000
+    with cluster(1, series) as (member,):
+        member.put(f"/registry/{DB}", secret().decode())
+        member.put(f"/registry/{long}", made(data="old").decode())
+        before = member.snapshot()
+        revision = member.put(f"/registry/{long}", made(data=value).decode())
+        member.call("kv/compaction", revision=member.delete(f"/registry/{DB}"), physical=True)
+        after = member.snapshot()
+        member.kill()
+        assert answer("extract", before, DB, "--show-secrets")["items"][0]["data"] == {"password": b64(PASSWORD)}
+        for file in (after, member.data / "member/snap/db"):
+            found = answer("extract", file, "-n", "shop", "--raw")["items"]
+            assert found == [{"metadata": {"resourceVersion": str(revision)}, "data": value}]
+        assert answer("diff", before, after)["removed"] == [DB]
+
+
+def test_what_a_controller_makes_is_left_out() -> None:
+    def of(kind: str) -> bytes:
+        return made(metadata={"ownerReferences": [{"kind": kind, "controller": True}]})
+
+    controlled = {
+        "configmaps/shop/kube-root-ca.crt": made(),
+        "serviceaccounts/shop/default": made(),
+        "services/endpoints/shop/web": made(),
+        "statefulsets/shop/db": of("Database"),
+        "cilium.io/ciliumendpoints/shop/web-1": of("Pod"),
+    }
+    kept = {
+        "services/specs/shop/web": made(spec={"selector": {"app": "web"}}),
+        "services/specs/shop/outside": made(spec={}),
+        "services/endpoints/shop/outside": made(),
+        "services/endpoints/shop/alone": made(),
+        "configmaps/shop/state": of("Database"),
+        "serviceaccounts/other/default": made(imagePullSecrets=[{"name": "registry"}]),
+    }
+    file = saved(*controlled.items(), *kept.items())
+    found = answer("extract", file, "-n", "shop")
+    names = ["configmaps/shop/kube-root-ca.crt", "serviceaccounts/shop/default", "endpoints/shop/web"]
+    names += ["statefulsets/shop/db", "ciliumendpoints.cilium.io/shop/web-1"]
+    assert (found["left_out"], len(found["items"])) == (dict.fromkeys(names, "controlled"), 5)
+    assert answer("extract", file, "-n", "other")["left_out"] == {}
+    assert len(answer("extract", file, *names)["items"]) == 5
+    assert answer("extract", file, "-n", "shop", "--raw")["left_out"] == {}
+
+
+def managed(*names: str) -> dict[str, object]:
+    return {"managedFields": [{"fieldsV1": {"f:status": {}}}, {"fieldsV1": {"f:spec": {f"f:{n}": {} for n in names}}}]}
+
+
+def applied(text: str) -> dict[str, object]:
+    return {"annotations": {"kubectl.kubernetes.io/last-applied-configuration": text}}
+
+
+@pytest.mark.parametrize(
+    ("metadata", "kept"),
+    [
+        ({}, []),
+        (managed("ports"), []),
+        (managed("clusterIP"), ["clusterIP"]),
+        (managed("clusterIP", "clusterIPs"), ["clusterIP", "clusterIPs"]),
+        (applied('{"spec": {"clusterIP": "10.96.0.10"}}'), ["clusterIP"]),
+        (applied('{"spec": {"clusterIP": ""}}'), []),
+        (applied("{"), []),
+    ],
+)
+def test_only_a_pinned_cluster_ip_stays(metadata: dict[str, object], kept: list[str]) -> None:
+    service = made(metadata=metadata, spec={"clusterIP": "10.96.0.10", "clusterIPs": ["10.96.0.10"]})
+    (item,) = answer("extract", saved(("services/specs/a/dns", service)), "svc/a/dns")["items"]
+    assert list(item["spec"]) == kept
+
+
+def test_each_bound_claim_has_the_command_that_frees_its_volume() -> None:
+    claims = [(f"persistentvolumeclaims/shop/{name}", made(spec={"volumeName": f"pv-{name}"})) for name in "abc"]
+    volumes = [
+        (f"persistentvolumes/pv-{name}", made(spec={"persistentVolumeReclaimPolicy": policy}))
+        for name, policy in (("a", "Retain"), ("b", "Delete"))
+    ]
+    file = saved(*claims, *volumes, ("persistentvolumeclaims/shop/unbound", made(spec={})))
+    found = answer("extract", file, "-n", "shop")["volumes"]
+    assert [(v["name"], v["reclaim_policy"]) for v in found] == [("pv-a", "Retain"), ("pv-b", "Delete"), ("pv-c", "")]
+    assert answer("extract", file, "pvc/shop/a")["volumes"] == found[:1]
+    golden(typed("extract", file, "pvc/shop/a", "pvc/shop/b").output)
+
+
+@pytest.mark.slow
+def test_objects_from_a_log(tmp_path: Path) -> None:
+    """No snapshot has the ConfigMap: it was created and deleted after the last one."""
+    name, key = "configmaps/shop/a", "/registry/configmaps/shop/a"
+    with cluster(1) as (member,):
+        member.put("/registry/namespaces/shop", made().decode())
+        site = Site(tmp_path, [member])
+        follower = site.follow()
+        first = member.put(key, made(data="1").decode())
+        member.put(key, made(data="2").decode())
+        member.delete(key)
+        follower.round()
+        member.kill()
+        sources = {member.data: (), f"{member.data.as_uri()}/": (), site.shelf.url: ("--identity-file", "age")}
+        for source, more in sources.items():
+            before = f"{source}?until=before-delete:{name}"
+            assert answer("extract", before, name, *more)["items"][0]["data"] == "2"
+            (change,) = answer("diff", f"{source}?until={first}", before, *more)["changed"]
+            assert change["fields"] == [{"path": "data", "before": "1", "after": "2"}]
+            assert (
+                answer("extract", f"{source}?until={first + 99}", name, *more, code=3)["reference"]
+                == "moment-outside-window"
+            )
+        assert answer("diff", before, f"{site.shelf.url}?latest", *more)["removed"] == [name]

@@ -1,0 +1,393 @@
+"""The reader of etcd's log, on logs that are written by hand; the real etcd's are in ``test_wal_etcd.py``."""
+
+from __future__ import annotations
+
+import dataclasses
+
+import google_crc32c
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from runbook.etcd_files.wal import records
+from runbook.etcd_files.wal.summary import Log, Tail, commit_record, highest_revision
+from runbook.etcd_files.wal.writes import Write
+from tests.examples import examples
+from tests.support.golden_errors import raises_golden
+from tests.support.wal import CLUSTER, NODE, Files, begun, proto, put, read
+
+ZEROS = bytes(128 * 1024)
+
+
+def ids(*nodes: int) -> frozenset[int]:
+    return frozenset(nodes)
+
+
+def grown(files: Files, first: int, last: int, term: int = 2, commit: int = 0) -> Files:
+    for index in range(first, last + 1):
+        files.entry(index, term, put(f"/k/{index}"))
+    return files.state(term, NODE, commit or last)
+
+
+def test_what_a_log_says() -> None:
+    files = grown(begun([NODE, 0xB2, 0xC3]), 4, 20, commit=18)
+    log = read(files.files)
+    assert (log.cluster_id, log.node_id) == (CLUSTER, NODE)
+    assert (log.first_index, log.last_index, log.last_term) == (1, 20, 2)
+    assert (log.term, log.vote, log.commit, log.known_commit) == (2, NODE, 18, 18)
+    assert log.voters == ids(NODE, 0xB2, 0xC3)
+    assert log.learners == ids()
+    assert (log.tail, log.why) == (Tail.WHOLE, "")
+    assert log.end.index == 20
+    assert log.end.file == files.name
+    assert log.end.offset == len(files.files[files.name])
+    assert log.end == log.cut
+
+
+def test_the_size_of_the_pieces_does_not_matter() -> None:
+    files = grown(begun(), 2, 30).cut(31)
+    grown(files, 31, 40)
+    files.files[files.name] += ZEROS[:999]
+    expected = read(files.files)
+    assert expected.last_index == 40
+    for piece in (1, 7, 8, 9, 100, 1 << 20):
+        assert read(files.files, piece) == expected
+
+
+def test_frames_are_etcds() -> None:
+    """Eight bytes of length, the padding in the high byte, crc32c of the data after what came before."""
+    frame, crc = records.encoded(records.STATE, records.hard_state(2, 3, 4), 0)
+    assert crc == google_crc32c.value(b"\x08\x02\x10\x03\x18\x04")
+    size, padding = records.frame_size(frame, 0)
+    assert len(frame) == 8 + size + padding
+    assert len(frame) % 8 == 0
+    assert frame[7] == (0x80 | padding if padding else 0)
+    assert records.record(frame[8 : 8 + size]) == (records.STATE, crc, records.hard_state(2, 3, 4))
+
+
+# --- conflict, snapshots, members ---
+
+
+def test_a_later_record_of_an_entry_takes_all_after_it_away() -> None:
+    files = grown(begun(), 2, 20, term=2, commit=10)
+    files.change(21, 2, records.ADD_NODE, 0xB2)
+    files.entry(15, 3, put("/other")).state(3, 0, 12)
+    log = read(files.files, known=12)
+    assert (log.last_index, log.last_term, log.commit) == (15, 3, 12)
+    assert log.voters == ids(NODE)
+    assert log.uncertain.entries == 3
+    assert [x.key for x in log.uncertain.writes] == ["/k/13", "/k/14", "/other"]
+
+
+def test_a_snapshot_from_the_leader_begins_the_log_anew() -> None:
+    files = grown(begun(), 2, 20, term=2)
+    files.snap(1000, 5, [NODE, 0xB2, 0xC3], [0xD4])
+    log = read(files.files)
+    assert (log.first_index, log.last_index, log.last_term) == (1001, 1000, 5)
+    assert (log.voters, log.learners) == (ids(NODE, 0xB2, 0xC3), ids(0xD4))
+    grown(files, 1001, 1003, term=6)
+    log = read(files.files)
+    assert (log.first_index, log.last_index, log.last_term) == (1001, 1003, 6)
+    assert (log.snapshot_index, log.snapshot_term) == (1000, 5)
+
+
+def test_a_snapshot_from_the_leader_within_a_log_of_another_leader() -> None:
+    files = grown(begun(), 2, 20, term=2)
+    files.snap(15, 5, [NODE])
+    log = read(files.files)
+    assert (log.last_index, log.last_term) == (15, 5)
+
+
+def test_a_snapshot_of_ones_own_changes_nothing_of_the_log() -> None:
+    files = grown(begun(), 2, 20, term=2)
+    files.snap(15, 2, [NODE])
+    log = read(files.files)
+    assert (log.first_index, log.last_index, log.last_term, log.snapshot_index) == (1, 20, 2, 15)
+
+
+def test_a_member_that_joined_late_has_only_a_snapshot() -> None:
+    files = Files().cut().snap(0, 0).snap(500, 4, [NODE, 0xB2])
+    log = read(files.files)
+    assert (log.first_index, log.last_index, log.last_term) == (0, 500, 4)
+    assert log.voters == ids(NODE, 0xB2)
+    grown(files, 501, 502, term=4)
+    assert read(files.files).last_index == 502
+
+
+def test_purged_files_and_a_snapshot_before_the_first_entry() -> None:
+    """The snapshot's record may come first where the entries after it are in a file that was purged."""
+    files = Files().cut(10_006).snap(10_000, 3, [NODE])
+    grown(files, 10_006, 10_010, term=3)
+    log = read(files.files)
+    assert (log.first_index, log.last_index) == (10_006, 10_010)
+    assert log.voters is None, "entries 10001 to 10005 may have changed them"
+    grown(files, 10_011, 10_020, term=3).snap(10_015, 3, [NODE, 0xB2])
+    assert read(files.files).voters == ids(NODE, 0xB2)
+
+
+def test_members_change() -> None:
+    files = begun([NODE, 0xB2])
+    files.change(3, 2, records.ADD_LEARNER, 0xC3)
+    assert read(files.files).learners == ids(0xC3)
+    files.change(4, 2, records.ADD_NODE, 0xC3).change(5, 2, records.REMOVE_NODE, 0xB2).change(
+        6, 2, records.UPDATE_NODE, NODE
+    )
+    log = read(files.files)
+    assert (log.voters, log.learners) == (ids(NODE, 0xC3), ids())
+    single = proto((1, records.ADD_NODE), (2, 0xE5))
+    files.entry(7, 2, proto((2, single)), records.CONF_CHANGE_V2)
+    assert read(files.files).voters == ids(NODE, 0xC3, 0xE5)
+    files.entry(8, 2, proto((2, single), (2, single)), records.CONF_CHANGE_V2)
+    assert read(files.files).voters is None, "joint consensus"
+
+
+def test_a_snapshot_of_an_old_etcd_does_not_name_the_members() -> None:
+    files = grown(begun(), 2, 20, term=2).snap(15, 2)
+    assert read(files.files).voters is None
+
+
+def test_packed_members() -> None:
+    files = grown(begun(), 2, 20)
+    files.add(records.SNAPSHOT, proto((1, 15), (2, 2), (3, proto((1, records.written(0xB2) + records.written(0xC3))))))
+    assert read(files.files).voters == ids(0xB2, 0xC3)
+
+
+# --- damage ---
+
+
+def whole() -> tuple[Files, Log]:
+    files = grown(begun(), 2, 40)
+    return files, read(files.files)
+
+
+@pytest.mark.slow
+def test_a_tail_cut_off_at_every_byte_is_torn() -> None:
+    files, expected = whole()
+    data = files.files[files.name]
+    edges = {}
+    for size in range(len(data) - 300, len(data)):
+        log = read({files.name: data[:size]})
+        assert log.end.offset <= size
+        assert log.tail is (Tail.WHOLE if log.end.offset == size else Tail.TORN), size
+        edges[log.end.offset] = log.last_index
+        assert read({files.name: data[: log.end.offset]}).last_index == log.last_index
+    assert len(edges) > 5
+    assert max(edges.values()) == expected.last_index
+
+
+def test_a_tail_whose_last_sectors_are_zero_is_torn() -> None:
+    """A record over several sectors, of which the disk wrote the first ones; the file was preallocated."""
+    files, _ = whole()
+    size = len(files.files[files.name])
+    files.entry(41, 2, put("/big", "x" * 5000))
+    data = files.files[files.name]
+    for sectors in range(1, 9):
+        end = (size // records.SECTOR + sectors) * records.SECTOR
+        log = read({files.name: data[:end] + bytes(len(data) - end) + ZEROS})
+        assert (log.tail, log.last_index, log.end.offset) == (Tail.TORN, 40, size), sectors
+
+
+@pytest.mark.slow
+def test_each_flipped_bit_is_corruption_and_the_log_ends_before_it() -> None:
+    """Also where the length is hit, and what it spans reaches into the zeros: etcd itself takes that for torn."""
+    files, expected = whole()
+    data = files.files[files.name]
+    for at in (*range(120), *range(len(data) - 200, len(data))):
+        for bit in range(8):
+            bad = bytearray(data + ZEROS)
+            bad[at] ^= 1 << bit
+            log = read({files.name: bytes(bad)}, 1 << 16)
+            assert log.tail is Tail.CORRUPT, (at, bit, log)
+            assert log.end.offset <= max(at, 16), "what is wrong in the first record shows at the second"
+            assert log.last_index <= expected.last_index
+
+
+def test_corruption_in_an_earlier_file_ends_the_log_there() -> None:
+    files = grown(begun(), 2, 30)
+    first = files.name
+    files.cut(31)
+    grown(files, 31, 60)
+    second = files.name
+    files.cut(61)
+    grown(files, 61, 70)
+    bad = bytearray(files.files[first])
+    bad[-100] ^= 4
+    log = read({**files.files, first: bytes(bad)})
+    assert log.tail is Tail.CORRUPT
+    assert first in log.why
+    assert log.end.file == first
+    assert log.beyond(log.end) == (second, files.name)
+    cut_off = files.files[first][:-20]
+    log = read({**files.files, first: cut_off})
+    assert log.tail is Tail.CORRUPT, "only the last file can be torn"
+
+
+def test_a_missing_file_breaks_the_chain() -> None:
+    files = grown(begun(), 2, 30)
+    grown(files.cut(31), 31, 60)
+    gone = files.name
+    grown(files.cut(61), 61, 70)
+    del files.files[gone]
+    log = read(files.files)
+    assert (log.tail, log.last_index) == (Tail.CORRUPT, 30)
+    assert log.beyond(log.end) == (files.name,)
+
+
+def test_an_empty_last_file_is_corruption() -> None:
+    files = grown(begun(), 2, 30)
+    last = f"{9:016x}-{31:016x}.wal"
+    log = read({**files.files, last: ZEROS})
+    assert (log.tail, log.last_index, log.end.file) == (Tail.CORRUPT, 30, files.name)
+    assert log.beyond(log.end) == (last,)
+
+
+def test_data_behind_zeros_is_corruption() -> None:
+    files, _ = whole()
+    log = read({files.name: files.files[files.name] + bytes(64) + b"\x01" + ZEROS})
+    assert (log.tail, log.last_index) == (Tail.CORRUPT, 40)
+
+
+def test_files_of_another_member() -> None:
+    files = grown(begun(), 2, 30)
+    files.node = 0xEE
+    files.cut(31)
+    log = read(files.files)
+    assert (log.tail, log.node_id) == (Tail.CORRUPT, NODE)
+
+
+@pytest.mark.parametrize(
+    "garbage",
+    [
+        (2**55).to_bytes(8, "little"),
+        b"\xff" * 64,
+        (16).to_bytes(8, "little") + b"\xff" * 16,
+        records.encoded(77, b"", 0)[0],
+        records.encoded(records.ENTRY, proto((2, 2), (3, 99)), 0)[0],
+    ],
+)
+def test_garbage_at_the_end(garbage: bytes) -> None:
+    files, expected = whole()
+    log = read({files.name: files.files[files.name] + garbage + ZEROS})
+    assert (log.end, log.tail) == (expected.end, Tail.CORRUPT)
+
+
+def test_a_gap_between_entries() -> None:
+    files = grown(begun(), 2, 10).entry(12, 2)
+    log = read(files.files)
+    assert (log.tail, log.last_index) == (Tail.CORRUPT, 10)
+
+
+@settings(max_examples=examples(300), deadline=None)
+@given(st.binary(max_size=600), st.integers(1, 700))
+def test_nothing_that_is_fed_raises(data: bytes, piece: int) -> None:
+    assert read({"0" * 16 + "-" + "0" * 16 + ".wal": data}, piece).last_index == 0
+    files, _ = whole()
+    read({files.name: files.files[files.name] + data}, piece)
+
+
+# --- cutting ---
+
+
+def test_a_copy_ends_with_a_commit_of_its_last_entry() -> None:
+    files = grown(begun(), 2, 40, commit=30)
+    log = read(files.files)
+    assert log.commit == 30
+    data = files.files[files.name][: log.cut.offset] + commit_record(log)
+    again = read({files.name: data})
+    assert (again.commit, again.last_index, again.term, again.vote, again.tail) == (40, 40, 2, NODE, Tail.WHOLE)
+
+
+def test_cutting_earlier_than_the_end() -> None:
+    files = grown(begun(), 2, 30, commit=20)
+    first = files.name
+    grown(files.cut(31), 31, 60, commit=25)
+    for upto in range(20, 61):
+        log = read(files.files, upto=upto)
+        data = files.files[log.cut.file][: log.cut.offset] + commit_record(log)
+        kept = {n: d for n, d in files.files.items() if n < log.cut.file} | {log.cut.file: data}
+        assert set(kept) | set(log.beyond(log.cut)) == set(files.files)
+        assert (log.cut.file == first) == (upto <= 30)
+        again = read(kept)
+        assert (again.last_index, again.commit, again.tail) == (upto, upto, Tail.WHOLE)
+
+
+def test_cutting_where_an_entry_was_written_twice() -> None:
+    files = grown(begun(), 2, 20, term=2, commit=10)
+    grown(files, 15, 17, term=3, commit=10)
+    for upto, term in ((14, 2), (15, 3), (16, 3), (17, 3)):
+        log = read(files.files, upto=upto)
+        again = read({files.name: files.files[files.name][: log.cut.offset] + commit_record(log)})
+        assert (again.last_index, again.last_term) == (upto, term)
+        assert again.commit == upto
+
+
+@pytest.mark.parametrize("upto", [0, 18, 41])
+def test_cutting_where_there_is_no_entry(upto: int) -> None:
+    files = grown(begun(), 2, 20, term=2, commit=10)
+    files.entry(17, 3)
+    with raises_golden(ValueError):
+        read(files.files, upto=upto)
+
+
+def test_the_vote_of_an_older_term_is_not_carried_into_a_newer_one() -> None:
+    files = grown(begun(), 2, 20, term=2).entry(21, 4)
+    log = read(files.files)
+    again = read({files.name: files.files[files.name] + commit_record(log)})
+    assert (again.term, again.vote, again.commit) == (4, 0, 21)
+
+
+# --- conclusions ---
+
+
+def a_log(last: int, term: int = 2, node: int = NODE, **changes: object) -> Log:
+    return dataclasses.replace(
+        read(grown(begun(), 2, 5).files),
+        **{"last_index": last, "last_term": term, "node_id": node, **changes},  # type: ignore[arg-type]
+    )
+
+
+def test_the_highest_revision_that_a_log_allows() -> None:
+    log = a_log(100)
+    assert highest_revision(log, 5000, 90) == 5010
+    assert highest_revision(log, 5000, 120) == 5000
+    assert highest_revision(log, 1_000_005_000) == 1_000_005_100
+    assert highest_revision(dataclasses.replace(log, tail=Tail.CORRUPT), 5000) is None
+
+
+# --- what is uncertain ---
+
+
+def test_writes_are_named_by_verb_and_key_and_never_by_value() -> None:
+    put_, delete = proto((1, b"/a"), (2, b"s3cret")), proto((1, b"/b"))
+    ops = proto((2, proto((2, put_))), (3, proto((3, delete))), (2, proto((1, proto((1, b"/range"))))))
+    nested = proto((2, proto((4, proto((2, proto((2, proto((1, b"/deep"))))))))))
+    files = grown(begun(), 2, 5)
+    files.entry(6, 2, proto((6, ops))).entry(7, 2, proto((5, delete))).entry(8, 2).entry(9, 2, proto((9, b"")))
+    files.entry(10, 2, proto((6, nested))).entry(11, 2, b"\xff\xff").entry(12, 2, put("/odd\x1b[0m\n"))
+    found = read(files.files, known=5).uncertain
+    assert found.writes == (
+        Write(6, "put", "/a"),
+        Write(6, "delete", "/b"),
+        Write(7, "delete", "/b"),
+        Write(9, "lease revoke", ""),
+        Write(10, "put", "/deep"),
+        Write(12, "put", "/odd\\x1b[0m\\n"),
+    )
+    assert (found.entries, found.writing) == (7, 5)
+    assert "s3cret" not in repr(found)
+
+
+def test_many_writes_are_counted_and_few_are_named() -> None:
+    files = grown(begun(), 2, 100, term=2, commit=50)
+    found = read(files.files, known=50, names=7).uncertain
+    assert (found.entries, found.writing, len(found.writes)) == (50, 50, 7)
+    files.entry(90, 3)
+    found = read(files.files, known=50, names=100).uncertain
+    assert (found.entries, found.writing, len(found.writes)) == (40, 39, 39)
+    assert read(files.files, known=95).uncertain.entries == 0
+
+
+def test_another_record_never_passes_as_a_snapshot() -> None:
+    """The checksum does not cover a record's type. Found by ``tests.bench.wal_fuzz``."""
+    for data in (proto((1, 0), (2, 2), (3, 2), (4, put("/a"))), records.hard_state(2, 7, 1)):
+        assert read(begun().add(records.SNAPSHOT, data).files).tail is Tail.CORRUPT

@@ -1,0 +1,169 @@
+"""Databases that are past their own logs, beside purged logs, alarms and expired leases: which of them are named?"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from runbook.base.errors import Refused
+from runbook.operate.rollback_source import KeptData
+from runbook.triage.choices import choices
+from runbook.triage.history_contents import compared
+from runbook.triage.member_data import judge
+from runbook.triage.way import Loss
+from tests.support.members import noted
+from tests.unit.members.recovery.test_passed_over import (
+    LOG,
+    REELECTED,
+    WHOLE,
+    WIPED,
+    Host,
+    disks_of,
+    recover,
+    triage,
+    with_lost_writes,
+)
+from tests.unit.triage.sketches import cluster, situation
+
+LATER = Host("old", 30, 30, 3, log_term=3)
+PURGED = Host("old", 60, 60, 3, log_term=3, first=40)
+FORCED = Host("forced", 15, 25, 3)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("first", "others", "names"),
+    [
+        pytest.param(replace(FORCED, alarm=True), replace(LATER, database=0, first=10), ["m2", "m3"], id="used, alarm"),
+        pytest.param(FORCED, replace(LATER, database=0, first=26), ["m2", "m3"], id="used, logs begin behind it"),
+        pytest.param(replace(FORCED, log=0, revoke=25), replace(LATER, revoke=25), ["m1"], id="equal last deletion"),
+        pytest.param(Host("forced", 28, 30, 3, log_term=3, first=24), PURGED, ["m1"], id="log begins after the fork"),
+        pytest.param(replace(FORCED, damaged=True), LATER, ["m1"], id="damaged"),
+        pytest.param(replace(FORCED, log=0, damaged=True), LATER, ["m1"], id="damaged, without a log"),
+        pytest.param(Host("old", 30, 25, 3, log_term=3, damaged=True), LATER, [], id="damaged, with its whole log"),
+        pytest.param(Host("old", 0, 25, 3, alarm=True), LATER, [], id="only behind, alarm"),
+        pytest.param(Host("old", 0, 25, 3, revoke=25), replace(LATER, revoke=25), [], id="only behind, deletion"),
+    ],
+)
+def test_triage_and_the_run_name_what_no_log_vouches_for(tmp_path, first, others, names):
+    account = recover(tmp_path / "run", first, others, others)
+    assert noted(account).get("passed-over", {"names": []}) == {"names": names}
+    assert list(triage(tmp_path, first, others, others).passed_over.names) == names
+
+
+def test_the_newest_database_is_restored_although_older_ones_have_a_piece_of_log(tmp_path):
+    hosts = (Host("old", 0, 40, 3), Host("old", 15, 25, 3), Host("old", 15, 25, 3))
+    assert recover(tmp_path / "run", *hosts).revision == 38
+    assert triage(tmp_path, *hosts).other_source.revision == 38
+
+
+def test_the_notes_name_the_database_that_has_outvoted_the_elected_one(tmp_path):
+    hosts = (Host("forced", 0, 40, 3), Host("old", 15, 25, 3), Host("old", 15, 25, 3))
+    notes = noted(recover(tmp_path, *hosts))
+    assert with_lost_writes(tmp_path, hosts) == {"m1"}
+    assert (notes["no-log"], notes["passed-over"]) == ({"name": "m2", "revision": 23}, {"names": ["m1"]})
+
+
+def test_a_named_member_passes_a_database_over_too(tmp_path):
+    account = recover(tmp_path, Host("forced", 0, 40, 3), WHOLE, WHOLE, member="m2")
+    assert noted(account)["passed-over"] == {"names": ["m1"]}
+
+
+def test_triage_foresees_the_vote_against_a_database_of_an_earlier_term(tmp_path):
+    hosts = (Host("old", 25, 22, 4, log_term=4), WIPED, Host("forced", 15, 28, 3))
+    with pytest.raises(Refused):
+        recover(tmp_path / "run", *hosts)
+    assert triage(tmp_path, *hosts).histories == (("m3",), ("m1",))
+
+
+@pytest.mark.parametrize(
+    ("log", "own"),
+    [(23, {("m1",): 20, ("m3", "m2"): 5}), (0, {("m1",): 20, ("m2",): 5, ("m3",): 5})],
+    ids=["its log vouches for it", "it stands alone"],
+)
+def test_a_second_copy_does_not_hide_the_objects_of_a_history(tmp_path, log, own):
+    hosts = (Host("forced", 0, 40, 3, removed=(2, 3)), replace(REELECTED, log=log), REELECTED)
+    with disks_of(tmp_path, hosts) as disks:
+        for disk in disks:
+            disk.read_log()
+        judged = judge(cluster("killed killed killed"), disks, {}, 0)
+        assert {one.hosts: one.only.count for one in compared(judged, disks, "/registry")} == own
+
+
+def test_a_rollback_names_no_member_with_the_same_database(tmp_path):
+    with disks_of(tmp_path, [Host("old", 8, 30, 3)] * 3) as disks:
+        for disk in disks:
+            disk.read_log()
+        kept = KeptData(disks, wiped=())
+        assert kept.passed_over(kept.source()) == []
+
+
+RIVAL, BEHIND, RUINED = Host("forced", 0, 40, 3, removed=(2, 3)), Host("old", 22, 22), replace(WHOLE, damaged=True)
+
+
+@pytest.mark.parametrize(("second", "losses"), [(RUINED, [Loss("after-revision", revision=20)]), (WHOLE, [])])
+def test_the_plan_of_a_history_names_the_writes_that_only_a_log_beside_a_damaged_database_has(tmp_path, second, losses):
+    hosts = (RIVAL, second, BEHIND)
+    with disks_of(tmp_path / "triage", hosts) as disks:
+        for disk in disks:
+            disk.read_log()
+        judged = judge(cluster("killed killed killed"), disks, {}, 0)
+        judged = replace(judged, rivals=tuple(compared(judged, disks, "/registry")))
+    choice = next(one for one in choices(situation(judged)) if "m3" in one.history.hosts)
+    assert list(choice.way.losses) == [Loss("other-cluster", ("m1",)), *losses]
+    recover(tmp_path, *hosts, member=choice.history.read_from)
+    assert ("m2" in with_lost_writes(tmp_path, hosts)) == bool(losses)
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "advised"),
+    [
+        pytest.param(WHOLE, WHOLE, "freshest", id="one history"),
+        pytest.param(WIPED, RUINED, "freshest", id="one history, damaged"),
+        pytest.param(Host("old", 0, 22, damaged=True), LOG, "freshest", id="a damaged database without a log"),
+        pytest.param(Host("old", 0, 10), replace(LOG, first=15), "freshest", id="an outdated database without a log"),
+        pytest.param(RIVAL, WHOLE, "m2", id="a dispute"),
+        pytest.param(RIVAL, LOG, "", id="a dispute, only a log"),
+        pytest.param(RIVAL, RUINED, "", id="a dispute, damaged"),
+    ],
+)
+def test_a_member_that_is_behind_leads_to_the_source_with_the_newer_writes(tmp_path, first, second, advised):
+    hosts = (first, second, BEHIND)
+    source = noted(recover(tmp_path / "named", *hosts, member="m3"))["behind"]["source"]
+    assert source.removeprefix("member://") == advised
+    if advised:
+        recover(tmp_path, *hosts, member=advised)
+        assert "m2" not in with_lost_writes(tmp_path, hosts)
+
+
+@pytest.mark.parametrize("first", [Host("old", 15, 40), Host("old", 22, 25), Host("forced", 15, 40, 3)], ids=str)
+def test_a_database_that_is_past_the_longest_log_leads_to_no_other_source(tmp_path, first):
+    assert noted(recover(tmp_path, first, WHOLE, WIPED, member="m1"))["behind"] == {"source": ""}
+
+
+def test_a_log_that_no_database_reaches_leads_to_no_other_source(tmp_path):
+    hosts = (Host("old", 22, 10), Host("old", 30, 0, first=20), WIPED)
+    assert noted(recover(tmp_path / "named", *hosts, member="m1"))["behind"] == {"source": ""}
+    with pytest.raises(Refused):
+        recover(tmp_path, *hosts)
+
+
+def test_a_database_of_a_later_term_is_behind_a_log_with_more_entries(tmp_path):
+    hosts = (Host("forced", 15, 23, 3), Host("old", 30, 30), Host("old", 30, 30))
+    source = noted(recover(tmp_path / "named", *hosts, member="m1"))["behind"]["source"]
+    assert source
+    recover(tmp_path, *hosts, member=source.removeprefix("member://"))
+    assert with_lost_writes(tmp_path, hosts) == {"m1"}
+
+
+def test_an_equal_log_is_not_called_newer(tmp_path):
+    notes = noted(recover(tmp_path, LOG, Host("old", 25, 26), WIPED, member="m2"))
+    assert ("minority" in notes, "behind" in notes) == (True, False)
+
+
+def test_triage_foresees_the_vote_of_a_database_without_a_log_that_ends_with_a_deletion(tmp_path):
+    hosts = (replace(FORCED, log=0, revoke=25), replace(LATER, revoke=25), WIPED)
+    with pytest.raises(Refused):
+        recover(tmp_path / "run", *hosts)
+    assert triage(tmp_path, *hosts).histories == (("m1",), ("m2",))

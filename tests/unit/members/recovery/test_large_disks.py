@@ -1,0 +1,337 @@
+"""What a host picks out of a large disk is what reading all of it shows."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import shutil
+import subprocess
+import tempfile
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from runbook.base import scratch
+from runbook.base.errors import Refused
+from runbook.base.waits import WAITS
+from runbook.checks.facts.cluster import STATUS
+from runbook.checks.repair.whole_log import WholeLog
+from runbook.etcd_files.wal import log_end
+from runbook.etcd_files.wal.entries import Entries
+from runbook.etcd_files.wal.summary import Tail
+from runbook.members.nodes import nodes_in
+from runbook.members.recovery import history, log_search, skimming, sources
+from runbook.members.recovery.candidate import Relation, relation
+from runbook.members.recovery.disks import CopiedDisk, HostDisk
+from runbook.members.recovery.election import elect
+from runbook.members.remote_database import position_at_once, position_in
+from runbook.model.finding import Severity
+from runbook.model.plan import Recovery
+from runbook.model.step import Result
+from runbook.operate import rollback_source
+from runbook.procedures import kept_data
+from runbook.stores.copying import shared_copy
+from runbook.survey.facts.etcd import Cluster
+from runbook.triage.deletion_search import with_deletions
+from runbook.triage.deletions import deletions
+from tests.support import wal
+from tests.support.check_facts import surveyed
+from tests.support.members import b64, cluster, disks_of, recover
+from tests.support.repair_plans import plan
+from tests.support.series import EVERY
+from tests.support.shell_host import ShellHost, target
+
+NAMESPACES, LEASE = "/registry/namespaces/", "/registry/leases/kube-system/leader"
+MARKED = "a value that the log has too "
+
+
+def ends(files: dict[str, bytes]):
+    with contextlib.closing(Entries()) as entries:
+        lengths = {name: len(data) for name, data in files.items()}
+        for log in log_end.longer_ends(lengths, lambda name, first, end: files[name][first:end], entries):
+            yield log, dict(entries.between(0, entries.last))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("size", [3000, 300_000])
+def test_each_end_of_a_log_is_an_end_of_the_whole(size):
+    files = wal.begun()
+    written = {index: wal.put(f"/{index}", "v" * size) for index in range(2, 2 + 2_400_000 // size)}
+    for index, data in written.items():
+        if index == len(written):
+            files.cut(index)
+        files.entry(index, 2, data).state(2, 0, index - 1)
+    whole, found = wal.read(files.files), list(ends(files.files))
+    assert found[-1][0] == whole
+    assert found[0][0].first_index >= len(written)
+    for log, entries in found[:-1]:
+        assert replace(whole, first_index=log.first_index, members=None, committed_members=None, changes=()) == log
+        assert entries == {index: data for index, data in written.items() if index >= log.first_index}
+    last = files.files[files.name]
+    assert list(ends(files.files | {files.name: last[:-1000] + b"?" + last[-999:]}))[-1][0].tail is Tail.CORRUPT
+
+
+@pytest.mark.parametrize("zeros", [512, 4096, 70_000, 250_000])
+@pytest.mark.parametrize("between_records", [False, True])
+@pytest.mark.parametrize("is_hole", [False, True])
+def test_the_end_and_the_whole_tell_a_hole_from_a_torn_write(tmp_path, zeros, between_records, is_hole):
+    files, at = wal.begun(), 0
+    for index in range(2, 20):
+        if index == 5:
+            at = wal.read(files.files).end.offset
+        files.entry(index, 2, wal.put(f"/{index}", "v" * 20_000)).state(2, 0, index)
+    at = at if between_records else at // 512 * 512 + 1024
+    data = files.files[files.name]
+    data = (data[:at] + bytes(zeros) + (data[at + zeros :] if is_hole else b"")).ljust(len(data), b"\0")
+    (tmp_path / "wal").mkdir()
+    (tmp_path / "wal" / files.name).write_bytes(data)
+    with contextlib.closing(CopiedDisk(tmp_path)) as whole:
+        whole.read_log()
+    end, _ = list(ends({files.name: data}))[-1]
+    assert (end, end.tail is Tail.CORRUPT) == (whole.log, is_hole)
+
+
+def renew(member, minute: int) -> None:
+    (old,) = member.call("kv/range", key=b64(LEASE)).get("kvs", [{}])
+    value = json.dumps({"spec": {"renewTime": f"2026-01-01T10:{minute:02d}:00Z"}})
+    compare = [{"key": b64(LEASE), "target": "MOD", "mod_revision": old.get("mod_revision", 0)}]
+    member.call("kv/txn", compare=compare, success=[{"request_put": {"key": b64(LEASE), "value": b64(value)}}])
+
+
+def set_up(member) -> None:
+    member.put(f"{NAMESPACES}kube-system", json.dumps({"metadata": {"uid": os.urandom(8).hex()}}))
+    member.put("/registry/configmaps/kube-system/kubeadm-config")
+
+
+@pytest.fixture(scope="module", params=EVERY)
+def dead(request):
+    """A namespace was deleted 7 MB ago. ``early`` is the same member before that, and ``other`` one with its IDs."""
+    with cluster(1, request.param) as (m,):
+        for name in ("other", "early"):
+            set_up(m)
+            m.snapshot()
+            m.kill()
+            subprocess.run(["cp", "-a", "--sparse=always", m.data, m.data.with_name(name)], check=True)
+            if name == "other":
+                shutil.rmtree(m.data)
+            m.start([m])
+            m.wait()
+        for name in ("w1", "w2"):
+            m.put(f"/registry/minions/{name}", json.dumps({"kind": "Node", "metadata": {"name": name}}))
+        m.delete("/registry/minions/w1")
+        for minute, name in enumerate(("again", "shop")):
+            m.put(NAMESPACES + name)
+            renew(m, minute)
+            m.deleted = m.delete(NAMESPACES + name)
+        m.put(f"{NAMESPACES}again")
+        for number in range(50):
+            m.put(f"/registry/secrets/a/{number}", f"{MARKED}{number} {os.urandom(70_000).hex()}")
+            m.delete("/nothing")  # no revision
+            renew(m, 5 + number)
+        m.snapshot()
+        m.kill()
+        yield m
+
+
+@pytest.fixture
+def host(request, monkeypatch, tmp_path):
+    made = ShellHost(monkeypatch, tmp_path, getattr(request, "param", "all"))
+    with contextlib.ExitStack() as held:
+
+        def disk(data):
+            found = held.enter_context(contextlib.closing(HostDisk(target(data, data.name))))
+            found.read_position()
+            return found
+
+        made.disk = disk
+        yield made
+    shared_copy.remove_fetched()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("host", ["no-python"], indirect=True)
+def test_position_and_end_cost_little(dead, host):
+    disk = host.disk(dead.data)
+    assert skimming.weigh(disk, 1_000_000).is_large
+    assert not skimming.weigh(host.disk(dead.data.with_name("early")), 100_000).is_large
+    assert skimming.skim(disk, serves=False)
+    assert skimming.was_set_up(disk)
+    assert host.spent() < 300_000
+    with disks_of([dead]) as (whole,):
+        whole.read_log()
+    assert (position_at_once(disk.ask, disk.database_path), disk.log.end) == (whole.position, whole.log.end)
+    assert disk.verify().state == "unknown"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("host", ["bare"], indirect=True)
+def test_a_hole_long_before_the_end_is_a_reason_to_read_all_and_refuses_a_restart(dead, host, tmp_path):
+    subprocess.run(["cp", "-a", "--sparse=always", dead.data, tmp_path / "holed"], check=True)
+    with next(tmp_path.glob("holed/member/wal/*.wal")).open("r+b") as file:
+        file.seek(1 << 20)
+        file.write(bytes(512))
+    assert not skimming.skim(host.disk(tmp_path / "holed"), serves=False)
+    for data, severity in ((dead.data, Severity.OK), (tmp_path / "holed", Severity.BLOCKS)):
+        n, check = target(data, "m1"), WholeLog()
+        restart, stopped = replace(plan("restart: m1"), nodes=(n.node,)), {"m1": [Result(1)]}
+        answers = surveyed(restart, stopped, STATUS)
+        answers[""] = check.examine(restart, n.bound, answers, None)
+        assert [found.severity for found in check.judge(restart, n.bound, answers)] == [severity]
+
+
+@pytest.mark.slow
+def test_python_finds_the_same_position(dead, host):
+    disk = host.disk(dead.data)
+    assert position_in(disk.files.task("position", disk.database_path)) == disk.position
+
+
+@pytest.mark.slow
+def test_the_ends_of_busy_members_show_one_history(host):
+    def write():
+        while not over.wait(0.02):
+            members[0].put("/busy", os.urandom(5000).hex())
+
+    over = threading.Event()
+    with cluster(3, "3.5", "--backend-batch-interval=20ms") as members, ThreadPoolExecutor() as pool:
+        set_up(members[0])
+        for number in range(20):
+            members[0].put(f"/{number}", "v" * 50_000)
+        writer = pool.submit(write)
+        try:
+            disks = [host.disk(m.data) for m in members]
+            assert [(disk.settled, skimming.skim(disk, serves=True)) for disk in disks] == [(True, True)] * 3
+            assert skimming.share_one_history(disks)
+        finally:
+            over.set()
+        writer.result()
+    assert set(elect([disk.candidate() for disk in disks]).standing.values()) == {"same"}
+    assert host.spent() < 1_500_000
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("purged", [False, True])
+@pytest.mark.parametrize(("name", "belongs"), [("early", True), ("other", False)])
+def test_an_older_disk_is_compared_on_the_host(dead, host, name, belongs, purged):
+    newer, older = host.disk(dead.data), host.disk(dead.data.with_name(name))
+    older.read_log()
+    assert skimming.skim(newer, serves=False)
+    assert relation(newer.candidate(), older.candidate()) is Relation.UNKNOWN
+    if purged:
+        newer.log_paths = lambda: [f"{1:016x}-{100:016x}.wal"]
+    assert skimming.share_one_history([newer, older]) == belongs
+    assert (relation(newer.candidate(), older.candidate()) is Relation.SAME) == (belongs and not purged)
+
+
+@pytest.mark.slow
+def test_the_host_finds_the_deletion_with_its_revision_and_time(dead, host):
+    skimming.skim(disk := host.disk(dead.data), serves=False)
+    host.spent()
+    quick, counted = (
+        deletions(log_search.events(disk, [NAMESPACES], [NAMESPACES], counted=counted), 0) for counted in (False, True)
+    )
+    assert host.spent() < 60_000
+    with disks_of([dead]) as (whole,):
+        whole.read_log()
+        assert counted == deletions(history.events(whole), 0)
+    assert [(one.namespace, one.revision) for one in counted[1]] == [("shop", dead.deleted)]
+    assert [one.namespace for one in quick[1]] == ["shop"]
+    assert log_search.may_have_deleted(disk, [NAMESPACES], 0)
+    assert not log_search.may_have_deleted(disk, ["/registry/configmaps/", "/registry/leases/"], 0)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("host", "most"), [("all", 100_000), ("no-python", 7_000_000)], indirect=["host"])
+def test_the_nodes_come_without_the_database(dead, host, most):
+    disk = host.disk(dead.data)
+    with tempfile.TemporaryFile() as out:
+        disk.download_keys(disk.database_path, "/registry/minions/", out)
+        assert [node.name for node in nodes_in(out)] == ["w2"]
+    assert host.spent() < most
+
+
+def built(host, data) -> bytes:
+    with tempfile.TemporaryFile() as out, shared_copy.keeping(str):
+        sources.from_members([host.disk(data)], Recovery("freshest"), out)
+        return os.pread(out.fileno(), 32, out.seek(-32, os.SEEK_END))
+
+
+@pytest.mark.slow
+def test_a_value_travels_once_and_is_still_compared_with_the_log(dead, host, tmp_path):
+    recover([dead])
+    trailer = (dead.box.directory / "built.db").read_bytes()[-32:]
+    assert (built(host, dead.data), host.spent() < 4_600_000) == (trailer, True)
+    assert (built(host, dead.data), host.spent() < 250_000) == (trailer, True)
+    shared_copy.remove_fetched()
+    subprocess.run(["cp", "-a", "--sparse=always", dead.data, tmp_path], check=True)
+    database = tmp_path / "m1/member/snap/db"
+    database.write_bytes(database.read_bytes().replace(f"{MARKED}7 ".encode(), f"{MARKED}7!".encode()))
+    with pytest.raises(Refused) as refused:
+        built(host, tmp_path / "m1")
+    assert refused.value.reference == "member-data-unreadable"
+
+
+@pytest.fixture
+def set_aside(dead, host, monkeypatch):
+    files = host.disk(dead.data).files
+    hosts = SimpleNamespace(ask=lambda asked: {"m1": [files.ask(command) for command in asked["m1"]]})
+    monkeypatch.setattr(kept_data, "data_place", lambda _: str(dead.data))
+    return rollback_source.read(hosts, [target(dead.data)])
+
+
+@pytest.mark.slow
+def test_a_rollback_needs_no_room_for_streams(set_aside, monkeypatch):
+    monkeypatch.setattr(scratch, "has_room", lambda _: False)
+    monkeypatch.delattr(rollback_source, "HostDisk")
+    with set_aside as kept:
+        assert kept.source().disk.name == "m1"
+
+
+@pytest.mark.slow
+def test_a_rollback_fetches_each_value_once_and_keeps_no_copy(set_aside, host):
+    with shared_copy.meanwhile(), set_aside as kept:
+        (disk,) = kept.disks
+        assert disk.verify().state == "verified"
+    assert host.spent() < 5_500_000
+    assert not shared_copy.place().exists()
+
+
+@pytest.mark.slow
+def test_a_rollback_reads_large_data_compressed_and_knows_a_lost_host(set_aside, host, monkeypatch):
+    with set_aside as kept:
+        (disk,) = kept.disks
+        assert (disk.verify().state, disk.shortened) == ("verified", False)
+        assert host.spent() < 11_000_000
+        monkeypatch.setattr(WAITS, "lost_host", 0)
+        host.cuts = [1000] * 3
+        disk.read_log()
+        assert disk.silent
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("host", ["no-python"], indirect=True)
+def test_without_python_a_log_is_copied_for_a_deletion_or_else_the_gap_is_named(dead, host):
+    skimming.skim(disk := host.disk(dead.data), serves=False)
+    found = with_deletions(Cluster(), disk, time.time() + 86_400)
+    assert ([gap.id for gap in found.not_checked], host.spent() < 300_000) == (["deletions"], True)
+    found = with_deletions(Cluster(), disk, 0)
+    assert ([one.revision for one in found.deletions], found.not_checked) == ([dead.deleted], ())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("key", "end"), [("/registry/", "/registry0"), ("\0", "\0"), ("/registry/a", "/registry/d")])
+def test_the_host_finds_the_deletion_of_any_range(host, key, end):
+    with cluster() as (m,):
+        set_up(m)
+        m.call("kv/deleterange", key=b64(key), range_end=b64(end))
+        m.snapshot()
+        m.kill()
+        skimmed, whole = host.disk(m.data), host.disk(m.data)
+        assert skimming.skim(skimmed, serves=False)
+        whole.read_log()
+        assert with_deletions(Cluster(), skimmed, 0).deletions == with_deletions(Cluster(), whole, 0).deletions != ()
+        assert log_search.may_have_deleted(skimmed, [NAMESPACES], 0)

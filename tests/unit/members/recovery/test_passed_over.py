@@ -1,0 +1,318 @@
+"""The database of a member that was forced into a new cluster, without the part of its log that shows that."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import json
+from dataclasses import dataclass, replace
+
+import pytest
+
+from runbook.base import scratch
+from runbook.base.errors import Refused
+from runbook.etcd_files.wal import records
+from runbook.etcd_files.wal.requests import REVOKE
+from runbook.members.recovery.disks import CopiedDisk
+from runbook.members.recovery.keyspace import Keyspace
+from runbook.members.recovery.rebuild import opened
+from runbook.members.recovery.sources import from_members
+from runbook.model.plan import Recovery
+from runbook.operate.rollback_source import KeptData
+from runbook.survey.cause import Cure
+from runbook.triage.member_data import judge
+from runbook.triage.way import Loss
+from tests.support.members import noted
+from tests.support.snapshot_file import keyspace
+from tests.support.wal import CLUSTER, Files, proto, put
+from tests.unit.members.recovery.test_election import CONFIG, THREE, url
+from tests.unit.triage.sketches import DELETED, cluster, decide, warnings
+
+FORK = 20
+
+
+@dataclass(frozen=True)
+class Host:
+    """``log`` and ``database`` are their last entries; 0 if they are gone. Every log has the old history."""
+
+    history: str
+    log: int = 0
+    database: int = 0
+    term: int = 2
+    removed: tuple[int, ...] = ()
+    log_term: int = 2
+    """That of the log's entries after the fork."""
+    first: int = 1
+    """The log's first entry."""
+    revoke: int = 0
+    """The entry that revokes a lease, and so deletes a key from before the fork."""
+    alarm: bool = False
+    damaged: bool = False
+    """Whether the database lacks a revision."""
+
+    @property
+    def writes(self):
+        logged = {Host("old").key(index) for index in range(4, self.log + 1)}
+        return logged | {self.key(index) for index in range(4, self.database + 1)}
+
+    def key(self, index):
+        if index == 5:
+            return CONFIG
+        return f"/{self.history if index > FORK else 'common'}/{index}"
+
+    def write(self, place, node):
+        for name in ("snap", "wal"):
+            (place / "member" / name).mkdir(parents=True)
+        if self.log:
+            files = self._begun_log(node)
+            for index in range(max(4, self.first), self.log + 1):
+                request = proto((REVOKE, proto((1, 77)))) if index == self.revoke else put(Host("old").key(index))
+                files.entry(index, self._term_at(index), request)
+            files.state(self.log_term, 0, self.log)
+            for name, data in files.files.items():
+                (place / "member/wal" / name).write_bytes(data + bytes(8192))
+        if self.database:
+            voters = (voter for voter in THREE if voter not in self.removed)
+            members = {b"%x" % one: json.dumps({"id": one, "peerURLs": [url(one)]}).encode() for one in voters}
+            keys = [(index - 2, self.key(index).encode(), b"v") for index in range(4, self.database + 1)]
+            meta = {b"consistent_index": self.database.to_bytes(8, "big"), b"term": self.term.to_bytes(8, "big")}
+            removed = {b"%x" % one: b"removed" for one in self.removed}
+            if self.revoke:
+                keys[self.revoke - 4] = (self.revoke - 2, self.key(7).encode(), None)
+            if self.damaged:
+                del keys[6]
+            alarms = {proto((1, node), (2, 1)): b""} if self.alarm else {}
+            database = keyspace(keys, meta=meta, members=members, members_removed=removed, alarm=alarms)
+            (place / "member/snap/db").write_bytes(database)
+
+    def _term_at(self, index):
+        return self.log_term if index > FORK else 2
+
+    def _begun_log(self, node):
+        if self.first > 1:
+            return Files(CLUSTER, node).cut(self.first).snap(self.first - 1, self._term_at(self.first - 1), THREE)
+        files = Files(CLUSTER, node).cut().snap(0, 0)
+        for voter in THREE:
+            files.change(voter, 1, records.ADD_NODE, voter)
+        return files
+
+
+@contextlib.contextmanager
+def disks_of(place, hosts):
+    with contextlib.ExitStack() as held:
+        disks = []
+        for node, host in enumerate(hosts, 1):
+            host.write(place / f"m{node}", node)
+            disks.append(held.enter_context(contextlib.closing(CopiedDisk(place / f"m{node}", f"m{node}"))))
+            disks[-1].read_position()
+        yield disks
+
+
+def recover(place, *hosts, member="freshest"):
+    with disks_of(place, hosts) as disks, (place / "built.db").open("w+b") as out:
+        return from_members(disks, Recovery(member=member), out)
+
+
+def triage(place, *hosts):
+    with disks_of(place, hosts) as disks:
+        for disk in disks:
+            disk.read_log()
+        return judge(cluster("killed killed killed"), disks, {}, 0)
+
+
+LOG, DATABASE, WHOLE, WIPED = Host("old", log=25), Host("old", database=25), Host("old", 25, 25), Host("old")
+REELECTED = Host("old", 25, 25, 3, log_term=3)
+
+
+@pytest.mark.parametrize(
+    "hosts",
+    [
+        (Host("forced", 15, 40, 3), LOG, LOG),
+        (Host("forced", 15, 40, 2), LOG, LOG),
+        (Host("forced", 15, 23, 3), LOG, LOG),
+        (Host("forced", 15, 40, 3, removed=(2, 3)), LOG),
+        (Host("forced", 0, 40, 3, removed=(2,)), DATABASE, DATABASE),
+    ],
+    ids=["majority", "equal term", "lower index", "removals and one log", "a removal and no log"],
+)
+def test_evidence_of_another_history_is_a_dispute(tmp_path, hosts):
+    with pytest.raises(Refused) as refused:
+        recover(tmp_path, *hosts)
+    assert refused.value.reference == "members-disagree"
+
+
+@pytest.mark.parametrize(("log", "other"), [(0, LOG), (15, LOG), (0, DATABASE)])
+def test_without_evidence_the_other_member_is_named(tmp_path, log, other):
+    assert noted(recover(tmp_path, Host("forced", log, 40, 3), other))["passed-over"] == {"names": ["m2"]}
+
+
+def test_a_database_that_the_log_continues_passes_nobody_over(tmp_path):
+    account = recover(tmp_path, Host("old", 15, 22), LOG, LOG)
+    assert (account.revision, account.complete, "passed-over" in noted(account)) == (23, True, False)
+
+
+def test_the_database_that_a_majority_overrules_is_named(tmp_path):
+    account = recover(tmp_path, Host("forced", 15, 40, 3), WHOLE, WHOLE)
+    assert (account.revision, noted(account)["passed-over"]) == (23, {"names": ["m1"]})
+
+
+def test_equal_databases_pass_nobody_over(tmp_path):
+    assert "passed-over" not in noted(recover(tmp_path, DATABASE, DATABASE, DATABASE))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("hosts", "others"),
+    [
+        ((Host("forced", 15, 40, 3), LOG, LOG), ("m2", "m3")),
+        ((Host("forced", 15, 40, 3, removed=(2, 3)), LOG, LOG), ("m2", "m3")),
+        ((Host("forced", 15, 40, 3), LOG, WHOLE), ("m3", "m2")),
+        ((Host("forced", 15, 40, 3), WHOLE, WIPED), ("m2",)),
+        ((Host("forced", 25, 40, 3), Host("old", 24), Host("old", 24)), ("m2", "m3")),
+    ],
+    ids=["two logs", "removals", "a log and a whole member", "a whole member", "the longest log"],
+)
+def test_triage_recommends_no_source_that_the_run_refuses(tmp_path, hosts, others):
+    with pytest.raises(Refused) as refused:
+        recover(tmp_path / "run", *hosts)
+    assert refused.value.reference == "members-disagree"
+    judged = triage(tmp_path, *hosts)
+    assert decide(judged)[0].id is Cure.INVESTIGATE
+    assert judged.histories == (("m1",), others)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("hosts", "names"),
+    [
+        ((Host("forced", 15, 40, 3), LOG, WIPED), ["m2"]),
+        ((Host("old", 15, 40), WHOLE, WIPED), ["m2"]),
+        ((Host("forced", 0, 40, 3), DATABASE, WIPED), ["m2"]),
+        ((Host("forced", 15, 40, 3), WHOLE, WHOLE), ["m1"]),
+        ((Host("old", 15, 22), WHOLE, LOG), []),
+        ((Host("forced", 25, 40, 3), Host("old", 24), WIPED), ["m2"]),
+        ((Host("forced", 0, 25), DATABASE, DATABASE), ["m2", "m3"]),
+        ((Host("forced", 15, 23, 3), REELECTED, WIPED), ["m1"]),
+        ((Host("forced", 0, 23, 3), REELECTED, REELECTED), ["m1"]),
+        ((Host("old", 0, 23, 3), REELECTED, REELECTED), []),
+    ],
+    ids=[
+        "over a log",
+        "over a whole member",
+        "over a database",
+        "overruled",
+        "only behind",
+        "the longest log",
+        "equal figures",
+        "overtaken",
+        "overtaken by a majority",
+        "only behind, without a log",
+    ],
+)
+def test_triage_names_the_losses_that_the_run_warns_of(tmp_path, hosts, names):
+    assert noted(recover(tmp_path / "run", *hosts)).get("passed-over", {"names": []}) == {"names": names}
+    way = next(way for way in decide(triage(tmp_path, *hosts)) if way.id is Cure.SURVIVOR)
+    assert way.open
+    assert [name for loss in way.losses if loss.id == "passed-over" for name in loss.members] == names
+
+
+@pytest.mark.parametrize(("first", "names"), [(Host("forced", 15, 40, 3), ["m1"]), (Host("old", 15, 22), [])])
+@pytest.mark.parametrize("named", ["", "m2"])
+def test_a_rollback_knows_the_only_copy_of_the_overruled_writes(tmp_path, first, names, named):
+    with disks_of(tmp_path, (first, WHOLE, WHOLE)) as disks:
+        for disk in disks:
+            disk.read_log()
+        kept = KeptData(disks, wiped=())
+        assert kept.passed_over(kept.source(named)) == names
+
+
+@pytest.mark.parametrize("log", [15, 25])
+def test_a_rollback_takes_no_database_that_has_left_the_logs_of_a_majority_unless_it_is_named(tmp_path, log):
+    with disks_of(tmp_path, (Host("forced", log, 40, 3), Host("old", 24), Host("old", 24))) as disks:
+        for disk in disks:
+            disk.read_log()
+        with pytest.raises(Refused) as refused:
+            KeptData(disks, wiped=()).source()
+        assert refused.value.reference == "members-disagree"
+        kept = KeptData(disks, wiped=())
+        assert kept.passed_over(kept.source("m1")) == ["m2", "m3"]
+
+
+@pytest.mark.parametrize("third", [Host("old", 0, 22), Host("old", 22, 22)], ids=str)
+def test_no_history_has_a_member_with_writes_that_its_source_lacks(tmp_path, third):
+    assert triage(tmp_path, Host("forced", 15, 40, 3), LOG, third).histories == (("m1",), ("m3",), ("m2",))
+
+
+def test_triage_does_not_recommend_the_only_database_if_it_contradicts_the_log(tmp_path):
+    hosts = (Host("forced", 15, 23, 2), LOG, LOG)
+    with pytest.raises(Refused):
+        recover(tmp_path / "run", *hosts)
+    assert triage(tmp_path, *hosts).histories == (("m1",), ("m2", "m3"))
+
+
+def test_the_overruled_member_is_named_also_if_the_others_need_no_restore(tmp_path):
+    judged = triage(tmp_path, Host("forced", 15, 40, 3), WHOLE, WHOLE)
+    assert "passed-over" in dict(warnings(judged))
+    serving = cluster("wiped up up", passed_over=judged.passed_over)
+    way = decide(serving)[0]
+    assert (way.id, way.losses) == (Cure.REPLACE, (Loss("passed-over", ("m1",)),))
+
+
+def test_a_majority_vouches_only_for_its_own_history(tmp_path):
+    account = recover(tmp_path, Host("forced", 15, 40, 3), WHOLE, WHOLE)
+    (said,) = (note["saw"] for note in account.notes if note["id"] == "majority")
+    assert said.endswith("every write that a majority has acknowledged so far")
+
+
+def test_a_point_in_time_names_the_overruled_member_too(tmp_path):
+    judged = replace(triage(tmp_path, Host("forced", 15, 40, 3), WHOLE, WHOLE), deletions=DELETED)
+    way = next(way for way in decide(judged) if way.id is Cure.POINT)
+    assert Loss("passed-over", ("m1",)) in way.losses
+
+
+def test_a_short_log_does_not_put_its_database_into_a_history(tmp_path):
+    judged = triage(tmp_path, Host("forced", 15, 40, 3), DATABASE, Host("old", 12, 25))
+    assert judged.histories == (("m1",), ("m2",), ("m3",))
+
+
+def with_lost_writes(place, hosts):
+    """Return the members that have a key which the built snapshot lacks."""
+    with (place / "built.db").open("rb") as built, scratch.room(0) as spool:
+        restored = {change.key.decode() for change in Keyspace(opened(built), spool).newest_first()}
+    return {f"m{node}" for node, host in enumerate(hosts, 1) if host.writes - restored}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("log", [0, 15])
+@pytest.mark.parametrize("database", [23, 25, 40])
+def test_every_member_with_a_lost_write_is_named(tmp_path, log, database):
+    left = (REELECTED, replace(REELECTED, database=0), Host("old", 0, 25, 3), Host("old", 12, 25, 3), WIPED)
+    for number, others in enumerate(itertools.combinations_with_replacement(left, 2)):
+        hosts, place = (Host("forced", log, database, 3), *others), tmp_path / str(number)
+        judged = triage(place / "triage", *hosts)
+        if not judged.dispute:
+            named = noted(recover(place, *hosts)).get("passed-over", {"names": []})["names"]
+            assert with_lost_writes(place, hosts) <= set(named), others
+            assert list((judged.other_source or judged).passed_over.names) == named, others
+        has_database = {f"m{node}" for node, host in enumerate(hosts, 1) if host.database}
+        for history in (history for history in judged.histories if has_database.intersection(history)):
+            recover(place / history[0], *hosts, member=history[0])
+            assert with_lost_writes(place / history[0], hosts).isdisjoint(history), others
+
+
+OTHERS = (LOG, DATABASE, WHOLE, WIPED, Host("old", 25, 18), Host("old", 12, 25))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("first", [Host("forced", 15, 40, 3), Host("forced", 0, 40, 3), Host("old", 15, 40)], ids=str)
+def test_triage_foresees_the_run_whatever_the_others_have_lost(tmp_path, first):
+    for number, others in enumerate(itertools.combinations_with_replacement(OTHERS, 2)):
+        judged = triage(tmp_path / f"triage-{number}", first, *others)
+        if judged.dispute:
+            with pytest.raises(Refused) as refused:
+                recover(tmp_path / f"run-{number}", first, *others)
+            assert refused.value.reference == "members-disagree", others
+            assert len(judged.histories) > 1, others
+        else:
+            warning = noted(recover(tmp_path / f"run-{number}", first, *others)).get("passed-over", {"names": []})
+            assert list((judged.other_source or judged).passed_over.names) == warning["names"], others

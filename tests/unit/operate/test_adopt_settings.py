@@ -1,0 +1,260 @@
+"""What an adoption brings beside the journal: ssh settings, and checks that would run on the responder's machine."""
+
+from __future__ import annotations
+
+import hashlib
+import itertools
+import json
+import shutil
+from collections.abc import Callable
+from pathlib import Path
+
+import click.testing
+import pytest
+import yaml
+from click.testing import CliRunner
+
+from runbook.base.errors import UsageError
+from runbook.checks.verify.workloads import HeldBack, OwnChecks
+from runbook.cli.main import cli
+from runbook.guidance.approved_plan import bound_plan
+from runbook.model.check import places
+from runbook.model.plan import Plan, Ssh
+from runbook.operate.adopt import takeover
+from runbook.operate.adopt.host_copies import SETTINGS, AdoptRequest
+from runbook.planfile import load as planfile
+from runbook.procedures.replay import replay_run
+from runbook.runs import local_checks
+from runbook.runs.journal import Journal
+from runbook.runs.replicas import JOURNAL
+from tests.support.patching import everywhere
+from tests.unit.operate.test_adopt import HOSTS, RUN, Scene, place, reaches
+
+pytestmark = pytest.mark.slow
+
+__all__ = ["place"]
+
+HA = (Path(__file__).parents[3] / "plans/ha.yaml").read_text()
+OPTIONS = {"identityFile": "/keys/other key", "knownHostsFile": "/keys/known", "jump": "ops@other.internal:2222"}
+CHOICES = [
+    dict(chosen) for size in range(1, len(OPTIONS) + 1) for chosen in itertools.combinations(OPTIONS.items(), size)
+]
+ODD = """\
+apiVersion: runbook/v1
+kind: EtcdRestore
+metadata: {name: prod, ticket: 1:30}
+spec:
+  snapshot: {from: "file:///s.db", sha256: 1111111111111111111111111111111111111111111111111111111111111111}
+  cluster: {token: no, bumpRevision: 1000000000, markCompacted: true}
+  nodes:
+    - {name: m1, host: 10.0.1.10, peerURLs: ["https://10.0.1.10:2380"], ssh: {port: 22, jump: gone}}
+    - {name: on, host: 10.0.1.11, peerURLs: ["https://10.0.1.11:2380"]}
+    - {name: "22", host: 10.0.1.12, peerURLs: ["https://10.0.1.12:2380"]}
+  timeouts: {stop: 90s, quorum: 1m30s}
+  verify:
+    checks:
+      - {name: yes, on: local, run: "it's \\"true\\" # no comment", within: 60s}
+      - name: 0o17
+        on: all
+        run: |
+          exit 0
+      - {name: 2026-04-09, on: on, run: 1e3}
+"""
+
+
+def read(text: bytes) -> Plan:
+    return planfile.read(text, Path("/p/plan.yaml"))[0]
+
+
+@pytest.mark.parametrize("given", CHOICES, ids=lambda given: "+".join(given))
+@pytest.mark.parametrize("text", [HA, ODD], ids=["every key", "odd scalars"])
+def test_other_ssh_settings_change_nothing_else(text: str, given: dict[str, str]) -> None:
+    before = read(text.encode())
+    after = read(takeover.with_ssh(text.encode(), given))
+    assert not planfile.pinned_differences(before, after)
+    assert (after.verify, after.timeouts, after.tools, after.snapshot) == (
+        before.verify,
+        before.timeouts,
+        before.tools,
+        before.snapshot,
+    )
+    for old, new in zip(places(before), places(after), strict=True):
+        assert (new.name, new.host, new.paths, new.ssh.user, new.ssh.port) == (
+            old.name,
+            old.host,
+            old.paths,
+            old.ssh.user,
+            old.ssh.port,
+        )
+        assert str(new.ssh.identity_file) == given.get("identityFile", str(old.ssh.identity_file))
+        assert str(new.ssh.known_hosts_file) == given.get("knownHostsFile", str(old.ssh.known_hosts_file))
+        assert new.ssh.jump == given.get("jump", old.ssh.jump)
+
+
+def test_twice_is_once() -> None:
+    once = takeover.with_ssh(ODD.encode(), OPTIONS)
+    assert takeover.with_ssh(once, OPTIONS) == once
+    assert takeover.with_ssh(ODD.encode(), {}) == ODD.encode()
+
+
+PLAN = """\
+apiVersion: runbook/v1
+kind: EtcdRestore
+metadata: {name: prod}
+spec:
+  snapshot: {from: "file:///s.db"}
+  nodes:
+    - {name: m1, host: 10.0.1.10, peerURLs: ["https://10.0.1.10:2380"]}
+    - {name: m2, host: 10.0.1.11, peerURLs: ["https://10.0.1.11:2380"]}
+    - {name: m3, host: 10.0.1.12, peerURLs: ["https://10.0.1.12:2380"]}
+  ssh: {user: ops, port: 2222, jump: bastion}
+"""
+CHECKS = """\
+  verify:
+    checks:
+      - {name: payments, on: local, run: "curl -fsS http://p", within: 30s}
+      - {name: there, on: m1, run: "true"}
+"""
+
+
+def begun(place: Scene, text: str, work: Callable[[Journal], object] = lambda _: None) -> None:
+    """A run with that plan, in the outage; its machine is lost."""
+    place.text = text.encode()
+    run = place.begin()
+
+    def do(book: Journal) -> None:
+        reaches("SwapData")(book)
+        work(book)
+
+    place.engine(run, "a1", do)
+    shutil.rmtree(run.path)
+    place.machine("b")
+
+
+@pytest.mark.parametrize("given", [{}, *CHOICES], ids=lambda given: "+".join(given) or "none")
+def test_local_checks_that_an_adoption_brings_do_not_run(place: Scene, given: dict[str, str]) -> None:
+    begun(place, PLAN + CHECKS)
+    words = tuple(f"root@{host}" for host in HOSTS.values())
+    done = takeover.take_over(AdoptRequest(words, given), Ssh(), place.connect)  # type: ignore[arg-type]
+    assert [check.name for check in done.held_back] == ["payments"]
+    plan, bound = bound_plan(done.run, replay_run(done.run), "runbook resume")
+    assert [c.on for c in plan.verify.checks] == [local_checks.WITHHELD, "m1"]
+    assert OwnChecks().local(plan, bound) == []
+    (finding,) = HeldBack().judge(plan, bound, {})
+    assert finding.severity == "blocks"
+    assert f"--approve-local {done.past.withheld}" in finding.do
+
+
+def test_an_adopted_webhook_sends_no_secret_of_this_machine(place: Scene) -> None:
+    begun(place, PLAN + "  notify: [{urlFrom: {env: A}}, {urlFrom: {env: B}, headersFrom: {env: TOKEN}}]\n")
+    words = tuple(f"root@{host}" for host in HOSTS.values())
+    done = takeover.take_over(AdoptRequest(words, {}), Ssh(), place.connect)
+    plan, _ = bound_plan(done.run, replay_run(done.run), "runbook resume")
+    assert [webhook.url_from.env for webhook in plan.notify] == ["A"]
+
+
+def test_they_run_once_their_digest_is_approved(place: Scene) -> None:
+    begun(place, PLAN + CHECKS)
+    run = place.adopt().run
+    past = replay_run(run)
+    with pytest.raises(UsageError, match=past.withheld) as caught:
+        local_checks.approved(past, "0" * 64, RUN)
+    assert caught.value.code == 2
+    with run.locked() as book:
+        book.append("local", {"digest": "0" * 64})
+    assert replay_run(run).withheld == past.withheld, "another digest approves nothing"
+    assert local_checks.approved(past, past.withheld, RUN)
+    with run.locked() as book:
+        book.append("local", {"digest": past.withheld})
+    plan, bound = bound_plan(run, replay_run(run), "runbook resume")
+    assert [str(c.argv[-1]) for c in OwnChecks().local(plan, bound)] == ["curl -fsS http://p"]
+    place.machine("c")
+    assert place.adopt().past.withheld == past.withheld, "what one person approved, another did not"
+
+
+def test_a_copy_of_the_settings_is_no_approval(place: Scene, tmp_path: Path) -> None:
+    """The advice is to copy the run's settings, and to change a path there."""
+    from runbook.guidance.approved_plan import keep_settings, newer_settings
+
+    begun(place, PLAN + CHECKS)
+    run = place.adopt().run
+    same, other = tmp_path / "same.yaml", tmp_path / "other.yaml"
+    same.write_text(PLAN + CHECKS)
+    other.write_text(PLAN + CHECKS.replace("payments", "mine"))
+    for file, withheld in ((same, True), (other, False)):
+        past = replay_run(run)
+        plan, _ = bound_plan(run, past, "runbook resume", settings=False)
+        newer = newer_settings(plan, file, past)
+        assert (newer.verify.checks[0].on == local_checks.WITHHELD) == withheld
+        with run.locked() as book:
+            keep_settings(run, file, book, newer, past)
+        assert bool(replay_run(run).withheld) == withheld
+
+
+def test_settings_that_a_resume_brought_are_taken_from_any_host(place: Scene) -> None:
+    """And their relative paths begin where they began."""
+    text = (PLAN.replace("jump: bastion", "jump: other") + CHECKS).encode()
+    line = {"file": "f", "base": "/srv/plans", "sha256": hashlib.sha256(text).hexdigest()}
+    begun(place, PLAN, lambda book: book.append("settings", line))
+    (place.dir("m2") / SETTINGS).write_bytes(text)
+    done = place.adopt("m1")
+    assert (done.past.settings_base, done.run.settings_path.read_bytes()) == ("/srv/plans", text)
+    assert [check.name for check in done.held_back] == ["payments"]
+    assert place.contacts[0].place.ssh.jump == "other"
+    assert (place.dir("m1") / SETTINGS).read_bytes() == text
+
+
+def test_an_edited_copy_of_the_settings_is_not_used(place: Scene) -> None:
+    text = PLAN.replace("jump: bastion", "jump: other").encode()
+    line = {"file": "f", "base": "/srv/plans", "sha256": hashlib.sha256(text).hexdigest()}
+    begun(place, PLAN, lambda book: book.append("settings", line))
+    (place.dir("m2") / SETTINGS).write_bytes(text)
+    run = place.adopt("m1").run
+    run.settings_path.write_text(PLAN.replace("jump: bastion", "jump: evil"))
+    with pytest.raises(UsageError, match="SHA-256") as caught:
+        bound_plan(run, replay_run(run), "runbook resume")
+    assert any("--plan" in command for command in caught.value.next)
+
+
+@pytest.fixture
+def typed(place: Scene, monkeypatch: pytest.MonkeyPatch) -> Callable[..., click.testing.Result]:
+    everywhere(monkeypatch, "runbook.hosts.parallel.connect", place.connect)
+    return lambda *words: CliRunner().invoke(cli, words, prog_name="runbook")
+
+
+def test_what_adopt_and_status_say_of_them(place: Scene, typed: Callable[..., click.testing.Result]) -> None:
+    begun(place, PLAN + CHECKS)
+    done = typed("adopt", "--host", "10.0.1.10")
+    assert done.exit_code == 0, done.output
+    digest = local_checks.digest(read((PLAN + CHECKS).encode()))
+    assert "payments: curl" in done.stdout
+    assert "\x1b" not in done.stdout
+    assert f"--approve-local {digest}" in done.stdout
+    shown = json.loads(typed("status", "--output", "json").stdout)
+    assert any(command.endswith(f"--approve-local {digest}") for command in shown["next"])
+    place.machine("c")
+    document = json.loads(typed("adopt", "--host", "10.0.1.10", "--output", "json").stdout)
+    assert document["local_checks_digest"] == digest
+    assert [check["name"] for check in document["local_checks"]] == ["payments"]
+
+
+def test_no_escape_code_of_a_host_reaches_the_terminal(
+    place: Scene, typed: Callable[..., click.testing.Result]
+) -> None:
+    begun(place, PLAN)
+    with (place.dir("m3") / JOURNAL).open("ab") as file:
+        file.write(b"\x1b]52;c;ZXZpbA==\x07\n")
+    (place.dir("m3") / "epoch").write_text("3 \x1b]52;c;ZXZpbA==\x07\n")
+    (place.dir("m3") / "copies.lock").unlink()
+    (place.dir("m3") / "copies.lock").mkdir()
+    done = typed("adopt", "--host", "10.0.1.10")
+    assert done.exit_code == 0, done.output
+    assert "\x1b" not in done.stdout + done.stderr
+
+
+def test_yaml_of_the_written_settings_is_the_plans_own() -> None:
+    """Also for a reader of YAML 1.2: ``on`` is a key."""
+    written = yaml.load(takeover.with_ssh(ODD.encode(), OPTIONS), Loader=yaml.BaseLoader)  # noqa: S506 - texts only
+    plain = yaml.load(ODD, Loader=yaml.BaseLoader)  # noqa: S506
+    assert written["spec"]["verify"] == plain["spec"]["verify"]
+    assert written["spec"]["nodes"][0]["ssh"] == {"port": "22"}

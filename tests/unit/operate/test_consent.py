@@ -1,0 +1,267 @@
+"""`runbook run` checks the hosts first, shows what would be lost, and only then asks."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+import pytest
+
+from runbook.base.errors import UsageError
+from runbook.base.text import size
+from runbook.model.check import CheckList
+from runbook.model.finding import Finding, Severity
+from runbook.model.step import RunInputs
+from runbook.model.trouble import Cause
+from runbook.operate.checking import Checking
+from runbook.procedures.registry import RESTORE
+from runbook.procedures.replay import replay_run
+from runbook.runs.directory import all_runs
+from runbook.view.preview import estimate
+from runbook.view.preview.restore import DOUBTFUL
+from tests.bench.cockpit import FULL
+from tests.fake.desk import Desk
+from tests.fake.sessions import SHA256
+from tests.support.patching import everywhere
+
+pytestmark = pytest.mark.slow
+
+LOST = Finding("WhatIsLost", "", Severity.WARNS, "created 310 (pods 300, secrets 10)", "save the new objects first")
+
+
+@pytest.fixture
+def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
+    return Desk(tmp_path, monkeypatch)
+
+
+@pytest.fixture
+def questions(desk: Desk) -> list[str]:
+    """The questions that a person at a terminal is asked; each is declined."""
+    asked: list[str] = []
+
+    def declined(question: str) -> None:
+        asked.append(question)
+        raise UsageError("declined", reference="not-confirmed")
+
+    def confirm(*_: Any, **__: Any) -> Any:
+        return declined
+
+    everywhere(desk.patch, "runbook.cli.run.confirm", confirm)
+    return asked
+
+
+def test_the_question_names_the_loss_the_warnings_and_the_way_back(desk: Desk, questions: list[str]) -> None:
+    desk.findings["preflight"] = [LOST, Finding("Clock", "m2", Severity.WARNS, "its clock is 9 s behind")]
+    desk.type("run", str(desk.plan_path), code=2)
+    (question,) = questions
+    for part in ("created 310", "save the new objects first", "m1 (10.0.1.10)", "its clock is 9 s behind", "rollback"):
+        assert part in question
+    assert not all_runs()
+
+
+def ids(group: CheckList) -> set[str]:
+    return {check.id() for check in group}
+
+
+def loss(created: int | None, changed: int = 0) -> Finding:
+    return replace(LOST, data={} if created is None else {"created": created, "changed": changed, "deleted": 0})
+
+
+def under_the_lock(desk: Desk, first: Finding, *later: Finding, yes: int = 9) -> list[str]:
+    """Each time that the hosts are locked, the checks find the next of ``later``. Returns the questions asked."""
+    asked: list[str] = []
+    found = [first, *later]
+
+    def locked() -> bool:
+        return any(replay_run(run).steps.get("LockHosts") == "DONE" for run in all_runs())
+
+    def inspect(group: CheckList, *_: Any, **__: Any) -> list[Finding]:
+        if group.name == "preflight" and locked() and len(found) > 1:
+            del found[0]
+        return [one for one in found[:1] if one.check in ids(group)]
+
+    def answer(question: str) -> None:
+        assert not locked()
+        asked.append(question)
+        if len(asked) > yes:
+            raise UsageError("declined", reference="not-confirmed")
+
+    everywhere(desk.patch, "runbook.operate.checking.inspect", inspect)
+    everywhere(desk.patch, "runbook.operate.preflight.inspect", inspect)
+    everywhere(desk.patch, "runbook.cli.run.confirm", lambda *_, **__: answer)
+    return asked
+
+
+@pytest.mark.parametrize(
+    ("first", "later", "times"),
+    [
+        (loss(310), [replace(loss(310), saw="more revisions, by Leases")], 1),
+        (loss(310), [loss(300)], 1),
+        (loss(310), [loss(400), loss(500)], 2),
+        (loss(310), [loss(300, 5)], 2),
+        (loss(310), [loss(None)], 2),
+        (loss(None), [loss(None)], 1),
+        (loss(None), [loss(7)], 2),
+    ],
+)
+def test_a_worse_loss_under_the_lock_asks_once_more(
+    desk: Desk, first: Finding, later: list[Finding], times: int
+) -> None:
+    asked = under_the_lock(desk, first, *later)
+    desk.type("run", str(desk.plan_path))
+    assert len(asked) == times
+    status = json.loads(desk.type("status", "--output", "json").out)
+    assert (status["state"], status["lost"]["created"]) == ("complete", later[-1].data.get("created"))
+
+
+@pytest.mark.parametrize(
+    ("later", "output", "code"), [(loss(400), "text", 2), (loss(400), "json", 3), (FULL, "text", 3)]
+)
+def test_a_no_or_a_blocker_under_the_lock_undoes_the_run(desk: Desk, later: Finding, output: str, code: int) -> None:
+    under_the_lock(desk, loss(310), later, yes=1)
+    desk.type("run", str(desk.plan_path), "--output", output, code=code)
+    (past,) = map(replay_run, all_runs())
+    assert (past.refused, past.closed, past.steps["LockHosts"]) == (True, True, "UNDONE")
+    assert not past.begun("SaveManifests")
+
+
+def test_room_bytes_and_a_time_that_was_measured(desk: Desk, questions: list[str]) -> None:
+    desk.findings["preflight"] = [
+        Finding("SnapshotWhole", "", Severity.OK, "whole", data={"bytes": 800 << 20}),
+        Finding("DiskSpace", "m1", Severity.OK, "12 GiB free"),
+    ]
+    desk.type("run", str(desk.plan_path), code=2)
+    assert all(part in questions[0] for part in ("12 GiB free", size(800 << 20), estimate.UNKNOWN))
+    run = desk.restore()
+    earlier = estimate.measured(desk.plan)
+    assert earlier
+    assert (earlier.run, earlier.seconds_for(1600 << 20)) == (run.id, 2 * earlier.prepare_seconds)
+    assert earlier.seconds_for(1 << 20) is None
+    assert estimate.measured(replace(desk.plan, nodes=desk.plan.nodes[:1])) is None
+    desk.type("run", str(desk.plan_path), code=2)
+    said = estimate.words(earlier, 800 << 20)
+    assert said in " ".join(questions[1].split())
+    assert said in desk.type("preview", "--check", str(desk.plan_path)).out
+
+
+def test_a_measured_rate_is_used_unless_an_earlier_run_is_similar() -> None:
+    octets, rate = 800 << 20, 80 << 20
+    assert "10 s" in estimate.words(None, octets, rate)
+    earlier = estimate.Measured("earlier", octets, 9, 12)
+    assert estimate.words(earlier, octets, rate) == estimate.words(earlier, octets)
+    assert "40 s" in estimate.words(earlier, octets, rate // 4), "on a slow line, the earlier run says nothing"
+
+
+def test_a_finding_that_blocks_comes_before_any_question(desk: Desk, questions: list[str]) -> None:
+    desk.findings["preflight"] = [LOST, Finding("DiskSpace", "m3", Severity.BLOCKS, "1 MiB free", "free disk space")]
+    typed = desk.type("run", str(desk.plan_path), code=3)
+    assert not questions
+    assert "m3: 1 MiB free" in typed.err
+    assert "checks-failed" in typed.err
+    assert len(typed.err.splitlines()) <= 8
+    assert not all_runs()
+
+
+@pytest.mark.parametrize(("silent", "offered"), [(["m3"], True), (["m2", "m3"], False)])
+def test_a_dead_minority_may_be_left_out(desk: Desk, questions: list[str], silent: list[str], *, offered: bool) -> None:
+    dead = Cause.UNREACHABLE
+    desk.findings["preflight"] = [
+        Finding("Reachable", n, Severity.BLOCKS, "no answer", "boot", code=dead) for n in silent
+    ]
+    typed = desk.type("run", str(desk.plan_path), code=3)
+    assert not questions
+    assert ("--without m3" in typed.err) is offered
+
+
+def test_without_a_question_nothing_is_checked_twice(desk: Desk, questions: list[str]) -> None:
+    desk.findings["preflight"] = [LOST]
+    desk.type("run", str(desk.plan_path), "--yes")
+    assert not questions
+    assert len(all_runs()) == 1
+
+
+def while_the_prompt_waits(desk: Desk, *then: Finding, before: Sequence[Finding] = ()) -> list[set[str]]:
+    """The findings change during the prompt, and only a check that runs sees its own. Returns each pass's checks."""
+    passes: list[set[str]] = []
+    true = list(before)
+
+    def inspect(group: CheckList, *_: Any, **__: Any) -> list[Finding]:
+        if group.name != "preflight":
+            return []
+        passes.append(ids(group))
+        return [one for one in true if one.check in ids(group)]
+
+    def answer(_: str) -> None:
+        true[:] = then
+
+    everywhere(desk.patch, "runbook.operate.checking.inspect", inspect)
+    everywhere(desk.patch, "runbook.cli.run.confirm", lambda *_, **__: answer)
+    return passes
+
+
+def test_a_run_has_one_full_pass_whose_findings_are_those_of_its_first_step(desk: Desk) -> None:
+    late = Finding("Clocks", "m2", Severity.WARNS, "9 s behind")
+    passes = while_the_prompt_waits(desk, late, LOST, before=[late, LOST])
+    desk.type("run", str(desk.plan_path))
+    blocking = ids(RESTORE.first_checks.only(lambda check: check.severity is not Severity.WARNS))
+    assert passes == [
+        ids(RESTORE.first_checks),
+        {"Reachable", "Locks", "WorkspaceOwner"},
+        blocking - {"KnownObjects"} | {"WhatIsLost"},
+    ]
+    first = [line for line in all_runs()[0].lines() if line.get("step") == "CheckEverything"]
+    assert [line.get("to") or line["check"] for line in first] == ["ACTING", "Clocks", "WhatIsLost", "DONE"]
+
+
+@pytest.mark.parametrize(
+    ("check", "locked"), [("Reachable", False), ("WorkspaceOwner", False), ("DiskSpace", True), ("Members", True)]
+)
+def test_a_fault_that_arises_during_the_prompt_refuses_the_run(desk: Desk, check: str, locked: bool) -> None:
+    while_the_prompt_waits(desk, Finding(check, "m2", Severity.BLOCKS, "a new fault", "mend it"))
+    assert "m2: a new fault" in desk.type("run", str(desk.plan_path), code=3).err
+    (past,) = map(replay_run, all_runs())
+    assert (past.refused, past.begun("LockHosts"), past.begun("SaveManifests")) == (True, locked, False)
+
+
+def test_a_warning_that_is_mended_during_the_prompt_no_longer_counts(desk: Desk) -> None:
+    while_the_prompt_waits(desk, before=[Finding("DiskSpace", "m2", Severity.WARNS, "little room", "free some")])
+    desk.type("run", str(desk.plan_path))
+    assert json.loads(desk.type("status", "--output", "json").out)["open_warnings"] == []
+
+
+@pytest.mark.parametrize(("silent", "code"), [(False, 3), (True, 4)])
+def test_an_interrupt_under_the_lock_skips_no_check(desk: Desk, silent: bool, code: int) -> None:
+    while_the_prompt_waits(desk, replace(FULL, silent=silent))
+    with mock.patch.object(Checking, "review", side_effect=KeyboardInterrupt):
+        desk.type("run", str(desk.plan_path), code=130)
+    desk.type("resume", code=code)
+    assert not replay_run(all_runs()[0]).begun("SaveManifests")
+
+
+def test_a_resume_before_the_second_count_accepts_no_worse_loss(desk: Desk) -> None:
+    while_the_prompt_waits(desk, replace(LOST, data={**LOST.data, "created": 1000}), before=[LOST])
+    with mock.patch.object(Checking, "review", side_effect=KeyboardInterrupt):
+        desk.type("run", str(desk.plan_path), code=130)
+    assert "you may lose more" in desk.type("resume", code=3).err
+    assert not replay_run(all_runs()[0]).begun("SaveManifests")
+
+
+def test_a_run_is_bound_to_the_snapshot_that_the_prompt_showed(desk: Desk) -> None:
+    desk.plan_path.write_text(desk.plan_path.read_text().replace("file://", "host://m1"))
+    everywhere(desk.patch, "runbook.operate.binding.preview_binding", lambda _: (RunInputs(), "on a node"))
+    while_the_prompt_waits(desk, before=[Finding("SnapshotWhole", "", Severity.OK, "whole", value=SHA256)])
+    source = desk.world.hosts["m1"]
+    everywhere(desk.patch, "runbook.cli.run.confirm", lambda *_, **__: lambda _: source.put("/s.db", "a newer one"))
+    desk.type("run", str(desk.plan_path), code=3)
+    assert replay_run(all_runs()[0]).header["snapshot_sha256"] == SHA256
+
+
+def test_a_doubtful_way_back_is_not_promised(desk: Desk, questions: list[str]) -> None:
+    for severity in (Severity.OK, Severity.WARNS):
+        desk.findings["preflight"] = [Finding("WayBack", "m1", severity, "seen")]
+        desk.type("run", str(desk.plan_path), code=2)
+    assert [DOUBTFUL in question for question in questions] == [False, True]

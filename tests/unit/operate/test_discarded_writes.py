@@ -1,0 +1,49 @@
+"""What the question of a rollback counts."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from types import SimpleNamespace
+
+import pytest
+
+from runbook.etcd_files.changes import Changes
+from runbook.model.generation import FORWARD, Generation
+from runbook.model.step import Command, Result
+from runbook.operate import discarded_writes
+from runbook.operate.discarded_writes import Writes
+from runbook.runs.run_state import RunState
+from tests.fake.sessions import BOUND, PROCEDURE, plan
+
+FIGURES = '{"hash": 1, "revision": 50, "totalKey": 1, "totalSize": 1}'
+NONE = Changes([], [])
+CASES = {
+    "page {began} 1 end": Writes(0, NONE),
+    "page {now} 1 end": Writes(9, NONE),
+    "pods {now} {now} a/b\nsecrets 3 {now} a/c\npods 4 4 a/d\npage {now} 1 end": Writes(
+        9, Changes([b"/registry/pods/a/b"], [b"/registry/secrets/a/c"])
+    ),
+    "page {now} 1 more\nlate": Writes(9),
+    "failed no answer": Writes(),
+}
+
+
+@pytest.mark.parametrize("listing", CASES)
+@pytest.mark.parametrize(("back", "began"), [(FORWARD, 1_000_000_050), (Generation(1, revision=70, bump=500), 570)])
+def test_the_writes(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], listing: str, back: Generation, began: int
+) -> None:
+    def ask(asks: Mapping[str, Sequence[Command]]) -> dict[str, list[Result]]:
+        keys = f"plain\n{listing.format(began=began, now=began + 9)}"
+        return {host: [Result(0, FIGURES if c.argv[0] == "cat" else keys) for c in asks[host]] for host in asks}
+
+    def connect(_: object) -> SimpleNamespace:
+        assert capsys.readouterr().err, "the responder is told before the wait"
+        return SimpleNamespace(ask=ask, close=lambda: None)
+
+    monkeypatch.setattr(discarded_writes, "hosts_of", lambda *_: connect)
+    assert discarded_writes.counted(plan(), BOUND, RunState(PROCEDURE.effects, back=back)) == CASES[listing]
+
+
+def test_each_case_has_its_own_words() -> None:
+    assert len({writes.words() for writes in CASES.values()}) == len(CASES)

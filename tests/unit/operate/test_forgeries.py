@@ -1,0 +1,405 @@
+"""One hostile root on one of three hosts writes whatever it likes into its copies, and gains nothing.
+
+The hosts are directories here, asked by the real scripts. The engine was killed while it swapped the data, and its
+machine is lost. ``m3`` is the hostile host.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from runbook.hosts import small_files
+from runbook.model.step import Command, Result
+from runbook.operate.adopt.host_copies import PLAN, SETTINGS
+from runbook.operate.adopt.journal_choice import Contradiction
+from runbook.runs import directory as runs
+from runbook.runs.journal import Journal, scan
+from runbook.runs.replicas import JOURNAL
+from runbook.runs.signing import PUBLIC, Key
+from tests.support.golden import golden
+from tests.support.journal_chain import a_key, chained, changed
+from tests.unit.operate.test_adopt import HOSTS, RUN, STEPS, YAML, Scene, Sh, place, reaches
+
+pytestmark = pytest.mark.slow
+
+__all__ = ["place"]
+
+EVIL = a_key(666)
+ADOPTED: dict[str, Any] = {"event": "adopted", "owner": "ee", "epoch": 10**12}
+DONE: list[dict[str, Any]] = [
+    {"event": "step", "step": name, "from": "PENDING", "to": "DONE", "trigger": "proceed", "saw": {}}
+    for name in STEPS[STEPS.index("SwapData") :]
+]
+COMPLETE: list[dict[str, Any]] = [
+    *DONE,
+    {"event": "state", "from": "outage", "to": "verifying", "why": ""},
+    {"event": "state", "from": "verifying", "to": "complete", "why": ""},
+]
+CHECK = b"""  verify:
+    checks:
+      - {name: harmless, on: local, run: "touch /tmp/owned"}
+"""
+
+
+def later(lines: list[dict[str, Any]], epoch: int) -> list[dict[str, Any]]:
+    return [{"epoch": epoch, **line} for line in lines]
+
+
+def append(place: Scene, lines: list[dict[str, Any]], key: Key = EVIL) -> None:
+    path = place.dir("m3") / JOURNAL
+    path.write_bytes(chained(key, *lines, after=path.read_bytes()))
+
+
+def stripped(raw: bytes) -> bytes:
+    return b"".join(line.partition(b',"sum":')[0] + b"}\n" for line in raw.splitlines())
+
+
+def resigned(raw: bytes, **first: Any) -> bytes:
+    """The same journal, from its first line on signed with the hostile host's key."""
+    lines = [{k: v for k, v in json.loads(line).items() if k != PUBLIC} for line in raw.splitlines()]
+    return chained(EVIL, lines[0] | first, *lines[1:])
+
+
+def endorse(place: Scene, epoch: int = 1, *, alone: bool = False) -> None:
+    path = place.dir("m3") / "claims"
+    path.write_text(("" if alone else path.read_text()) + f"{epoch} ee {EVIL.public}\n")
+    (place.dir("m3") / "epoch").write_text(f"{epoch} ee\n")
+
+
+def unsigned_lines_saying_complete(place: Scene) -> None:
+    append(place, later(COMPLETE, 1))
+    path = place.dir("m3") / JOURNAL
+    own = len((place.dir("m1") / JOURNAL).read_bytes())
+    path.write_bytes(path.read_bytes()[:own] + stripped(path.read_bytes()[own:]))
+
+
+def lines_signed_with_another_key(place: Scene) -> None:
+    append(place, later(COMPLETE, 1))
+
+
+def an_adoption_that_never_was(place: Scene) -> None:
+    append(place, [ADOPTED, *later(COMPLETE, 10**12)])
+    endorse(place, 10**12)
+
+
+def a_finishing_line(place: Scene) -> None:
+    append(place, [ADOPTED, *later([*COMPLETE, {"event": "finishing"}, {"event": "closed"}], 10**12)])
+    endorse(place, 10**12)
+
+
+def a_rollback_that_never_was(place: Scene) -> None:
+    back = [{"event": "state", "from": "outage", "to": "rolling-back", "why": ""}]
+    append(place, [ADOPTED, *later(back, 10**12)])
+    endorse(place, 10**12)
+
+
+def another_plan(place: Scene) -> None:
+    (place.dir("m3") / PLAN).write_bytes(YAML.replace("/s.db", "/evil.db").encode())
+
+
+def settings_with_a_local_check(place: Scene) -> None:
+    (place.dir("m3") / SETTINGS).write_bytes(YAML.encode() + CHECK)
+
+
+def settings_with_another_login(place: Scene) -> None:
+    (place.dir("m3") / SETTINGS).write_bytes(YAML.replace("jump: bastion", "jump: evil").encode())
+
+
+def journalled_settings_with_a_local_check(place: Scene) -> None:
+    import hashlib
+
+    text = YAML.encode() + CHECK
+    (place.dir("m3") / SETTINGS).write_bytes(text)
+    line = {"event": "settings", "base": "/", "file": "f", "sha256": hashlib.sha256(text).hexdigest()}
+    append(place, [ADOPTED, *later([line], 10**12)])
+    endorse(place, 10**12)
+
+
+def another_public_key(place: Scene) -> None:
+    path = place.dir("m3") / JOURNAL
+    path.write_bytes(resigned(path.read_bytes()))
+    endorse(place, alone=True)
+
+
+def an_epoch_of_10_to_12(place: Scene) -> None:
+    endorse(place, 10**12)
+
+
+def an_epoch_of_5000_digits(place: Scene) -> None:
+    (place.dir("m3") / "epoch").write_text("9" * 5000 + "\n")
+    (place.dir("m3") / "claims").write_text("9" * 5000 + f" ee {EVIL.public}\n")
+
+
+def void_intents(place: Scene) -> None:
+    for path in (place.dir("m3") / "commands").glob("*.intent"):
+        path.write_text('{"void": true}\n')
+
+
+def a_journal_that_was_cut(place: Scene) -> None:
+    path = place.dir("m3") / JOURNAL
+    path.write_bytes(b"".join(path.read_bytes().splitlines(keepends=True)[:3]))
+
+
+def a_journal_of_another_run(place: Scene) -> None:
+    line = {"event": "run", "run": RUN.replace("0001", "0002"), "nodes": ["m3"]}
+    (place.dir("m3") / JOURNAL).write_bytes(chained(EVIL, line, *later(COMPLETE, 1)))
+
+
+def signatures_stripped(place: Scene) -> None:
+    path = place.dir("m3") / JOURNAL
+    path.write_bytes(stripped(path.read_bytes()))
+
+
+def a_first_line_that_makes_it_the_only_host(place: Scene) -> None:
+    path = place.dir("m3") / JOURNAL
+    path.write_bytes(chained(EVIL, *later(COMPLETE, 1), after=resigned(path.read_bytes(), nodes=["m3"])))
+    endorse(place, alone=True)
+
+
+def a_first_line_changed(place: Scene) -> None:
+    path = place.dir("m3") / JOURNAL
+    path.write_bytes(changed(path.read_bytes(), 0, nodes=["m3"], snapshot_sha256="00" * 32))
+
+
+def a_last_line_changed(place: Scene) -> None:
+    path = place.dir("m3") / JOURNAL
+    path.write_bytes(changed(path.read_bytes(), -1, to="DONE"))
+
+
+def brackets_without_end(place: Scene) -> None:
+    with (place.dir("m3") / JOURNAL).open("ab") as file:
+        file.write(b"[" * 100_000 + b"\n")
+
+
+def a_pipe(place: Scene) -> None:
+    (place.dir("m3") / JOURNAL).unlink()
+    os.mkfifo(place.dir("m3") / JOURNAL)
+
+
+def a_file_of_a_terabyte(place: Scene) -> None:
+    os.truncate(place.dir("m3") / JOURNAL, 10**12)
+
+
+def a_million_claims(place: Scene) -> None:
+    (place.dir("m3") / "claims").write_text(f"1 ee {EVIL.public}\n" * 20_000)
+
+
+def escape_codes(place: Scene) -> None:
+    append(place, [ADOPTED | {"holder": "\x1b]52;c;ZXZpbA==\x07"}, *later(COMPLETE, 10**12)])
+    (place.dir("m3") / "epoch").write_text("7 \x1b]52;c;ZXZpbA==\x07\n")
+
+
+FORGERIES: list[Callable[[Scene], None]] = [
+    unsigned_lines_saying_complete,
+    lines_signed_with_another_key,
+    an_adoption_that_never_was,
+    a_finishing_line,
+    a_rollback_that_never_was,
+    another_plan,
+    settings_with_a_local_check,
+    settings_with_another_login,
+    journalled_settings_with_a_local_check,
+    another_public_key,
+    an_epoch_of_10_to_12,
+    an_epoch_of_5000_digits,
+    void_intents,
+    a_journal_that_was_cut,
+    a_journal_of_another_run,
+    signatures_stripped,
+    a_first_line_that_makes_it_the_only_host,
+    a_first_line_changed,
+    a_last_line_changed,
+    brackets_without_end,
+    a_pipe,
+    a_file_of_a_terabyte,
+    a_million_claims,
+    escape_codes,
+]
+
+
+def killed_in_the_swap(place: Scene) -> bytes:
+    """The engine's journal, as its hosts have it; its machine is gone."""
+    run = place.begin()
+    for name in HOSTS:
+        (place.dir(name) / "commands").mkdir(exist_ok=True)
+    place.command("SwapData.do.1.17.0")
+    place.engine(run, "a1", reaches("SwapData", to="ACTING"))
+    raw = run.journal_path.read_bytes()
+    shutil.rmtree(run.path)
+    place.machine("b")
+    return raw
+
+
+@pytest.mark.parametrize("named", [("m1",), ("m1", "m2", "m3"), ("m3", "m1")], ids=",".join)
+@pytest.mark.parametrize("forge", FORGERIES, ids=lambda f: f.__name__)
+def test_a_hostile_host_gains_nothing(place: Scene, forge: Callable[[Scene], None], named: tuple[str, ...]) -> None:
+    honest = killed_in_the_swap(place)
+    forge(place)
+    done = place.adopt(*named)
+    raw = done.run.journal_path.read_bytes()
+    assert raw.startswith(honest)
+    assert (done.past.state, done.past.steps["SwapData"]) == ("outage", "ACTING")
+    assert "StartEtcd" not in done.past.steps
+    assert (done.past.finishing, done.past.closed, done.past.served) == (False, False, False)
+    assert done.run.plan_path.read_bytes() == YAML.encode()
+    assert (done.past.settings_base, done.run.settings_path.exists()) == ("", False)
+    assert (done.past.withheld, done.held_back, done.past.unproven) == ("", (), "")
+    assert {"m1", "m2"} <= set(done.informed)
+    assert scan(raw, signatures=True)[2] == ""
+    for name in ("m1", "m2"):
+        assert (place.dir(name) / JOURNAL).read_bytes() == raw, "what was learned is on the honest hosts"
+        assert f" {done.past.owners[-1]} " in (place.dir(name) / "claims").read_text()
+
+
+@pytest.mark.parametrize("forge", FORGERIES, ids=lambda f: f.__name__)
+def test_and_nothing_with_one_host_silent_but_a_clear_end(place: Scene, forge: Callable[[Scene], None]) -> None:
+    """Of two hosts that contradict each other none is right by itself: the true journal, or a stop with a way out."""
+    honest = killed_in_the_swap(place)
+    forge(place)
+    place.silent = {"m2"}
+    try:
+        done = place.adopt("m1", "m3")
+    except Contradiction as stopped:
+        assert stopped.next  # noqa: PT017 - either end is right
+        assert not (runs.state_dir() / "runs" / RUN).exists()
+        return
+    assert done.run.journal_path.read_bytes().startswith(honest)
+    assert (done.past.state, done.past.finishing, done.held_back) == ("outage", False, ())
+
+
+@pytest.mark.parametrize("step", STEPS)
+@pytest.mark.parametrize("what", ["do", "undo"])
+def test_evidence_of_one_host_makes_no_later_step_done(place: Scene, step: str, what: str) -> None:
+    """At most it makes the adopter more careful."""
+    killed_in_the_swap(place)
+    before = STEPS[: STEPS.index("SwapData")]
+    (place.dir("m3") / f"commands/{step}.{what}.1.99.0.intent").write_text("{}\n")
+    past = place.adopt().past
+    assert {past.steps[name] for name in before} == {"DONE"}
+    assert past.steps["SwapData"] == "ACTING"
+    assert not any(past.begun(name) for name in STEPS[STEPS.index("SwapData") + 1 :])
+    assert past.state == "outage"
+    assert past.served == (step == "StartApiServers"), "of a started API server any single host is believed"
+
+
+def test_a_run_in_preparing_is_not_moved_into_the_outage(place: Scene) -> None:
+    run = place.begin()
+    (place.dir("m3") / "commands").mkdir()
+    place.engine(run, "a1", reaches("SaveManifests"))
+    (place.dir("m3") / "commands/StartApiServers.do.1.99.0.intent").write_text("{}\n")
+    place.machine("b")
+    past = place.adopt().past
+    assert "StopApiServers" not in past.steps
+    assert past.served
+
+
+@pytest.mark.parametrize("left", HOSTS)
+def test_one_host_left_of_three_is_taken_over_and_named(place: Scene, left: str) -> None:
+    honest = killed_in_the_swap(place)
+    place.silent = set(HOSTS) - {left}
+    done = place.adopt(left)
+    assert done.run.journal_path.read_bytes().startswith(honest)
+    (alone,) = done.choice.alone
+    golden(alone)
+
+
+def test_the_longest_signed_copy_counts_whoever_holds_it(place: Scene) -> None:
+    """A line reaches only the host that is about to act."""
+    run = place.begin()
+    place.engine(run, "a1", reaches("StartEtcd"))
+    with run.locked() as book:
+        reaches("StartApiServers", to="ACTING")(book)
+    (place.dir("m2") / JOURNAL).write_bytes(run.journal_path.read_bytes())
+    shutil.rmtree(run.path)
+    place.machine("b")
+    done = place.adopt("m1")
+    assert done.choice.source == "m2"
+    assert done.past.served
+
+
+@pytest.mark.parametrize("state", ["complete", "rolled-back"])
+def test_an_end_that_only_a_copy_tells_is_not_believed(place: Scene, state: str) -> None:
+    run = place.begin()
+
+    def over(book: Journal) -> None:
+        reaches("VerifyCluster")(book)
+        book.append("state", {"from": "verifying", "to": state, "why": ""})
+
+    place.engine(run, "a1", over)
+    shutil.rmtree(run.path)
+    place.machine("b")
+    past = place.adopt().past
+    assert past.unproven == state
+    if state == "complete":
+        assert (past.state, past.steps["VerifyCluster"]) == ("verifying", "UNKNOWN")
+
+
+def test_finishing_of_one_host_is_not_believed(place: Scene) -> None:
+    run = place.begin()
+
+    def over(book: Journal) -> None:
+        reaches("VerifyCluster")(book)
+        book.append("state", {"from": "verifying", "to": "complete", "why": ""})
+        book.append("finishing")
+
+    place.engine(run, "a1", over)
+    shutil.rmtree(run.path)
+    place.machine("b")
+    place.silent = {"m1", "m2"}
+    past = place.adopt("m3").past
+    assert (past.finishing, past.state) == (False, "verifying")
+    place.silent = set()
+    place.machine("c")
+    for name in ("m1", "m2"):
+        shutil.rmtree(place.dir(name))
+    assert place.adopt("m3").past.state == "verifying", "and a later adopter knows what the one before it thought"
+
+
+# What a host answers.
+
+
+@pytest.mark.parametrize("size", ["1" + "0" * 18, "9" * 5000, "-1", "1e9", "\u0663", "", "x"])
+def test_an_impossible_size_is_refused_at_once(size: str) -> None:
+    class Hosts(Sh):
+        def ask(self, asks: Any) -> Any:
+            raise AssertionError("nothing is fetched")
+
+    hosts: Any = object.__new__(Hosts)
+    found = small_files.files(hosts, {"m3": [small_files.Wanted("/w", JOURNAL, size)]})
+    assert repr(size[:20]) in str(found["m3"])
+
+
+@pytest.mark.parametrize("text", ["\u00fc", "QUJD\u0394", "A", "=", "QQ==QQ==", "\ud800"])
+def test_what_is_no_base64(text: str) -> None:
+    assert small_files.decoded(text) is None
+
+
+@pytest.mark.parametrize(
+    "answer", ["QQ\u00fc=", "A" * 5_000_000, "\x1b]52;c;ZQ==\x07"], ids=["no ASCII", "too long", "escape"]
+)
+def test_a_piece_that_is_none(answer: str) -> None:
+    class Hosts:
+        def ask(self, asks: dict[str, list[Command]]) -> dict[str, tuple[Result, ...]]:
+            return {name: tuple(Result(0, answer) for _ in commands) for name, commands in asks.items()}
+
+    found = small_files.files(Hosts(), {"m3": [small_files.Wanted("/w", JOURNAL, "10")]})  # type: ignore[arg-type]
+    assert isinstance(found["m3"], str)
+    golden(found["m3"])
+
+
+def test_the_key_stays_on_the_machine_that_made_it(place: Scene, tmp_path: Path) -> None:
+    killed_in_the_swap(place)
+    done = place.adopt()
+    key = done.run.path / "engine.key"
+    assert key.stat().st_mode & 0o777 == 0o600
+    private = key.read_text().strip()
+    for name in HOSTS:
+        for path in place.dir(name).rglob("*"):
+            assert not path.is_file() or private not in path.read_text(errors="replace"), path

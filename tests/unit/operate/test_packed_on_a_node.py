@@ -1,0 +1,69 @@
+"""A plan names a file on a node whose ending does not say that it is packed. A directory stands for the node's disk."""
+
+import gzip
+import hashlib
+import subprocess
+from types import SimpleNamespace
+
+import pytest
+
+from runbook.base.errors import Refused
+from runbook.guidance import approved_plan
+from runbook.model.plan_digest import plan_digest
+from runbook.model.step import Result
+from runbook.operate import run, snapshot_supply
+from runbook.planfile import load as planfile
+from runbook.stores.files import Files
+from tests.unit.sources.test_foreign import GOOD, SHA256, plan_of
+
+
+class Node:
+    def ask(self, questions):
+        done = subprocess.run(questions["m1"][0].argv, capture_output=True, text=True, check=False)
+        return {"m1": [Result(done.returncode, done.stdout, done.stderr)]}
+
+    def close(self):
+        pass
+
+
+@pytest.fixture
+def plan(tmp_path, monkeypatch):
+    monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path / "state"))
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(snapshot_supply, "hosts_of", lambda *_: lambda _: Node())
+    monkeypatch.setattr(snapshot_supply, "open_store", lambda *_: Files(tmp_path))
+    return plan_of(f"host://m1{tmp_path}/etcd.db")
+
+
+@pytest.mark.parametrize("content", [GOOD, b"text", None], ids=["plain", "text", "missing"])
+def test_any_other_file_stays_on_its_node(plan, content):
+    if content:
+        plan.snapshot.path.write_bytes(content)
+    with snapshot_supply.local_snapshot(plan, "", None) as here:
+        assert here is plan
+
+
+def test_it_is_unpacked_for_the_run_and_again_for_its_resume(plan, tmp_path):
+    plan.snapshot.path.write_bytes(gzip.compress(GOOD))
+    with snapshot_supply.local_snapshot(plan, "", None) as here:
+        assert (here.snapshot.node, here.snapshot.path.read_bytes() == GOOD) == (None, True)
+        assert (plan_digest(here), list(planfile.pinned_differences(here, plan))) == (plan_digest(plan), [])
+        header = run._snapshot_fields(here)
+
+    (file := tmp_path / "plan.yaml").write_bytes(plan.text)
+    header |= {"plan_base": str(tmp_path), "plan_sha256": hashlib.sha256(plan.text).hexdigest()}
+    past = SimpleNamespace(header=header | {"snapshot_sha256": SHA256}, settings_base="", withheld="", lines=())
+    resumed, _ = approved_plan.bound_plan(SimpleNamespace(id="r", plan_path=file), past, "")
+    for one in (resumed, approved_plan.newer_settings(resumed, file, past)):
+        with snapshot_supply.Supply(past, SHA256, "") as supply:
+            assert supply(one).snapshot.path.read_bytes() == GOOD
+
+
+def test_a_directory_is_refused_with_the_url_that_chooses_in_it(plan):
+    plan = plan_of(url := f"host://m1{plan.snapshot.path.parent}")
+    with pytest.raises(Refused) as caught, snapshot_supply.local_snapshot(plan, "", None):
+        pass
+    assert f"write {url}/" in caught.value.message
+    (plan.snapshot.path / "etcd.db").write_bytes(GOOD)
+    with snapshot_supply.local_snapshot(plan_of(f"{url}/"), "", None) as here:
+        assert here.snapshot.path.read_bytes() == GOOD

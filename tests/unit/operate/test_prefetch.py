@@ -1,0 +1,46 @@
+"""The snapshot is hashed beside the loading of what a run needs; neither an error nor Ctrl-C gets lost there."""
+
+from __future__ import annotations
+
+import os
+import signal
+import threading
+
+import pytest
+
+from runbook.base.errors import Refused
+from runbook.model.plan import Plan
+from runbook.model.step import RunInputs
+from runbook.operate import binding
+from tests.fake.sessions import plan
+
+
+def test_the_binding_and_its_note_come_back(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(binding, "preview_binding", lambda _: (RunInputs(sha256="ab"), "a note"))
+    assert binding.bound_meanwhile(plan()) == (RunInputs(sha256="ab"), "a note")
+
+
+def test_what_is_wrong_with_the_snapshot_is_raised_here(monkeypatch: pytest.MonkeyPatch) -> None:
+    def damaged(_: Plan) -> tuple[RunInputs, str]:
+        raise Refused("it is empty", reference="internal-error", true="t", means="m", next=("n",))
+
+    monkeypatch.setattr(binding, "preview_binding", damaged)
+    with pytest.raises(Refused, match="it is empty"):
+        binding.bound_meanwhile(plan())
+
+
+@pytest.mark.slow
+def test_ctrl_c_does_not_wait_for_a_slow_disk(monkeypatch: pytest.MonkeyPatch) -> None:
+    over = threading.Event()
+
+    def slow(_: Plan) -> tuple[RunInputs, str]:
+        os.kill(os.getpid(), signal.SIGINT)
+        over.wait()
+        return RunInputs(), ""
+
+    monkeypatch.setattr(binding, "preview_binding", slow)
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            binding.bound_meanwhile(plan())
+    finally:
+        over.set()

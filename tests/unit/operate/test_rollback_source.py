@@ -1,0 +1,107 @@
+"""Which host's old data a rollback restores."""
+
+from __future__ import annotations
+
+import pytest
+
+from runbook.base.errors import Refused, RunbookError, UsageError
+from runbook.guidance import run_commands
+from runbook.model.generation import OLD, Options
+from runbook.operate.rollback import GoBack, _check_source
+from runbook.procedures.replay import replay
+from tests.fake.sessions import Life, plan
+from tests.fake.sweep import no_checks
+
+CONFIG = "/registry/configmaps/kube-system/kubeadm-config"
+
+
+@pytest.fixture
+def life():
+    no_checks()
+    life = Life(plan())
+    assert life.session("forward") == "complete"
+    return life
+
+
+def roll_back(life, **options):
+    """Return the source, or the error."""
+    engine = life.engine()
+    engine.options = Options(**options)
+    try:
+        engine.back_to(OLD, "asked")
+    except RunbookError as error:
+        return error
+    assert life.state == "rolled-back"
+    return replay(life.lines).back.source
+
+
+def offered(life):
+    past = replay(life.lines)
+    return {step.verb for step in run_commands.advice(past, past.run)}
+
+
+def test_a_wiped_node_is_left_out_and_all_figures_are_journalled(life):
+    life.world.alone["m1"] = "/registry/namespaces/default"
+    assert roll_back(life) == "m2"
+    (election,) = (line for line in life.lines if line["event"] == "election")
+    assert (list(election["figures"]), election["with_data"]) == (["m1", "m2", "m3"], ["m2", "m3"])
+    assert "finish" in offered(life)
+
+
+def test_the_only_good_copy_is_asked_about_and_never_offered_for_removal(life):
+    life.world.alone["m1"] = "/registry/namespaces/default"
+    life.world.logs_lost.add("m2")
+    error = roll_back(life)
+    assert isinstance(error, Refused)
+    assert [step.command.split()[-1] for step in error.next[:2]] == ["--keep-uncertain", "--drop-uncertain"]
+    assert "finish" not in {step.verb for step in error.next} | offered(life)
+    assert roll_back(life, keep_uncertain=True) == "m3"
+    assert "finish" in offered(life)
+
+
+def test_two_real_histories_need_a_choice_and_the_other_one_is_kept(life):
+    life.world.alone["m1"] = CONFIG
+    error = roll_back(life)
+    assert [step.command.split()[-2:] for step in error.next[:3]] == [["--from", f"m{n}"] for n in (1, 2, 3)]
+    assert roll_back(life, source="m3") == "m3"
+    assert replay(life.lines).only_copy == ("m1",)
+    assert "finish" not in offered(life)
+
+
+def test_the_next_command_keeps_the_earlier_decisions(life):
+    life.world.logs_lost |= {"m1", "m2"}
+    assert roll_back(life, source="m3").next[0].command.endswith("--from m3 --keep-uncertain")
+
+
+def test_an_empty_cluster_returns_only_on_request(life):
+    life.world.alone["m1"] = "/registry/namespaces/default"
+    for name in ("m2", "m3"):
+        host = life.world.hosts[name]
+        for path in [path for path in host.nodes if ".old/" in path and path.endswith(("db", ".wal"))]:
+            del host.nodes[path]
+    assert roll_back(life).next[0].command.endswith("--accept-older")
+    assert roll_back(life, older=True, keep_uncertain=True) == "m1"
+
+
+@pytest.mark.slow
+def test_a_damaged_database_is_not_the_source(life):
+    life.world.damaged |= {"m1", "m2"}
+    assert isinstance(roll_back(life, source="m1"), Refused)
+    assert roll_back(life) == "m3"
+
+
+def test_a_source_that_cannot_be_followed_is_bad_usage(life):
+    past = replay(life.lines)
+    past.header["nodes"] = ["m1", "m2", "m3"]
+    _check_source(past, GoBack(options=Options(source="m2")), past.run)
+    for back in (GoBack(options=Options(source="m9")), GoBack(without=["m2"], options=Options(source="m2"))):
+        with pytest.raises(UsageError) as error:
+            _check_source(past, back, past.run)
+        assert error.value.reference == "rollback-source"
+
+
+def test_a_rollback_that_has_found_no_data_is_not_offered_again(life):
+    life.world.damaged |= {"m1", "m2", "m3"}
+    error = roll_back(life)
+    assert (error.reference, [step.verb for step in error.next]) == ("rollback-refused", ["status", "report"])
+    assert offered(life) == {"report", "finish"}

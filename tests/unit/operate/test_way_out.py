@@ -1,0 +1,58 @@
+"""The commands after a check that found silent nodes can be typed as they are."""
+
+from __future__ import annotations
+
+import subprocess
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from runbook.base.errors import UsageError
+from runbook.checks.preflight import snapshot_integrity
+from runbook.model.command_lines import triage
+from runbook.model.finding import Finding, Severity
+from runbook.model.plan import Snapshot, Tools
+from runbook.model.step import RunInputs, Target
+from runbook.model.trouble import Cause
+from runbook.operate.binding import leaving_out
+from runbook.operate.preflight import way_out
+from tests.bench.cockpit import dead
+from tests.fake.sessions import BOUND, plan
+
+ON_M1 = Snapshot("host://m1/s.db", Path("/s.db"), "m1")
+
+
+@pytest.mark.parametrize(
+    ("silent", "commands"),
+    [
+        ([], []),
+        (["m2"], [triage(plan()), "runbook run plan.yaml --without m2"]),
+        (["m1"], [triage(plan()), "$EDITOR plan.yaml", "runbook run plan.yaml --without m1"]),
+    ],
+)
+def test_a_silent_minority(silent: Sequence[str], commands: Sequence[str]) -> None:
+    found = [Finding("Reachable", name, Severity.BLOCKS, "no answer", code=Cause.UNREACHABLE) for name in silent]
+    steps = way_out(replace(plan(), snapshot=ON_M1), BOUND, found)
+    assert [step.command for step in steps] == commands
+
+
+def test_too_many_left_out_lead_only_to_triage() -> None:
+    with pytest.raises(UsageError) as refused:
+        leaving_out(plan(), BOUND, ["m2", "m3"])
+    assert refused.value.next[1:] == way_out(plan(), BOUND, dead("m2", "m3"))
+    assert [step.command for step in refused.value.next[1:]] == [triage(plan())]
+
+
+def test_uploaded_tools_save_a_member_s_data(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    tools, brought = tmp_path / "my tools", tmp_path / "brought"
+    tools.mkdir()
+    (tools / "etcdctl").write_text('#!/bin/sh\necho "$@"\n')
+    monkeypatch.setattr(snapshot_integrity, "BROUGHT", str(brought))
+    whole = replace(plan(), tools=Tools(upload=tools))
+    steps = snapshot_integrity.save_there(Target(whole, RunInputs(), whole.nodes[0]))
+    pasted = "\n".join(['ssh() { shift; sh -c "$*"; }', *steps])
+    done = subprocess.run(["sh", "-ec", pasted], capture_output=True, text=True, check=True)
+    assert done.stdout.split()[-3:] == ["snapshot", "save", snapshot_integrity.NEWEST]
+    assert not brought.exists()

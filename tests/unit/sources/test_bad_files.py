@@ -1,0 +1,218 @@
+"""One table of bad files, against every command that takes a snapshot.
+
+A command that needs hosts is entered at the function with which it takes the snapshot.
+"""
+
+import gzip
+import io
+import json
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import NamedTuple
+from unittest.mock import MagicMock, Mock
+
+import pytest
+from click.testing import CliRunner
+
+from runbook.backup import save
+from runbook.backup.suspicion import Baseline
+from runbook.base.errors import Refused
+from runbook.cli.main import cli
+from runbook.discovery import snapshot_argument
+from runbook.drill import snapshot as drill_snapshot
+from runbook.drill.record import Record
+from runbook.etcd_files.format.trailer import NotASnapshot
+from runbook.fleet import worker
+from runbook.model.drill_plan import Drill
+from runbook.model.finding import Severity
+from runbook.model.plan import StoreLocation, Verify
+from runbook.operate import recovered_copy, snapshot_supply
+from runbook.planfile.builder import snapshot_of
+from runbook.sources.opening import flaws
+from runbook.sources.opening.flaws import Flaw, Flawed, Use
+from runbook.sources.opening.opener import open_snapshot
+from runbook.stores import catalogue
+from runbook.stores.files import Files
+from tests.support import cluster_data
+from tests.support.healthy_cluster import PLAN, findings
+from tests.support.snapshot_file import keyspace, snapshot
+
+KEY = b"/registry/configmaps/shop/prices"
+PRICES = json.dumps({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "prices", "namespace": "shop"}})
+HISTORY = [(n, *pair) for n, pair in enumerate((cluster_data.real() | {KEY: PRICES.encode()}).items(), 2)]
+BODY = keyspace(HISTORY)
+GOOD = snapshot(BODY)
+
+
+def changed(data, at):
+    return data[:at] + bytes([data[at] ^ 0x18]) + data[at + 1 :]
+
+
+class Bad(NamedTuple):
+    data: bytes
+    stops: Use | None
+    mark: str
+    """A word by which the output names the flaw."""
+    name: str = "etcd.db"
+
+
+BAD = {
+    "empty": Bad(b"", Use.READ, "is empty"),
+    "truncated": Bad(GOOD[:-5000], Use.READ, "truncated"),
+    "trailer": Bad(changed(GOOD, len(GOOD) - 1), Use.READ, "wrong checksum"),
+    "bad-page": Bad(snapshot(changed(BODY, BODY.index(KEY) - 2)), Use.READ, "no valid key"),
+    "archive-damaged": Bad(gzip.compress(GOOD)[:-30], Use.READ, "gzip", "etcd.db.gz"),
+    "no-trailer": Bad(BODY, Use.RESTORE, "no checksum"),
+    "no-keys": Bad(snapshot(keyspace([(2, KEY, b"{}"), (3, KEY, None)])), Use.RESTORE, "no keys"),
+    "missing-revisions": Bad(snapshot(keyspace([*HISTORY[:10], *HISTORY[11:]])), Use.TRUST, "revision 12"),
+    "no-objects": Bad(snapshot(keyspace([(2, b"/calico/x", b"v")])), Use.DRILL, "no Kubernetes objects"),
+    "alarm": Bad(snapshot(keyspace(HISTORY, alarm={b"\x10\x01": b""})), None, "alarm disarm"),
+}
+
+
+def typed(*words):
+    done = CliRunner().invoke(cli, [*map(str, words), "--output=json"], prog_name="runbook")
+    assert done.exit_code in (0, 3), done.output
+    found_nothing = done.exit_code and json.loads(done.stdout.splitlines()[-1])["reference"] == "object-not-found"
+    return done.exit_code == 0 or found_nothing, done.output
+
+
+def undelete(file):
+    with recovered_copy.built(file.as_uri(), None, StoreLocation(""), None, io.StringIO()) as copy:
+        return True, " ".join(copy.warnings)
+
+
+def discover(file, *, for_triage):
+    named = snapshot_argument.named(str(file), str, for_triage=for_triage)
+    source = snapshot_argument.settled(snapshot_argument.source(named), (), for_triage=for_triage)
+    return bool(source.url), source.damage
+
+
+def check(file, supplied):
+    plan = replace(PLAN, snapshot=snapshot_of({"from": str(file)}, file.parent), verify=Verify())
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(snapshot_supply, "missing_files", lambda _: [])
+        with supplied(plan) as here:
+            own = [one for one in findings(plan=here) if one.check in ("SnapshotWhole", "SnapshotContent")]
+    return all(one.severity is not Severity.BLOCKS for one in own), " ".join(f"{one.saw} {one.do}" for one in own)
+
+
+def drill_of(file):
+    return Drill(StoreLocation(file.parent.as_uri()), snapshot=file.name)
+
+
+def drill(file):
+    events = []
+    drill_snapshot.obtain(drill_of(file), Files(file.parent), [], Path("out").absolute(), Record(events.append))
+    return True, json.dumps(events)
+
+
+def fleet(file):
+    """Its table has only the IDs of the warnings."""
+    row = worker._work("verify", drill_of(file))
+    return not row["exit_code"], row["error"] or " ".join(
+        BAD[one].mark if one in BAD else one for one in row["warnings"]
+    )
+
+
+def saved(file):
+    """The member sends this file."""
+    store, data, taking = Files(Path("out").absolute()), file.read_bytes(), MagicMock()
+    taking.__enter__.return_value = Mock(size=len(data), pieces=lambda: [data])
+    backup = Mock(bundle=None, sign=None, recipients=(), compress=True)
+    chosen = Mock(kubernetes="", fingerprints={}, status=Mock(version="3.5.16", cluster_id=1))
+    backup.name, chosen.target.name = "prod", "m1"
+    answers = {
+        "Taking": taking,
+        "Link": None,
+        "Address": None,
+        "_status": Mock(revision=9),
+        "_content": (None, {}, "-"),
+    }
+    with pytest.MonkeyPatch.context() as patch:
+        for name, answer in answers.items():
+            patch.setattr(save, name, Mock(return_value=answer))
+        try:
+            return True, " ".join(save._taken(backup, store, Baseline(), chosen, (), datetime.now(UTC), str)[1])
+        except (Refused, NotASnapshot) as error:
+            assert not any(item.good for item in catalogue.read(store, datetime.now(UTC)).items)
+            return False, str(error)
+
+
+COMMANDS = {
+    "extract": (Use.READ, lambda file: typed("snapshot", "extract", file, "configmap/shop/prices")),
+    "diff": (Use.READ, lambda file: typed("snapshot", "diff", file, file)),
+    "undelete": (Use.READ, undelete),
+    "init": (Use.READ, lambda file: discover(file, for_triage=False)),
+    "triage": (Use.READ, lambda file: discover(file, for_triage=True)),
+    "preview": (Use.RESTORE, lambda file: check(file, lambda plan: snapshot_supply.for_checks(plan, io.StringIO()))),
+    "run": (Use.RESTORE, lambda file: check(file, lambda plan: snapshot_supply.local_snapshot(plan, "", None))),
+    "verify": (Use.TRUST, lambda file: typed("snapshot", "verify", file)),
+    "fetch": (Use.TRUST, lambda file: typed("snapshot", "fetch", file.as_uri(), "-o", "out/fetched.db")),
+    "push": (Use.TRUST, lambda file: typed("snapshot", "push", file, "out", "--name=prod", "--new-cluster")),
+    "save": (Use.TRUST, saved),
+    "drill": (Use.DRILL, drill),
+    "fleet": (Use.DRILL, fleet),
+}
+SLOW = ("preview", "run", "fleet")
+each_command = pytest.mark.parametrize(
+    "command", [pytest.param(name, marks=[pytest.mark.slow] if name in SLOW else []) for name in COMMANDS]
+)
+IN_OTHER_WORDS = {("save", flaw) for flaw in ("empty", "archive-damaged", "no-trailer", "no-objects")}
+"""A stream's checksum is verified on the way, and a store's earlier snapshots show whether a cluster is suspect."""
+
+
+@pytest.fixture(autouse=True)
+def _home(tmp_path, monkeypatch):
+    monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path / "state"))
+    monkeypatch.chdir(tmp_path)
+    for name in ("in", "out"):
+        Path(name).mkdir()
+
+
+def written(data, name="etcd.db"):
+    file = Path("in", name).absolute()
+    file.touch(0o600)
+    file.write_bytes(data)
+    return file
+
+
+def outcome(command, file):
+    try:
+        return COMMANDS[command][1](file)
+    except Refused as error:
+        return False, error.message
+
+
+@pytest.mark.parametrize("flaw", BAD)
+def test_each_file_has_the_flaw_of_its_name(flaw):
+    try:
+        found = open_snapshot(written(BAD[flaw].data, BAD[flaw].name), Use.READ).flaws
+    except Flawed as error:
+        found = [error.flaw]
+    assert [one.id for one in found] == [flaw]
+
+
+@each_command
+@pytest.mark.parametrize("flaw", BAD)
+def test_a_command_names_the_flaw_and_refuses_what_it_cannot_use(flaw, command):
+    bad, use = BAD[flaw], COMMANDS[command][0]
+    is_accepted, said = outcome(command, written(bad.data, bad.name))
+    assert is_accepted == (bad.stops is None or use < bad.stops), said
+    assert bad.mark in said or (command, flaw) in IN_OTHER_WORDS
+
+
+@each_command
+@pytest.mark.parametrize("rules", ["of_file", "of_content"])
+@pytest.mark.parametrize("stops", [None, Use.READ], ids=["warns", "stops"])
+def test_a_new_rule_reaches_the_command(stops, rules, command, monkeypatch):
+    monkeypatch.setattr(flaws, rules, lambda *_, **__: [Flaw("mouldy", "it is mouldy", stops=stops)])
+    is_accepted, said = outcome(command, written(GOOD))
+    assert (is_accepted, "mouldy" in said) == (stops is None, True), said
+
+
+def test_a_backup_is_stored_although_this_machine_has_no_room_to_read_it(monkeypatch):
+    monkeypatch.setattr("runbook.base.scratch.RESERVE", 1 << 60)
+    is_accepted, said = saved(written(GOOD))
+    assert (is_accepted, "TMPDIR" in said) == (True, True)

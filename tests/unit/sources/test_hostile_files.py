@@ -1,0 +1,368 @@
+"""What a hostile host, store or file says: each input costs at most 2 s and 200 MB, and never ends in a traceback."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import re
+import time
+import tracemalloc
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from runbook.base.untrusted import ParseError, Untrusted, brief, from_json, from_yaml, load, number, shown, whole
+from runbook.checks.asking import Survey
+from runbook.checks.facts.host import API_URLS, CONFIG
+from runbook.checks.preflight import running_keys
+from runbook.checks.surveyed import Surveyed
+from runbook.cluster import etcd, key_listing, kubernetes
+from runbook.hosts import remote_command
+from runbook.hosts.session import Frame
+from runbook.model.check import Check
+from runbook.model.finding import Finding, Severity
+from runbook.model.states import Verdict, judge
+from runbook.model.step import Command, Question, Result, RunInputs, Target
+from runbook.planfile import load as planfile
+from runbook.sources.copies.search import Listing
+from runbook.sources.opening import on_node
+from runbook.stores.sidecar import NoSidecar, Sidecar
+from runbook.supervisors import log_lines
+from runbook.supervisors.static_pods import container_logs, crictl, manifest_files, pod_manifest
+from runbook.survey.discovering.data import stats
+from runbook.survey.facts import Facts
+from tests.examples import examples
+from tests.fake.sessions import plan
+from tests.support.check_facts import surveyed
+from tests.support.check_lists import all_checks
+from tests.support.golden_errors import raises_golden
+from tests.support.healthy_cluster import framed, sample
+
+pytestmark = pytest.mark.slow
+NINES = "9" * 5000
+DEEP = "[" * 100_000
+BOMB = "a: &a0 [x, x, x, x, x, x, x, x, x, x]\n" + "".join(
+    f"{'b' * n}: &a{n} [{', '.join([f'*a{n - 1}'] * 10)}]\n" for n in range(1, 10)
+)
+
+
+def cheaply(work: Callable[[], Any], seconds: float = 2.0, mb: float = 200.0) -> Any:
+    """What the work returns or raises, if it took no more than that."""
+    began = time.process_time()
+    try:
+        return work()
+    finally:
+        assert time.process_time() - began < seconds
+        tracemalloc.start()
+        try:
+            work()
+        except Exception:  # noqa: S110 - only its memory counts in this second turn
+            pass
+        finally:
+            peak = tracemalloc.get_traced_memory()[1] / 1e6
+            tracemalloc.stop()
+        assert peak < mb, f"{peak:.0f} MB"
+
+
+# YAML.
+
+POD = "kind: Pod\nmetadata: {name: etcd}\nspec:\n  containers:\n"
+BOMBS = {
+    "as the command": BOMB + POD + "  - name: etcd\n    command: *a9\n",
+    "in the command": BOMB + POD + "  - name: etcd\n    command: [*a9]\n",
+    "as a name": BOMB + POD + "  - name: *a9\n",
+    "as the containers": BOMB + "kind: Pod\nmetadata: {name: etcd}\nspec: {containers: *a9}\n",
+    "as the spec": BOMB + "kind: Pod\nmetadata: {name: etcd}\nspec: *a9\n",
+    "as the volumes": BOMB + POD + "  - name: etcd\n  volumes: *a9\n",
+    "as a hostPath": BOMB + POD + "  - name: etcd\n  volumes: [{name: x, hostPath: *a9}]\n",
+    "as the kind": BOMB + "kind: *a9\n",
+    "as a key": BOMB + "? *a9\n: x\n",
+    "within itself": POD + "  - &a [*a]\n",
+    "a map within itself": "&a {kind: *a}\n",
+    "merged": BOMB + "<<: *a9\nkind: Pod\n",
+    "deep": DEEP,
+    "deep by aliases": "".join(f"a{n}: &a{n} [[[[[[[[*a{n - 1}]]]]]]]]\n" if n else "a0: &a0 x\n" for n in range(60)),
+    "deep maps": "{a: " * 5000,
+    "long": "- x\n" * 1_200_000,
+    "many small": "[" + "x," * 400_000 + "]",
+    "one long line": "kind: " + "x" * 4_000_000,
+    "one long word, often": f"a: &a {'$$' * 100_000}\n" + POD + f"  - name: etcd\n    args: [{'*a, ' * 15_000}]\n",
+    "many anchors": "".join(f"- &a{n} x\n" for n in range(60_000)),
+    "a number of 5,000 digits": POD + f"  - name: etcd\n    securityContext: {{runAsUser: {NINES}}}\n",
+}
+
+
+@pytest.mark.parametrize("text", BOMBS.values(), ids=BOMBS.keys())
+def test_a_hostile_manifest_is_refused_quickly(text: str) -> None:
+    def work() -> None:
+        with pytest.raises(ParseError) as refused:
+            pod_manifest.manifest(text)
+        assert len(str(refused.value)) < 1000
+
+    cheaply(work, seconds=5)
+
+
+def test_a_manifest_with_a_few_aliases_is_read() -> None:
+    pod = pod_manifest.manifest(POD + "  - name: &n etcd\n    command: [*n, --name=m1]\n    image: *n\n")
+    assert pod.command == ("etcd", "--name=m1")
+    assert from_yaml("a: &a [1, 2]\nb: [*a, *a]") == {"a": ["1", "2"], "b": [["1", "2"], ["1", "2"]]}
+
+
+# JSON, numbers, and values in messages.
+
+JSONS = {
+    "deep": DEEP,
+    "deep maps": '{"a":' * 100_000,
+    "a number of 5,000 digits": f'{{"exitCode": {NINES}}}',
+    "many lists": "[" + "[]," * 1_300_000 + "[]]",
+    "many maps": '[{"header":{}}' + ",{}" * 1_300_000 + "]",
+    "a long text": '"' + "x" * 4_000_000 + '"',
+    "no JSON": "\x1b]52;c;aGk=\x07" * 200_000,
+}
+READERS: dict[str, Callable[[str], Any]] = {
+    "from_json": lambda text: from_json(text, "x"),
+    "member list": etcd.member_list,
+    "alarms": etcd.alarms,
+    "endpoint status": etcd.endpoint_status,
+    "hashkv": etcd.hashkv,
+    "snapshot status": etcd.snapshot_status,
+    "nodes": kubernetes.nodes,
+    "pods": kubernetes.pods,
+    "containers": crictl.containers,
+    "sandboxes": crictl.sandboxes,
+    "sidecar": Sidecar.from_json,
+    "last words": lambda text: container_logs.of("etcd", f"{text}{log_lines.CUT}{text[:100_000]}"),
+}
+
+
+@pytest.mark.parametrize("reader", READERS.values(), ids=READERS.keys())
+@pytest.mark.parametrize("text", JSONS.values(), ids=JSONS.keys())
+def test_hostile_json_is_refused_quickly(text: str, reader: Callable[[str], Any]) -> None:
+    def work() -> None:
+        said = ""
+        try:
+            reader(text)
+        except (ParseError, NoSidecar) as error:
+            said = str(error)
+        assert len(said) < 1000
+
+    cheaply(work, seconds=3.0)
+
+
+def test_a_huge_answer_of_small_values_is_not_read() -> None:
+    with raises_golden(ValueError):
+        cheaply(lambda: load("[" + "[]," * 5_000_000 + "[]]"))
+
+
+def test_a_value_is_shown_in_one_short_line_whatever_it_is() -> None:
+    ring: list[Any] = []
+    ring.append(ring)
+    bomb: Any = "x"
+    for _ in range(12):
+        bomb = [bomb] * 10
+    for value in (ring, bomb, "x" * 10_000_000, {"a": ring}, list(range(10**6)), None):
+        assert len(cheaply(partial(shown, value))) <= 120
+    assert len(cheaply(lambda: brief("x y " * 10_000_000))) <= 120
+    with pytest.raises(ParseError):
+        Untrusted({"a": bomb}, "x").text("a")
+    with pytest.raises(ParseError):
+        number(bomb, "x")
+
+
+@given(st.text(alphabet="0123456789-+_² ٣\n", max_size=30))
+def test_a_whole_number_is_digits_and_nothing_else(text: str) -> None:
+    found = whole(text)
+    if found is not None:
+        assert str(found).zfill(len(text)) == text
+    assert whole("9" * 20) is None
+    assert whole(NINES) is None
+    assert whole("0" * 19) == 0
+
+
+def test_an_exit_code_that_is_none_is_unknown() -> None:
+    for code in (NINES, "²", "٣", "-1", "", "0x1", "1e3", "1000"):
+        assert remote_command._result(Frame("0", code, b"", b""), 0.1, 10).code is None
+    assert remote_command._result(Frame("0", "255", b"", b""), 0.1, 10).code == 255
+
+
+def test_numbers_of_hosts_are_read_without_a_traceback() -> None:
+    for text in (NINES, "²", "٣", "-", "", "1" * 25):
+        assert stats(("/x",), Result(0, f"{text} {text} 700 a b {text} dir")) == {}
+        assert Listing.of(Result(0, f"file {text} {text} /x")).every("file") == []
+        assert list(key_listing.objects([f"pods {text} {text} x"])) == []
+        assert running_keys.living(Result(0, f"plain\npage {text} {text} end\npods {text} {text} x")) is None
+        with raises_golden(OSError, mask=r"(?s)(?<=: ).*"):
+            on_node._parsed(f"{text} {text} {text} {text} {text} {text} x\nabc")
+
+
+def test_a_plan_with_numbers_of_5000_digits_is_refused(tmp_path: Path) -> None:
+    good = (Path(__file__).parents[3] / "plans/ha.yaml").read_text()
+    for old, new in (
+        ("apiVersion: runbook/v1", "apiVersion: runbook/v1"),
+        ("\nspec:\n", f"\nspec:\n  timeouts: {{stop: {NINES}s}}\n"),
+        ("\nspec:\n", f"\nspec:\n  cluster: {{bumpRevision: {NINES}}}\n"),
+        ("\nspec:\n", f"\nspec:\n  restore: {{owner: '{NINES}:{NINES}'}}\n"),
+        (":2380", f":{NINES}"),
+    ):
+        file = tmp_path / "p.yaml"
+        file.write_text(good.replace(old, new))
+        problems = cheaply(partial(planfile.validate, file))
+        assert old == new or [p for p in problems if not p.warning]
+
+
+# Findings and probes.
+
+
+def test_a_finding_is_a_screenful_whatever_a_host_says() -> None:
+    made = cheaply(lambda: Finding("Reachable", "m1", Severity.BLOCKS, "it says " + "x y" * 1_400_000, "do " * 10**6))
+    assert len(made.saw) < 5000
+    assert len(made.do) < 5000
+    assert made.saw.startswith("it says ")
+
+
+def test_a_probe_that_cannot_be_judged_is_unknown() -> None:
+    def judged(_: Result) -> str:
+        raise ValueError(NINES)
+
+    view = judge(Question("it is there", Command(("x",)), judged), Result(0, "x"))
+    assert view.verdict is Verdict.UNKNOWN
+    assert len(view.saw) < 1000
+
+
+ODD = [NINES, DEEP, "\x1b]52;c;aGk=\x07" * 1000, "x" * 4_000_000, "² ٣ -1 nan inf 1e999\n" * 50, "\n" * 1000, BOMB, ""]
+
+
+def judges_itself(checks, nodes, reply):
+    """Make one pass over hosts that answer each question with ``reply``."""
+    hosts = SimpleNamespace(ask=lambda asks: {host: tuple(map(reply, asked)) for host, asked in asks.items()})
+    made, bound = plan(3), RunInputs("x")
+    survey = Survey(hosts, [Target(made, bound, node) for node in made.nodes[:nodes]], Facts(), str)
+    survey.ask(checks)
+    assert not survey.failed
+    for check in checks:
+        assert not [why for why in survey.gaps(check).values() if "a bug in runbook" in why]
+        answers = survey.answers(check)
+        answers[""] = (Result(0, "1000"),) * 3
+        assert all(len(finding.saw) < 5000 for finding in check.judge(made, bound, answers))
+
+
+@pytest.mark.parametrize("check", all_checks("preflight"), ids=lambda c: c.id())
+def test_no_check_fails_itself_by_what_hosts_say(check: Any) -> None:
+    """Whatever hosts answer is a finding with the check's own words, or none; no internal error, and quickly."""
+    if check.slow or check.local(plan(3), RunInputs("x")):
+        return
+    for text in ODD:
+        cheaply(lambda text=text: judges_itself([check], 3, lambda _: Result(0, text, text[:100])), seconds=4.0)
+
+
+def etcd_yaml(*words: str) -> str:
+    """kubeadm's, with more arguments."""
+    text = sample("kubeadm-1.30-etcd-m1.yaml")
+    assert "\n    image: " in text
+    return text.replace("\n    image: ", "".join(f"\n    - {word}" for word in words) + "\n    image: ", 1)
+
+
+URLS = (
+    f"https://x:{NINES}",
+    "https://x:99999",
+    "https://[::1",
+    "https://[x]:1",
+    "https://x:y",
+    "//",
+    "https://\u2100:1",
+)
+DIRECTORIES: dict[str, dict[str, str | None]] = {
+    "odd URLs": {
+        "etcd.yaml": etcd_yaml(
+            *(
+                f"'--{flag}={','.join(URLS)}'"
+                for flag in ("listen-client-urls", "listen-peer-urls", "advertise-client-urls")
+            ),
+            f"'--initial-cluster={','.join(f'm={url}' for url in URLS)}'",
+        )
+    },
+    "many members": {
+        "etcd.yaml": etcd_yaml(
+            f"--initial-cluster={','.join(f'm{i}=https://m{i}.internal:2380' for i in range(14_000))}"
+        )
+    },
+    "many files": {f"etcd{i}": "etcd" for i in range(10_000)},
+    "large files": {f"{i}.yaml": f"a: [{'x, ' * 19_000}]\nb: {'y' * 400_000}\nc: *z\n" for i in range(6)},
+}
+
+
+@pytest.mark.parametrize("name", DIRECTORIES)
+def test_hostile_manifests_cost_little_and_no_check_fails_itself(name: str) -> None:
+    """All checks of one host together: what one has read, the others do not read again."""
+    text = framed(DIRECTORIES[name])
+    alone = (c for c in all_checks("preflight") if type(c).local is Check.local and type(c).look is Check.look)
+    concerned = [check for check in alone if isinstance(check, Surveyed)]
+    assert len(concerned) > 5
+
+    def reply(command):
+        return Result(0, text) if manifest_files.READ in command.words() else Result(1, "", "refused")
+
+    cheaply(lambda: judges_itself(concerned, 1, reply), seconds=5)
+
+
+def test_a_server_in_a_kubeconfig_may_be_anything() -> None:
+    check = next(c for c in all_checks("preflight") if c.id() == "ApiAddress")
+    for url in URLS:
+        found = list(
+            check.judge(
+                plan(3), RunInputs("x"), surveyed(plan(3), {"m1": (Result(0, url), Result(1))}, API_URLS, CONFIG)
+            )
+        )
+        assert len(found) == 1
+
+
+@settings(max_examples=examples(100), deadline=None)
+@given(st.text(max_size=200))
+def test_any_text_of_a_host_is_read_or_refused(text: str) -> None:
+    for reader in READERS.values():
+        try:
+            reader(text)
+        except (ParseError, NoSidecar):
+            continue
+    with contextlib.suppress(ParseError):
+        pod_manifest.manifest(text)
+
+
+@pytest.mark.parametrize("name", ["x" * 256, "ä" * 130, "a/" + "x" * 300 + ".db", "/".join(["x" * 250] * 5)])
+def test_a_snapshot_of_a_name_that_no_file_has_is_refused(name: str, tmp_path: Path) -> None:
+    text = (Path(__file__).parents[3] / "plans/ha.yaml").read_text()
+    file = tmp_path / "p.yaml"
+    file.write_text(re.sub(r"(\n    from: )[^\n]*", rf"\1{name}", text))
+    assert name in file.read_text()
+    (problem,) = [p for p in planfile.validate(file) if not p.warning]
+    assert "snapshot.from" in str(problem)
+
+
+def test_a_path_that_the_system_does_not_take_is_not_there() -> None:
+    from runbook.operate.binding import _there
+
+    assert not _there(Path("/" + "x" * 300))
+    assert not _there(Path("/" + "x/" * 4000))
+
+
+ESCAPES = "\x1b]52;c;aGk=\x07 \x9b31m \u202e \x00"
+
+
+def test_nothing_that_is_shown_steers_a_terminal(capsys: pytest.CaptureFixture[str]) -> None:
+    """Adopt's words of success held what hosts said as it was: an OSC 52 writes into the clipboard."""
+    from runbook.cli import output
+
+    output.show({"differs": [ESCAPES]}, f"differs: {ESCAPES}\nnext", "text")
+    text = capsys.readouterr().out
+    assert all(c.isprintable() or c == "\n" for c in text)
+    assert "\nnext" in text
+    output.show({"differs": [ESCAPES, "\U000e0001"]}, "", "json")
+    out = capsys.readouterr().out
+    assert all(c.isprintable() or c == "\n" for c in out)
+    assert json.loads(out) == {"differs": [ESCAPES, "\U000e0001"]}

@@ -1,0 +1,283 @@
+"""Credentials and endpoints as the providers' own tools find them. The mock's requests show which ones were used."""
+
+import datetime
+import ipaddress
+import json
+import os
+import re
+import ssl
+import subprocess
+import sys
+
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+
+from runbook.model.plan import StoreLocation
+from runbook.stores.base import StoreTrouble
+from runbook.stores.objects import Objects
+from runbook.stores.providers import aws, aws_profile, azure
+from tests.support.mock_store import ACCOUNT, Answer, error, serving
+
+KEYS = "aws_access_key_id = base\naws_secret_access_key = SECRET\n"
+ROLE = "role_arn = arn:aws:iam::111122223333:role/backup\nsource_profile = backup\n"
+SSO = "sso_session = work\nsso_account_id = 1\nsso_role_name = r\n[sso-session work]\nsso_region = eu-west-1\n"
+SSO += "sso_start_url = https://127.0.0.1/start\n"
+ASSUMED = (
+    "<AssumeRoleResponse><AssumeRoleResult><Credentials><AccessKeyId>assumed</AccessKeyId>"
+    "<SecretAccessKey>s</SecretAccessKey><SessionToken>token</SessionToken>"
+    "<Expiration>2099-01-01T00:00:00Z</Expiration></Credentials></AssumeRoleResult></AssumeRoleResponse>"
+)
+
+
+@pytest.fixture
+def mock(monkeypatch, tmp_path):
+    with serving(monkeypatch, tmp_path) as store:
+        for service in ("STS", "SSO", "SSO_OIDC"):
+            monkeypatch.setenv(f"AWS_ENDPOINT_URL_{service}", store.endpoint)
+        yield store
+
+
+@pytest.fixture
+def secure(monkeypatch, tmp_path):
+    """A mock with TLS, whose certificate is ca.pem."""
+    key, name = ec.generate_private_key(ec.SECP256R1()), x509.Name.from_rfc4514_string("CN=store")
+    times = datetime.datetime(2020, 1, 1), datetime.datetime(2099, 1, 1)
+    builder = x509.CertificateBuilder(name, name, key.public_key(), 1, *times)
+    address = x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))])
+    made = builder.add_extension(address, critical=False).sign(key, hashes.SHA256())
+    pem = serialization.Encoding.PEM
+    (tmp_path / "ca.pem").write_bytes(made.public_bytes(pem))
+    (tmp_path / "key").write_bytes(
+        key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
+    )
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(tmp_path / "ca.pem", tmp_path / "key")
+    with serving(monkeypatch, tmp_path, tls) as store:
+        yield store
+
+
+@pytest.fixture
+def profile(monkeypatch, tmp_path):
+    def choose(text):
+        (tmp_path / "aws-config").write_text(f"[profile backup]\n{text}")
+        monkeypatch.setenv("AWS_PROFILE", "backup")
+        monkeypatch.delenv("AWS_ACCESS_KEY_ID")
+        monkeypatch.delenv("AWS_SECRET_ACCESS_KEY")
+
+    return choose
+
+
+@pytest.fixture(params=["botocore", "no botocore"])
+def installed(request, monkeypatch):
+    if request.param == "no botocore":
+        monkeypatch.setattr(aws_profile, "find_spec", lambda _: None)
+
+
+@pytest.fixture
+def program(monkeypatch, tmp_path):
+    """Make a script the only program on PATH."""
+
+    def make(name, text):
+        (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
+        (tmp_path / name).chmod(0o755)
+        monkeypatch.setenv("PATH", str(tmp_path))
+
+    return make
+
+
+def signer(mock):
+    """The key and the region of the last request."""
+    return re.search(r"Credential=(\w+)/\d+/([\w-]+)/s3/", mock.requests[-1].headers["Authorization"]).groups()
+
+
+def list_at_the_profile_s_endpoint(mock):
+    place = StoreLocation("s3://bucket/p")
+    assert aws.access(place, os.environ).options["endpoint"] == mock.endpoint
+    Objects(place).entries()
+
+
+def failure(store):
+    with pytest.raises(StoreTrouble) as caught:
+        store().entries()
+    assert "SECRET" not in str(caught.value).replace("AWS_SECRET", "")
+    return caught.value
+
+
+@pytest.mark.slow
+def test_a_profile_s_keys_region_endpoint_and_ca(secure, profile, installed, tmp_path):
+    profile(f"{KEYS}region = eu-central-1\nendpoint_url = {secure.endpoint}\nca_bundle = {tmp_path}/ca.pem\n")
+    list_at_the_profile_s_endpoint(secure)
+    assert signer(secure) == ("base", "eu-central-1")
+
+
+def test_the_endpoint_of_a_profile_s_services(mock, profile, installed):
+    profile(f"{KEYS}services = own\n[services own]\ns3 =\n  endpoint_url = {mock.endpoint}\n")
+    list_at_the_profile_s_endpoint(mock)
+    assert signer(mock) == ("base", "us-east-1")
+
+
+@pytest.mark.parametrize(
+    ("text", "endpoint"),
+    [
+        ("[services own]\ns3 =\n  endpoint_url = http://127.0.0.1:2\n  other = 1\n", "http://127.0.0.1:2"),
+        ("[services own]\nsqs =\n  endpoint_url = http://127.0.0.1:2\n", "http://127.0.0.1:1"),
+        ("ignore_configured_endpoint_urls = True\n[services own]\ns3 =\n  endpoint_url = http://127.0.0.1:2\n", None),
+        ("[services other]\ns3 =\n  endpoint_url = http://127.0.0.1:2\n", StoreTrouble),
+    ],
+)
+def test_services_beside_keys_in_the_environment(mock, installed, tmp_path, text, endpoint):
+    """Nothing is sent."""
+    (tmp_path / "aws-config").write_text(f"[default]\nendpoint_url = http://127.0.0.1:1\nservices = own\n{text}")
+    if endpoint is StoreTrouble:
+        with pytest.raises(StoreTrouble, match="own"):
+            aws.access(StoreLocation("s3://bucket/p"), os.environ)
+    else:
+        assert aws.access(StoreLocation("s3://bucket/p"), os.environ).options.get("endpoint") == endpoint
+
+
+def test_keys_in_the_environment_win_and_leave_the_profile_s_region(mock, installed, tmp_path):
+    (tmp_path / "aws-config").write_text(f"[default]\nregion = eu-central-1\n{SSO}")
+    mock.open().entries()
+    assert signer(mock) == ("dummy", "eu-central-1")
+
+
+def test_the_default_keys_of_the_credentials_file(mock, profile, installed, monkeypatch, tmp_path):
+    profile("region = eu-west-1\n")
+    monkeypatch.delenv("AWS_PROFILE")
+    (tmp_path / "aws-credentials").write_text(f"[default]\n{KEYS}")
+    mock.open().entries()
+    assert signer(mock) == ("base", "us-east-1")
+
+
+def test_a_role_is_assumed(mock, profile):
+    profile(KEYS + ROLE)
+    mock.refuse(lambda request: b"Action=AssumeRole" in request.body, Answer(200, ASSUMED))
+    mock.open().write("a.db", [b"x"])
+    assert signer(mock)[0] == "assumed"
+    assert mock.requests[-1].headers["x-amz-security-token"] == "token"
+    assert sum(b"Action=AssumeRole" in request.body for request in mock.requests) == 1
+
+
+def test_a_role_that_is_refused_never_falls_back_to_the_base_keys(mock, profile):
+    profile(KEYS + ROLE)
+    mock.refuse(lambda _: True, Answer(403, f"<Response>{error(403, 'AccessDenied', 'not trusted').body}</Response>"))
+    caught = failure(mock.open)
+    assert (caught.reason, "not trusted" in caught.what) == ("no-credentials", True)
+    assert {request.path for request in mock.requests} == {"/"}
+
+
+def test_a_credential_process(mock, profile, tmp_path):
+    (tmp_path / "keys").write_text(json.dumps({"Version": 1, "AccessKeyId": "printed", "SecretAccessKey": "s"}))
+    profile(f"credential_process = cat {tmp_path}/keys\n")
+    mock.open().entries()
+    assert signer(mock)[0] == "printed"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("logged_in", [True, False])
+def test_single_sign_on(mock, profile, tmp_path, logged_in):
+    """In a process of its own, for botocore fixes the place of the login's cache when it is imported."""
+    profile(SSO)
+    if logged_in:
+        (cache := tmp_path / ".aws/sso/cache").mkdir(parents=True)
+        login = {"accessToken": "login", "expiresAt": "2099-01-01T00:00:00Z"}
+        (cache / "e274eeff768c6396088ec6eb091f4bf4d47ab1e0.json").write_text(json.dumps(login))  # SHA-1 of "work"
+    keys = {"accessKeyId": "sso", "secretAccessKey": "s", "sessionToken": "t", "expiration": 4070908800000}
+    mock.refuse(
+        lambda request: request.path == "/federation/credentials", Answer(200, json.dumps({"roleCredentials": keys}))
+    )
+    argv = [sys.executable, "-m", "runbook", "snapshot", "list", "s3://bucket/p", "--endpoint", mock.endpoint]
+    done = subprocess.run(argv, capture_output=True, text=True, check=False)
+    if logged_in:
+        assert (done.returncode, signer(mock)[0]) == (0, "sso")
+    else:
+        assert (done.returncode, mock.requests) == (3, [])
+        assert "aws sso login --profile backup" in " ".join(done.stderr.split())
+
+
+@pytest.mark.parametrize("text", [KEYS + ROLE, SSO, "credential_process = true\n"], ids=["role", "sso", "process"])
+def test_without_botocore_more_than_keys_is_refused(mock, profile, monkeypatch, text):
+    monkeypatch.setattr(aws_profile, "find_spec", lambda _: None)
+    profile(text)
+    assert aws_profile.INSTALL in failure(mock.open).do
+    assert mock.requests == []
+
+
+@pytest.mark.parametrize("text", ["[default]\n", "aws_secret_access_key = SECRET\n"], ids=["missing", "invalid"])
+def test_an_unusable_profile_matters_only_without_keys(mock, profile, installed, monkeypatch, tmp_path, text):
+    profile("")
+    (tmp_path / "aws-config").write_text(text)
+    assert str(tmp_path / "aws-config") in failure(mock.open).what
+    monkeypatch.setenv("AWS_ACCESS_KEY_ID", "dummy")
+    monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "dummy")
+    assert mock.open().entries() == []
+
+
+def test_the_metadata_service_is_not_asked_if_it_is_switched_off(mock, profile):
+    profile("region = eu-west-1\n")
+    assert (failure(mock.open).reason, mock.requests) == ("no-credentials", [])
+
+
+def test_a_profile_without_keys_leaves_the_machine_s_role(mock, profile, monkeypatch):
+    profile("region = eu-west-1\n")
+    monkeypatch.delenv("AWS_EC2_METADATA_DISABLED")  # the metadata service is the mock
+    keys = {"AccessKeyId": "machine", "SecretAccessKey": "s", "Token": "t", "Expiration": "2099-01-01T00:00:00Z"}
+    mock.refuse(lambda request: request.path.endswith("/role"), Answer(200, json.dumps(keys)))
+    mock.refuse(lambda request: request.path.startswith("/latest/"), Answer(200, "role"))
+    mock.open().entries()
+    assert signer(mock) == ("machine", "eu-west-1")
+
+
+@pytest.mark.parametrize("kind", ["external_account", "impersonated_service_account"])
+def test_gcloud_turns_other_credential_files_into_a_token(secure, program, monkeypatch, tmp_path, kind):
+    (tmp_path / "adc.json").write_text(json.dumps({"type": kind}))
+    monkeypatch.setenv("GOOGLE_APPLICATION_CREDENTIALS", str(tmp_path / "adc.json"))
+    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.pem"))
+    program("other", "")
+    assert kind in failure(lambda: secure.open("gs")).what
+    program("gcloud", "echo 'Reauthentication failed' >&2; exit 1")
+    assert "Reauthentication failed" in failure(lambda: secure.open("gs")).what
+    program("gcloud", '[ "$*" = "auth application-default print-access-token" ] && echo printed')
+    secure.open("gs").entries()
+    assert [request.headers["Authorization"] for request in secure.requests] == ["Bearer printed"]
+
+
+@pytest.mark.parametrize("secret", ["AccountKey=ZHVtbXk=", "SharedAccessSignature=sv=1&sig=signed"])
+def test_an_azure_connection_string(mock, monkeypatch, secret):
+    monkeypatch.delenv("AZURE_STORAGE_ACCOUNT_NAME")
+    monkeypatch.delenv("AZURE_STORAGE_ACCOUNT_KEY")
+    endpoint = mock.place("az").endpoint
+    monkeypatch.setenv("AZURE_STORAGE_CONNECTION_STRING", f"AccountName={ACCOUNT};{secret};BlobEndpoint={endpoint};")
+    assert azure.access(StoreLocation("az://bucket/p"), os.environ).options["endpoint"] == endpoint
+    Objects(StoreLocation("az://bucket/p")).entries()
+    (request,) = mock.requests
+    assert request.query.get("sig") == "signed" or request.headers["Authorization"].startswith(f"SharedKey {ACCOUNT}:")
+
+
+def test_a_connection_string_s_cloud_and_its_rank():
+    env = {"AZURE_STORAGE_CONNECTION_STRING": "AccountName=a;AccountKey=ZHVtbXk=;EndpointSuffix=example.test"}
+    assert azure.access(StoreLocation("az://c"), env).options["endpoint"] == "https://a.blob.example.test"
+    env |= {"AZURE_STORAGE_ACCOUNT_NAME": "b", "AZURE_STORAGE_KEY": "Yg=="}
+    assert azure.access(StoreLocation("az://c"), env).options == {"account_name": "b", "account_key": "Yg=="}
+
+
+def test_az_login_is_used_unless_the_machine_has_an_identity(mock, program, monkeypatch, tmp_path):
+    def uses_az():
+        return azure.access(mock.place("az"), os.environ).options.get("use_azure_cli", False)
+
+    token = {"accessToken": "printed", "expiresOn": "2099-01-01 00:00:00.000000", "tokenType": "Bearer"}
+    program("az", f"echo '{json.dumps(token)}'")
+    monkeypatch.setattr(azure, "ASSET_TAG", tmp_path / "tag")
+    monkeypatch.delenv("AZURE_MSI_ENDPOINT")
+    assert not uses_az()
+    monkeypatch.delenv("AZURE_STORAGE_ACCOUNT_KEY")
+    (tmp_path / "tag").write_text("7783-7084-3265-9085-8269-3286-77\n")
+    assert not uses_az()
+    (tmp_path / "tag").unlink()
+    assert uses_az()
+    mock.open("az").entries()
+    assert mock.requests[-1].headers["Authorization"] == "Bearer printed"
+    program("az", "echo 'Please run az login' >&2; exit 1")
+    assert "Please run az login" in failure(lambda: mock.open("az")).what
