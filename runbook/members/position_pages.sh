@@ -4,15 +4,17 @@
 set -u
 stat -L -c %s -- "$1" || exit 1
 DATABASE=$1 awk '
-function fetch(at, count,    command, line, n, i, part, width, hex) {
+function fetch(at, count,    command, line, n, i, part, width, row, hex) {
   if (++loads > 200) exit 1
   command = sprintf("od -An -v -tu1 -j %.0f -N %d -- \"$DATABASE\"", at, count)
   while ((command | getline line) > 0) {
     width = split(line, part)
+    row = ""
     for (i = 1; i <= width; i++) {
       B[loads, n++] = part[i]
-      hex = hex sprintf("%02x", part[i])
+      row = row sprintf("%02x", part[i])
     }
+    hex = hex row
   }
   close(command)
   pages = pages sprintf("%.0f ", at) hex "\n"

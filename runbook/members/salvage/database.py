@@ -11,7 +11,6 @@ from dataclasses import dataclass, field
 from typing import IO
 
 from runbook.etcd_files.format.bolt import Database, Meta, NotBolt
-from runbook.etcd_files.format.bolt_writer import PAGE
 from runbook.members.salvage.pages import Leaf, Pages, Stored
 from runbook.members.salvage.spans import ENDLESS, Span, Spans
 
@@ -58,7 +57,7 @@ def read(file: IO[bytes]) -> Remains:
     except NotBolt:
         metas = []
     with mmap.mmap(file.fileno(), size, access=mmap.ACCESS_WRITE) as data:
-        pages = Pages(data, file.fileno(), metas[0].page_size if metas else PAGE)
+        pages = Pages(data, file.fileno(), metas[0].page_size) if metas else Pages.of_unknown_size(data, file.fileno())
         commits = _commits(pages, [meta.root for meta in metas])
         trees = [_tree(pages, commit) for commit in commits[:1]] or [Remains()]
         if not trees[0].is_whole:  # bbolt never overwrites a page of the commit before

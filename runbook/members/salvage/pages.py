@@ -25,8 +25,12 @@ NAME = struct.Struct(">QcQ")
 _BEGINNING = re.compile(rb"_\0{5}...t?\n", re.DOTALL)
 """From the middle of an entry's name to the tag of its key."""
 _TEXT = re.compile(rb"[^\0-\x1f]+")
+_SIZES = (4096, 8192, 16384, 32768, 65536)
+"""A new database takes the kernel's page size: 16 KiB on a Raspberry Pi 5, and 64 KiB on some arm64 servers."""
+_BLOCK = 4096
+"""What a file system loses at once, whatever the page size."""
 _NO_CHANCE = 8
-"""So many zeros at the end of a value are a sign of damage, if nothing else is on their page."""
+"""So many zeros at the end of a value are a sign of damage, if nothing else is in their block."""
 _SEARCHES = 32
 """So many pages are searched for a changed bit. Each search reads its page some hundred times."""
 _BEFORE_KEY, _BEFORE_VALUE, _AFTER_VALUE = NAME.size + 4, 32, 11
@@ -83,6 +87,12 @@ class Pages:
         self.count = -(-len(data) // size)
         self.mended: dict[int, int | None] = {}
         """The pages that were searched for a changed bit, with its byte's offset if it was found."""
+
+    @classmethod
+    def of_unknown_size(cls, data: mmap.mmap, file: int) -> Pages:
+        """Without a meta page, take the size with which most pages begin with their own number."""
+        tried = (cls(data, file, size) for size in _SIZES)
+        return max(tried, key=lambda pages: sum(map(pages.has_header, range(2, pages.count))))
 
     def has_header(self, page: int) -> bool:
         """Return True if the page begins with its own number, which the later pages of a long leaf do not."""
@@ -264,10 +274,11 @@ class Pages:
         return entry
 
     def _torn_at(self, start: int, end: int) -> int:
-        """Return the offset of the first later page that is blank, or was used again; else ``end``."""
-        for at in range(start - start % self.size + self.size, end, self.size):
-            is_blank = end - at >= _NO_CHANCE and self.data[at : at + self.size] == bytes(self.size)
-            if is_blank or self.has_header(at // self.size):
+        """Return the offset of the first later block that is blank, or page that was used again; else ``end``."""
+        block = min(self.size, _BLOCK)
+        for at in range(start - start % block + block, end, block):
+            is_blank = end - at >= _NO_CHANCE and self.data[at : at + block] == bytes(block)
+            if is_blank or (at % self.size == 0 and self.has_header(at // self.size)):
                 return at
         return end
 
