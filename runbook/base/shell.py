@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from itertools import dropwhile
 from pathlib import Path
 
@@ -45,9 +46,19 @@ def load(module: str, name: str, shown: str = "") -> Script:
     return Script(shown or name, f"{functions}\n{body}")
 
 
-def not_loaded(module: str, name: str) -> AttributeError:
-    """Return the error for a script that the module with this ``__file__`` does not load."""
-    path = Path(module)
-    file = path.with_name(f"{name.lower()}.sh")
-    do = f'add the line {name} = load(__file__, "{name}") to {path}' if file.exists() else f"create {file}"
-    return AttributeError(f"the script {name} is not loaded; {do}")
+def load_folder(module: str, prefix: str = "", functions: str = "") -> Callable[[str], Script]:
+    """Return the ``__getattr__`` of the module with this ``__file__``, which then has ``name.sh`` as ``NAME``.
+
+    Each script is shown with the ``prefix``, and begins with the ``functions``. All are read now, so that an upgrade
+    during a run changes none.
+    """
+    folder = Path(module).parent
+    names = [path.stem.upper() for path in folder.glob("[a-z]*.sh")]
+    scripts = {name: Script(prefix + name, functions + load(module, name)) for name in names}
+
+    def named(name: str) -> Script:
+        if name not in scripts:
+            raise AttributeError(f"there is no script {name}; create {folder / name.lower()}.sh")
+        return scripts[name]
+
+    return named

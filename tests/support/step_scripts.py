@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from types import ModuleType
 
 from runbook.procedures.etcd import scripts as etcd_scripts
@@ -10,8 +11,8 @@ from runbook.supervisors.static_pods import scripts as pod_scripts
 HOMES: dict[str, ModuleType] = {
     name: module
     for module in (etcd_scripts, pod_scripts)
-    for name, text in vars(module).items()
-    if name.isupper() and isinstance(text, str)
+    for name in sorted({*vars(module), *(file.stem.upper() for file in Path(module.__path__[0]).glob("*.sh"))})
+    if name.isupper() and isinstance(getattr(module, name), str)
 }
 
 

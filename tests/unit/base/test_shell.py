@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import ast
 from importlib import import_module
 from pathlib import Path
 
 import pytest
 
-from runbook.base.shell import Script, load
-from tests.support.golden import golden
+import runbook
+from runbook.base.shell import Script, load, load_folder
 
 
 def loaded(directory: Path, text: str) -> Script:
@@ -36,21 +37,34 @@ def test_a_script_without_a_command_is_refused(tmp_path: Path, text: str) -> Non
         loaded(tmp_path, text)
 
 
-@pytest.mark.parametrize("package", ["procedures.etcd", "supervisors.static_pods", "diagnose"])
-def test_every_script_in_the_folder_is_loaded(package: str) -> None:
-    module = import_module(f"runbook.{package}.scripts")
-    files = {path.stem.upper() for path in Path(str(module.__file__)).parent.glob("*.sh")}
-    assert files
-    assert files <= vars(module).keys()
+def test_a_folder_is_read_at_once_and_names_a_missing_file(tmp_path: Path) -> None:
+    (tmp_path / "toy.sh").write_text("greet\n")
+    named = load_folder(str(tmp_path / "__init__.py"), "repair.", "greet() { :; }")
+    (tmp_path / "toy.sh").unlink()
+    assert (named("TOY").name, named("TOY")) == ("repair.TOY", "greet() { :; }\ngreet\n")
+    with pytest.raises(AttributeError, match=r"other\.sh"):
+        named("OTHER")
 
 
-def test_a_script_without_a_line_says_which_line_to_add(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    scripts = import_module("runbook.procedures.etcd.scripts")
-    with pytest.raises(AttributeError, match=r"toy\.sh") as caught:
-        _ = scripts.TOY
-    golden(caught.value)
-    monkeypatch.setattr(scripts, "__file__", str(tmp_path / "__init__.py"))
-    (tmp_path / "toy.sh").write_text("echo a\n")
-    with pytest.raises(AttributeError, match=r'\(__file__, "TOY"\)') as caught:
-        _ = scripts.TOY
-    golden(caught.value)
+def scripts_named_in(source: str) -> set[tuple[str, str]]:
+    nodes = list(ast.walk(ast.parse(source)))
+    folders = {
+        name.asname or name.name: f"{node.module}.{name.name}"
+        for node in nodes
+        if isinstance(node, ast.ImportFrom)
+        for name in node.names
+        if name.name.endswith("scripts")
+    }
+    return {
+        (folders[node.value.id], node.attr)
+        for node in nodes
+        if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name) and node.value.id in folders
+    }
+
+
+def test_every_script_that_the_code_names_exists() -> None:
+    """The type checker accepts any name in a module with ``__getattr__``."""
+    sources = (path.read_text() for path in Path(runbook.__file__).parent.rglob("*.py"))
+    named = {one for source in sources if "scripts" in source for one in scripts_named_in(source)}
+    assert ("runbook.procedures.etcd.scripts", "SWAP") in named
+    assert [(folder, name) for folder, name in named if not hasattr(import_module(folder), name)] == []
