@@ -6,6 +6,7 @@ Standard output carries the result, standard error the progress and the errors.
 from __future__ import annotations
 
 import contextlib
+import gc
 import shlex
 import sys
 from collections.abc import Iterator
@@ -119,6 +120,7 @@ def _remove_expired() -> None:
 
 def main() -> NoReturn:
     """Run the command line. Exit without the interpreter's cleanup, which would wait for a stalled reader."""
+    gc.set_threshold(20_000)  # the default would search the modules for cycles again and again while they are imported
     process.hold()
     invocation.record()
     try:

@@ -6,7 +6,7 @@
 # shellcheck disable=SC2154,SC2086 # kubeconfig.sh sets the variables; the lines of a public key are joined
 
 export LC_ALL=C
-is_readable() { cat -- "$@" < /dev/null > /dev/null 2>&1 || [ $? != 1 ]; }
+is_readable() { [ -n "$all_read" ] || cat -- "$@" < /dev/null > /dev/null 2>&1 || [ $? != 1 ]; }
 show_pems() {
   must awk 'BEGIN { for (at = 1; at < ARGC; at++) print "== " ARGV[at] }
     FNR == 1 { print "== " FILENAME; inside = secret = 0 }
@@ -32,7 +32,16 @@ show_kubeconfig() {
   printf '%s\n' "$embedded" "server $server" "trusts $trusts" "names $named"
   [ -z "$named" ] || [ -f "$named" ] || printf '== %s\nmissing\n' "$named"
 }
+are_readable() {
+  for f; do
+    shift
+    if [ -f "$f" ]; then set -- "$@" "$f"; fi
+  done
+  is_readable "$@"
+}
 echo "now $(date +%s)"
+all_read=
+if are_readable "$@"; then all_read=yes; fi
 for f; do
   shift
   printf '== %s\n' "$f"
@@ -45,10 +54,12 @@ for f; do
   esac
 done
 # A file that the disk refuses is left without content, and hides no other.
+all_read=
 is_readable "$@" || for f; do
   shift
   if is_readable "$f"; then set -- "$@" "$f"; fi
 done
 [ $# != 0 ] || exit 0
+all_read=yes
 show_pems "$@"
 must grep -l 'PRIVATE KEY' -- "$@" | while IFS= read -r f; do show_pems "$f" && show_key "$f"; done

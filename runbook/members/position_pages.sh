@@ -1,27 +1,21 @@
 # Argument: a database. Print its size, then offset and hex of the few pages that show how far it is. All are of one
 # commit; over a slow line, a running etcd would reuse them between two questions. format/bolt.py has the layout.
+# A commit overwrites the older of the two meta pages, so that one shows whether there was one meanwhile.
 
 set -u
 stat -L -c %s -- "$1" || exit 1
 DATABASE=$1 awk '
-function fetch(at, count,    command, line, n, i, part, width, row, hex) {
+function fetch(at, count,    command, line, hex) {
   if (++loads > 200) exit 1
-  command = sprintf("od -An -v -tu1 -j %.0f -N %d -- \"$DATABASE\"", at, count)
-  while ((command | getline line) > 0) {
-    width = split(line, part)
-    row = ""
-    for (i = 1; i <= width; i++) {
-      B[loads, n++] = part[i]
-      row = row sprintf("%02x", part[i])
-    }
-    hex = hex row
-  }
+  command = sprintf("exec od -An -v -tx1 -j %.0f -N %d -- \"$DATABASE\"", at, count)
+  while ((command | getline line) > 0) hex = hex line
   close(command)
+  gsub(/ /, "", hex)
   pages = pages sprintf("%.0f ", at) hex "\n"
-  return loads
+  return hex
 }
 function number(piece, at, count,    value) {
-  while (count--) value = value * 256 + B[piece, at + count]
+  while (count--) value = value * 256 + BYTE[substr(piece, 2 * (at + count) + 1, 2)]
   return value
 }
 function page(id,    piece, more) {
@@ -34,7 +28,9 @@ function newer_meta(    one, other) {
   size = number(one, 24, 4)
   if (size < 512 || size > 65536) exit 1
   other = fetch(size, 80)
-  return number(one, 64, 8) > number(other, 64, 8) ? one : other
+  next_meta = number(one, 64, 8) > number(other, 64, 8) ? size : 0
+  older = next_meta ? other : one
+  return next_meta ? one : other
 }
 function last_key(id,    piece, at) {
   piece = fetch(id * size, size)
@@ -49,7 +45,7 @@ function tree(id, of_buckets,    piece, at, key, end, name, root) {
     else if (of_buckets) {
       key = at + number(piece, at + 4, 4)
       end = key + number(piece, at + 8, 1)
-      for (name = ""; key < end; key++) name = name sprintf("%c", B[piece, key] + 0)
+      for (name = ""; key < end; key++) name = name sprintf("%c", number(piece, key, 1))
       root = number(piece, end, 8)
       if (root && name == "key") last_key(root)
       if (root && name ~ /^(meta|cluster|members|members_removed)$/) tree(root, 0)
@@ -57,11 +53,12 @@ function tree(id, of_buckets,    piece, at, key, end, name, root) {
   }
 }
 BEGIN {
+  for (byte = 0; byte < 256; byte++) BYTE[sprintf("%02x", byte)] = byte
   for (attempt = 0; attempt < 5; attempt++) {
     pages = ""
     meta = newer_meta()
     tree(number(meta, 32, 8), 1)
-    if (number(newer_meta(), 64, 8) == number(meta, 64, 8)) {
+    if (fetch(next_meta, 80) == older) {
       printf "%s", pages
       exit 0
     }

@@ -84,7 +84,7 @@ LOOKS = {
     "a forced unit": Look(f"{UNITS} edited systemd/scripts/mended", "~ etcd ~/data/member/wal", "force-new", code=1),
     "encryption": Look("is_encrypted", "~/data/member/snap/db", "", nothing=1),
     "a deletion": Look("find_deletion", "0 /key ~/data/member/wal/0.wal", "", nothing=1),
-    "used bytes": Look("measure", "0 ~/lock", "3 3 0"),
+    "used bytes": Look("measure", "0 0:~/lock", "3 3 0"),
     "a log's age": Look("log_written", "~/data/member/wal", "\n"),
     "backups": Look("mounts writers search", "backups ~/none 0 - ~/saved - 3 99", "etcd.yaml|slow"),
     "certificates": Look("kubeconfig read_certificates", "~/ca.crt", "YQ=="),

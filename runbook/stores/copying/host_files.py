@@ -70,6 +70,7 @@ class HostFiles:
 
     def __init__(self, link: Link) -> None:
         self._link, self._patient = link, False
+        self._used: dict[str, int] = {}
 
     def ask(self, command: Command) -> Result:
         """Put a read-only question to the host. It raises nothing."""
@@ -86,11 +87,13 @@ class HostFiles:
 
     def measure(self, paths: Sequence[str], packed: int = 0) -> list[HostFile]:
         """Look at these files. They are compressed on trial until that has given ``packed`` bytes in all."""
-        result = self.ask(script(MEASURE, str(packed), *paths, timeout=120, changes=False))
+        words = [f"{self._used.get(path, 0)}:{path}" for path in paths]
+        result = self.ask(script(MEASURE, str(packed), *words, timeout=120, changes=False))
         with contextlib.suppress(ValueError, TypeError):
             rows = zip(paths, result.out.splitlines(), strict=True)
             found = [HostFile(path, *map(int, row.split())) for path, row in rows]
             if result.ok and all(0 <= file.used <= file.size < 1 << 50 for file in found):
+                self._used |= {file.path: file.used for file in found}
                 return found
         why = result.err.strip() or "the host did not report its size"
         kind = SourceTrouble if result.unknown else Failed

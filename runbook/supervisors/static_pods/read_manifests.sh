@@ -4,8 +4,12 @@
 # shellcheck disable=SC2209  # the words file, link and directory, not the commands
 
 # A failing disk may refuse a single file. The kubelet cannot read that one either.
-is_readable() { head -c 1048576 -- "$1" > /dev/null 2>&1 || [ $? != 1 ]; }
+is_readable() { head -c 1048576 -- "$@" < /dev/null > /dev/null 2>&1 || [ $? != 1 ]; }
 cd -- "$1" || exit 3
+set --
+for f in * .*.fenced; do [ ! -f "$f" ] || set -- "$@" "$f"; done
+all_read=
+if is_readable "$@"; then all_read=yes; fi
 for f in * .*.fenced; do
   [ -e "$f" ] || [ -L "$f" ] || continue
   name=$f
@@ -16,7 +20,7 @@ for f in * .*.fenced; do
       printf 'fenced %s\n' "$(printf '%s' "$name" | must base64 -w 0)" ;;
   esac
   if [ -d "$f" ]; then kind=directory
-  elif [ -f "$f" ] && is_readable "$f"; then kind=file
+  elif [ -f "$f" ] && { [ -n "$all_read" ] || is_readable "$f"; }; then kind=file
   else kind=other
   fi
   if [ "$kind" = file ] && [ -L "$f" ]; then kind=link; fi

@@ -199,3 +199,11 @@ def test_finish_removes_the_hosts_copies_without_a_run_but_not_a_runs_own_file(h
     assert next(shared_copy.whole("moment", "7")) == b"newer"
     CliRunner().invoke(finish, ["--yes"])
     assert not shared_copy.place().exists()
+
+
+def test_an_earlier_measure_does_not_change_the_next(host) -> None:
+    step = 65536
+    for blocks in (5, 5, 6, 9, 2, 0, 16, 3):
+        host.file.write_bytes(bytes(max(0, blocks - 1) * step) + (b"x" if blocks else b""))
+        os.truncate(host.file, 16 * step)
+        assert host.files.measure([str(host.file)])[0].used == blocks * step
