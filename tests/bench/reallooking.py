@@ -9,11 +9,14 @@ from __future__ import annotations
 import argparse
 import contextlib
 import io
+import os
 import re
 import sys
+import time
 from collections import Counter, defaultdict
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from runbook.lab import Lab
 from tests.bench.realoutage import prepared_desk, summed_up, timed
@@ -42,6 +45,13 @@ def by_hand(lab: Lab) -> None:
 
     with ThreadPoolExecutor() as pool:
         list(pool.map(ask, [host.name for host in lab.nodes]))
+
+
+def cpu_seconds() -> tuple[float, float]:
+    """The CPU time so far of the commands that were started here, and of the whole machine."""
+    user, nice, system = map(int, Path("/proc/stat").read_text().split()[1:4])
+    own = os.times()
+    return own.children_user + own.children_system, (user + nice + system) / os.sysconf("SC_CLK_TCK")
 
 
 def programs(lab: Lab, command: Callable[[], object]) -> Counter[str]:
@@ -75,11 +85,15 @@ def main(argv: list[str]) -> int:
             "triage": lambda: desk.runbook("triage", *desk.hosts()),
             "checks": lambda: desk.runbook("preview", "--check", desk.plan),
         }
-        order = list(ways)
+        order = [*ways, "idle second"]
+        timings = ways | {"idle second": lambda: time.sleep(1)}
         with contextlib.redirect_stdout(io.StringIO()):
             for _ in range(rounds):
                 for name in order:
-                    seen[name].append(timed(ways[name]))
+                    before = cpu_seconds()
+                    seen[name].append(timed(timings[name]))
+                    for whose, old, new in zip(("command", "machine"), before, cpu_seconds(), strict=True):
+                        seen[f"{name}, CPU of the {whose}"].append(new - old)
                 order.append(order.pop(0))
         missed = summed_up(seen, GOALS)
         with contextlib.redirect_stdout(io.StringIO()):
