@@ -9,7 +9,6 @@ from runbook.model.plan import OwnCheck, StoreLocation
 
 LEVELS = ("data", "api", "cluster")
 """Each level includes the levels before it."""
-WEEK = 7 * 86400.0
 
 
 @dataclass(frozen=True)

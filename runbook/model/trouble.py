@@ -85,7 +85,6 @@ MEANINGS: Mapping[Cause, tuple[str, str]] = {
 """What each cause means, and what to do."""
 CONSOLE = "for k in /etc/ssh/ssh_host_*_key.pub; do ssh-keygen -lf $k; done"
 """Prints the fingerprints of a host's keys on the host itself."""
-UNTRUSTED = (Cause.KEY_UNKNOWN, Cause.KEY_CHANGED)
 
 
 @dataclass(frozen=True)

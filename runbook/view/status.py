@@ -129,7 +129,7 @@ def text(document: Mapping[str, Any], past: RunState) -> str:
         ("step", _step(document, past)),
         *_labelled("repair", [str(repair) for repair in past.repairs]),
         *_labelled("outage", [] if past.repairs or past.fresh_hosts else [_outage(document, past)]),
-        *((f"on {', '.join(hosts)}", said) for said, hosts in _by_state(document, past).items()),
+        *((f"on {', '.join(hosts)}", said) for said, hosts in _by_state(past).items()),
         *_labelled("absent", explanation.absent_node_notes(past)),
         *_labelled("accepted", [_accepted(m) for m in document["accepted_manifests"]]),
         *_labelled("means", [*explanation.statements(past), *_may_be_outdated(document, past)]),
@@ -211,7 +211,7 @@ def _step(document: Mapping[str, Any], past: RunState) -> str:
     return f"{step.short or step.name()}{place}: {STEP_WORDS.get(document['step_state'], document['step_state'])}"
 
 
-def _by_state(document: Mapping[str, Any], past: RunState) -> dict[str, list[str]]:
+def _by_state(past: RunState) -> dict[str, list[str]]:
     """Return the hosts by their last known state: most of them have the same."""
     found: dict[str, list[str]] = {}
     for host, fact in host_facts.gather(past.lines, past).items():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import json
 import subprocess
 from collections.abc import Iterator
@@ -10,10 +11,11 @@ from pathlib import Path
 import pytest
 
 from runbook.cluster import kept_server
+from runbook.cluster.kept_server import ask_server, kept_version
 from runbook.etcd_files.wal.source import Source, source_of
 from runbook.etcd_files.wal.summary import Log, Tail
 from runbook.lab import Lab
-from runbook.model.step import Target
+from runbook.model.step import Probe, Target, probe
 from runbook.operate.rollback_source import log_in
 from runbook.procedures import kept_data
 from runbook.procedures.etcd import host, source
@@ -89,7 +91,7 @@ def old(n: Target, log: Log) -> Source:
 def test_every_acknowledged_write_of_killed_etcds_is_in_the_snapshot(rig: Rig) -> None:
     lab, nodes = rig.lab, {n.name: n for n in rig.nodes}
     succeeded(rig.act({n.name: [source.keep_server(n)] for n in rig.nodes}, "keep"))
-    said(rig.ask({n.name: source.server_kept(n) for n in rig.nodes}))
+    said(rig.ask({n.name: server_kept(n) for n in rig.nodes}))
     answers = rig.answers({n.name: [kept_server.ask_server(n)] for n in rig.nodes})
     versions = {kept_server.kept_version(result) for (result,) in answers.values()}
     assert len(versions) == 1
@@ -120,7 +122,11 @@ def test_every_acknowledged_write_of_killed_etcds_is_in_the_snapshot(rig: Rig) -
     sh(lab, winner, "mkdir -p /root/small && mount -t tmpfs -o size=90m none /root/small")
     small = Source(**{**full.__dict__, "work": "/root/small/work"})
     refused = rig.act({winner: [source.take(n, small)]}, "full")[winner]
-    assert refused.code == source.NO_ROOM, refused
+    assert refused.code == errno.ENOSPC, refused
     said(rig.ask({winner: source.untaken(n, small)}))
     succeeded(rig.act({winner: [source.untake(n, taken)]}, "untake"))
     said(rig.ask({winner: source.untaken(n, taken)}))
+
+
+def server_kept(n: Target) -> Probe:
+    return probe("an etcd server is kept", ask_server(n), lambda r: "" if kept_version(r) else r.tail() or "none is")

@@ -15,7 +15,7 @@ from runbook.base.files import replace_file
 from runbook.hosts.host_argument import targets_of
 from runbook.model.command_lines import adoption
 from runbook.model.events import Event
-from runbook.model.plan import OwnCheck, Paths, Plan, Ssh
+from runbook.model.plan import OwnCheck, Plan, Ssh
 from runbook.model.states import StepState, complaint
 from runbook.model.step import Phase, Result, RunInputs, Step, Target
 from runbook.model.transport import ANY, NO_DIRECTORY, SUPERSEDED, Claim, RunHosts
@@ -37,8 +37,6 @@ from runbook.runs.run_state import ADOPTED, LEFT_OUT, RunState
 LOCAL = "this machine"
 ENDED = (StepState.DONE, StepState.SKIPPED, StepState.FAILED)
 """States of a step that has been carried out."""
-WORKSPACE = Paths().workspace
-"""Default directory for runs on a host."""
 Connect = Callable[[Sequence[Target], Claim], RunHosts]
 
 

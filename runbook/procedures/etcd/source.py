@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 from runbook.cluster.commands import look, script
-from runbook.cluster.kept_server import ask_server, kept_version, server
+from runbook.cluster.kept_server import server
 from runbook.cluster.tools import staged
 from runbook.etcd_files.wal.source import Source
-from runbook.model.step import Command, Probe, Result, Target, probe
+from runbook.model.step import Command, Probe, Target
 from runbook.procedures.etcd import scripts
 from runbook.procedures.etcd.data import etcdutl
 from runbook.supervisors.registry import supervisor
-
-NO_ROOM = 28
-"""Exit code of :func:`take` if there is no room for the copy or the snapshot."""
 
 
 def keep_server(n: Target, series: str = "") -> Command:
@@ -21,15 +18,6 @@ def keep_server(n: Target, series: str = "") -> Command:
     ``series``: accept only a server of this series ("3.5"), and replace a kept server of another series.
     """
     return supervisor(n).keep_etcd_server(server(n), series)
-
-
-def server_kept(n: Target) -> Probe:
-    """An etcd server is kept on the host."""
-
-    def judge(result: Result) -> str:
-        return "" if kept_version(result) else (result.tail() or "no etcd server is kept")
-
-    return probe("an etcd server is kept for a rollback", ask_server(n), judge)
 
 
 def take(n: Target, source: Source) -> Command:

@@ -204,7 +204,7 @@ class Live:
                 self.console.print(Text(line, style=style), soft_wrap=True)
 
 
-def _wrapped(text: str, width: int, most: int, indent: str = "", style: str = "") -> list[Text]:
-    """Break a text between words, into at most so many lines. ``indent`` is for all lines but the first."""
-    wrapped = textwrap.wrap(text, max(20, width), subsequent_indent=indent, max_lines=max(1, most), placeholder=" …")
+def _wrapped(text: str, width: int, most: int, style: str = "") -> list[Text]:
+    """Break a text between words, into at most so many lines."""
+    wrapped = textwrap.wrap(text, max(20, width), max_lines=max(1, most), placeholder=" …")
     return [Text(line, style=style, no_wrap=True, overflow="ellipsis") for line in wrapped]

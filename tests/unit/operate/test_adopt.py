@@ -22,7 +22,7 @@ from runbook.hosts import host_argument, host_keys, remote_script, small_files
 from runbook.hosts.address import Address
 from runbook.hosts.route import Hop
 from runbook.hosts.settings import Settings
-from runbook.model.plan import Ssh
+from runbook.model.plan import Paths, Ssh
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import LOCK, Claim, Copy
 from runbook.model.trouble import Cause, Trouble
@@ -324,7 +324,7 @@ class Scene:
     root: Path
     patch: pytest.MonkeyPatch
     silent: set[str] = field(default_factory=set)
-    workspace: str = takeover.WORKSPACE
+    workspace: str = Paths.workspace
     contacts: list[Target] = field(default_factory=list)
 
     def __post_init__(self) -> None:
@@ -345,7 +345,7 @@ class Scene:
 
     def adopt(self, *names: str, wanted: str = "", workspace: str = "") -> takeover.Adopted:
         words = [f"root@{HOSTS[name]}" for name in names or HOSTS]
-        given = workspace or takeover.WORKSPACE
+        given = workspace or Paths.workspace
         typed = AdoptRequest(tuple(words), {}, given, wanted)
         return takeover.take_over(typed, Ssh(), self.connect)  # type: ignore[arg-type]
 

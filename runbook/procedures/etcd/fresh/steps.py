@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from abc import abstractmethod
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
@@ -164,9 +165,9 @@ class _Once(Step, base=True):
         """Changes through the API have no undo, and a member may have lost its data during a halt."""
         return planned_members(n).within(n.plan.timeouts.quorum) if self.phase is Phase.OUTAGE else Probe()
 
+    @abstractmethod
     def commands(self, n: Target) -> Sequence[Action]:
         """Return what the step does."""
-        raise NotImplementedError
 
     def do(self, n: Target) -> Sequence[Action]:
         return [*self.commands(n), host.mark(n, self.id())]
