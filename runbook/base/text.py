@@ -102,7 +102,7 @@ def so_far(came: int, whole: int) -> str:
     return f"all {end}" if came >= whole else f"{came / octets:.0f} of {end}"
 
 
-def some(words: Sequence[str], most: int = 5) -> str:
-    """Name the first few, and count the rest."""
-    more = f", and {len(words) - most} more" if len(words) > most else ""
-    return ", ".join(words[:most]) + more
+def some(words: Sequence[str], most: int = 5, *, total: int = 0) -> str:
+    """Name the first few, and count the rest. ``total`` is their number if ``words`` has only some of them."""
+    rest = (total or len(words)) - len(words[:most])
+    return listed([*words[:most], f"and {rest} more"] if rest > 0 else words[:most])

@@ -10,6 +10,7 @@ import click
 from runbook.base.text import as_json, visible
 from runbook.cli.log_options import logged
 from runbook.cli.login_options import names_hosts
+from runbook.cli.options import OUTPUT
 from runbook.diagnose.archive import refuse_existing
 from runbook.diagnose.collect import default_path
 from runbook.diagnose.collect import diagnose as gather
@@ -29,7 +30,7 @@ from runbook.triage.run import survey
     type=click.Path(path_type=Path, dir_okay=False),
     help="The archive to write; never overwrites a file. Default: NAME-diagnose-TIME.tar.zst.",
 )
-@click.option("--output", type=click.Choice(["text", "json"]), default="text", show_default=True, help="Output format.")
+@OUTPUT
 @logged
 def diagnose(
     what: str | None, hosts: tuple[str, ...], login_options: LoginOptions, file: Path | None, output: str

@@ -15,6 +15,7 @@ from runbook.base.errors import NextStep, UsageError, closing, command
 from runbook.base.text import as_json, plural, visible
 from runbook.cli.log_options import logged
 from runbook.cli.login_options import names_hosts, no_hosts
+from runbook.cli.options import OUTPUT
 from runbook.discovery import protection
 from runbook.discovery.init import Made, Request, login, make, tools_in
 from runbook.discovery.output_file import Again, may_write, write
@@ -73,7 +74,7 @@ from runbook.planfile.formats import plan_name
 )
 @click.option("-o", "out", type=click.Path(path_type=Path), help="Write the plan to this file. Default: print it.")
 @click.option("--force", is_flag=True, help="Overwrite an existing file.")
-@click.option("--output", type=click.Choice(["text", "json"]), default="text", show_default=True, help="Output format.")
+@OUTPUT
 @logged
 def init(
     hosts: tuple[str, ...],

@@ -8,7 +8,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -17,9 +17,6 @@ from runbook.lab.errors import LabError
 from runbook.lab.handle import WAL_DIR
 from runbook.lab.lab import Lab
 from runbook.lab.units import CHOICES
-
-if TYPE_CHECKING:
-    from runbook.lab.lab import Lab
 
 OUTPUT = click.option("--output", type=click.Choice(["text", "json"]), default="text", help="Output format.")
 

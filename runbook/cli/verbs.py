@@ -33,11 +33,15 @@ HELPERS = {
 class Verbs(click.Group):
     """The verbs of one package. The first line of a verb's module is its summary."""
 
-    package = "runbook.cli"
     sections: ClassVar[Mapping[str, Sequence[str]]] = {}
     """Headings of `--help` with their verbs, in order. Other verbs follow under "Commands"."""
     meant: ClassVar[Mapping[str, str]] = {}
     """Verbs of other programs, with the one that does the same here."""
+
+    @property
+    def package(self) -> str:
+        """The package that defines the group."""
+        return str(importlib.import_module(self.callback.__module__).__package__)
 
     @property
     def _folder(self) -> Path:

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import queue
-import threading
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from runbook.base.background import Beside
 from runbook.base.text import duration
 from runbook.base.waits import WAITS
 from runbook.diagnose.subject import Piece
@@ -35,20 +34,14 @@ def surveyed(hosts: Hosts, targets: Sequence[Target], silent: Mapping[str, str])
     """Return the facts of a plan's hosts, or why the archive lacks them. ``silent``: why hosts are not asked."""
     if all(n.name in silent for n in targets if is_node(n)):
         return Piece(saved.NAME, _ABOUT, None, "no control plane has answered every question")
-    done: queue.SimpleQueue[Piece] = queue.SimpleQueue()
-
-    def survey() -> None:
-        try:
-            done.put(as_piece(_facts(hosts, targets, silent)))
-        except Exception as error:  # the rest of the archive is needed all the same
-            done.put(Piece(saved.NAME, _ABOUT, None, f"{type(error).__name__}: {error}"))
-
-    threading.Thread(target=survey, name="survey", daemon=True).start()
+    survey = Beside(lambda: as_piece(_facts(hosts, targets, silent)))
     limit = 2 * WAITS.diagnosis  # it asks twice whatever does not answer
-    try:
-        return done.get(timeout=limit)
-    except queue.Empty:
+    if not survey.ended(limit):
         return Piece(saved.NAME, _ABOUT, None, f"no answer within {duration(limit)}")
+    try:
+        return survey.result()
+    except Exception as error:  # the rest of the archive is needed all the same
+        return Piece(saved.NAME, _ABOUT, None, f"{type(error).__name__}: {error}")
 
 
 def _facts(hosts: Hosts, targets: Sequence[Target], silent: Mapping[str, str]) -> Facts:

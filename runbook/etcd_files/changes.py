@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from runbook.base.text import listed, plural
+from runbook.base.text import some as some_words
 from runbook.cluster.identity import PUBLISHED
 from runbook.etcd_files.format.object_names import kind_of, name_of, namespace_of
 from runbook.etcd_files.wal.writes import shown
@@ -184,8 +185,7 @@ def _short(key: bytes) -> str:
 
 def some(found: Mapping[str, Any], most: int = NAMES) -> str:
     """List the first names of a summary's list, and count the others."""
-    names = found["names"][:most]
-    return listed([*names, *([f"and {found['count'] - len(names)} more"] if found["count"] > len(names) else [])])
+    return some_words(found["names"], most, total=found["count"])
 
 
 def effects(summary: Mapping[str, Any]) -> str:

@@ -9,13 +9,13 @@ import os
 import shlex
 import shutil
 import subprocess
-import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, TypeVar
 
 from runbook.base import lab_network
+from runbook.base.background import Beside
 from runbook.base.lab_network import ROOT
 from runbook.lab.errors import LabError, LabUsageError
 from runbook.lab.layout import Host, Layout, chosen_name, make_hosts
@@ -217,22 +217,12 @@ class LabHandle:
 
     def in_operator(self, function: Callable[[], T]) -> T:
         """Call a function in a thread that is in the operator's network, and return its result."""
-        box: list[T] = []
-        errors: list[BaseException] = []
 
-        def work() -> None:
-            try:
-                self.enter_operator()
-                box.append(function())
-            except BaseException as error:
-                errors.append(error)
+        def work() -> T:
+            self.enter_operator()
+            return function()
 
-        thread = threading.Thread(target=work, daemon=True)
-        thread.start()
-        thread.join()
-        if errors:
-            raise errors[0]
-        return box[0]
+        return Beside(work).result()
 
     # --- power and cables ---------------------------------------------------------------------------------------
 

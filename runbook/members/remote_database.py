@@ -18,7 +18,6 @@ PAGES = load(__file__, "position_pages", "remote_database.PAGES")
 LENGTH = 128 * 1024
 """Bytes per piece. The first piece has all possible positions of the second meta page."""
 MOST_PIECES = 64
-TIME = 60.0
 Ask = Callable[[Command], Result | None]
 
 
@@ -81,7 +80,7 @@ class _Pieces:
 
 def piece_command(path: str, offset: int, length: int) -> Command:
     """Return the command that reads a piece of a file."""
-    return Command(("sh", "-c", PIECE, "runbook", path, str(offset + 1), str(length)), TIME, changes=False)
+    return command(PIECE, path, str(offset + 1), str(length))
 
 
 def parsed_piece(result: Result | None, most: int = LENGTH, what: str = "the database") -> tuple[int, bytes]:

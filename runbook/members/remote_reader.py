@@ -14,6 +14,7 @@ import zlib
 from runbook.base.shell import Script, load
 from runbook.base.untrusted import CUT
 from runbook.model.step import Command, Result
+from runbook.model.timeouts import TIMED_OUT
 
 LIST = load(__file__, "list_wal", "remote_reader.LIST")
 """Argument: WAL directory. Read-only. Prints size and name of each file of the log."""
@@ -26,8 +27,6 @@ NAME = re.compile(r"[0-9a-f]{16}-[0-9a-f]{16}\.wal")
 TIME = 60.0
 NO_DIRECTORY = 3
 """The exit code of :data:`LIST` for a missing directory."""
-TIMED_OUT = 124
-"""The exit code of a command that timed out."""
 
 
 def command(script: str, *words: str) -> Command:

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from runbook.base.text import listed
+from runbook.base.text import some as some_words
 from runbook.etcd_files.objects.cleaning import LAST_APPLIED, at
 from runbook.etcd_files.objects.decoding import Json
 
@@ -174,5 +174,4 @@ def _without_empty(value: Any) -> Any:
 
 def some(things: Iterable[object], most: int = 12) -> str:
     """Return the first of these for a message, and count the others."""
-    every = list(dict.fromkeys(map(str, things)))
-    return listed(every[:most]) + (f" and {len(every) - most} more" if every[most:] else "")
+    return some_words(list(dict.fromkeys(map(str, things))), most)

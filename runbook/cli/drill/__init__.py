@@ -10,8 +10,6 @@ from runbook.cli.explained import Explained
 class _Drills(Explained):
     """`drill PLAN` is short for `drill run PLAN`."""
 
-    package = "runbook.cli.drill"
-
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         named = bool(args) and args[0] in (*self.list_commands(ctx), *ctx.help_option_names)
         return super().parse_args(ctx, args if named or ctx.resilient_parsing else ["run", *args])

@@ -7,10 +7,6 @@ import click
 from runbook.cli.explained import Explained
 
 
-class _Evidence(Explained):
-    package = "runbook.cli.evidence"
-
-
-@click.group(cls=_Evidence, epilog="Example: runbook evidence list s3://backups/prod --allowed-signers signers")
+@click.group(cls=Explained, epilog="Example: runbook evidence list s3://backups/prod --allowed-signers signers")
 def evidence() -> None:
     """Verify and list the signed statements that drills write. `ssh-keygen -Y verify` can check them too."""

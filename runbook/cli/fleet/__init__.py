@@ -7,10 +7,6 @@ import click
 from runbook.cli.explained import Explained
 
 
-class _Fleet(Explained):
-    package = "runbook.cli.fleet"
-
-
-@click.group(cls=_Fleet, epilog="Example: runbook fleet drill fleet.yaml --jobs 4")
+@click.group(cls=Explained, epilog="Example: runbook fleet drill fleet.yaml --jobs 4")
 def fleet() -> None:
     """Drill or verify the clusters of an inventory (kind: Fleet), and report which ones are proven restorable."""

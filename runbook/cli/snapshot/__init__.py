@@ -14,8 +14,6 @@ from runbook.cli.verbs import Verbs
 class _Polite(Verbs):
     """Treat SIGTERM and SIGHUP like Ctrl-C, so that cleanup runs."""
 
-    package = "runbook.cli.snapshot"
-
     def invoke(self, ctx: click.Context) -> Any:
         with polite_end((*USUAL, signal.SIGHUP)):
             return super().invoke(ctx)

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from runbook.base.text import listed
+from runbook.base.text import listed, some
 from runbook.etcd_files.format.object_names import kind_of, name_of
 from runbook.etcd_files.wal.writes import shown
 
@@ -52,9 +52,8 @@ def by_kind_and_name(keys: Sequence[bytes]) -> str:
     """Count objects by kind, and name some. Rare kinds come first, so that pods do not hide a namespace."""
     kinds = Counter(map(kind_of, keys))
     first = names(sorted(keys, key=lambda key: kinds[kind_of(key)])[:NAMES])
-    more = f", and {len(keys) - NAMES} more" if len(keys) > NAMES else ""
     counts = listed(f"{shown(kind.encode())} {count}" for kind, count in kinds.most_common(NAMES))
-    return f"{counts} ({listed(first)}{more})"
+    return f"{counts} ({some(first, NAMES, total=len(keys))})"
 
 
 @dataclass(frozen=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from runbook.base.text import listed, plural, revisions
+from runbook.base.text import listed, plural, revisions, some
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.kubernetes import PLACEHOLDER
 from runbook.etcd_files.wal.writes import shown
@@ -131,7 +131,9 @@ def _of_kubeadm(account: RecoveryReport, protection: Protection) -> None:
         )
     if tasks:
         do = f"after the run, on the control plane: {'; '.join(task['command'] for task in tasks)}"
-        account.note("kubeadm", f"missing, and only kubeadm creates them: {_some(lost)}", do, names=lost, tasks=tasks)
+        account.note(
+            "kubeadm", f"missing, and only kubeadm creates them: {some(lost, _SHOWN)}", do, names=lost, tasks=tasks
+        )
 
 
 def _name(account: RecoveryReport, id_: str, keys: Iterable[bytes], more: Iterable[str] = ()) -> None:
@@ -140,11 +142,7 @@ def _name(account: RecoveryReport, id_: str, keys: Iterable[bytes], more: Iterab
         said, do = _LISTS[id_]
         if ordered[_SHOWN:]:
             do += ". `runbook preview --check --output json` has more names"
-        account.note(id_, f"{said}: {_some(ordered)}", do, count=len(ordered), names=ordered)
-
-
-def _some(words: list[str]) -> str:
-    return listed(words[:_SHOWN]) + (f", and {len(words) - _SHOWN} more" if words[_SHOWN:] else "")
+        account.note(id_, f"{said}: {some(ordered, _SHOWN)}", do, count=len(ordered), names=ordered)
 
 
 def _words(span: Span) -> str:

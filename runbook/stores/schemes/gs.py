@@ -1,13 +1,3 @@
 """Google Cloud Storage."""
 
-from __future__ import annotations
-
-from runbook.model.plan import Plan, StoreLocation
-from runbook.stores.base import Store
-from runbook.stores.objects import Objects
-from runbook.stores.stall_warning import Tell
-
-
-def open_store(place: StoreLocation, hosts: Plan | None, tell: Tell) -> Store:
-    """Return the store at ``place``."""
-    return Objects(place, tell)
+from runbook.stores.schemes.s3 import open_store as open_store  # the URL decides on the provider

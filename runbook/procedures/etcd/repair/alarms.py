@@ -30,9 +30,6 @@ class Compact(RepairStep, id="Compact"):
         wait, revision = n.plan.timeouts.restore, cast("ClearAlarm", self.repair).compact_to
         return [script(scripts.COMPACT, str(revision), *etcd.etcdctl(n, wait), timeout=wait), self.mark(n)]
 
-    def done(self, n: Target) -> Probe:
-        return self.marked(n)
-
 
 class Defragment(RepairStep, id="Defragment"):
     """Defragment one member at a time, the leader last. The free space of a host outside the run is not known."""
@@ -44,9 +41,6 @@ class Defragment(RepairStep, id="Defragment"):
     def do(self, n: Target) -> Sequence[Action]:
         urls, wait = _urls(n, self.at), n.plan.timeouts.restore
         return [script(scripts.DEFRAGMENT, urls, *clients.etcdctl_words(n, wait), timeout=wait), self.mark(n)]
-
-    def done(self, n: Target) -> Probe:
-        return self.marked(n)
 
 
 class DisarmNoSpace(RepairStep, id="DisarmNoSpace"):

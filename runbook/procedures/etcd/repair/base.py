@@ -58,6 +58,10 @@ class RepairStep(Step, base=True):
             return same_cluster.as_noted(n).within(etcd.ANSWER) & own
         return own
 
+    def done(self, n: Target) -> Probe:
+        """Unless a step knows a better sign, its ``do`` must end with :meth:`mark`."""
+        return self.marked(n)
+
     def marker(self, n: Target) -> str:
         """Return the file that says that this step is done, for a step that leaves no other sign."""
         return host.marker(n, self.id())

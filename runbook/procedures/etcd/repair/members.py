@@ -131,9 +131,6 @@ class Retire(RepairStep, id="Retire"):
             aside,
         ]
 
-    def done(self, n: Target) -> Probe:
-        return self.marked(n)
-
 
 class SetDataAside(RepairStep, id="SetDataAside"):
     """Make the node's etcd join the members at its next start, and then set its data aside.
@@ -155,9 +152,6 @@ class SetDataAside(RepairStep, id="SetDataAside"):
         # Somebody may have put etcd.yaml back during a halt, and data never moves while etcd may run.
         stop = (_is_no_member(self, n), *editor(n).save_and_stop("etcd"))
         return [*stop, *editor(n).edit_etcd(repair_files.joining(n.plan, self.at)), aside]
-
-    def done(self, n: Target) -> Probe:
-        return self.marked(n)
 
     def undo(self, n: Target) -> Sequence[Action]:
         return [*editor(n).save_and_stop("etcd"), host.move_data(n, scripts.BRING_BACK, self.at, self.marker(n))]

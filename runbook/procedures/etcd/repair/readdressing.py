@@ -54,9 +54,6 @@ class _Marked(RepairStep, base=True):
 
     goes_with_guarded = True
 
-    def done(self, n: Target) -> Probe:
-        return self.marked(n)
-
     def forget(self, n: Target, kept: str) -> Command:
         """Return the last command of an undo, which removes the marker and the first versions."""
         return remove(n, f"{self.id()}.done", kept)

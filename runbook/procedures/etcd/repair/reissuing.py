@@ -75,9 +75,6 @@ class ReissueCertificates(RepairStep, id="ReissueCertificates"):
             self.mark(n),
         ]
 
-    def done(self, n: Target) -> Probe:
-        return self.marked(n)
-
     def undo(self, n: Target) -> Sequence[Action]:
         old = in_run(n, OLD)
         users = renewal.restart_users(n, old) if renewal.restarts_host(n.plan.repair, self.at) else []

@@ -99,9 +99,6 @@ class RenewCertificates(RepairStep, id="RenewCertificates"):
         """An API server that is ready with the old files must become ready with the new ones."""
         return [*note_api(n), *_renew(n), self.mark(n)]
 
-    def done(self, n: Target) -> Probe:
-        return self.marked(n)
-
     def undo(self, n: Target) -> Sequence[Action]:
         """An API server that stays down does not hold the rollback up: it may have been down before the repair."""
         unrenew = script(repair_files.UNRENEW, in_run(n, OLD), self.marker(n), timeout=n.plan.timeouts.command)
@@ -178,9 +175,6 @@ class RestartClients(RepairStep, id="RestartClients"):
         own = [_note(n, _was_ready(n), _ready(n)), *restart, *wakes, _await_api(n)] if restart else wakes
         return [*_with_data(n, [*own, *_restart_others(n)]), self.mark(n)]
 
-    def done(self, n: Target) -> Probe:
-        return self.marked(n)
-
     def clue(self, n: Target) -> Probe:
         return supervisor(n).log_tail("kube-apiserver") if n.node.is_api_host else NOTHING
 
@@ -203,9 +197,6 @@ class RestartOtherPods(RepairStep, id="RestartOtherPods"):
             return [*_restart_others(n), self.mark(n)]
         # A unit joins under a running API server, which still has the old files.
         return [*editors(n)[-1].restart_mounting(in_run(n, OLD), ETCD), _await_api(n), self.mark(n)]
-
-    def done(self, n: Target) -> Probe:
-        return self.marked(n)
 
 
 def note_api(n: Target) -> list[Action]:

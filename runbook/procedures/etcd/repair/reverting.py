@@ -49,9 +49,6 @@ class StageManifests(RepairStep, id="StageManifests"):
     def do(self, n: Target) -> Sequence[Action]:
         return [*exchange.stage(n), self.mark(n)]
 
-    def done(self, n: Target) -> Probe:
-        return self.marked(n)
-
     def undo(self, n: Target) -> Sequence[Action]:
         return [host.remove(n, f"{self.id()}.done", exchange.FORMER)]
 
@@ -69,9 +66,6 @@ class _Exchanging(RepairStep, base=True):
         begun = host.marker(n, f"{self.id()}.first")
         unmark = host.remove(n, f"{self.id()}.done", f"{self.id()}.first.done")
         return [*(guarded(one, scripts.IF_FILE, "exists", begun) for one in actions), unmark]
-
-    def done(self, n: Target) -> Probe:
-        return self.marked(n)
 
     def undone(self, n: Target) -> Probe:
         return host.marked(n, f"{self.id()}.first", there=False)

@@ -57,9 +57,6 @@ class StartServices(RepairStep, id="StartServices"):
         starts += cluster.start_kubelet_beside_units(n)
         return [host.with_data(n, one) if n.node.is_member else one for one in (*starts, self.mark(n))]
 
-    def done(self, n: Target) -> Probe:
-        return self.marked(n)
-
 
 class MendForRestore(MendManifest, id="MendForRestore"):
     """As :class:`MendManifest`, also on a host without data. There, etcd is made to fail instead of starting empty.

@@ -152,9 +152,6 @@ class CreateBase(RepairStep, id="CreateBase"):
         )
         return [todo, replace(create, counts=(in_run(n, "wanted"), in_run(n, "created"))), self.mark(n)]
 
-    def done(self, n: Target) -> Probe:
-        return self.marked(n)
-
     def may_undo(self, n: Target) -> Probe:
         return _seen(n, Purpose.UNDO, "deleting this run's objects harms nothing else", undoing.objection)
 
@@ -208,9 +205,6 @@ class RestoreManagers(RepairStep, id="RestoreManagers"):
 
     def do(self, n: Target) -> Sequence[Action]:
         return [*_change(n, Purpose.MANAGERS, managers.restoring, optional=True), self.mark(n)]
-
-    def done(self, n: Target) -> Probe:
-        return self.marked(n)
 
 
 class CreateLimits(CreateBase, id="CreateLimits"):
