@@ -27,6 +27,7 @@ from runbook.procedures.replay import replay
 from runbook.runs.journal import Line
 from runbook.view.progress import activity
 from runbook.view.progress import live as live_view
+from runbook.view.progress.listener import Start
 from runbook.view.progress.live import Live
 from tests.fake.sessions import PROCEDURE, RUN, Life, plan
 
@@ -104,7 +105,7 @@ def drawn(scene: Scene, width: int, height: int) -> tuple[list[str], list[str]]:
     live.time = clock = StoppedTime(_at(scene.past[-1]) if scene.past else START)
     frozen = mock.patch.multiple(activity, uploads=lambda: scene.uploads, silence=dict)
     with frozen, mock.patch.object(live_view, "PER_SECOND", PER_SECOND):
-        live.start(plan(3), PROCEDURE, RUN, scene.past)
+        live.start(Start(plan(3), PROCEDURE, RUN, scene.past))
         live.listens = True
         for line in scene.lines:
             clock.moment = _at(line)

@@ -35,7 +35,7 @@ from runbook.runs import crash_log, program_source, silent_hosts
 from runbook.runs import directory as runs
 from runbook.runs.run_state import RunState
 from runbook.view.notify.notifier import Notifier
-from runbook.view.progress.listener import Watched
+from runbook.view.progress.listener import Start, Watched
 from runbook.view.progress.relay import Relay
 from runbook.view.report import aftercare
 
@@ -82,7 +82,7 @@ def carry_out(on: EngineSession, work: Callable[[Engine, Journal], None]) -> Run
     with polite_end():
         journal.epoch += 1
         journal.listener = heard
-        progress.start(on.plan, procedure, run.id, journal.lines, on.bound)
+        progress.start(Start(on.plan, procedure, run.id, journal.lines, on.bound))
         with contextlib.suppress(OSError):  # restore even if the debug log cannot be written
             debug_log.open_log(run.path / debug_log.NAME)
         try:

@@ -5,22 +5,21 @@ from __future__ import annotations
 import contextlib
 import json
 import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, TextIO
 
 from runbook.base import formats
 from runbook.runs.journal import now
 from runbook.runs.run_state import RunState
 from runbook.runs.signing import MECHANICS
-from runbook.view.progress.listener import dropped
+from runbook.view.progress.listener import Start, dropped
 from runbook.view.progress.relay import Outlet, drain
 from runbook.view.progress.tracker import Tracker
 
 if TYPE_CHECKING:
     from runbook.base.errors import RunbookError
     from runbook.model.plan import Plan
-    from runbook.model.procedure import Procedure
-    from runbook.model.step import Command, Result, RunInputs
+    from runbook.model.step import Command, Result
     from runbook.runs.journal import Line
 
 
@@ -37,22 +36,15 @@ class Json:
         self._mutex = threading.Lock()
         self._tracker: Tracker | None = None
 
-    def start(
-        self,
-        plan: Plan,
-        procedure: Procedure,
-        run: str,
-        past: Sequence[Line] = (),
-        bound: RunInputs | None = None,
-    ) -> None:
+    def start(self, start: Start) -> None:
         """Print the plan, the hosts and the steps."""
-        self.run = run
-        self._tracker = Tracker(plan, procedure, past, bound)
+        self.run = start.run
+        self._tracker = Tracker(start.plan, start.procedure, start.past, start.bound)
         self._write(formats.first_event())
-        listed = [{"id": s.id(), "title": s.title(), "phase": str(s.phase)} for s in procedure.steps]
-        hosts = [n.name for n in plan.nodes] + [w.name for w in plan.workers]
-        message = f"{run}: {len(listed)} steps on {', '.join(hosts)}"
-        head = {"at": now(), "event": "start", "plan": plan.name, "hosts": hosts, "steps": listed}
+        listed = [{"id": s.id(), "title": s.title(), "phase": str(s.phase)} for s in start.procedure.steps]
+        hosts = [n.name for n in start.plan.nodes] + [w.name for w in start.plan.workers]
+        message = f"{start.run}: {len(listed)} steps on {', '.join(hosts)}"
+        head = {"at": now(), "event": "start", "plan": start.plan.name, "hosts": hosts, "steps": listed}
         self._write({**head, "message": message})
 
     def __call__(self, line: Line) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Protocol
 
 from runbook.base.text import duration, plural
@@ -23,18 +24,22 @@ LONG_SILENCE = 10.0
 """Seconds of silence after which ``Plain`` prints the reason for the wait."""
 
 
+@dataclass(frozen=True)
+class Start:
+    """The run that a listener shows. ``past``: lines of the run's earlier engines; ``bound``: the run's binding."""
+
+    plan: Plan
+    procedure: Procedure
+    run: str
+    past: Sequence[Line] = ()
+    bound: RunInputs | None = None
+
+
 class Progress(Protocol):
     """A listener. It never raises: a broken view must not stop a run."""
 
-    def start(
-        self,
-        plan: Plan,
-        procedure: Procedure,
-        run: str,
-        past: Sequence[Line] = (),
-        bound: RunInputs | None = None,
-    ) -> None:
-        """Called before the first line. ``past``: lines of the run's earlier engines; ``bound``: the run's binding."""
+    def start(self, start: Start) -> None:
+        """Called before the first line."""
 
     def __call__(self, line: Line) -> None:
         """Called after each line has been fsynced, from several threads, one at a time."""

@@ -8,7 +8,6 @@ from __future__ import annotations
 import contextlib
 import textwrap
 import threading
-from collections.abc import Sequence
 from typing import TYPE_CHECKING, TextIO
 
 from rich.console import Console, Group, RenderableType
@@ -22,15 +21,13 @@ from runbook.base.text import duration, printable, utc, visible
 from runbook.view.progress.activity import activity, if_interrupted, phase
 from runbook.view.progress.keys import Keys
 from runbook.view.progress.layout import fold, table
-from runbook.view.progress.listener import ending, not_shown, timer
+from runbook.view.progress.listener import Start, ending, not_shown, timer
 from runbook.view.progress.rows import Row
 from runbook.view.progress.tracker import Tracker
 
 if TYPE_CHECKING:
     from runbook.base.errors import RunbookError
-    from runbook.model.plan import Plan
-    from runbook.model.procedure import Procedure
-    from runbook.model.step import Command, Result, RunInputs
+    from runbook.model.step import Command, Result
     from runbook.runs.journal import Line
     from runbook.runs.run_state import RunState
 
@@ -68,16 +65,9 @@ class Live:
         self._over = threading.Event()
         self._live: RichLive | None = None
 
-    def start(
-        self,
-        plan: Plan,
-        procedure: Procedure,
-        run: str,
-        past: Sequence[Line] = (),
-        bound: RunInputs | None = None,
-    ) -> None:
+    def start(self, start: Start) -> None:
         """Start drawing, at most eight times a second."""
-        self.board, self.run = Tracker(plan, procedure, past, bound, brief=True), run
+        self.board, self.run = Tracker(start.plan, start.procedure, start.past, start.bound, brief=True), start.run
         self.began = self.time.now()
         with contextlib.suppress(Exception):
             self.listens = bool(self.keys and self.keys.start())
@@ -91,7 +81,7 @@ class Live:
             )
             self._live.start()
             threading.Thread(target=self._refresh, name="live", daemon=True).start()
-        self._say(f"{run}: {'this command started' if past else 'started'} {utc(self.began)}")
+        self._say(f"{start.run}: {'this command started' if start.past else 'started'} {utc(self.began)}")
 
     def __call__(self, line: Line) -> None:
         """Add the line to the board, and print its messages above the drawing."""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import threading
-from collections.abc import Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING, TextIO
 
@@ -16,7 +15,7 @@ from runbook.model.states import FINISHED
 from runbook.runs.entries import CheckResult, EngineStart, StepChange, entry_of
 from runbook.runs.run_state import RunState
 from runbook.view.progress.activity import activity, answering, away, unanswered
-from runbook.view.progress.listener import LONG_SILENCE, ending, not_shown, timer
+from runbook.view.progress.listener import LONG_SILENCE, Start, ending, not_shown, timer
 from runbook.view.progress.relay import Outlet, drain
 from runbook.view.progress.sentences import of_findings
 from runbook.view.progress.tracker import Tracker
@@ -24,9 +23,7 @@ from runbook.view.progress.tracker import Tracker
 if TYPE_CHECKING:
     from runbook.base.errors import RunbookError
     from runbook.model.finding import Finding
-    from runbook.model.plan import Plan
-    from runbook.model.procedure import Procedure
-    from runbook.model.step import Command, Result, RunInputs
+    from runbook.model.step import Command, Result
     from runbook.runs.journal import Line
 
 LOOK = 0.2
@@ -52,19 +49,15 @@ class Plain:
         self._mutex = threading.RLock()
         self._over = threading.Event()
 
-    def start(
-        self,
-        plan: Plan,
-        procedure: Procedure,
-        run: str,
-        past: Sequence[Line] = (),
-        bound: RunInputs | None = None,
-    ) -> None:
+    def start(self, start: Start) -> None:
         """Print the heading. From now on, print a message during long waits."""
-        self.board, self._heard = Tracker(plan, procedure, past, bound, brief=True), not past
+        self.board, self._heard = (
+            Tracker(start.plan, start.procedure, start.past, start.bound, brief=True),
+            not start.past,
+        )
         self.began = self.spoke = self.time.now()
-        began = f"{'this command started' if past else 'started'} {utc(self.began)}"
-        self._say(f"{run}: {len(procedure.steps)} steps, hosts {', '.join(self.board.hosts)}; {began}")
+        began = f"{'this command started' if start.past else 'started'} {utc(self.began)}"
+        self._say(f"{start.run}: {len(start.procedure.steps)} steps, hosts {', '.join(self.board.hosts)}; {began}")
         if self.patience:
             threading.Thread(target=self._watch, name="progress", daemon=True).start()
 

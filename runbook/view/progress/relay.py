@@ -13,17 +13,17 @@ import io
 import threading
 import time
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
+from dataclasses import replace
 from queue import SimpleQueue
 from typing import TYPE_CHECKING, Generic, TextIO, TypeVar
 
 from runbook.base.waits import WAITS
+from runbook.view.progress.listener import Start
 
 if TYPE_CHECKING:
     from runbook.base.errors import RunbookError
-    from runbook.model.plan import Plan
-    from runbook.model.procedure import Procedure
-    from runbook.model.step import Command, Result, RunInputs
+    from runbook.model.step import Command, Result
     from runbook.runs.journal import Line
     from runbook.runs.run_state import RunState
     from runbook.view.progress.listener import Progress
@@ -170,20 +170,13 @@ class Relay:
         self._view = view
         self._queue: DropQueue[Callable[[], None]] = DropQueue("view", lambda call: call(), view.missed)
 
-    def start(
-        self,
-        plan: Plan,
-        procedure: Procedure,
-        run: str,
-        past: Sequence[Line] = (),
-        bound: RunInputs | None = None,
-    ) -> None:
+    def start(self, start: Start) -> None:
         """See :meth:`runbook.view.progress.listener.Progress.start`.
 
         ``past`` is copied, since the journal grows meanwhile.
         """
-        then = tuple(past)
-        self._queue.put(lambda: self._view.start(plan, procedure, run, then, bound))
+        then = replace(start, past=tuple(start.past))
+        self._queue.put(lambda: self._view.start(then))
 
     def __call__(self, line: Line) -> None:
         """Queue one line of the journal."""

@@ -20,6 +20,7 @@ from runbook.procedures.etcd.steps.outage import StartEtcd, StopEtcd
 from runbook.procedures.replay import replay
 from runbook.view.progress.activity import activity, if_interrupted, phase, sending
 from runbook.view.progress.layout import Fold, fold
+from runbook.view.progress.listener import Start
 from runbook.view.progress.live import Live
 from runbook.view.progress.rows import Mark, Row
 from runbook.view.progress.tracker import Tracker
@@ -63,7 +64,7 @@ def lines_until(step: str, state: str) -> tuple[Life, int]:
 def test_the_clock_is_first_then_steps_go_down_and_hosts_across() -> None:
     life, until = lines_until("StopEtcd", "ACTING")
     live, _, out = view(plan(3))
-    live.start(plan(3), PROCEDURE, RUN)
+    live.start(Start(plan(3), PROCEDURE, RUN))
     try:
         for one in life.lines[: until + 1]:
             live(one)
@@ -85,7 +86,7 @@ def test_the_clock_is_first_then_steps_go_down_and_hosts_across() -> None:
 def test_the_reason_for_a_wait_is_never_cut(width: int) -> None:
     life, until = lines_until("StopEtcd", "ACTING")
     live, _, _ = view(plan(3), width)
-    live.start(plan(3), PROCEDURE, RUN)
+    live.start(Start(plan(3), PROCEDURE, RUN))
     try:
         for one in life.lines[:until]:
             live(one)
@@ -110,7 +111,7 @@ def test_the_reason_for_a_wait_is_never_cut(width: int) -> None:
 def test_the_last_drawing_stays_and_says_how_it_ended() -> None:
     life, _ = lines_until("VerifyCluster", "DONE")
     live, _, out = view(plan(3))
-    live.start(plan(3), PROCEDURE, RUN)
+    live.start(Start(plan(3), PROCEDURE, RUN))
     for one in life.lines:
         live(one)
     live.stop(Halted("x", reference="internal-error"), replay(life.lines))
@@ -123,7 +124,7 @@ def test_the_last_drawing_stays_and_says_how_it_ended() -> None:
 def test_marks_have_colours_and_hosts_no_markup() -> None:
     nasty = replace(plan(1), workers=(Worker("[red]w[/red]"),))
     live, console, out = view(nasty)
-    live.start(nasty, PROCEDURE, "[bold]run")
+    live.start(Start(nasty, PROCEDURE, "[bold]run"))
     try:
         base = {"seq": 1, "at": "2026-04-09T14:00:10.000000Z", "epoch": 1}
         live(
@@ -152,7 +153,7 @@ def test_marks_have_colours_and_hosts_no_markup() -> None:
 def test_it_fits_the_terminal(size: tuple[int, int]) -> None:
     many = replace(plan(5), workers=tuple(Worker(f"worker-{i:02}.example.internal") for i in range(20)))
     live, _, _ = view(many, *size)
-    live.start(many, PROCEDURE, RUN)
+    live.start(Start(many, PROCEDURE, RUN))
     try:
         rows = plainly(live, *size)
     finally:
@@ -164,7 +165,7 @@ def test_it_fits_the_terminal(size: tuple[int, int]) -> None:
 
 def test_a_view_that_fails_stops_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     live, _, out = view(plan(1))
-    live.start(plan(1), PROCEDURE, RUN)
+    live.start(Start(plan(1), PROCEDURE, RUN))
     everywhere(monkeypatch, "runbook.view.progress.layout.table", lambda *_: 1 / 0)
     live({"event": "step"})
     live.stop(None, replay([]))
@@ -271,7 +272,7 @@ def test_a_question_mark_shows_what_ctrl_c_would_do(step: str) -> None:
     effect = if_interrupted(replay(life.lines[:until]), RUN)[0]
     golden(effect)
     live, _, _ = view(plan(3))
-    live.start(plan(3), PROCEDURE, RUN)
+    live.start(Start(plan(3), PROCEDURE, RUN))
     try:
         for one in life.lines[:until]:
             live(one)
@@ -314,7 +315,7 @@ def test_a_rollback_that_only_prepares_is_no_outage() -> None:
     before = len(life.lines)
     assert life.session("backward") == "rolled-back"
     live, _, _ = view(plan(3))
-    live.start(plan(3), PROCEDURE, RUN, life.lines[:before])
+    live.start(Start(plan(3), PROCEDURE, RUN, life.lines[:before]))
     first = []
     try:
         for one in life.lines[before:]:
@@ -344,7 +345,7 @@ def test_the_state_before_a_command_is_not_shown_while_it_works(state: str, comm
     base = {"seq": 1, "epoch": 1, "at": "2026-04-09T14:00:10+00:00"}
     past = [{**base, "event": "state", "from": "outage", "to": state}]
     live, _, _ = view(plan(3))
-    live.start(plan(3), PROCEDURE, RUN, past)
+    live.start(Start(plan(3), PROCEDURE, RUN, past))
     try:
         live({**base, "event": "engine", "command": command})
         assert plainly(live)[0].startswith(f"{wanted}, ")

@@ -29,6 +29,7 @@ from runbook.supervisors.static_pods import scripts as pod_scripts
 from runbook.view.progress import factory, json_lines
 from runbook.view.progress import listener as progress
 from runbook.view.progress import plain as plain_lines
+from runbook.view.progress.listener import Start
 from runbook.view.progress.rows import Mark
 from runbook.view.progress.tracker import Tracker
 from tests.fake.hosts import FakeHosts, Fuse
@@ -60,7 +61,7 @@ def halted_life() -> Life:
 def plain(lines: Sequence[Line], past: Sequence[Line] = (), error: Halted | None = None, nodes: int = 3) -> str:
     out = io.StringIO()
     view = plain_lines.Plain(out, patience=0)
-    view.start(plan(nodes), PROCEDURE, RUN, past)
+    view.start(Start(plan(nodes), PROCEDURE, RUN, past))
     for line in lines:
         view(line)
     view.stop(error, replay([*past, *lines]))
@@ -137,7 +138,7 @@ def test_a_rollback_that_restores_is_told_with_steps_of_its_own() -> None:
     before = len(life.lines)
     view = io.StringIO()
     shown = plain_lines.Plain(view, patience=0.0)
-    shown.start(life.plan, PROCEDURE, RUN, life.lines[:before])
+    shown.start(Start(life.plan, PROCEDURE, RUN, life.lines[:before]))
     assert life.session("backward") == "rolled-back"
     for said in life.lines[before:]:
         shown(said)
@@ -176,7 +177,7 @@ def test_failures_findings_and_late_hosts_are_told() -> None:
 def test_a_long_silence_is_broken_by_what_is_waited_for() -> None:
     out = io.StringIO()
     view = plain_lines.Plain(out, patience=15)
-    view.start(plan(3), PROCEDURE, RUN)
+    view.start(Start(plan(3), PROCEDURE, RUN))
     try:
         began = datetime.now(UTC)
         view(step("ACTING", at=began.isoformat()))
@@ -205,7 +206,7 @@ def test_a_wait_says_what_is_lacking() -> None:
     out = io.StringIO()
     view = plain_lines.Plain(out, patience=15)
     bound = RunInputs(RUN)
-    view.start(plan(3), PROCEDURE, RUN, bound=bound)
+    view.start(Start(plan(3), PROCEDURE, RUN, bound=bound))
     try:
         began = datetime.now(UTC)
         view(step("ACTING", step="StartEtcd", at=began.isoformat()))
@@ -230,7 +231,7 @@ def test_a_stop_says_why_it_waits() -> None:
     """On a dead cluster it takes minutes, and the script's own words tell a responder nothing."""
     out = io.StringIO()
     view = plain_lines.Plain(out, patience=15)
-    view.start(plan(3), PROCEDURE, RUN)
+    view.start(Start(plan(3), PROCEDURE, RUN))
     try:
         began = datetime.now(UTC)
         view(step("ACTING", step="StopApiServers", at=began.isoformat()))
@@ -251,7 +252,7 @@ def test_a_host_that_stops_answering_is_named_at_once(monkeypatch: pytest.Monkey
     everywhere(monkeypatch, "runbook.hosts.traffic.silence", lambda: dict(silence))
     out = io.StringIO()
     view = plain_lines.Plain(out, patience=0)
-    view.start(plan(3), PROCEDURE, RUN)
+    view.start(Start(plan(3), PROCEDURE, RUN))
     view(step("ACTING"))
     view(line("begin", step="SwapData", host="m3", key="k.0", action="x"))
     for _ in range(3):
@@ -286,7 +287,7 @@ def test_a_wait_to_begin_says_what_is_lacking() -> None:
     out = io.StringIO()
     view = plain_lines.Plain(out, patience=15)
     bound, whole = RunInputs(RUN), replace(plan(3), verify=Verify(secrets=("default/known",)))
-    view.start(whole, PROCEDURE, RUN, bound=bound)
+    view.start(Start(whole, PROCEDURE, RUN, bound=bound))
     try:
         view({**line("state", to="outage", why=""), "from": "preparing"})
         for one in PROCEDURE.steps[:11]:
@@ -356,7 +357,7 @@ def test_a_rollback_does_not_claim_that_the_old_api_servers_are_ready() -> None:
 def test_the_watch_speaks_by_itself() -> None:
     out = io.StringIO()
     view = plain_lines.Plain(out, patience=0.05)
-    view.start(plan(1), PROCEDURE, RUN)
+    view.start(Start(plan(1), PROCEDURE, RUN))
     view(step("ACTING", at=datetime.now(UTC).isoformat()))
     told = threading.Event()
     for _ in range(100):
@@ -388,7 +389,7 @@ class Broken(io.StringIO):
 @pytest.mark.parametrize("output", ["text", "json"])
 def test_a_view_that_cannot_be_written_stops_nothing(output: str) -> None:
     view = factory.make(output, Broken(), Broken())
-    view.start(plan(1), PROCEDURE, RUN)
+    view.start(Start(plan(1), PROCEDURE, RUN))
     view(step("ACTING"))
     view.stop(None, replay([]))
 
@@ -397,7 +398,7 @@ def test_a_view_that_cannot_be_written_stops_nothing(output: str) -> None:
 def test_lines_of_another_program_stop_nothing(strange: list[dict[str, Any]]) -> None:
     out = io.StringIO()
     for view in (plain_lines.Plain(out, patience=0), json_lines.Json(out)):
-        view.start(plan(1), PROCEDURE, RUN)
+        view.start(Start(plan(1), PROCEDURE, RUN))
         for one in strange:
             view(one)
         view.stop(None, replay([]))
@@ -453,7 +454,7 @@ def test_the_first_checks_wait_for_a_snapshot_that_comes_over(monkeypatch: pytes
     everywhere(monkeypatch, "runbook.stores.copying.progress.current", lambda: "the snapshot on m1: 120 of 500 MiB")
     out = io.StringIO()
     view = plain_lines.Plain(out, patience=15)
-    view.start(plan(3), PROCEDURE, RUN)
+    view.start(Start(plan(3), PROCEDURE, RUN))
     try:
         began = datetime.now(UTC)
         view(step("ACTING", step=PROCEDURE.steps[0].id(), at=began.isoformat()))
@@ -499,7 +500,7 @@ def test_json_is_one_line_an_event_and_a_result() -> None:
     life = halted_life()
     out = io.StringIO()
     view = factory.make("json", io.StringIO(), out)
-    view.start(plan(3), PROCEDURE, RUN)
+    view.start(Start(plan(3), PROCEDURE, RUN))
     for one in life.lines:
         view(one)
     view.stop(Halted("it halted", reference="internal-error", true="a", means="b", next=("c", "d")), replay(life.lines))
@@ -521,7 +522,7 @@ def test_json_of_a_run_that_ended_well() -> None:
     life.session("forward")
     out = io.StringIO()
     view = json_lines.Json(out)
-    view.start(plan(1), PROCEDURE, RUN)
+    view.start(Start(plan(1), PROCEDURE, RUN))
     view.stop(None, replay(life.lines))
     result = json.loads(out.getvalue().splitlines()[-1])
     assert (result["state"], result["exit_code"], result["error"]) == ("complete", 0, None)
@@ -565,7 +566,7 @@ def test_what_this_machine_no_longer_knows_it_does_not_tell() -> None:
     ):
         out = io.StringIO()
         view = plain_lines.Plain(out, patience=0)
-        view.start(life.plan, PROCEDURE, RUN, life.lines)
+        view.start(Start(life.plan, PROCEDURE, RUN, life.lines))
         view(refused)
         view.stop(Halted("refused", reference="internal-error"), replay([*life.lines, refused]))
         assert "[API down" not in out.getvalue(), "before it is refused nobody knows better either"
@@ -603,7 +604,7 @@ def test_in_a_pipe_every_wait_is_one_short_line_that_names_its_reason(one: Any) 
     whole, bound = replace(plan(3), nodes=nodes, workers=(Worker("w1"),)), RunInputs(RUN)
     out, began = io.StringIO(), datetime.now(UTC)
     view = plain_lines.Plain(out, patience=0)
-    view.start(whole, PROCEDURE, RUN, bound=bound)
+    view.start(Start(whole, PROCEDURE, RUN, bound=bound))
     view(step("ACTING", step=one.id(), at=began.isoformat()))
     assert view.board
     row = view.board.current()

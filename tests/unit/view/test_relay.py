@@ -26,6 +26,7 @@ from runbook.base.waits import WAITS
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Journal, Line, read
 from runbook.view.progress import factory, json_lines, listener, relay
+from runbook.view.progress.listener import Start
 from runbook.view.progress.relay import DropQueue, Relay
 from tests import launcher
 from tests.examples import examples
@@ -208,7 +209,7 @@ def test_a_view_gets_every_line_in_order(tmp_path: Path) -> None:
     out = io.StringIO()
     book, view = Journal(tmp_path / "journal.jsonl"), Relay(factory.make("json", io.StringIO(), out))
     book.append("run", {"run": RUN})
-    view.start(plan(1), PROCEDURE, RUN, book.lines)
+    view.start(Start(plan(1), PROCEDURE, RUN, book.lines))
     book.listener = view
     for number in range(500):
         book.append("end", {"code": number}, host="m1")
@@ -224,14 +225,14 @@ def test_the_past_is_that_of_the_moment(tmp_path: Path) -> None:
     seen: list[int] = []
 
     class View(json_lines.Json):
-        def start(self, *args: Any, **_: Any) -> None:
+        def start(self, start: Start) -> None:
             time.sleep(0.1)
-            seen.append(len(args[3]))
+            seen.append(len(start.past))
 
     book = Journal(tmp_path / "journal.jsonl")
     view = Relay(View(io.StringIO()))
     book.append("run")
-    view.start(plan(1), PROCEDURE, RUN, book.lines)
+    view.start(Start(plan(1), PROCEDURE, RUN, book.lines))
     book.append("end")
     view.stop(None, replay([]))
     assert seen == [1]
@@ -264,7 +265,7 @@ def test_a_reader_that_comes_back_is_told_what_it_missed(
     monkeypatch.setattr(DropQueue.__init__, "__defaults__", (50,))
     reader, stream = full
     view = factory.make("json", io.StringIO(), stream)
-    view.start(plan(1), PROCEDURE, RUN)
+    view.start(Start(plan(1), PROCEDURE, RUN))
     head = read_all(reader, '"start"')
     for number in range(1000):
         view({"seq": number, "at": "2026-04-09T14:00:00.000000Z", "epoch": 1, "event": "end", "code": number})
@@ -285,7 +286,7 @@ def test_plain_says_it_too(full: tuple[int, io.TextIOWrapper], monkeypatch: pyte
     monkeypatch.setattr(DropQueue.__init__, "__defaults__", (20,))
     reader, stream = full
     view = factory.make("text", stream, io.StringIO())
-    view.start(plan(1), PROCEDURE, RUN)
+    view.start(Start(plan(1), PROCEDURE, RUN))
     for number in range(500):
         view({"seq": 1, "at": "2026-04-09T14:00:00.000000Z", "epoch": 1, "event": "x", "text": f"say {number}"})
     threading.Timer(0.2, view.stop, (None, replay([]))).start()
