@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Iterable, Iterator
 
-from runbook.base import memory_file, scratch
+from runbook.base import scratch
 from runbook.sources.opening.flaws import EMPTY_CLUSTER, NO_OBJECTS, Flaw, Flawed, Use
 from runbook.sources.opening.opener import open_snapshot
 
@@ -22,7 +22,7 @@ class Inspection:
         self.unchecked = ""
 
     def __iter__(self) -> Iterator[bytes]:
-        in_memory = memory_file.create(self._size) if self._off_disk else None
+        in_memory = scratch.in_memory(self._size) if self._off_disk else None
         try:
             copy = in_memory or scratch.room(2 * self._size)  # etcd may need this disk too
         except OSError as error:

@@ -13,7 +13,7 @@ from runbook.backup.arguments import Source, Tell, Where, translate_errors
 from runbook.backup.origin import Origin
 from runbook.backup.suspicion import Baseline
 from runbook.backup.verify import PIECE, Proof, naming
-from runbook.base.signing_key import load_key
+from runbook.base.sshsig import load_key
 from runbook.base.text import size
 from runbook.checks.preflight.data_loss import taken
 from runbook.etcd_files.format.trailer import NotASnapshot

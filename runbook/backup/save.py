@@ -17,7 +17,7 @@ from runbook.backup.member_choice import Chosen, choose, targets
 from runbook.backup.suspicion import Baseline
 from runbook.base import untrusted
 from runbook.base.errors import NextStep, Refused
-from runbook.base.signing_key import load_key
+from runbook.base.sshsig import load_key
 from runbook.base.text import size
 from runbook.cluster import etcd, key_listing
 from runbook.cluster.host_config import ETCD_PREFIX

@@ -25,8 +25,7 @@ from runbook.base.text import plural, size
 from runbook.etcd_files import server_token
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.content import Content
-from runbook.etcd_files.format.file_facts import SnapshotFacts
-from runbook.etcd_files.format.trailer import NotASnapshot
+from runbook.etcd_files.format.trailer import NotASnapshot, SnapshotFacts
 from runbook.etcd_files.server_token import Token
 from runbook.members import choice_warnings
 from runbook.members.recovery import rebuild

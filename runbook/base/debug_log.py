@@ -16,8 +16,7 @@ from collections.abc import Callable, Iterator, Mapping, MutableMapping
 from pathlib import Path
 from typing import Any, Protocol, cast
 
-from runbook.base.redaction import MASK, NAMED, redact
-from runbook.base.redaction.secret import Secret
+from runbook.base.redaction import MASK, NAMED, Secret, redact
 
 __all__ = ["MASK", "NAME", "Log", "clean", "close_log", "load", "logger", "open_log", "redact"]
 

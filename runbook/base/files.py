@@ -1,8 +1,11 @@
-"""Write a small file on this machine completely or not at all."""
+"""Small files on this machine: read and decode one, or write it completely or not at all."""
 
 from __future__ import annotations
 
+import errno
 import os
+import re
+import stat
 from pathlib import Path
 
 PRIVATE = 0o600
@@ -21,3 +24,35 @@ def replace_file(path: Path, content: bytes, mode: int | None = PRIVATE) -> None
         part.replace(path)
     finally:
         part.unlink(missing_ok=True)
+
+
+# Decode a text file as editors and shells save it. Windows PowerShell writes UTF-16.
+_BEGINNINGS = (
+    (rb"\0\0\xfe\xff|\0\0\0[^\0]", "UTF-32-BE"),
+    (rb"\xff\xfe\0\0|[^\0]\0\0\0", "UTF-32-LE"),
+    (rb"\xfe\xff|\0[^\0]\0[^\0]", "UTF-16-BE"),
+    (rb"\xff\xfe|[^\0]\0[^\0]\0", "UTF-16-LE"),
+)
+"""A byte order mark, or the zeros around ASCII characters: YAML 1.2, section 5.2."""
+
+
+def encoding_of(data: bytes) -> str:
+    """Return the name of the file's encoding."""
+    return next((name for beginning, name in _BEGINNINGS if re.match(beginning, data)), "UTF-8")
+
+
+def decoded(data: bytes, errors: str = "strict") -> str:
+    """Return the text without a byte order mark. Raises UnicodeDecodeError."""
+    return data.decode(encoding_of(data), errors).removeprefix("\ufeff")
+
+
+# Read this program's own files, and only regular ones: reading a pipe could block forever.
+def contents(path: Path, most: int | None = None) -> bytes:
+    """Return the file's bytes. Raises OSError, also if it is not a regular file or has more than ``most`` bytes."""
+    with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC), "rb") as file:
+        if not stat.S_ISREG(os.fstat(file.fileno()).st_mode):
+            raise OSError(errno.EINVAL, "this is not a regular file")
+        raw = file.read(-1 if most is None else most + 1)
+    if most is not None and len(raw) > most:
+        raise OSError(errno.EFBIG, f"the file has more than {most:,} bytes")
+    return raw

@@ -1,4 +1,4 @@
-"""Temporary space on this machine's disk for a snapshot from elsewhere.
+"""Temporary space on this machine's disk, or in its memory, for a snapshot from elsewhere.
 
 A snapshot contains every Secret of the cluster. So the copy has no name: no other user can open it, and it disappears
 when this process ends, however it ends. The copy is in ``TMPDIR``, or else in ``/var/tmp``, which is on disk: a file
@@ -10,6 +10,7 @@ from __future__ import annotations
 import contextlib
 import fcntl
 import os
+import re
 import tempfile
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
@@ -19,6 +20,9 @@ RESERVE = 64 << 20
 """Bytes that must remain free on this machine's disk."""
 PROC = Path("/proc")
 _PREFIX = ".fetched-"
+ROOT = Path("/")
+_MEMORY_SHARE = 4
+"""The file may take one of so many parts of the memory, because etcd may run on this machine."""
 
 
 def place() -> str:
@@ -118,3 +122,26 @@ def write(pieces: Iterable[bytes], into: IO[bytes], where: str) -> None:
             into.write(piece)
     with own_disk(where):
         into.flush()
+
+
+# An unnamed file in memory, for a plain copy that should stay off the disk. Only Linux has one.
+def in_memory(size: int) -> IO[bytes] | None:
+    """Return a file for ``size`` bytes; None unless there is plenty of memory."""
+    with contextlib.suppress(OSError, ValueError):
+        if hasattr(os, "memfd_create") and _MEMORY_SHARE * size <= min(_memory_limits()):
+            fd = os.memfd_create("runbook")
+            os.fchmod(fd, 0o600)
+            return os.fdopen(fd, "w+b")
+    return None
+
+
+def _memory_limits() -> Iterator[int]:
+    """Yield the available memory, and the limit of each cgroup around this process, beyond which it is killed."""
+    available = re.search(r"MemAvailable: +(\d+) kB", (ROOT / "proc/meminfo").read_text())
+    yield 1024 * int(available[1]) if available else 0
+    for line in (ROOT / "proc/self/cgroup").read_text().splitlines():
+        _, controller, path = line.split(":", 2)
+        own, name = Path(path.lstrip("/")), "memory.limit_in_bytes" if controller else "memory.max"
+        for group in (own, *own.parents):
+            with contextlib.suppress(OSError, ValueError):  # no limit
+                yield int((ROOT / "sys/fs/cgroup" / controller / group / name).read_text())

@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeAlias
 
-from runbook.base.errors import Unavailable
+from runbook.base.errors import NextStep, Unavailable, UsageError
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
@@ -147,3 +147,25 @@ def _armored(blob: bytes) -> bytes:
     text = base64.b64encode(blob)
     lines = [text[at : at + 70] for at in range(0, len(text), 70)]
     return b"\n".join([b"-----BEGIN SSH SIGNATURE-----", *lines, b"-----END SSH SIGNATURE-----", b""])
+
+
+def load_key(file: Path) -> Key:
+    """Return the Ed25519 key in an OpenSSH file without a passphrase. Raises UsageError."""
+    from cryptography.exceptions import UnsupportedAlgorithm
+    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+    from cryptography.hazmat.primitives.serialization import load_ssh_private_key
+
+    try:
+        key = load_ssh_private_key(file.read_bytes(), None)
+        if isinstance(key, Ed25519PrivateKey):
+            return key
+        why = "the key has another type"
+    except (OSError, ValueError, TypeError, UnsupportedAlgorithm) as error:
+        why = getattr(error, "strerror", str(error))
+    raise UsageError(
+        f"cannot sign with {file}: {why}",
+        reference="signing-key-invalid",
+        true="nothing was changed",
+        means="signing needs a private Ed25519 key without a passphrase",
+        next=(NextStep("ssh-keygen -t ed25519 -N '' -f FILE", "creates such a key"),),
+    )

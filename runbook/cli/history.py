@@ -12,8 +12,7 @@ from runbook.base.errors import Refused
 from runbook.base.layout import Screen
 from runbook.cli.explained import explain
 from runbook.cli.login_options import names_hosts
-from runbook.cli.options import OUTPUT, namespace_option
-from runbook.cli.time_options import parse_since
+from runbook.cli.options import OUTPUT, namespace_option, parse_since
 from runbook.discovery.init import Request, login, make
 from runbook.hosts.connecting import enter_lab
 from runbook.members.recovery.disks import host_disks

@@ -3,11 +3,39 @@
 from __future__ import annotations
 
 import re
+import time
 from collections.abc import Callable
+from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, BinaryIO
 
 import click
+
+from runbook.model.durations import parse_age
+from runbook.model.times import EXAMPLES, NotATime, parse_time
+
+ENDPOINT = click.option(
+    "--endpoint", default="", metavar="URL", help="Endpoint of the object store. Default: the provider's."
+)
+REGION = click.option("--region", default="", help="Region of the bucket.")
+IDENTITY = click.option(
+    "--identity-file",
+    type=click.Path(path_type=Path),
+    help="age identity or SSH key that decrypts the snapshot. Default: $RUNBOOK_AGE_IDENTITY.",
+)
+FROM_PLAN = click.option(
+    "--plan",
+    type=click.Path(path_type=Path),
+    help="Backup plan with the store's settings. Required for host://.",
+)
+NEW_CLUSTER = click.option(
+    "--new-cluster",
+    is_flag=True,
+    help="The snapshot is meant to be of an empty or another cluster than the store's. Do not mark it as suspect.",
+)
+BACKUP_PLAN = click.argument("plan")
+STORE = click.argument("where", metavar="PLAN|URL")
 
 
 def _names(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
@@ -50,3 +78,40 @@ ACCEPT_MANIFEST = click.option(
 OUTPUT = click.option(
     "--output", type=click.Choice(["text", "json"]), default="text", show_default=True, help="Output format."
 )
+
+
+def _signers(_context: click.Context, _option: click.Parameter, file: BinaryIO | None) -> bytes | None:
+    """Read the file once, because it may be a pipe. A line of a .pub file gets the principal that it lacks."""
+    return re.sub(rb"(?m)^(?=ssh-ed25519 )", b"allowed-key ", file.read()) if file else None
+
+
+SIGNERS = partial(
+    click.option,
+    "--allowed-signers",
+    type=click.File("rb"),
+    callback=_signers,
+    help="The keys that you trust: an allowed-signers file, or a .pub file.",
+)
+
+
+def age(_ctx: click.Context, _param: click.Parameter, text: str | None) -> float | None:
+    """Return a duration in seconds. Raises BadParameter."""
+    try:
+        return None if text is None else parse_age(text)
+    except ValueError as error:
+        raise click.BadParameter(f"found {text!r}, which {error}; allowed: a duration such as 90m or 7d") from None
+
+
+def parse_since(_ctx: click.Context, _param: click.Parameter, text: str | None) -> float:
+    """Return an age or a time as seconds since 1970; 0 for none. Raises BadParameter."""
+    try:
+        return time.time() - parse_age(text) if text else 0.0
+    except ValueError as error:
+        as_age = error
+    try:
+        return parse_time(text or "", datetime.now(UTC)).timestamp()
+    except NotATime:
+        allowed = f"an age such as 30m or 7d, or a time such as {EXAMPLES}"
+        raise click.BadParameter(f"found {text!r}, which {as_age}; allowed: {allowed}") from None
+    except ValueError as error:
+        raise click.BadParameter(f"found {text!r}, which {error}") from None

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import json
 import sys
-from typing import TYPE_CHECKING, Any
+from typing import Any, TextIO
 
 import click
 
 from runbook.base.errors import LABELS, NextStep, closing, last_screen
 from runbook.base.formats import first_event
 from runbook.base.layout import Screen
+from runbook.base.terminal import is_terminal
 from runbook.base.text import as_json, visible
 from runbook.cli.colour import coloured
 from runbook.cli.log_options import is_verbose
@@ -17,12 +19,13 @@ from runbook.guidance import explanation, next_steps, outage, run_commands
 from runbook.guidance.approved_plan import known_plan
 from runbook.runs import crash_log
 from runbook.runs.directory import Run, state_dir
-from runbook.view.progress import factory
+from runbook.runs.run_state import RunState
+from runbook.view.progress.json_lines import Json, Summary
+from runbook.view.progress.listener import Progress, dropped, not_shown
+from runbook.view.progress.live import Live
+from runbook.view.progress.plain import Plain
+from runbook.view.progress.relay import Outlet
 from runbook.view.report import aftercare
-
-if TYPE_CHECKING:
-    from runbook.runs.run_state import RunState
-    from runbook.view.progress.listener import Progress
 
 
 def show(document: dict[str, Any], text: str, output: str) -> None:
@@ -32,7 +35,7 @@ def show(document: dict[str, Any], text: str, output: str) -> None:
 
 def listener_for(output: str) -> Progress:
     """Return the listener that shows a run's progress."""
-    return factory.make(output, sys.stderr, sys.stdout, redraws=not is_verbose(), summary=aftercare.document)
+    return make_listener(output, sys.stderr, sys.stdout, redraws=not is_verbose(), summary=aftercare.document)
 
 
 def ended(past: RunState, word: str, output: str, said: str = "") -> None:
@@ -85,3 +88,17 @@ def _result(text: str) -> None:
         click.echo(text)
     except OSError as error:
         click.echo(f"warning: the result could not be printed: {error.strerror}; type: runbook status", err=True)
+
+
+def make_listener(
+    output: str, stream_err: TextIO, stream_out: TextIO, *, redraws: bool = True, summary: Summary | None = None
+) -> Progress:
+    """Return a listener: JSON lines on ``stream_out``, else a live view or (no terminal) text on ``stream_err``.
+
+    ``redraws``: False if other lines appear on the terminal, too.
+    """
+    if output == "json":
+        return Json(Outlet(stream_out, lambda count: json.dumps(dropped(count)) + "\n"), summary)
+    if redraws and is_terminal(stream_err):
+        return Live(stream_err, terminal=0)
+    return Plain(Outlet(stream_err, lambda count: f"{not_shown(count)}\n"))

@@ -16,8 +16,7 @@ from runbook.cli import explained
 from runbook.cli.confirm import offers
 from runbook.cli.log_options import logged
 from runbook.cli.login_options import names_hosts, or_this_machine
-from runbook.cli.options import OUTPUT
-from runbook.cli.time_options import parse_since
+from runbook.cli.options import OUTPUT, parse_since
 from runbook.discovery.init import Request, login, tools_in
 from runbook.model.login_options import LoginOptions
 from runbook.operate.prepare import for_preview

@@ -14,10 +14,9 @@ from runbook.base import process
 from runbook.base.errors import NextStep, NotFound, closing
 from runbook.cli.log_options import logged
 from runbook.cli.login_options import names_hosts
-from runbook.cli.options import OUTPUT, YES, namespace_option
+from runbook.cli.options import ENDPOINT, OUTPUT, REGION, YES, namespace_option
 from runbook.cli.output import show
 from runbook.cli.run import run_plan
-from runbook.cli.snapshot.options import ENDPOINT, REGION
 from runbook.discovery import output_file, undelete_plan
 from runbook.discovery.init import Request, login
 from runbook.etcd_files.format.reader import beside

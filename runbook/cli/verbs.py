@@ -24,7 +24,6 @@ HELPERS = {
     "object_options",
     "options",
     "output",
-    "time_options",
     "verbs",
 }
 """Modules in these packages that are not verbs."""

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import tempfile
 from dataclasses import asdict
+from pathlib import Path
 
 from runbook.demo import cluster
+from runbook.demo.desk import Desk
 from runbook.demo.narrator import Narrator
 from runbook.demo.story import Story
-from runbook.demo.tour import tour
+from runbook.lab.build import write_private
 from runbook.lab.errors import Missing
+
+SAMPLES = Path(__file__).parent / "samples"
 
 
 def show(narrator: Narrator) -> dict[str, object]:
@@ -25,3 +30,27 @@ def show(narrator: Narrator) -> dict[str, object]:
     narrator.lines([""])
     narrator.say("The hosts and their data are removed. For a real cluster, type `runbook triage`.")
     return {"shown": "restore", "reason": "", "proofs": [asdict(proof) for proof in proofs]}
+
+
+def tour(narrator: Narrator) -> None:
+    """Show the tour."""
+    with tempfile.TemporaryDirectory(prefix="runbook-demo-") as home:
+        desk = Desk(Path(home))
+        for sample in SAMPLES.iterdir():
+            write_private(desk.home / sample.name, sample.read_bytes())
+
+        def show(*words: str, most: int) -> None:
+            narrator.types("runbook", *words)
+            narrator.lines(desk.runbook(*words), most)
+
+        narrator.heading("Is this snapshot intact?")
+        show("snapshot", "verify", "before.db", most=3)
+        narrator.heading("What has changed between two snapshots?")
+        show("snapshot", "diff", "before.db", "after.db", most=12)
+        narrator.heading("Get the deleted object back, for kubectl apply")
+        show("snapshot", "extract", "before.db", "configmap/shop/prices", most=14)
+        narrator.heading("What would a restore do?")
+        narrator.types("cat", "plan.yaml")
+        narrator.lines((desk.home / "plan.yaml").read_text().splitlines())
+        show("validate", "plan.yaml", most=3)
+        show("preview", "plan.yaml", most=32)

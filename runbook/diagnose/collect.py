@@ -6,29 +6,42 @@ import re
 import shlex
 import signal
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
+from runbook.base.background import Beside
 from runbook.base.errors import NextStep, Refused, RunbookError
 from runbook.base.redaction import masked
 from runbook.base.text import duration, plural
-from runbook.diagnose import facts
+from runbook.base.waits import WAITS
 from runbook.diagnose.archive import Archive, refuse_existing
 from runbook.diagnose.ask_hosts import Answer, Ended, Told, gather
 from runbook.diagnose.manifest import Contents, Entry, entry_texts, of
 from runbook.diagnose.questions import topics
 from runbook.diagnose.scripts import CUT
 from runbook.diagnose.subject import Piece, Subject, pieces
+from runbook.hosts.commands import is_node
 from runbook.hosts.connecting import hosts_of, targets
 from runbook.model.check import places
-from runbook.model.transport import Claim
+from runbook.model.sequels import ask_whole
+from runbook.model.step import Target
+from runbook.model.transport import Claim, Hosts
 from runbook.runs.journal import now
+from runbook.supervisors.registry import supervisor
+from runbook.survey import saved
+from runbook.survey.analyzing import analyze
+from runbook.survey.collecting import Visit, collect
+from runbook.survey.facts import Facts, NotChecked
+from runbook.survey.facts.etcd import Member
+from runbook.survey.members import cluster_of
+from runbook.survey.subjects import analyzers, collectors
 
 Say = Callable[[str], None]
 _BEGINNING = re.compile(r"(?m)^(\[cut: [^\n]*\]\n)((?:[ \t]+[^\n]*\n)+)")
 """Indented lines after a cut. Their parent line is gone, and with it the context that marks them as secret."""
+_ABOUT = "the facts for `runbook triage --facts`"
 
 
 @dataclass(frozen=True)
@@ -97,7 +110,7 @@ def _asked(subject: Subject, contents: Contents) -> Iterator[Told | Piece]:
         yield from gather(hosts, {t.name: topics(t) for t in there})
         yield from (Ended(name, why) for name, why in subject.silent.items())
         silent = {name: why for name, why in contents.hosts.items() if why}
-        yield facts.as_piece(subject.facts) if subject.facts else facts.surveyed(hosts, there, silent)
+        yield facts_piece(subject.facts) if subject.facts else surveyed(hosts, there, silent)
     finally:
         hosts.close()
 
@@ -175,3 +188,39 @@ def _nothing(subject: Subject, contents: Contents) -> Refused:
             ),
         ),
     )
+
+
+# The survey's facts for the archive, from which ``runbook triage --facts`` decides.
+def facts_piece(facts: Facts) -> Piece:
+    """Return the file of these facts."""
+    return Piece(saved.NAME, _ABOUT, saved.text_of(facts), is_masked=True)
+
+
+def surveyed(hosts: Hosts, targets: Sequence[Target], silent: Mapping[str, str]) -> Piece:
+    """Return the facts of a plan's hosts, or why the archive lacks them. ``silent``: why hosts are not asked."""
+    if all(n.name in silent for n in targets if is_node(n)):
+        return Piece(saved.NAME, _ABOUT, None, "no control plane has answered every question")
+    survey = Beside(lambda: facts_piece(_facts(hosts, targets, silent)))
+    limit = 2 * WAITS.diagnosis  # it asks twice whatever does not answer
+    if not survey.ended(limit):
+        return Piece(saved.NAME, _ABOUT, None, f"no answer within {duration(limit)}")
+    try:
+        return survey.result()
+    except Exception as error:  # the rest of the archive is needed all the same
+        return Piece(saved.NAME, _ABOUT, None, f"{type(error).__name__}: {error}")
+
+
+def _facts(hosts: Hosts, targets: Sequence[Target], silent: Mapping[str, str]) -> Facts:
+    heard = [n for n in targets if n.name not in silent]
+    configs = ask_whole(hosts.ask, {n.name: [supervisor(n).read_config()] for n in heard if is_node(n)})
+    visits = [Visit(n, supervisor(n).parse_config(configs[n.name][0])) if is_node(n) else Visit(n) for n in heard]
+    facts = collect(hosts, visits, collectors())
+    cluster, plan = cluster_of(facts, analyze(facts, analyzers()).problems), targets[0].plan
+    cluster = replace(
+        cluster,
+        members=(*cluster.members, *(Member(n, why=silent[n.name]) for n in plan.members if n.name in silent)),
+        clients=(*cluster.clients, *(Member(n, why=silent[n.name]) for n in plan.api_only if n.name in silent)),
+        voters=len(plan.members),
+    )
+    gap = NotChecked("data", "", "the members' data, which `diagnose` reads only with --host")
+    return replace(facts, etcd=cluster, not_checked=(*facts.not_checked, gap))

@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from runbook.base.encoding import decoded
 from runbook.base.errors import RunbookError
+from runbook.base.files import decoded
 from runbook.base.text import listed
 from runbook.guidance import approved_plan, run_selection
 from runbook.model.plan import Node, Plan, RunsAs, Worker

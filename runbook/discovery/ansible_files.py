@@ -17,7 +17,7 @@ from typing import Any
 
 import yaml
 
-from runbook.base.encoding import decoded
+from runbook.base.files import decoded
 from runbook.hosts.login import last_words
 
 Variables = dict[str, Any]

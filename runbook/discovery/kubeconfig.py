@@ -16,8 +16,8 @@ from urllib.parse import urlsplit
 
 import yaml
 
-from runbook.base.encoding import decoded
 from runbook.base.errors import UsageError
+from runbook.base.files import decoded
 from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError
 from runbook.cluster import kubernetes

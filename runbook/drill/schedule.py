@@ -7,8 +7,8 @@ from pathlib import Path
 from urllib.parse import unquote
 
 from runbook import __version__
-from runbook.base.encoding import decoded
 from runbook.base.errors import UsageError
+from runbook.base.files import decoded
 from runbook.model.cron import longest_gap, parse_cron, shortest_gap
 from runbook.model.drill_plan import Drill, DrillSchedule
 from runbook.planfile.writer import scalar

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import secrets
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import IO, Any
@@ -15,8 +15,8 @@ from runbook.base.age_keys import IDENTITY, NoKey, identities_of
 from runbook.base.errors import Refused, UsageError
 from runbook.base.text import duration, plural, size, utc
 from runbook.cluster.identity import described
-from runbook.drill import bundle
 from runbook.drill.record import Record
+from runbook.etcd_files.format.content import Content
 from runbook.members.followed import restoring
 from runbook.model.drill_plan import Drill
 from runbook.model.plan import Recovery
@@ -31,10 +31,10 @@ from runbook.sources.opening.opener import Download, Opened, open_snapshot
 from runbook.sources.selection import Found, NoneFits, find, refuse_gap
 from runbook.stores import catalogue, cluster_names
 from runbook.stores.base import Store
-from runbook.stores.provenance import is_signed
 from runbook.stores.sealing import Locked
-from runbook.stores.sidecar import Sidecar, cluster_of
+from runbook.stores.sidecar import Sidecar, cluster_of, is_signed
 from runbook.stores.upload import rfc3339
+from runbook.supervisors.kubeadm import stored
 
 UPLOAD = timedelta(minutes=30)
 """A younger snapshot without a sidecar may belong to a backup that still runs."""
@@ -86,7 +86,7 @@ def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record:
             scratch.require_room(str(directory.parent), path.stat().st_size + scratch.RESERVE)
     with record.phase("verify"):
         verified = _verified(opened, record)
-    bundle.judge(store, found.sidecar, keys, verified.path, verified.content, record)
+    _judge_bundle(store, found.sidecar, keys, verified.path, verified.content, record)
     # A file without a sidecar has only the time of its last copy, which says nothing about its data.
     renewed = verified.content.renewed
     taken = found.taken if found.sidecar else verified.last_write
@@ -148,7 +148,7 @@ def _followed(drill: Drill, store: Store, keys: list[Any], directory: Path, reco
     record.rpo = max(0, round((record.began - end).total_seconds()))
     with record.phase("verify"):
         verified = _verified(open_snapshot(path, Use.IDENTIFY, name=name, wanted=tuple(drill.wanted.values())), record)
-    bundle.judge(store, found.sidecar, keys, verified.path, verified.content, record)
+    _judge_bundle(store, found.sidecar, keys, verified.path, verified.content, record)
     return verified
 
 
@@ -252,3 +252,16 @@ def _verified(opened: Opened, record: Record) -> Opened:
     for flaw in opened.flaws:
         record.note(flaw.id, "warned", flaw.text(opened.name))
     return opened
+
+
+def _judge_bundle(
+    store: Store, sidecar: Sidecar | None, keys: Sequence[Any], snapshot: Path, content: Content, record: Record
+) -> None:
+    """Record the check ``bundle``, if the sidecar names one. Raises StoreTrouble and OSError."""
+    if not (sidecar and sidecar.bundle):
+        return
+    verdict = stored.judge(store, sidecar.bundle, keys, snapshot, content)
+    if verdict.state is not stored.State.COMPLETE:
+        record.note("bundle", "failed", verdict.saw)
+    else:
+        record.note("bundle", "warned" if verdict.unproven else "passed", verdict.saw)

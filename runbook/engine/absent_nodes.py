@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from runbook.base.errors import Halted
 from runbook.engine.executor import Executor
@@ -26,9 +25,6 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.reason import HOST_LOCKED, Reason
 from runbook.model.states import FINISHED, StepState, Verdict, Views
 from runbook.model.step import Phase, Scope, Step, Target
-
-if TYPE_CHECKING:
-    pass
 
 
 class CatchUp:

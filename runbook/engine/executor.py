@@ -22,9 +22,19 @@ from runbook.model.command_lines import adoption
 from runbook.model.events import Event
 from runbook.model.plan import Plan
 from runbook.model.reason import IRREVERSIBLE, Reason
-from runbook.model.recorded_words import words
 from runbook.model.states import READY, StepState, Verdict, View, Views, cause, failure, output
-from runbook.model.step import Action, Command, Irreversible, Probe, Result, RunInputs, Scope, Step, Target
+from runbook.model.step import (
+    Action,
+    Command,
+    Irreversible,
+    Probe,
+    Result,
+    RunInputs,
+    Scope,
+    Step,
+    Target,
+    recorded_words,
+)
 from runbook.model.transport import LATER_FORMAT, NO_DIRECTORY, SUPERSEDED
 from runbook.runs import host_records
 from runbook.runs.journal import Journal
@@ -403,7 +413,7 @@ class _Witness:
 
     def begins(self, host: str, key: str, action: Action) -> None:
         """Journal the action's start. If that fails, the action does not start."""
-        said = {"key": key, "action": words(action), **self.generation}
+        said = {"key": key, "action": recorded_words(action), **self.generation}
         self._note(Event.BEGIN, said, host)
 
     def ended(self, host: str, key: str, action: Action, result: Result) -> None:

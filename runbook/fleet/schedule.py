@@ -9,8 +9,8 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from runbook import __version__
-from runbook.base.encoding import decoded
 from runbook.base.errors import UsageError
+from runbook.base.files import decoded
 from runbook.drill.schedule import KEYS, timing_faults
 from runbook.model.drill_plan import Drill
 from runbook.model.fleet_plan import Inventory

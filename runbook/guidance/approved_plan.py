@@ -9,7 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from runbook.base.errors import Halted, NextStep, RunbookError, UsageError
-from runbook.base.files import replace_file
+from runbook.base.files import contents, replace_file
 from runbook.cluster import tools
 from runbook.guidance import lost_plan
 from runbook.model.events import Event
@@ -18,7 +18,7 @@ from runbook.model.step import RunInputs
 from runbook.planfile import load as planfile
 from runbook.planfile.sources import packed_on_its_node
 from runbook.runs import directory as runs
-from runbook.runs import local_checks, regular_files
+from runbook.runs import local_checks
 from runbook.runs.journal import Journal, damaged
 from runbook.runs.run_state import FOUND, LEFT_OUT, RunState
 
@@ -77,7 +77,7 @@ def _as_found(plan: Plan, past: RunState) -> Plan:
 def _as_journalled(run: runs.Run, past: RunState) -> None:
     """Raises UsageError if the settings' text does not have the journalled SHA-256."""
     try:
-        found = hashlib.sha256(regular_files.contents(run.settings_path)).hexdigest()
+        found = hashlib.sha256(contents(run.settings_path)).hexdigest()
     except OSError as error:
         found = error.strerror or str(error)
     if found == past.settings_sha256 or past.unsigned:  # 0.1.0 recorded none
@@ -100,7 +100,7 @@ def _as_journalled(run: runs.Run, past: RunState) -> None:
 def approved(run: runs.Run, past: RunState, typed: str) -> bytes:
     """Return the text of the run's plan file, which may have been edited. Raises PlanMissing."""
     try:
-        return regular_files.contents(run.plan_path)
+        return contents(run.plan_path)
     except OSError as error:
         raise PlanMissing(
             f"the approved plan of {run.id} cannot be read: {run.plan_path}: {error.strerror}",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from runbook.base.layout import Screen
 from runbook.base.text import listed, plural, printable
@@ -14,14 +14,11 @@ from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
 from runbook.checks.preflight.workers import Workers
 from runbook.guidance.host_facts import together
 from runbook.hosts.connecting import LOCAL_FILES, LOCAL_FILES_TITLE
-from runbook.model.finding import DEAD_WORKER, LATER, NO_ACTION, NO_WAY_BACK
+from runbook.model.check import Check
+from runbook.model.finding import DEAD_WORKER, LATER, NO_ACTION, NO_WAY_BACK, Finding
+from runbook.model.plan import Plan
+from runbook.model.step import Target
 from runbook.procedures.registry import RESTORE, for_plan, known_checks
-
-if TYPE_CHECKING:
-    from runbook.model.check import Check
-    from runbook.model.finding import Finding
-    from runbook.model.plan import Plan
-    from runbook.model.step import Target
 
 MARKS = {"ok": "✓", "warns": "!", "blocks": "✗", "held": "✗"}
 NOT_ASKED, UNUSED = "?", "-"

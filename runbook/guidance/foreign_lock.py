@@ -6,25 +6,19 @@ While a host is locked, other problems on the hosts mean nothing: they may be th
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING
 
 from runbook.base import formats
 from runbook.base.errors import HostLocked, NextStep, RunbookError
 from runbook.guidance import run_commands
 from runbook.hosts.commands import script, ssh_command
 from runbook.model.command_lines import adoption
-from runbook.model.host_lock import described, holder, holder_of
+from runbook.model.host_lock import Holder, described, holder, holder_of
 from runbook.model.reason import Reason
-from runbook.model.transport import LOCK
+from runbook.model.step import Target
+from runbook.model.transport import LOCK, Hosts
 from runbook.procedures.replay import replay_run
 from runbook.runs import directory as runs
 from runbook.survey.discovering.setup import READ_LOCK
-
-if TYPE_CHECKING:
-    from runbook.model.host_lock import Holder
-    from runbook.model.step import Target
-    from runbook.model.transport import Hosts
-
 
 MEANS = (
     "the other run may have stopped the cluster and caused other findings; two runs at once would destroy "

@@ -4,22 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
 
 from runbook.checks.preflight.workers import Workers
 from runbook.model.check import CheckStep
 from runbook.model.events import Event
 from runbook.model.generation import FORWARD, Generation
+from runbook.model.procedure import Procedure
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.states import FINISHED, StepState, journalled_view
 from runbook.model.step import Effect, Phase, Scope
 from runbook.procedures.registry import of_run
 from runbook.runs.entries import CheckResult, Entry, HostCommand, Serving, StateChange, StepChange, entry_of
-
-if TYPE_CHECKING:
-    from runbook.model.procedure import Procedure
-    from runbook.runs.journal import Line
-    from runbook.runs.run_state import RunState
+from runbook.runs.journal import Line
+from runbook.runs.run_state import RunState
 
 UNTOUCHED = "untouched by this run"
 REMOVED = "no files of this run are left"

@@ -12,10 +12,10 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from runbook.base import files
 from runbook.base.errors import NextStep, RunbookError
 from runbook.model.command_lines import adoption
 from runbook.planfile import load as planfile
-from runbook.runs import regular_files
 
 if TYPE_CHECKING:
     from runbook.model.plan import Node
@@ -68,7 +68,7 @@ def _restored(run: Run, past: RunState) -> str:
 
 def _is_approved(file: Path, past: RunState) -> bool:
     try:
-        return hashlib.sha256(regular_files.contents(file)).hexdigest() == past.header.get("plan_sha256")
+        return hashlib.sha256(files.contents(file)).hexdigest() == past.header.get("plan_sha256")
     except (OSError, ValueError):
         return False
 

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Iterable, Sequence
 
 from runbook.base.errors import NextStep
-from runbook.guidance import admission_webhooks, fresh_hosts, host_facts, repairs
+from runbook.base.untrusted import ParseError, Untrusted
+from runbook.checks.preflight.admission_webhooks import UNTIL, AdmissionWebhooks
+from runbook.cluster import admission
+from runbook.guidance import fresh_hosts, host_facts, repairs
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.lost_plan import plan_file
 from runbook.model.generation import OLD, RESTORED
+from runbook.model.plan import Paths
 from runbook.model.reason import BUMP_TOO_SMALL, NEWER_WRITES
 from runbook.model.states import StepState
 from runbook.model.step import Effect
@@ -195,7 +200,7 @@ def _forward(past: RunState, run: str) -> tuple[NextStep, ...]:
         does = "ends the repair" if past.repairs else "ends the run" if past.fresh_hosts else "back to the old data"
         backs = [NextStep(backs[0], f"{does}, once all hosts answer")]
         backs += without(past, backs[0].command, silent, f"{does} on the other hosts now")
-    first_of_all = [] if silent else admission_webhooks.suspensions(past)
+    first_of_all = [] if silent else webhook_suspensions(past)
     return *first_of_all, NextStep(f"runbook resume {run}", on), *other, *backs, *_approval(past, run)
 
 
@@ -242,3 +247,27 @@ def back(past: RunState, run: str) -> NextStep:
         if past.began(Effect.BEGINS_OUTAGE)
         else (NextStep(f"runbook rollback {run}", "removes the prepared files"))
     )
+
+
+# The commands that suspend an admission webhook which has halted a restore on new machines.
+def webhook_suspensions(past: RunState) -> list[NextStep]:
+    """Return the command for the webhook that the API server has named, or else for those that the checks have.
+
+    A kubelet that may not register shows the webhook's error only in its own log.
+    """
+    if not (past.fresh_hosts and past.served and past.state == "halted"):
+        return []
+    on, kubeconfig, failed = f"on {past.members[0]}", Paths().kubeconfig, admission.FAILED.search(past.why)
+    note = f"{on}: suspends the webhook; {UNTIL}" if failed else f"{on}, only if this webhook is the cause; {UNTIL}"
+    commands = []
+    for result in (result for result in past.results if result.check == AdmissionWebhooks.id()):
+        with contextlib.suppress(ParseError):
+            data = Untrusted(result.data, "finding")
+            if not failed or failed[1] in data.texts("webhooks"):
+                commands.append(
+                    admission.suspend_command(kubeconfig, data.text("configuration"), data.texts("webhooks"))
+                )
+    if failed and not commands:
+        edit = f"kubectl edit {','.join(admission.KINDS).lower()} --kubeconfig {kubeconfig}"
+        return [NextStep(edit, f"{on}: give the webhook {failed[1]} `failurePolicy: Ignore`; {UNTIL}")]
+    return [NextStep(command, note) for command in dict.fromkeys(commands)]

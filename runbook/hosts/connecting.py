@@ -5,7 +5,6 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from runbook.base import invocation, lab_network
 from runbook.base.errors import Refused, UsageError
@@ -20,10 +19,7 @@ from runbook.model.command_lines import adoption
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan, RestorePlan, Worker
 from runbook.model.step import RunInputs, Target
-
-if TYPE_CHECKING:
-    from runbook.model.transport import Claim, RunHosts
-
+from runbook.model.transport import Claim, RunHosts
 
 LOCAL_FILES = "LocalFiles"
 """Groups the findings of :func:`missing_files`. They belong to no check, because checks query hosts."""

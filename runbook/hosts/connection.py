@@ -19,7 +19,6 @@ from runbook.hosts import new_keys, prompts, settings, ssh_command, ssh_master, 
 from runbook.hosts.address import Address
 from runbook.hosts.channel import Channel, FabricChannel
 from runbook.hosts.fabric_login import open_hop
-from runbook.hosts.keepalive import EVERY, Pulse
 from runbook.hosts.login import Again, NeedsSsh, Unreachable, connection_errors, said
 from runbook.hosts.route import Hop, route
 from runbook.hosts.ssh_channel import SshChannel
@@ -106,7 +105,7 @@ class Link:
         if master := self._master:  # ssh does not tell more than its end
             return 0.0 if master.alive else None
         if self._pulse:  # its questions have their own pace, and the answers a long way
-            return max(0.0, self._pulse.ago - EVERY)
+            return max(0.0, self._pulse.ago - PULSE_EVERY)
         sockets = self._sockets
         if not sockets or sockets[-1].fileno() < 0:
             return None
@@ -396,3 +395,47 @@ def dial(address: Address) -> None:
 def link_to(address: Address) -> Link:
     """Return the link to a host: the one that :func:`dial` started, once, or a new one."""
     return _DIALED.pop(address, None) or Link(address)
+
+
+# A heartbeat for connections that the kernel cannot monitor: through a jump host or a ``ProxyCommand``.
+PULSE_EVERY = 2.0
+PULSE_LIMIT = 7.0
+
+
+class Pulse:
+    """Requests an answer from the remote sshd every two seconds. Paramiko's own keepalive ignores missing answers."""
+
+    def __init__(self, transport: Any) -> None:
+        self._transport = transport
+        self._answered = time.monotonic()
+        self._halt = threading.Event()
+        threading.Thread(target=self._beat, name="ssh-pulse", daemon=True).start()
+
+    @property
+    def ago(self) -> float:
+        """Seconds since the last answer."""
+        return time.monotonic() - self._answered
+
+    @property
+    def lost(self) -> bool:
+        """True if there was no answer for seven seconds."""
+        return self.ago > PULSE_LIMIT
+
+    @property
+    def stopped(self) -> bool:
+        """True if the connection is closed or considered lost."""
+        return self._halt.is_set() or self.lost
+
+    def stop(self) -> None:
+        """Stop the heartbeat."""
+        self._halt.set()
+
+    def _beat(self) -> None:
+        while not self._halt.wait(PULSE_EVERY) and self._transport.is_active():
+            try:
+                # any answer counts; the usual one is "no such request"
+                self._transport.global_request("keepalive@openssh.com", wait=True)
+            except Exception:  # noqa: S112 - the transport has ended; is_active reports it
+                continue
+            if self._transport.is_active():
+                self._answered = time.monotonic()

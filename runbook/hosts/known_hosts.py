@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from runbook.base.encoding import decoded, encoding_of
+from runbook.base.files import decoded, encoding_of
 
 AUTHORITY, REVOKED = "@cert-authority", "@revoked"
 _PRIVATE = re.compile(rb"^-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----\s*$", re.MULTILINE)

@@ -26,8 +26,8 @@ from runbook.hosts import (
 from runbook.hosts import upload as transfer
 from runbook.hosts.address import Address
 from runbook.hosts.connection import LOGINS, Link, dial, link_to
-from runbook.model import printed_uploads
 from runbook.model.plan import Worker
+from runbook.model.sequels import filled_upload
 from runbook.model.step import Action, Command, Result, Target, Upload
 from runbook.model.transport import Claim, Copy, Witness
 from runbook.model.workers import AT_ONCE
@@ -108,7 +108,7 @@ class Fleet:
             for at, action in enumerate(each):
                 if not (isinstance(action, Upload) and action.printed_by and action.source_node):
                     continue
-                made = printed_uploads.filled(action, partial(self._ask_other, action.source_node))
+                made = filled_upload(action, partial(self._ask_other, action.source_node))
                 if isinstance(made, Result):
                     failed[name] = made
                     break
@@ -203,7 +203,7 @@ class Fleet:
 
     def _one(self, link: Link, action: Action, key: str, call: Call) -> Result:
         if isinstance(action, Upload):
-            made = printed_uploads.filled(action, lambda command: remote_command.ask(link, [command])[0])
+            made = filled_upload(action, lambda command: remote_command.ask(link, [command])[0])
             if isinstance(made, Result):
                 return made
             result = self._upload(link, made, key, call)

@@ -9,15 +9,14 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from runbook.base.debug_log import is_wanted, logger
-from runbook.base.redaction.secret import Secret
+from runbook.base.redaction import Secret
 from runbook.base.untrusted import CUT, whole
 from runbook.base.waits import WAITS
 from runbook.hosts import remote_script
 from runbook.hosts.connection import Link
 from runbook.hosts.login import Again, Unreachable
 from runbook.hosts.session import Ended, Frame, Lost, Opening, Session, Silent
-from runbook.model.recorded_words import words
-from runbook.model.step import Action, Command, Located, Result
+from runbook.model.step import Action, Command, Located, Result, recorded_words
 from runbook.model.trouble import Cause, Trouble, sudo_remedy
 
 CAP = 4 * 1024 * 1024
@@ -64,7 +63,7 @@ def log(host: str, action: Action, result: Result) -> None:
         return
     said = {} if result.ok else {"said": result.tail(LOGGED, raw=True)}
     logger().debug(
-        "command", host=host, command=words(action), code=result.code, seconds=round(result.seconds, 3), **said
+        "command", host=host, command=recorded_words(action), code=result.code, seconds=round(result.seconds, 3), **said
     )
 
 

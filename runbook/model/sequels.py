@@ -1,11 +1,13 @@
-"""Questions with an answer that may refer to other things on the host; see ``Command.sequel``."""
+"""Questions and uploads that depend on a host's answer; see ``Command.sequel`` and ``Upload.printed_by``."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from hashlib import sha256
 
-from runbook.model.step import Command, Result
+from runbook.base.untrusted import ParseError
+from runbook.model.step import Command, Result, Upload
 
 Ask = Callable[[Mapping[str, Sequence[Command]]], Mapping[str, Sequence[Result]]]
 
@@ -62,3 +64,24 @@ def _sequels(
 def ask_one(ask: Callable[[Command], Result], command: Command) -> Result:
     """Return one host's whole answer to one question."""
     return ask_whole(lambda asks: {"": [ask(one) for one in asks[""]]}, {"": [command]})[""][0]
+
+
+def filled_upload(upload: Upload, ask: Callable[[Command], Result]) -> Upload | Result:
+    """Return the upload with its content, or else the failure. That never quotes the output, which may have keys."""
+    if upload.printed_by is None:
+        return upload
+    said = ask_one(ask, replace(upload.printed_by, large=True))
+    if said.unknown and not upload.source_node:
+        return replace(said, out="")
+    what = f"{upload.source} from {upload.source_node}" if upload.source_node else upload.source
+    if not said.ok:
+        why = replace(said, out="").tail() or f"exit code {said.code}"
+        return Result(1, err=f"cannot get {what}: {why}")
+    try:
+        content = (upload.through(said.out) if upload.through else said.out).encode()
+    except ParseError as error:
+        return Result(1, err=f"cannot write {what}: {error}")
+    digest = sha256(content).hexdigest()
+    source = upload.source if content else ""  # without data to receive, a host takes the source for a path
+    made = replace(upload, source=source, source_node=None, printed_by=None)
+    return replace(made, sha256=digest, content=content, secret=bool(content))

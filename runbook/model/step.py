@@ -14,8 +14,8 @@ from dataclasses import dataclass, field, replace
 from enum import Enum, StrEnum, auto
 from typing import ClassVar
 
-from runbook.base.redaction import redact
-from runbook.base.redaction.secret import Secret
+from runbook.base.redaction import Secret, redact
+from runbook.base.shell import Script
 from runbook.base.tool_output import readable
 from runbook.model.generation import FORWARD, Generation, directory, tag
 from runbook.model.plan import Node, Plan, Worker
@@ -496,3 +496,11 @@ class Step(ABC):
     def undone(self, n: Target) -> Probe:
         """Check that nothing of this step remains on the host. Never a question of health."""
         return NOTHING
+
+
+def recorded_words(action: Action) -> str:
+    """Return a command, or an upload's destination, as text for the journal. Scripts by name, secrets masked."""
+    if isinstance(action, Upload):
+        return f"upload {action.dest} sha256 {action.sha256}" if action.sha256 else f"upload {action.dest}"
+    shown = [f"<{w.name if isinstance(w, Script) else 'script'}>" if "\n" in str(w) else str(w) for w in action.argv]
+    return " ".join(shown)

@@ -21,7 +21,7 @@ from runbook.undelete import account, parcel, sight, volumes
 from runbook.undelete.item import some
 from runbook.undelete.kept_copy import KeptCopy
 from runbook.undelete.scopes import Purpose
-from runbook.view.report.undeletion import ENDED
+from runbook.view.report.aftercare import UNDELETE_ENDED
 
 
 def sources(findings: Iterable[Finding]) -> dict[str, KeptCopy]:
@@ -43,7 +43,7 @@ def settle(plan: Plan, past: RunState) -> None:
             record.runs = [run for run in record.runs if run != past.run]
             if past.state != "rolled-back" and not past.closed:
                 record.runs.append(past.run)
-            if past.state in ENDED:
+            if past.state in UNDELETE_ENDED:
                 record.settled = sorted({*record.settled, *done})
             elif past.state == "rolled-back" and changed(past):
                 record.owe(_names(findings, "uids"))
@@ -89,7 +89,9 @@ def release(plan: Plan, past: RunState) -> Iterator[str]:
     for copy in (copies := _of_run(plan, findings)):
         with copy.recording() as record:
             record.runs = [run for run in record.runs if run != past.run]
-            if past.state in ENDED:  # the responder has accepted what exists, so its deletion is another accident
+            if (
+                past.state in UNDELETE_ENDED
+            ):  # the responder has accepted what exists, so its deletion is another accident
                 spaces = {name for name in _names(findings, NOT_BACK) if name.startswith("namespace/")}
                 record.settled = sorted({*record.settled, *_names(findings, "existing"), *spaces})
     yield from _tidied(copies, findings)

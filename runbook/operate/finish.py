@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
+from runbook.engine.engine import Engine
 from runbook.guidance import preconditions
 from runbook.guidance.approved_plan import bound_plan
 from runbook.model.command_lines import again
@@ -15,12 +15,9 @@ from runbook.operate import deleted_copies
 from runbook.operate.session import EngineSession, carry_out
 from runbook.procedures.replay import replay
 from runbook.runs import directory as runs
+from runbook.runs.journal import Journal
 from runbook.runs.run_state import RunState
-
-if TYPE_CHECKING:
-    from runbook.engine.engine import Engine
-    from runbook.runs.journal import Journal
-    from runbook.view.progress.listener import Progress
+from runbook.view.progress.listener import Progress
 
 UNDO_FIRST = "To undo a deletion from before this run, do that first: it may need these files."
 

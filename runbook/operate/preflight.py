@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 from shlex import quote
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from runbook.base import invocation
 from runbook.base.clock import RealClock
@@ -24,10 +24,11 @@ from runbook.guidance.foreign_lock import by_another
 from runbook.hosts.connecting import hosts_of, missing_files, targets
 from runbook.hosts.parallel import Fleet
 from runbook.model.command_lines import after_lost_quorum, triage, typed
+from runbook.model.finding import Finding
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.reason import HOST_LOCKED, Reason
-from runbook.model.step import Target
-from runbook.model.transport import Claim
+from runbook.model.step import RunInputs, Target
+from runbook.model.transport import Claim, Hosts
 from runbook.operate import snapshot_supply
 from runbook.operate.absent_hosts import without_silent
 from runbook.operate.binding import check_again
@@ -37,11 +38,6 @@ from runbook.stores.copying import shared_copy
 from runbook.view.preview import repair, restore
 from runbook.view.preview.stakes import Stakes
 from runbook.view.progress import waiting
-
-if TYPE_CHECKING:
-    from runbook.model.finding import Finding
-    from runbook.model.step import RunInputs
-    from runbook.model.transport import Hosts
 
 
 @dataclass

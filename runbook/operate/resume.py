@@ -6,9 +6,9 @@ import shlex
 import sys
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from runbook.base.errors import Refused, UsageError
+from runbook.engine.engine import Engine
 from runbook.guidance import next_steps, preconditions, run_commands
 from runbook.guidance.approved_plan import bound_plan, keep_settings, newer_settings
 from runbook.model.command_lines import again
@@ -21,12 +21,9 @@ from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay
 from runbook.runs import directory as runs
 from runbook.runs import local_checks
+from runbook.runs.journal import Journal
 from runbook.runs.run_state import RunState
-
-if TYPE_CHECKING:
-    from runbook.engine.engine import Engine
-    from runbook.runs.journal import Journal
-    from runbook.view.progress.listener import Progress
+from runbook.view.progress.listener import Progress
 
 
 def resume(

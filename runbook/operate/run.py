@@ -17,7 +17,7 @@ from runbook.model.plan import Plan, RestorePlan
 from runbook.model.plan_digest import plan_digest
 from runbook.model.repairs import as_journalled
 from runbook.model.transport import Claim
-from runbook.operate import builds, deleted_copies, kept_moment
+from runbook.operate import deleted_copies, kept_moment
 from runbook.operate import snapshot_supply as supply
 from runbook.operate.absent_hosts import without_silent
 from runbook.operate.binding import full_binding, is_late
@@ -25,7 +25,7 @@ from runbook.operate.checking import LOSS_AGREED, Agreed
 from runbook.operate.deleted_objects import secured
 from runbook.operate.final_count import list_salvage
 from runbook.operate.preflight import checked, require_files, way_out
-from runbook.operate.session import EngineSession, carry_out
+from runbook.operate.session import EngineSession, carry_out, this_build
 from runbook.runs import directory as runs
 from runbook.runs.run_state import FOUND, LEFT_OUT, RECOVERED, RunState
 from runbook.view.preview import consent as consent_view
@@ -152,7 +152,7 @@ def _begin(
         "crictl_sha256": bound.crictl_sha256,
         "gathers_tools": bound.gathers_tools,
         "preview_digest": "" if late else digest or restore.digest,
-        **builds.this_build(restore.plan, restore.procedure),
+        **this_build(restore.plan, restore.procedure),
         "holder": bound.holder,
         "nodes": [n.name for n in plan.nodes],
         **({"api_hosts": [n.name for n in plan.api_only]} if plan.api_only else {}),

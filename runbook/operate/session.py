@@ -7,7 +7,7 @@ import secrets
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import Any
 
 from runbook import __version__
 from runbook.base import debug_log
@@ -22,27 +22,27 @@ from runbook.hosts.connecting import hosts_of, missing_files
 from runbook.hosts.parallel import Fleet
 from runbook.model.events import Event
 from runbook.model.plan import Plan
+from runbook.model.procedure import Procedure
 from runbook.model.states import UNDER_WAY
 from runbook.model.step import RunInputs
 from runbook.model.transport import Claim
-from runbook.operate import builds, deleted_copies, growing, kept_moment
+from runbook.operate import deleted_copies, growing, kept_moment
 from runbook.operate.absent_hosts import declare
 from runbook.operate.checking import Agreed
 from runbook.operate.operation import EtcdOperation
+from runbook.planfile import load as planfile
 from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay
 from runbook.runs import crash_log, program_source, silent_hosts
 from runbook.runs import directory as runs
+from runbook.runs.directory import Run
+from runbook.runs.journal import Journal, Line
 from runbook.runs.run_state import RunState
 from runbook.view.notify.notifier import Notifier
-from runbook.view.progress.listener import Start, Watched
+from runbook.view.preview import collect
+from runbook.view.progress.listener import Progress, Start, Watched
 from runbook.view.progress.relay import Relay
 from runbook.view.report import aftercare
-
-if TYPE_CHECKING:
-    from runbook.model.procedure import Procedure
-    from runbook.runs.journal import Journal, Line
-    from runbook.view.progress.listener import Progress
 
 
 @dataclass(frozen=True)
@@ -125,7 +125,7 @@ def _engine(on: EngineSession, procedure: Procedure, progress: Progress) -> Iter
     said = {"command": on.command, "holder": runs.holder(), "version": __version__, "owner": owner}
     journal.append(Event.ENGINE, {**said, "installed": program_source.origin()})
     if on.command != "run":
-        builds.note_other_steps(run, journal, replay(journal.lines), procedure)
+        note_other_steps(run, journal, replay(journal.lines), procedure)
     declare(plan, journal, on.without, resumes=on.command == "resume")
     fleet = connect(on.bound)
     hosts = Watched(fleet, progress.answered)
@@ -175,3 +175,20 @@ def _crashed(error: Exception, run: runs.Run, journal: Journal) -> RunbookError:
         reference="internal-error",
         **next_steps.describe(replay(journal.lines), run.id),
     )
+
+
+def this_build(plan: Plan, procedure: Procedure) -> dict[str, Any]:
+    """Return the fields that identify this program, and the steps that it has for the plan."""
+    steps = collect.steps_digest(plan, procedure)
+    return {"version": __version__, "installed": program_source.origin(), "steps_digest": steps}
+
+
+def note_other_steps(run: Run, journal: Journal, past: RunState, procedure: Procedure) -> None:
+    """Journal both builds if this one has other steps for the approved plan than the one that started the run.
+
+    A journal without the digest is from a build with other steps: they differ at least in the lock that they write.
+    """
+    approved = planfile.load(run.plan_path, base=Path(past.header["plan_base"]))
+    now = this_build(approved, procedure)
+    if now["steps_digest"] != past.build["steps_digest"]:
+        journal.append(Event.BUILD, {"previewed": past.build, "running": now})

@@ -17,7 +17,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TextIO
+from typing import Any, TextIO
 
 from runbook.base.age_keys import IDENTITY, NoKey, identities_of
 from runbook.base.errors import Halted, NextStep, NotFound, Refused, Unavailable
@@ -39,11 +39,11 @@ from runbook.model.plan import ChoiceWarning, Plan, Recovery, RestorePlan, Snaps
 from runbook.model.recovery_url import as_a_store
 from runbook.model.snapshot_url import Reference, about, is_reference, parse_reference
 from runbook.model.states import FINISHED
-from runbook.model.step import Effect, RunInputs
+from runbook.model.step import Effect, RunInputs, Step
 from runbook.model.transport import Claim
 from runbook.operate import kept_moment, recovered_snapshot
 from runbook.planfile.sources import packed_on_its_node
-from runbook.runs.run_state import FOUND, RECOVERED
+from runbook.runs.run_state import FOUND, RECOVERED, RunState
 from runbook.sources.copies import in_store
 from runbook.sources.download import backup_of
 from runbook.sources.opening import flaws
@@ -52,18 +52,14 @@ from runbook.sources.opening.opener import Download, open_snapshot
 from runbook.sources.opening.stored import Coming
 from runbook.sources.selection import Found, NoneFits, aged, find
 from runbook.stores import bundles, catalogue
-from runbook.stores.base import StoreTrouble
+from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.copying import shared_copy
-from runbook.stores.provenance import is_signed
 from runbook.stores.registry import open_store
 from runbook.stores.sealing import Unsealable
+from runbook.stores.sidecar import is_signed
 from runbook.supervisors.kubeadm.stored import for_new_machines
 from runbook.view.progress import waiting
 
-if TYPE_CHECKING:
-    from runbook.model.step import Step
-    from runbook.runs.run_state import RunState
-    from runbook.stores.base import Store
 _KIND = Script("snapshot.KIND", f'f=$1; [ ! -d "$f" ] || echo directory; [ -f "$f" ] || exit 0{file_kind.LOOK}')
 _UNREADABLE = ("snapshot-unavailable", "snapshot-invalid", "member-data-unreadable", "hosts-unknown")
 _GONE = (*COMPACTED, "member-data-unreadable", "snapshot-unavailable")

@@ -10,10 +10,10 @@ from typing import Any
 from runbook.model.durations import parse_age
 from runbook.model.fleet_plan import FleetCluster, FleetSchedule, Inventory
 from runbook.model.plan import StoreLocation
-from runbook.planfile import drill, signers
+from runbook.planfile import drill
 from runbook.planfile.builder import Values
 from runbook.planfile.problems import Where, shown, written
-from runbook.planfile.rules import SPEC, Complaint, View
+from runbook.planfile.rules import SPEC, Complaint, View, signer_errors
 
 CLUSTERS: Where = (*SPEC, "clusters")
 
@@ -43,7 +43,7 @@ def errors(view: View) -> Iterator[Complaint]:
         if _AsDrill(view, cluster).get((*SPEC, "store", "url"), "") == "":
             yield cluster, "this cluster has no store; set store.url"
     yield from _each(view, drill.errors)
-    yield from _each(view, signers.errors)
+    yield from _each(view, signer_errors)
 
 
 def warnings(view: View) -> Iterator[Complaint]:

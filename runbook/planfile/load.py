@@ -10,18 +10,18 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from runbook.base.encoding import decoded
+from runbook.base.files import decoded
 from runbook.model.backup_plan import Backup
 from runbook.model.drill_plan import Drill
 from runbook.model.durations import format_duration, parse_duration
 from runbook.model.fleet_plan import Inventory
 from runbook.model.plan import Plan
-from runbook.planfile import backup, blanks, drill, fleet, layout, moments, repair, signers, webhooks
+from runbook.planfile import backup, blanks, drill, fleet, layout, moments, repair, webhooks
 from runbook.planfile.builder import build
 from runbook.planfile.kind import kind_of
 from runbook.planfile.pinned import pinned_differences
 from runbook.planfile.problems import PlanErrors, Problem, file_name, in_order, written
-from runbook.planfile.rules import View, errors, host_errors, warnings
+from runbook.planfile.rules import View, errors, host_errors, signer_errors, warnings
 from runbook.planfile.schema import BACKUP, DRILL, FLEET, REPAIR, RESTORE, faults, validator
 from runbook.planfile.writer import without_notes
 from runbook.planfile.yaml_tree import MAX_BYTES, Fault, Spot, Unreadable, odd_spaces, parse, position
@@ -183,7 +183,7 @@ def _judged(
     if kind in (RESTORE, REPAIR):
         found += [Fault(position(tree, where), where, says) for where, says in layout.errors(view)]
     if kind in (RESTORE, DRILL):
-        found += [Fault(position(tree, where), where, says) for where, says in signers.errors(view)]
+        found += [Fault(position(tree, where), where, says) for where, says in signer_errors(view)]
     if kind == RESTORE and not started:
         found += [Fault(position(tree, where), where, says) for where, says in moments.errors(view)]
         odd += [Fault(position(tree, where), where, says) for where, says in moments.warnings(view)]

@@ -459,3 +459,15 @@ def _warn_restore(view: View) -> Iterator[Complaint]:
             else "with true, and without sha256, nothing verifies the file: set sha256"
         )
         yield where, f"{proof}; use true only for a raw copy of member/snap/db"
+
+
+def signer_errors(view: View) -> Iterator[Complaint]:
+    """Yield a requirement of a signature that is incomplete, or that this snapshot cannot meet."""
+    require, keys = (*SPEC, "snapshot", "require"), (*SPEC, "snapshot", "signedBy")
+    source = view.get((*SPEC, "snapshot", "from"))
+    if view.get(require, "") and view.get(keys, []) == []:
+        yield require, "found signed, but signedBy has no key; add the public key of the backup plan's spec.sign"
+    if view.get(keys, []) and view.get(require, "") == "":
+        yield keys, "these keys have no effect; add require: signed"
+    if view.get(require, "") and isinstance(source, str) and not is_reference(snapshot_part(source)):
+        yield require, "a plain file is read without its metadata; name its store in from, with ?latest= or ?at="

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
-from runbook.base.encoding import decoded
+from runbook.base.files import decoded
 from runbook.model.network_address import is_loopback
 from runbook.model.webhook import Fault, SecretFrom, Webhook
 from runbook.planfile.builder import built_webhook

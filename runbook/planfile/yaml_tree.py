@@ -15,7 +15,7 @@ from typing import Any
 
 import yaml
 
-from runbook.base.encoding import decoded, encoding_of
+from runbook.base.files import decoded, encoding_of
 from runbook.planfile import blanks
 from runbook.planfile.problems import Where, shown
 

@@ -21,10 +21,11 @@ from typing import IO, Any
 
 from runbook.base import formats
 from runbook.base.errors import HostLocked, NextStep, RunbookError
+from runbook.base.files import contents
 from runbook.base.state_directory import state_path
 from runbook.base.text import stamp
 from runbook.model.events import Event
-from runbook.runs import regular_files, silent_hosts
+from runbook.runs import silent_hosts
 from runbook.runs.journal import Journal, Line, now, read, sync_directory
 
 
@@ -152,7 +153,7 @@ class Run:
     def files(self) -> dict[str, bytes]:
         """Return the files, except the journal, that the hosts keep copies of."""
         found = (path for path in (self.plan_path, self.settings_path) if path.exists())
-        return {path.name: regular_files.contents(path) for path in found}
+        return {path.name: contents(path) for path in found}
 
     @contextlib.contextmanager
     def locked(self) -> Iterator[Journal]:

@@ -22,12 +22,12 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from runbook.base import formats
+from runbook.base import files, formats
 from runbook.base.clock import SteadyTime
 from runbook.base.debug_log import redact
 from runbook.base.errors import Halted, NextStep, UsageError
 from runbook.model.events import Event
-from runbook.runs import first_release, journal_schema, program_source, regular_files, signing
+from runbook.runs import first_release, journal_schema, program_source, signing
 
 ZEROS = "0" * 64
 NAMES = ("run", "plan", "nodes", "api_hosts", "etcd_only", "etcd_unit", "workers", "hosts", "joining", "key", "check")
@@ -138,7 +138,7 @@ def first_line(raw: bytes) -> Line:
 def _contents(path: Path) -> bytes:
     """Return the file's bytes. Raises JournalDamaged, also for a pipe or a device, without waiting for it."""
     try:
-        return regular_files.contents(path, MAX_BYTES)
+        return files.contents(path, MAX_BYTES)
     except OSError as error:
         raise JournalDamaged(
             f"the journal {path} cannot be read: {error.strerror}",

@@ -13,6 +13,8 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import IO, ClassVar
 
+from runbook.base.redaction import redact
+from runbook.base.text import clipped, printable
 from runbook.cluster import mounts
 from runbook.model.plan import StoreLocation
 from runbook.model.snapshot_url import about
@@ -25,6 +27,7 @@ MOST_LISTED = 100_000
 """After so many files, a search enters no further folder."""
 NUMBERED = re.compile(r"\d\d")
 """In the name of a folder that may be a date, or a part of one."""
+_LONGEST_MESSAGE = 240
 
 
 def below(name: str) -> str:
@@ -164,3 +167,9 @@ class Store(ABC):
                     "runbook did not write this file; use another snapshot",
                 )
         return bytes(data)
+
+
+def server_message(said: str) -> str:
+    """Return the text without URLs, whose query may be a signature."""
+    line = " ".join(re.sub(r"https?://\S+", "…", said).split())
+    return clipped(printable(redact(line)), _LONGEST_MESSAGE).rstrip(".")

@@ -5,9 +5,8 @@ from __future__ import annotations
 import html
 import re
 
-from runbook.stores.base import StoreTrouble
+from runbook.stores.base import StoreTrouble, server_message
 from runbook.stores.bucket import PROVIDERS
-from runbook.stores.server_message import shown
 
 _CODE = re.compile(r"<Code>\s*([A-Za-z0-9.]+)\s*</Code>")
 _MESSAGE = re.compile(r"<Message>(.*?)(?:RequestId:|</Message>)", re.DOTALL)
@@ -114,6 +113,6 @@ def trouble(url: str, what: str, said: str, *, removing: bool = False) -> StoreT
         reason, why = "unreachable", "the store does not answer"
         do = "check the endpoint, the network, the proxy and the certificate"
     else:
-        reason, why = "", "the store refuses" if code or number else shown(said)
-    answer = ": ".join(filter(None, (code or number, shown(message))))
+        reason, why = "", "the store refuses" if code or number else server_message(said)
+    answer = ": ".join(filter(None, (code or number, server_message(message))))
     return StoreTrouble(f"cannot {what} {url}: {why}{f' ({answer})' if answer else ''}", do, reason)

@@ -20,9 +20,8 @@ from runbook.model.bundle import MODES, Bundle, File
 from runbook.planfile.locations import host_path
 from runbook.stores import catalogue
 from runbook.stores.base import NotThere, Store, StoreTrouble
-from runbook.stores.provenance import is_signed
 from runbook.stores.sealing import Locked, Unsealable
-from runbook.stores.sidecar import BUNDLE, Sidecar, StoredBundle
+from runbook.stores.sidecar import BUNDLE, Sidecar, StoredBundle, is_signed
 
 MAX_BYTES = 16 << 20
 """Of the stored file. kubeadm's own files take about 60 KiB."""

@@ -10,12 +10,12 @@ from __future__ import annotations
 import json
 import re
 import secrets
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
 
-from runbook.base import formats
+from runbook.base import formats, sshsig
 from runbook.base.untrusted import load
 from runbook.cluster.identity import Identity
 
@@ -136,7 +136,7 @@ class Sidecar:
     damaged: str = ""
     runbook: str = ""
     signature: str = ""
-    """See :mod:`runbook.stores.provenance`; "" if the backup plan has no key."""
+    """See :func:`signed_payload`; "" if the backup plan has no key."""
     identity: Identity | None = None
     """Which Kubernetes cluster the snapshot is of; None if that was not recorded."""
     suspect: str = ""
@@ -289,3 +289,34 @@ def _known(value: Mapping[str, Any], tests: Mapping[str, tuple[Test, bool]], whe
     if wrong:
         raise NoSidecar(f"invalid value: {where}{wrong} is {value[wrong]!r}"[:200])
     return {key: tuple(v) if isinstance(v := value[key], list) else v for key in tests if key in value}
+
+
+# Signed sidecars: proof of who took a snapshot, for stores that others can write to.
+NAMESPACE = "runbook-snapshot"
+SIGNED = ("at", "cluster", "cluster_id", "fingerprints", "name", "revision", "sha256", "size")
+"""The fields that identify the snapshot. Others may change: `snapshot verify` updates a sidecar without the key."""
+
+
+def signed_payload(sidecar: Sidecar) -> bytes:
+    """Return the bytes that are signed: compact JSON with sorted keys.
+
+    The mark of a suspect snapshot is signed too, so that removing it breaks the signature. So is a bundle's checksum.
+    """
+    keys = (*SIGNED, "suspect") if sidecar.suspect else SIGNED
+    bundle = {"bundle": sidecar.bundle.sha256} if sidecar.bundle else {}
+    return json.dumps(
+        {key: getattr(sidecar, key) for key in keys} | bundle, sort_keys=True, separators=(",", ":")
+    ).encode()
+
+
+def with_signature(sidecar: Sidecar, key: sshsig.Key) -> Sidecar:
+    """Return the sidecar with its signature."""
+    return replace(sidecar, signature=sshsig.sign(signed_payload(sidecar), key, NAMESPACE).decode())
+
+
+def is_signed(sidecar: Sidecar | None, keys: Sequence[str]) -> bool:
+    """Return True if one of these SSH public keys signed the sidecar."""
+    if sidecar is None:
+        return False
+    _, raw = sshsig.parts(sidecar.signature.encode(errors="replace"), NAMESPACE)
+    return any(sshsig.verifies(key, raw, signed_payload(sidecar), NAMESPACE) for key in sshsig.public_keys(keys))

@@ -14,9 +14,8 @@ from runbook.etcd_files.format.trailer import Proven
 from runbook.model.bundle import Bundle
 from runbook.stores import bundles
 from runbook.stores.base import AlreadyThere, Store, StoreTrouble
-from runbook.stores.provenance import signed
 from runbook.stores.sealing import Sealed
-from runbook.stores.sidecar import BUNDLE, MAX_BYTES, SUFFIX, Sidecar, Stored, StoredBundle, new_name
+from runbook.stores.sidecar import BUNDLE, MAX_BYTES, SUFFIX, Sidecar, Stored, StoredBundle, new_name, with_signature
 
 
 @dataclass(frozen=True)
@@ -83,7 +82,7 @@ def ship(
             bundle=_with_bundle(store, name, bundle, recipients, refused) if bundle else None,
             **{key: value for key, value in vars(facts).items() if key != "at"},
         )
-        sidecar = signed(sidecar, sign) if sign else sidecar
+        sidecar = with_signature(sidecar, sign) if sign else sidecar
         ours.append(name + SUFFIX)
         _write_sidecar(store, sidecar)
     if unlisted:

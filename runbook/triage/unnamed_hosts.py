@@ -9,7 +9,7 @@ from runbook.base.text import listed
 from runbook.cluster.clients import peer_port
 from runbook.cluster.outside_members import Known, Outsider, Search, Source, named_on_host, outsiders, url_of
 from runbook.etcd_files.format.content import Content
-from runbook.etcd_files.objects.members import named_in
+from runbook.etcd_files.objects.kept import members_named_in
 from runbook.hosts.commands import ask
 from runbook.model.step import Target
 from runbook.model.transport import Hosts
@@ -30,7 +30,7 @@ def find(
         s = seen[n.name]
         known = list(named_on_host(s.setup.config, members=s.roster.members))
         known += [Known(w.name, w.peer_urls, w.client_urls, "etcd's data", Source.DATA) for w in s.roster.written]
-        known += named_in(snapshot, n.node) if snapshot else []
+        known += members_named_in(snapshot, n.node) if snapshot else []
         if is_wiped and (c.empty_snapshot or not snapshot):
             known += _in_older_data(c)
         known += [caller for caller in callers if all(caller.hosts != one.hosts for one in known)]

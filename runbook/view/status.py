@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from runbook.base import invocation
 from runbook.base.clock import between
@@ -15,19 +15,16 @@ from runbook.guidance import explanation, host_facts, run_commands
 from runbook.guidance.outage import so_far, total
 from runbook.guidance.run_selection import unreadable
 from runbook.model.events import Event
+from runbook.model.plan import Plan
 from runbook.model.states import StepState
 from runbook.procedures.registry import of_run
+from runbook.runs.directory import AtWork
 from runbook.runs.entries import HostCommand
-from runbook.runs.run_state import FOUND, shown_state
+from runbook.runs.journal import Line
+from runbook.runs.run_state import FOUND, RunState, shown_state
 from runbook.view.preview.follow_up import sentence
 from runbook.view.progress import sentences
 from runbook.view.report import aftercare
-
-if TYPE_CHECKING:
-    from runbook.model.plan import Plan
-    from runbook.runs.directory import AtWork
-    from runbook.runs.journal import Line
-    from runbook.runs.run_state import RunState
 
 DAY = 86400
 STEP_WORDS = {

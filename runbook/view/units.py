@@ -1,10 +1,15 @@
-"""Values for systemd's unit files."""
+"""Units of systemd: the values for their files, and which plan the installed ones belong to."""
 
 from __future__ import annotations
 
+import contextlib
+import os
 import re
+import shlex
 from collections.abc import Sequence
+from pathlib import Path
 
+from runbook.base.errors import NextStep, Refused
 from runbook.model.cron import WEEKDAYS, Cron
 
 
@@ -41,3 +46,56 @@ def word(text: str, *, command: bool = False) -> str:
         return text
     text = text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n").replace("%", "%%")
     return f'"{text.replace("$", "$$") if command else text}"'
+
+
+# Keep one plan's systemd units from replacing those of another plan with the same name.
+SYSTEM = Path("/etc/systemd/system")
+_NAMES_A_PLAN = re.compile(r"^# Written by runbook \S+ from (.+); change that plan|^ExecStart=(.+)", re.MULTILINE)
+"""A backup plan's drill runs a generated plan, so only its first line has the backup plan."""
+
+
+def refuse_others(plan: Path, services: Sequence[str], directory: Path | None = None) -> None:
+    """Raise Refused if another plan has one of these services, installed or in ``directory``."""
+    for place in filter(None, (SYSTEM, directory)):
+        others = {place / name: other for name in services if (other := _other_plan(place / name, plan))}
+        if not others:
+            continue
+        unit, other = next(iter(others.items()))
+        raise Refused(
+            f"{unit} belongs to another plan of the same name, {other}",
+            reference="units-of-another-plan",
+            true="no unit was written or installed",
+            means=f"the units of {plan} would replace it, and that plan would no longer run",
+            next=(
+                NextStep(f"$EDITOR {shlex.quote(str(plan))}", "for another cluster: change metadata.name"),
+                NextStep(_removal(list(others), place), "only if this plan replaces that one; then schedule it again"),
+            ),
+        )
+
+
+def _removal(services: Sequence[Path], place: Path) -> str:
+    timers = [timer for one in services if (timer := one.with_suffix(".timer")).exists()]
+    remove = shlex.join(["rm", "--", *map(str, (*timers, *services))])
+    if place != SYSTEM:
+        return remove
+    sudo = "" if os.geteuid() == 0 and "SUDO_USER" not in os.environ else "sudo "
+    return f"{sudo}systemctl disable --now {' '.join(one.name for one in (*timers, *services))}; {sudo}{remove}"
+
+
+def _other_plan(service: Path, plan: Path) -> str:
+    """Return the plan that a service runs; "" if it is this one, or if there is no such service."""
+    try:
+        text = service.read_text(errors="replace")
+    except OSError as error:
+        return f"or cannot be read: {error.strerror}" if os.path.isfile(service) else ""
+    lines = [[head] if head else _words(start) for head, start in _NAMES_A_PLAN.findall(text.replace("\0", ""))]
+    paths = (word for words in lines for word in words if word.startswith("/"))
+    if not lines or any(os.path.realpath(path) == os.path.realpath(plan) for path in paths):
+        return ""
+    return lines[0][-1]
+
+
+def _words(line: str) -> list[str]:
+    with contextlib.suppress(ValueError):
+        return shlex.split(line.replace("%%", "%").replace("$$", "$")) or [line]
+    return [line]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 from collections.abc import Callable, Mapping, Sequence
 
-from runbook.model import printed_uploads
+from runbook.model.sequels import filled_upload
 from runbook.model.step import Action, Command, Result, Target, Upload
 from runbook.model.transport import LOCK, Copy, Witness
 from tests.fake.machine import BOOT_ID
@@ -70,7 +70,7 @@ class Job:
 
     def _steps(self) -> Step:
         if isinstance(self.action, Upload):
-            made = printed_uploads.filled(self.action, self._printed)
+            made = filled_upload(self.action, self._printed)
             if isinstance(made, Result):
                 self.err.append(made.err)
                 return 1

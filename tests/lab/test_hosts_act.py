@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from runbook.base.redaction.secret import Secret
+from runbook.base.redaction import Secret
 from runbook.hosts import remote_command
 from runbook.model.step import Action, Command
 from tests.lab import hosts_kit

@@ -20,13 +20,13 @@ import pytest
 from runbook.hosts import remote_script, ssh_master, this_machine
 from runbook.hosts import upload as transfer
 from runbook.hosts.parallel import Fleet, connect
-from runbook.hosts.script_output import script_output
 from runbook.hosts.session import Ended, Session
 from runbook.hosts.throughput import measure
 from runbook.model.plan import Node, Paths, RestorePlan, Snapshot, Ssh
 from runbook.model.step import Action, Command, Result, RunInputs, Target, Upload
 from runbook.model.transport import Claim
 from runbook.model.trouble import Cause
+from runbook.stores.copying.host_files import script_output
 from tests.lab import ssh_kit
 from tests.lab.conftest import eventually
 from tests.lab.hosts_kit import Witness

@@ -24,8 +24,7 @@ from runbook.runs.journal import Line
 from runbook.runs.signing import as_text
 from runbook.view.status_page.access import Access
 from runbook.view.status_page.content import Content, content
-from runbook.view.status_page.page import page
-from runbook.view.status_page.server import PageServer
+from runbook.view.status_page.server import PageServer, page
 from tests.support import lifelike
 
 ENGINE = AtWork(4711, "ops@laptop", "2026-04-09T14:02:11Z")

@@ -40,7 +40,7 @@ READERS = {
     "runs/first_release.py": "0.1.0, which stored no code for a refusal",
     "stores/bucket_errors.py": "obstore",
     "stores/host.py": "strerror",
-    "view/installed_units.py": "the first line of the units that releases have installed",
+    "view/units.py": "the first line of the units that releases have installed",
 }
 """All modules that search for two words or more, and whose words they are."""
 

@@ -14,7 +14,7 @@ from runbook.backup.follow.member import Member, Status
 from runbook.backup.follow.tail import BATCH, Broken, OtherHistory, Tail, mark
 from runbook.backup.suspicion import Baseline
 from runbook.base.errors import Refused, RunbookError, Unavailable
-from runbook.base.signing_key import load_key
+from runbook.base.sshsig import load_key
 from runbook.cluster import identity
 from runbook.cluster.divergence import Point
 from runbook.cluster.identity import Identity

@@ -11,7 +11,7 @@ from typing import Literal
 
 from runbook.backup.schedule.cronjob import alerts, cronjob
 from runbook.backup.schedule.naming import facts
-from runbook.backup.schedule.systemd import units
+from runbook.backup.schedule.unit_files import as_one_text
 from runbook.model.backup_plan import Backup
 
 Kind = Literal["kubernetes", "cronjob", "rules", "systemd"]
@@ -28,6 +28,6 @@ def render(backup: Backup, kind: Kind, etcd_image: str = "", program: Path = Pat
         backup = replace(backup, schedule=replace(backup.schedule, etcd_image=etcd_image))
     it = facts(backup)
     if kind == "systemd":
-        return units(it, program)
+        return as_one_text(it, program)
     documents = {"kubernetes": (cronjob, alerts), "cronjob": (cronjob,), "rules": (alerts,)}[kind]
     return "---\n".join(document(it) for document in documents)

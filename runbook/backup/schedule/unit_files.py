@@ -1,4 +1,4 @@
-"""``snapshot schedule -o DIR``: every unit that a backup plan asks for, as files that need no edit.
+"""The systemd units of a backup plan: as text, or with ``snapshot schedule -o DIR`` as files that need no edit.
 
 The services run as the present user, with this installation and these keys, which `snapshot save` has just tried.
 """
@@ -12,14 +12,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
 from runbook.backup.schedule.naming import Facts, facts
-from runbook.backup.schedule.systemd import values_of
 from runbook.base.errors import NextStep, UsageError
 from runbook.base.files import replace_file
 from runbook.model.backup_plan import Backup
 from runbook.model.cron import parse_cron
 from runbook.model.durations import format_duration
 from runbook.planfile.writer import Noted, document
-from runbook.view import installed_units
+from runbook.view import units as installed_units
 from runbook.view.templating import fill
 from runbook.view.units import calendar, quote
 
@@ -124,3 +123,25 @@ def _drill_plan(it: Facts) -> str:
     }
     version = Noted("runbook/v1", [f"Written by `runbook snapshot schedule` from {backup.file.name}, each time anew."])
     return document({"apiVersion": version, "kind": "EtcdDrill", "metadata": {"name": backup.name}, "spec": spec})
+
+
+# The schedule for a machine outside the cluster: a systemd timer and service. The service runs ``runbook snapshot save
+# PLAN`` over SSH, in a sandbox with access to little more than the network and the directories in the plan.
+def values_of(it: Facts, program: Path) -> dict[str, object]:
+    """Return the values of the units' templates. ``program`` is the executable that the services start."""
+    return it.values | {
+        "program": program,
+        "plan_file": it.backup.file.absolute(),
+        "writable": [path for path in (it.directory, it.backup.metrics) if path],
+        "calendar": calendar(parse_cron(it.backup.schedule.when)),
+        "delay": min(300, int(it.shortest / 10)),
+    }
+
+
+def as_one_text(it: Facts, program: Path) -> str:
+    """Return the units, each below the path of its file."""
+    values = values_of(it, program)
+    files = [["snapshot.service", "sandbox.service"], ["snapshot.timer"]]
+    if it.backup.follow.wanted:
+        files.append(["follow.service", "sandbox.service"])
+    return "\n".join("".join(fill(__package__, part, values, quote) for part in parts) for parts in files)

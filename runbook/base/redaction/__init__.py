@@ -10,10 +10,10 @@ from __future__ import annotations
 
 import re
 from collections import Counter
+from dataclasses import dataclass
 
 from runbook.base.redaction.blocks import by_line, only_text
-from runbook.base.redaction.forms import MASK, NAMED, by_form, harmless
-from runbook.base.redaction.keys import without_inner_lines
+from runbook.base.redaction.forms import MASK, NAMED, by_form, harmless, without_inner_lines
 
 __all__ = ["MASK", "NAMED", "harmless", "masked", "redact"]
 
@@ -52,3 +52,15 @@ def _masked(text: str, found: Counter[str]) -> str:
     for shield, phrase in _SHIELDS.items():
         hidden = hidden.replace(shield, phrase)
     return hidden
+
+
+@dataclass(frozen=True)
+class Secret:
+    """A command argument that must not appear in logs, previews or journals."""
+
+    value: str
+
+    def __str__(self) -> str:
+        return "•••"
+
+    __repr__ = __str__

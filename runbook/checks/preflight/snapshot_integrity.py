@@ -16,7 +16,7 @@ from runbook.checks.preflight.snapshot_content import fetched
 from runbook.checks.scripts import shell
 from runbook.cluster import clients, etcd, tools
 from runbook.etcd_files.format import file_kind
-from runbook.etcd_files.format.file_facts import TRAILER, SnapshotFacts
+from runbook.etcd_files.format.trailer import TRAILER, SnapshotFacts
 from runbook.hosts.commands import script, ssh_command
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity

@@ -18,7 +18,7 @@ from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster import member_database
 from runbook.cluster.outside_members import LIMIT, Outsider, Search, Source, named_on_host, outsiders
 from runbook.etcd_files.format.content import Content
-from runbook.etcd_files.objects.members import named_in
+from runbook.etcd_files.objects.kept import members_named_in
 from runbook.hosts.commands import is_member, script
 from runbook.model import data_places
 from runbook.model.check import Answers, heard
@@ -41,7 +41,7 @@ TRIAGE = "type `runbook triage` with all hosts: that member may have newer data,
 def _search(n: Target, answers: Answers) -> Search:
     """Return a host's search, from its answers to :meth:`Peers.asks` and from the snapshot."""
     config, data, looked = CONFIG.of(answers)[n.node], answers[n.name][0], answers[""]
-    stored = named_in(Content.from_json(looked[0].out), n.node) if looked and looked[0].ok else []
+    stored = members_named_in(Content.from_json(looked[0].out), n.node) if looked and looked[0].ok else []
     listing = (CLUSTER_VIEW if n.plan.repair else MEMBER_LIST).of(answers)[n.node]
     on_host = named_on_host(config, data.out.splitlines(), listing.members)
     return Search(n, [*on_host, *stored], config.member)

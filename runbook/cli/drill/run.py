@@ -14,7 +14,7 @@ from runbook.base.errors import Unverified
 from runbook.base.formats import first_event
 from runbook.base.text import as_json, printable, visible
 from runbook.cli.explained import explain
-from runbook.cli.snapshot.options import ENDPOINT, IDENTITY, OUTPUT, REGION
+from runbook.cli.options import ENDPOINT, IDENTITY, OUTPUT, REGION
 from runbook.cli.snapshot.output import tell
 from runbook.drill import run as drills
 from runbook.drill.evidence import pages

@@ -11,7 +11,7 @@ from runbook.cli.options import OUTPUT, PLAN
 from runbook.cli.snapshot.output import show, tell
 from runbook.drill.schedule import render
 from runbook.planfile.load import load_drill
-from runbook.view import installed_units
+from runbook.view import units
 
 
 @click.command(epilog="Example: runbook drill schedule drill.yaml | kubectl apply -f -")
@@ -30,7 +30,7 @@ def schedule(plan: Path, systemd: bool, only: str | None, output: str) -> None:
     for warning in warnings:
         tell(str(warning))
     if systemd:
-        installed_units.refuse_others(plan, [f"etcd-drill-{drill.name}.service"])
+        units.refuse_others(plan, [f"etcd-drill-{drill.name}.service"])
     if systemd and not drill.metrics:
         tell("warning: without spec.metrics, no alert can watch this timer")
     kind = "systemd" if systemd else only or "kubernetes"

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import click
 
-from runbook.cli.evidence.options import SIGNERS
-from runbook.cli.snapshot.options import ENDPOINT, OUTPUT, REGION
+from runbook.cli.options import ENDPOINT, OUTPUT, REGION, SIGNERS
 from runbook.cli.snapshot.output import show
 from runbook.drill.evidence.audit import Policy, in_store, table
 from runbook.drill.plan import store_of

@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import click
 
-from runbook.cli.evidence.options import SIGNERS
 from runbook.cli.explained import explain
-from runbook.cli.snapshot.options import ENDPOINT, OUTPUT, REGION
+from runbook.cli.options import ENDPOINT, OUTPUT, REGION, SIGNERS, age
 from runbook.cli.snapshot.output import show
-from runbook.cli.time_options import age
 from runbook.drill.evidence.audit import Policy, in_store, table
 from runbook.drill.plan import store_of
 from runbook.model.drill_plan import LEVELS

@@ -1,13 +1,18 @@
-"""Options and arguments that several of these verbs have."""
+"""What these verbs share: their options, and how they run the clusters and print the result."""
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
 from pathlib import Path
 
 import click
 
-from runbook.cli.snapshot.output import tell
+from runbook.base.errors import RunbookError
+from runbook.cli.explained import explain
+from runbook.cli.snapshot.output import show, tell
+from runbook.drill.record import Json
+from runbook.fleet import pages, pool
 from runbook.fleet.pool import selected
 from runbook.model.fleet_plan import Inventory
 from runbook.planfile.load import load_fleet
@@ -29,3 +34,27 @@ def inventory_of(file: Path, selector: Sequence[str] = (), index: int | None = N
     for warning in warnings:
         tell(str(warning))
     return selected(inventory, selector, index)
+
+
+def run_and_show(
+    verb: str, inventory: Path, index: int | None, jobs: int | None, selector: Sequence[str], output: str
+) -> None:
+    """Drill or verify the selected clusters. Raises the most serious error after printing all results."""
+    if index is not None and (jobs or selector):
+        raise click.UsageError("--index names one cluster, so it cannot be used with --jobs or --selector")
+    fleet = inventory_of(inventory, selector, index)
+    results = pool.run(fleet, verb, jobs or 1, tell)
+    if error := pool.failure(results):
+        first = next(one for one in results if one["exit_code"] == error.code)
+        again = shlex.join(["runbook", "fleet", verb, str(inventory), "--index", str(first["index"])])
+        explain(error, again, f"repeats {first['cluster']}")
+    show_page({"fleet": fleet.name, "clusters": results}, pages.of_results(fleet.name, verb, results), output, error)
+
+
+def show_page(document: Json, page: pages.Page, output: str, error: RunbookError | None) -> None:
+    """Print the result, then raise the error if there is one."""
+    ended = error.document() if error else {"exit_code": 0}
+    show({**document, **ended}, page.html() if output == "html" else page.text(), output)
+    if error:
+        error.told = True
+        raise error

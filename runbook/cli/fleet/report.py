@@ -7,12 +7,9 @@ from pathlib import Path
 import click
 
 from runbook.base.errors import Refused, command
-from runbook.cli.evidence.options import SIGNERS
 from runbook.cli.explained import explain
-from runbook.cli.fleet.options import PAGE, SELECTOR, inventory_of
-from runbook.cli.fleet.output import show_page
-from runbook.cli.snapshot.options import ENDPOINT, REGION
-from runbook.cli.time_options import age
+from runbook.cli.fleet.options import PAGE, SELECTOR, inventory_of, show_page
+from runbook.cli.options import ENDPOINT, REGION, SIGNERS, age
 from runbook.drill.plan import store_of
 from runbook.fleet import pages
 from runbook.fleet.report import report as read

@@ -6,8 +6,7 @@ from typing import Any
 
 import click
 
-from runbook.cli.fleet.options import INDEX, INVENTORY, JOBS, PAGE, SELECTOR
-from runbook.cli.fleet.output import run_and_show
+from runbook.cli.fleet.options import INDEX, INVENTORY, JOBS, PAGE, SELECTOR, run_and_show
 
 
 @click.command(epilog="Example: runbook fleet verify fleet.yaml --jobs 4")

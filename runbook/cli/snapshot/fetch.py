@@ -8,7 +8,7 @@ import click
 
 from runbook.backup.fetch import fetch as work
 from runbook.cli.log_options import logged
-from runbook.cli.snapshot.options import ENDPOINT, FROM_PLAN, IDENTITY, OUTPUT, REGION
+from runbook.cli.options import ENDPOINT, FROM_PLAN, IDENTITY, OUTPUT, REGION
 from runbook.cli.snapshot.output import show, snapshot_of, tell
 
 

@@ -9,14 +9,14 @@ from runbook.backup.follow import service
 from runbook.base.errors import Interrupted, RunbookError
 from runbook.cli.explained import explain
 from runbook.cli.log_options import logged
-from runbook.cli.snapshot.options import OUTPUT, PLAN
+from runbook.cli.options import BACKUP_PLAN, OUTPUT
 from runbook.cli.snapshot.output import show, tell
 
 KEPT = "no host was changed, and the store keeps what was shipped"
 
 
 @click.command(epilog="Example: runbook snapshot follow backup.yaml")
-@PLAN
+@BACKUP_PLAN
 @click.option("--once", is_flag=True, help="Bring the store up to date, then exit.")
 @click.option(
     "--new-base", is_flag=True, help="Start with a new snapshot, even if the cluster seems to have lost data."

@@ -8,7 +8,7 @@ import click
 
 from runbook.backup.listing import listed
 from runbook.cli.log_options import logged
-from runbook.cli.snapshot.options import ENDPOINT, OUTPUT, REGION, STORE
+from runbook.cli.options import ENDPOINT, OUTPUT, REGION, STORE
 from runbook.cli.snapshot.output import show, store_of, tell
 
 

@@ -18,8 +18,7 @@ from runbook.backup.fetch import require_free, write_private
 from runbook.backup.objects import index_of, indexed, is_plan
 from runbook.base.errors import RunbookError
 from runbook.cli.explained import explain
-from runbook.cli.options import namespace_option
-from runbook.cli.snapshot.options import ENDPOINT, IDENTITY, OUTPUT, REGION
+from runbook.cli.options import ENDPOINT, IDENTITY, OUTPUT, REGION, namespace_option
 from runbook.cli.snapshot.output import show, snapshot_of, tell
 from runbook.etcd_files.objects.encryption import EncryptionKey, load_keys
 from runbook.etcd_files.objects.index import Index, Wanted

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import click
 
-from runbook.backup.prune import prune as work
+from runbook.backup.pruning import prune as work
 from runbook.cli.confirm import confirm
 from runbook.cli.log_options import logged
-from runbook.cli.snapshot.options import OUTPUT, PLAN, YES
+from runbook.cli.options import BACKUP_PLAN, OUTPUT, YES
 from runbook.cli.snapshot.output import show, store_of, tell
 
 
 @click.command(epilog="Example: runbook snapshot prune backup.yaml --dry-run")
-@PLAN
+@BACKUP_PLAN
 @click.option("--dry-run", is_flag=True, help="Only show what would be deleted.")
 @YES
 @OUTPUT

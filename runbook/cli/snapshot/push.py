@@ -15,7 +15,7 @@ from runbook.backup.push import push as work
 from runbook.base.errors import Refused, UsageError
 from runbook.base.text import size
 from runbook.cli.log_options import logged
-from runbook.cli.snapshot.options import ENDPOINT, NEW_CLUSTER, OUTPUT, REGION, STORE
+from runbook.cli.options import ENDPOINT, NEW_CLUSTER, OUTPUT, REGION, STORE
 from runbook.cli.snapshot.output import sealed, show, store_of, suspicion, tell
 from runbook.planfile.formats import plan_name
 

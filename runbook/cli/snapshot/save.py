@@ -11,13 +11,13 @@ from runbook.backup.arguments import plan_of, translate_errors, typed
 from runbook.backup.save import save as work
 from runbook.base.text import size
 from runbook.cli.log_options import logged
-from runbook.cli.snapshot.options import NEW_CLUSTER, OUTPUT, PLAN
+from runbook.cli.options import BACKUP_PLAN, NEW_CLUSTER, OUTPUT
 from runbook.cli.snapshot.output import sealed, show, suspicion, tell
 from runbook.view.progress import waiting
 
 
 @click.command(epilog="Example: runbook snapshot save backup.yaml")
-@PLAN
+@BACKUP_PLAN
 @NEW_CLUSTER
 @OUTPUT
 @logged

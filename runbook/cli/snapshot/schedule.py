@@ -14,7 +14,7 @@ from runbook.backup.schedule.render import Kind, render
 from runbook.base.errors import NextStep, UsageError, closing, command
 from runbook.base.text import as_json
 from runbook.cli.installed import program_for_a_service
-from runbook.cli.snapshot.options import OUTPUT, PLAN
+from runbook.cli.options import BACKUP_PLAN, OUTPUT
 from runbook.cli.snapshot.output import show, tell
 from runbook.model.backup_plan import Backup
 from runbook.model.login_options import LoginOptions, as_options, destination
@@ -33,7 +33,7 @@ SHARED = (
 
 
 @click.command(epilog="Example: runbook snapshot schedule backup.yaml | kubectl apply -f -")
-@PLAN
+@BACKUP_PLAN
 @click.option("--systemd", is_flag=True, help="Print a timer and a service for a machine outside the cluster.")
 @click.option(
     "--only", type=click.Choice(["cronjob", "rules"]), help="Print only the CronJob, or only the PrometheusRule."

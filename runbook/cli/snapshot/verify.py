@@ -10,7 +10,7 @@ from runbook.backup.verify import verify as work
 from runbook.base.errors import RunbookError
 from runbook.cli.explained import explain
 from runbook.cli.log_options import logged
-from runbook.cli.snapshot.options import ENDPOINT, FROM_PLAN, IDENTITY, OUTPUT, REGION
+from runbook.cli.options import ENDPOINT, FROM_PLAN, IDENTITY, OUTPUT, REGION
 from runbook.cli.snapshot.output import show, snapshot_of, tell
 from runbook.etcd_files import server_token
 

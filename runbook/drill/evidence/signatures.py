@@ -13,8 +13,7 @@ from pathlib import Path
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 
 from runbook.base.errors import UsageError
-from runbook.base.signing_key import load_key
-from runbook.base.sshsig import Key, fingerprint, new_key, parts, signer, verifies
+from runbook.base.sshsig import Key, fingerprint, load_key, new_key, parts, signer, verifies
 from runbook.runs.directory import holder, state_dir
 
 NAMESPACE = "runbook-drill"

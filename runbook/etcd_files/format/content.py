@@ -96,7 +96,7 @@ class Content:
     compacting: int = field(default=0, compare=False)
     """The revision of the last compaction that has begun."""
     kept: Mapping[str, str] = field(default_factory=dict, compare=False, repr=False)
-    """A few values by key; see :mod:`runbook.etcd_files.format.kept_values`."""
+    """A few values by key; see :mod:`runbook.etcd_files.format.tally`."""
     authorities: tuple[str, ...] = field(default=(), repr=False)
     """The CAs that the cluster's API servers trust, in PEM."""
     prefix: str = ETCD_PREFIX

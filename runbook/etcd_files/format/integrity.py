@@ -21,7 +21,7 @@ from runbook.base.errors import Refused
 from runbook.etcd_files.format import file_kind
 from runbook.etcd_files.format.alterations import alteration
 from runbook.etcd_files.format.bolt import Database, NotBolt
-from runbook.etcd_files.format.file_facts import TRAILER, SnapshotFacts
+from runbook.etcd_files.format.trailer import TRAILER, SnapshotFacts
 
 _CHUNK = 2 << 20  # fits the L2 cache; otherwise hashing takes a third longer
 _SMALLEST = 4 * 4096

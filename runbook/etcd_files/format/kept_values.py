@@ -1,7 +1,7 @@
 """Choose the few objects of a snapshot whose values the checks need, so that the file is read only once.
 
 They are the control planes' Nodes and leases, the admission webhooks, and the endpoints of the webhooks' Services. None
-has a secret. The choice is made on raw bytes, so it may include too much; ``snapshots.objects.kept`` decodes them.
+has a secret. The choice is made on raw bytes, so it may include too much; ``objects.kept`` decodes them.
 """
 
 from __future__ import annotations

@@ -1,12 +1,16 @@
-"""Verify a snapshot's own checksum while the snapshot passes through, without keeping it."""
+"""Verify a snapshot's checksum while the file passes through, and hold what is known before its keys are read."""
 
 from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from pathlib import Path
 
 from runbook.etcd_files.format.bolt import HEADER, MAGIC, META
-from runbook.etcd_files.format.file_facts import TRAILER
+
+TRAILER = 32
+"""The bytes of the SHA-256 at the end of a snapshot."""
 
 
 class NotASnapshot(ValueError):
@@ -69,3 +73,25 @@ def _length(head: bytes) -> int:
         return 0
     _, _, page_size, _, _, _, _, pages, _, _ = META.unpack_from(head, HEADER.size)
     return int(page_size * pages + TRAILER) if pages else 0
+
+
+@dataclass(frozen=True)
+class SnapshotFacts:
+    """The properties of an intact snapshot. ``path`` is its name in messages.
+
+    ``size`` is in bytes, ``sha256`` is that of the whole file in hex, ``revision`` is the last one in the snapshot.
+
+    ``world_readable``: any user of this machine can read the file, and with it every Secret of the cluster.
+    ``page_size`` is in bytes. ``asks_for_a_login`` and ``has_alarms`` describe a cluster restored from the snapshot:
+    authentication is enabled, alarms are active.
+    """
+
+    path: Path | str
+    size: int
+    sha256: str
+    has_trailer: bool
+    revision: int
+    page_size: int
+    asks_for_a_login: bool
+    has_alarms: bool
+    world_readable: bool

@@ -18,8 +18,8 @@ from cryptography.hazmat.primitives.padding import PKCS7
 from nacl.exceptions import CryptoError
 from nacl.secret import SecretBox
 
-from runbook.base.encoding import decoded
 from runbook.base.errors import Refused, UsageError
+from runbook.base.files import decoded
 from runbook.etcd_files.format.tally import ENCRYPTED, plain
 from runbook.etcd_files.objects.decoding import CBOR, PROTOBUF
 from runbook.planfile import blanks

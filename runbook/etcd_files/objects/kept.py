@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import base64
+import contextlib
 from collections.abc import Iterator
 
 from runbook.base.errors import Refused
-from runbook.base.untrusted import Untrusted
+from runbook.base.untrusted import ParseError, Untrusted
+from runbook.cluster import api_leases, clients, kubernetes
+from runbook.cluster.outside_members import Known, Source, url_of
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.objects.decoding import decode
+from runbook.model.plan import Node
 
 
 def kept_objects(content: Content, *kinds: str) -> Iterator[Untrusted]:
@@ -20,3 +24,27 @@ def kept_objects(content: Content, *kinds: str) -> Iterator[Untrusted]:
             continue
         if body.get("kind") in kinds:
             yield Untrusted(body, body["kind"])
+
+
+# The members that a snapshot names: etcd's own, the control planes among its Nodes, and the API servers' leases.
+def members_named_in(content: Content, like: Node) -> list[Known]:
+    """Return each host once. A Node or a lease has only an address, so it gets the scheme and port of ``like``."""
+    found = [Known(m.name, m.peer_urls, (), "the snapshot", Source.SNAPSHOT) for m in content.members]
+    scheme = "https" if like.has_tls else "http"
+    for name, address, by in _control_planes(content):
+        url = url_of(scheme, address, clients.peer_port(like))
+        guess = Known(name, (url,), (), by, Source.KUBERNETES)
+        if not any(set(guess.hosts) <= set(known.hosts) for known in found):
+            found.append(guess)
+    return found
+
+
+def _control_planes(content: Content) -> Iterator[tuple[str, str, str]]:
+    """Yield the name and the address of each, and where the snapshot has them."""
+    for item in kept_objects(content, "Node"):
+        with contextlib.suppress(ParseError):
+            node = kubernetes.node(item)
+            if node.control_plane and node.internal:
+                yield node.name, node.internal, "the snapshot's Nodes"
+    for address in api_leases.addresses(content.kept):
+        yield "", address, "the snapshot's leases"

@@ -7,11 +7,12 @@ the middle of a file, by the one that follows it.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import replace
 
-from runbook.etcd_files.wal import holes, records
+from runbook.etcd_files.wal import records
 from runbook.etcd_files.wal.reader import Reader, Sink
-from runbook.etcd_files.wal.summary import Cut, Log
+from runbook.etcd_files.wal.summary import Cut, Log, Tail
 
 FIRST = 192 * 1024
 """Bytes of the first attempt."""
@@ -41,9 +42,9 @@ def longer_ends(lengths: Mapping[str, int], read: Callable[[str, int, int], byte
                 reader.finish()
                 log = reader.log(lengths)
                 if log.end.file == name:
-                    yield holes.judged(log, [data], start)
+                    yield judge_holes(log, [data], start)
                 else:
-                    yield holes.judged(log, [content for file, content in later if file == log.end.file])
+                    yield judge_holes(log, [content for file, content in later if file == log.end.file])
         if start:
             return
         later.insert(0, (name, data))
@@ -76,3 +77,29 @@ def _record(data: bytes, at: int) -> tuple[int, bytes, int]:
     size, padding = records.frame_size(data, at)
     _, crc, content = records.record(data[at + records.HEADER : at + records.HEADER + size])
     return crc, content, at + records.HEADER + size + padding
+
+
+# Tell a hole in a log from its end. etcd cannot: at its start, it cuts off everything behind either.
+def judge_holes(log: Log, blocks: Iterable[bytes], start: int = 0) -> Log:
+    """Return the log as corrupt if data follows its end: what is missing there may have been synced, and lost later.
+
+    ``blocks`` are the file in which the log ends, from the offset ``start`` on.
+    """
+    if log.tail is Tail.CORRUPT:
+        return log
+    header, position, used = b"", start, 0
+    for block in blocks:
+        header += block[max(0, log.end.offset - position) :][: records.HEADER - len(header)]
+        if block != bytes(len(block)):
+            used = position + len(block.rstrip(b"\0"))
+        position += len(block)
+    has_grown = log.tail is Tail.WHOLE and any(header)
+    if has_grown or used <= end_of_next_record(log, header):
+        return log
+    return replace(log, tail=Tail.CORRUPT, why=f"{log.end.file} has a hole at byte {log.end.offset}")
+
+
+def end_of_next_record(log: Log, header: bytes) -> int:
+    """Return where the record after the last valid one would end, by its header."""
+    size = int.from_bytes(header[:7], "little")
+    return log.end.offset + records.HEADER + size + -size % 8

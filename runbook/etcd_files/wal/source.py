@@ -3,12 +3,8 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
-from runbook.etcd_files.wal.summary import commit_record
-
-if TYPE_CHECKING:
-    from runbook.etcd_files.wal.summary import Log
+from runbook.etcd_files.wal.summary import Log, commit_record
 
 QUOTA = 2 * 1024**3
 """etcd's default for ``--quota-backend-bytes``."""

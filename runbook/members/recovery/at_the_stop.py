@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import collections
 import functools
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import IO, Any
 
@@ -15,26 +15,28 @@ from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import is_kubeadm_config, is_workload
 from runbook.etcd_files import changes
 from runbook.etcd_files.changes import Changes, Stamp
+from runbook.etcd_files.format.bolt_writer import write_snapshot
 from runbook.etcd_files.format.identity_keys import prefix_of
 from runbook.etcd_files.format.object_names import RESTLESS
 from runbook.etcd_files.format.protobuf import job_ended
 from runbook.etcd_files.format.verification import verified_changes
 from runbook.etcd_files.wal.records import MOST
 from runbook.hosts.upload import SourceTrouble
-from runbook.members.recovery import unstarted
 from runbook.members.recovery.candidate import Candidate, started_empty
 from runbook.members.recovery.disks import Disk, HostDisk, in_parallel
 from runbook.members.recovery.dissent import point_of
-from runbook.members.recovery.election import Election, Standing, undisputed
+from runbook.members.recovery.election import Election, Standing, has_every_write, undisputed, unstarted_hosts
 from runbook.members.recovery.keyspace import Change, Keyspace
-from runbook.members.recovery.outline import copy_outline, log_end
 from runbook.members.recovery.rebuild import LogToApply, opened, readable, replay
 from runbook.members.remote_reader import Unreadable
 from runbook.stores.copying.on_host import shortened
+from runbook.stores.copying.wire import Failed
 
 _UNDELETABLE = tuple(b"/registry/namespaces/" + name for name in (b"kube-system", b"kube-public", b"default"))
 IN_STEP = 5
 """Entries that the last member may apply after the first has stopped: elections, ends of leases."""
+OUTLINE_BUCKETS = ("key", "meta", "lease", "alarm", "auth", "cluster")
+"""Those that a replay of the log reads."""
 
 
 @dataclass(frozen=True)
@@ -132,12 +134,8 @@ def _counted(
         return loss
     others = [name for name, standing in chosen.standing.items() if standing is Standing.OTHER]
     candidates = [disk.candidate() for disk in disks]
-    if (
-        not unstarted.has_every_write(chosen, candidates)
-        or others
-        or chosen.winner not in {disk.name for disk in history}
-    ):
-        ran = (d for d in disks if d.name not in unstarted.hosts(chosen, candidates))
+    if not has_every_write(chosen, candidates) or others or chosen.winner not in {disk.name for disk in history}:
+        ran = (d for d in disks if d.name not in unstarted_hosts(chosen, candidates))
         missing = [d.name for d in ran if d not in history or not d.candidate().intact]
         loss.why = _uncounted(missing, source if account and not _is_cut(account) else "")
         if account and account["member"] in others and not (source or _is_cut(account)):
@@ -326,3 +324,40 @@ def _below_registry(found: Keys) -> Keys:
     moved = {key: usual + key.removeprefix(own) if key.startswith(own) else key for key in found.stamps}
     stamps = {moved[key]: stamp for key, stamp in found.stamps.items() if not moved[key].startswith(RESTLESS)}
     return Keys(found.revision, stamps, {moved[key] for key in found.unfinished})
+
+
+# What a comparison of keys needs of a stopped member, read by its host, so that hardly a value travels.
+def copy_outline(disk: Disk, out: IO[bytes]) -> None:
+    """Write the database with ``on_host.shortened`` values; all of it if the host cannot do that.
+
+    Raises what :meth:`Disk.copy_database` raises.
+    """
+    if not isinstance(disk, HostDisk):
+        disk.copy_database(out)
+        return
+    rows = disk.files.task("outline", disk.database_path, *OUTLINE_BUCKETS)
+
+    def bucket() -> Iterator[tuple[bytes, bytes]]:
+        for name, head, rest in iter(lambda: next(rows, []), []):
+            yield bytes.fromhex(name), head.encode("latin-1") + bytes.fromhex(rest)
+
+    try:
+        write_snapshot(out, {name.encode(): bucket() for name in OUTLINE_BUCKETS})
+        next(rows, None)  # the host may still report an error
+    except Failed:
+        disk.copy_database(out)
+
+
+@dataclass(frozen=True)
+class LogEnd:
+    """The cluster of a log, and the indexes of its last entry and of the last one that may write."""
+
+    cluster: int
+    last: int
+    last_write: int
+
+
+def log_end(disk: HostDisk) -> LogEnd:
+    """Ask the host. No checksum is verified. Raises SourceTrouble and Unreadable."""
+    (row,) = disk.files.task("log_end", *disk.log_paths()[-2:])
+    return LogEnd(*row)

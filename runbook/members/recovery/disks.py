@@ -25,8 +25,9 @@ from runbook.etcd_files.format.bolt_writer import write_snapshot
 from runbook.etcd_files.format.position import Position, is_blank, position_of
 from runbook.etcd_files.format.reader import beside
 from runbook.etcd_files.format.verification import verified_changes
-from runbook.etcd_files.wal import holes, records
+from runbook.etcd_files.wal import records
 from runbook.etcd_files.wal.entries import Entries
+from runbook.etcd_files.wal.log_end import end_of_next_record, judge_holes
 from runbook.etcd_files.wal.reader import Reader
 from runbook.etcd_files.wal.summary import Log, Tail
 from runbook.hosts.address import Address
@@ -356,7 +357,7 @@ class Disk:
             if not log.last_index:
                 raise _NoEntries(log.why or "there is no write-ahead log")
             if log.tail is not Tail.WHOLE or not self._source.sends_zeros:
-                log = holes.judged(log, self._wal(log.end.file))
+                log = judge_holes(log, self._wal(log.end.file))
             return self.take_log(log, size)
 
     def _parsed(self, names: Sequence[str], reader: Reader) -> tuple[Log, int]:
@@ -382,7 +383,9 @@ class Disk:
         """Return where the torn record would end; 0 if there is none."""
         if log.tail is not Tail.TORN:
             return 0
-        return holes.end_of_next(log, self._source.read(f"{self._logs}/{log.end.file}", log.end.offset, records.HEADER))
+        return end_of_next_record(
+            log, self._source.read(f"{self._logs}/{log.end.file}", log.end.offset, records.HEADER)
+        )
 
     def close(self) -> None:
         """Remove the copy of the log."""

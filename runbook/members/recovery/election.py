@@ -18,7 +18,6 @@ from runbook.members.recovery.account import RecoveryReport
 from runbook.members.recovery.candidate import Candidate, Relation, may_have_forced_out, membership, relation
 from runbook.members.recovery.disks import Disk, in_parallel
 from runbook.members.recovery.raft_order import Election, Standing, count, figures
-from runbook.members.recovery.unstarted import has_every_write
 from runbook.model.recovery_url import FRESHEST
 
 __all__ = ["APART", "NO_SNAPSHOT", "Election", "Standing", "choose", "elect", "field_of", "gather", "undisputed"]
@@ -245,3 +244,33 @@ def as_sources(history: Sequence[Candidate], with_database: Sequence[Candidate])
     covered = tuple(one.name for one in ranked if one.end <= ranked[0].end)
     beyond = tuple(one.name for one in ranked if one.name not in covered)
     return [group for group in (covered, beyond) if group]
+
+
+# Members that were added and never ran, as after a failed join. They have no writes of their own to lose.
+def unstarted_hosts(chosen: Election, candidates: Sequence[Candidate]) -> set[str]:
+    """Return the candidates that stand for such members; none if that is unclear."""
+    names = _published_names(chosen, candidates)
+    unknown = {c.name for c in candidates if c.name not in names.values() and not (c.log_end[1] or c.database.applied)}
+    unnamed = (chosen.voters | chosen.learners) - names.keys()
+    return unknown if names and len(unknown) <= len(unnamed) else set()
+
+
+def has_every_write(chosen: Election, candidates: Sequence[Candidate]) -> bool:
+    """Return True if the winner's log has every acknowledged write: by a majority, or by all members that ever ran."""
+    if chosen.complete:
+        return True
+    names, idle = _published_names(chosen, candidates), unstarted_hosts(chosen, candidates)
+    ran = [one for one in candidates if one.name not in idle]
+    if chosen.winner != chosen.best or not names:
+        return False
+    if not all(c.intact and not (c.shortened or c.copy) and chosen.standing[c.name] is Standing.SAME for c in ran):
+        return False
+    unread = (chosen.voters | chosen.learners) - {c.log.node_id for c in ran if c.log}
+    # The database may be too old to have a name. Without a majority, those members still acknowledged nothing alone.
+    return bool(unread) and unread.isdisjoint(names) and 2 * len(unread & chosen.voters) <= len(chosen.voters)
+
+
+def _published_names(chosen: Election, candidates: Sequence[Candidate]) -> dict[int, str]:
+    """Return the names by ID. A member publishes its name when it first starts."""
+    history = (one for one in candidates if chosen.standing[one.name] is Standing.SAME)
+    return {id_: peer.name for one in history for id_, peer in one.database.members.items() if peer.name}

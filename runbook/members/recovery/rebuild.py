@@ -12,8 +12,10 @@ from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.base.text import revisions
 from runbook.etcd_files import changes
+from runbook.etcd_files.changes import JOBS, VERBS, Changes, mirroring_node
 from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.etcd_files.format.bolt_writer import Pair, write_snapshot
+from runbook.etcd_files.format.protobuf import job_ended
 from runbook.etcd_files.wal import requests
 from runbook.etcd_files.wal.entries import Entries
 from runbook.etcd_files.wal.records import MOST, numbers, sparse
@@ -21,7 +23,6 @@ from runbook.etcd_files.wal.writes import shown
 from runbook.members.recovery import moment
 from runbook.members.recovery.account import NAMES, RecoveryReport, by_kind_and_name, names
 from runbook.members.recovery.keyspace import Keyspace
-from runbook.members.recovery.undone import undone
 from runbook.model.plan import Recovery
 
 CLOCKS_AGREE = 15
@@ -208,3 +209,28 @@ def _history(keyspace: Keyspace, compacted: int, last: int, leases: set[int]) ->
         if newest:
             leases.add(change.lease)
         yield change
+
+
+def undone(keyspace: Keyspace, revision: int) -> Changes:
+    """Return the changes after this revision. Older entries are read only to find a Job or a Node."""
+    verbs = {key: verb for verb, key in moment.changes_between(keyspace, revision, keyspace.revision)}
+    changed = {key for key, verb in verbs.items() if verb == "changed"}
+    jobs = {key for key, verb in verbs.items() if verb != "created" and key.startswith(JOBS)}
+    replaced, ended = set[bytes](), set[bytes]()
+    nodes = set(map(mirroring_node, verbs)) - {b""}
+    unseen = set(nodes)
+    for change in keyspace.newest_first():
+        unseen.discard(change.key)
+        if change.revision > revision:
+            if change.deletes and change.key in changed:
+                replaced.add(change.key)
+        elif not (jobs or unseen):
+            break
+        elif change.key in jobs:
+            jobs.remove(change.key)
+            if job_ended(change.parsed().value):
+                ended.add(change.key)
+    created, _, deleted = ({key for key, verb in verbs.items() if verb == one} for one in VERBS)
+    return Changes.of(
+        created | replaced, changed - replaced, deleted | replaced, lambda key: key not in ended, nodes - unseen
+    )

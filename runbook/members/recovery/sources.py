@@ -8,7 +8,7 @@ from typing import IO
 from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.etcd_files.wal.summary import Tail
-from runbook.members.recovery import comparison, early_copy, election_notes, given_up, passed_over
+from runbook.members.recovery import comparison, early_copy, election_notes, passed_over
 from runbook.members.recovery.account import RecoveryReport
 from runbook.members.recovery.database_choice import Shortlist
 from runbook.members.recovery.disks import Disk, in_parallel, read_whole_logs
@@ -41,7 +41,7 @@ def _from_members(
         raise Refused("the cluster has quorum, and serves this data already", reference="restore-needless")
     used = _write(disks, chosen, how, out, early, account)
     passed_over.note(used, disks, chosen, account)
-    given_up.note([disk for disk in disks if chosen.standing[disk.name] is Standing.OTHER], out, account)
+    election_notes.note_given_up([disk for disk in disks if chosen.standing[disk.name] is Standing.OTHER], out, account)
     return account
 
 

@@ -3,25 +3,36 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator, Sequence
+import itertools
+import json
+import re
+from collections.abc import Iterator, Mapping, Sequence
 from typing import IO
 
 from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.base.text import plural
+from runbook.etcd_files.format.bolt import Database, NotBolt
+from runbook.etcd_files.format.bolt_writer import Pair, write_snapshot
+from runbook.etcd_files.format.position import position_of
 from runbook.etcd_files.objects.encryption import EncryptionKey
-from runbook.etcd_files.wal.records import numbers
+from runbook.etcd_files.wal.records import MOST, numbers, sparse
 from runbook.members.recovery.account import RecoveryReport
 from runbook.members.recovery.candidate import started_empty
 from runbook.members.recovery.disks import Disk, State
 from runbook.members.recovery.keyspace import no_auth
+from runbook.members.recovery.rebuild import UNKNOWN_TTL
 from runbook.members.remote_reader import Unreadable
-from runbook.members.salvage import database, log, notes, writing
+from runbook.members.salvage import database, log, notes
 from runbook.members.salvage.alignment import align
+from runbook.members.salvage.pages import NAME
 from runbook.members.salvage.protection import Protection
 from runbook.members.salvage.replay import Replay
-from runbook.members.salvage.survivors import survivors
+from runbook.members.salvage.survivors import Survivors, survivors
 from runbook.model.plan import Recovery
+
+_EMPTY = (b"alarm", b"auth", b"authRoles", b"authUsers", b"members_removed")
+_VERSION = re.compile(rb"3\.\d{1,2}\.0")
 
 
 def salvage(disks: Sequence[Disk], how: Recovery, out: IO[bytes], keys: Sequence[EncryptionKey] = ()) -> RecoveryReport:
@@ -39,7 +50,7 @@ def salvage(disks: Sequence[Disk], how: Recovery, out: IO[bytes], keys: Sequence
         if protection.closed_volumes and not how.accepts_unprotected:
             said = f"{plural(len(protection.closed_volumes), 'volume')} cannot be decrypted, and so not set to Retain"
             raise Refused(said, reference="salvage-unprotected")
-        revision = writing.write(out, found, protection.values, ttls, remains.commits)
+        revision = write(out, found, protection.values, ttls, remains.commits)
     account = RecoveryReport(disk.name, revision, complete=False, last_index=logged.last)
     notes.describe(account, remains, logged, found, protection)
     return account
@@ -70,13 +81,13 @@ def _read(disk: Disk, copy: IO[bytes], spool: IO[bytes]) -> tuple[database.Remai
         disk.copy_as_it_is(copy)
         remains = database.read(copy)
         newest = remains.commits[:1]
-        if any(writing.rows(commit, b"auth").get(b"authEnabled") == b"\x01" for commit in newest):
+        if any(rows(commit, b"auth").get(b"authEnabled") == b"\x01" for commit in newest):
             raise no_auth()
-        alarms = {pair for commit in newest for key in writing.rows(commit, b"alarm") for pair in _pair(key)}
+        alarms = {pair for commit in newest for key in rows(commit, b"alarm") for pair in _pair(key)}
         logged = log.read(disk.log_files(), spool, alarms)
     except Unreadable as error:
         raise Refused(f"{disk.name}: {error}", reference="member-data-unreadable") from error
-    if [len(writing.rows(commit, b"members")) for commit in newest] != [1]:  # a single member commits all it has logged
+    if [len(rows(commit, b"members")) for commit in newest] != [1]:  # a single member commits all it has logged
         applied = remains.applied if remains.applied <= logged.last else 0
         for step in logged.steps:
             if isinstance(step, log.Request) and step.index > max(logged.commit, applied):
@@ -86,7 +97,7 @@ def _read(disk: Disk, copy: IO[bytes], spool: IO[bytes]) -> tuple[database.Remai
 
 def _leases(remains: database.Remains) -> Iterator[tuple[int, int]]:
     for commit in reversed(remains.commits):
-        for name, stored in writing.rows(commit, b"lease").items():
+        for name, stored in rows(commit, b"lease").items():
             yield from ((lease, ttl) for lease, ttl in _pair(stored) if ttl and lease == int.from_bytes(name, "big"))
 
 
@@ -95,3 +106,72 @@ def _pair(message: bytes) -> Iterator[tuple[int, int]]:
     with contextlib.suppress(IndexError, ValueError):
         first, second = numbers(message, 1, 2)
         yield first, second
+
+
+# Write the salvaged keys as a snapshot without any history. Equal disks give equal bytes.
+def rows(commit: Database, bucket: bytes) -> dict[bytes, bytes]:
+    """Return what is readable of a small bucket."""
+    found = {}
+    with contextlib.suppress(NotBolt):
+        for key, value, *_ in commit.newest_first(bucket, MOST):
+            found[key] = value
+    return found
+
+
+def write(
+    out: IO[bytes],
+    found: Survivors,
+    changed: Mapping[bytes, bytes],
+    ttls: Mapping[int, int],
+    commits: Sequence[Database],
+) -> int:
+    """Return the snapshot's revision. The ``changed`` values get a new one, so that clients notice. Raises OSError."""
+    revision = found.revision + 1 if changed else found.revision
+    mark, one = NAME.pack(revision, b"_", 0), (1).to_bytes(8, "big")
+    meta = {b"consistent_index": one, b"term": one, b"scheduledCompactRev": mark, b"finishedCompactRev": mark}
+    members = _members(commits)
+    # From 3.6 on, etcd does not start without this key. It then takes the members from its new log.
+    meta[b"confState"] = json.dumps({"voters": [int(key, 16) for key in members], "auto_leave": False}).encode()
+    leases = {survivor.value.lease for survivor in found.live.values()} - {0}
+    small = {
+        b"meta": meta | _version(commits, b"meta", b"storageVersion"),
+        b"cluster": _version(commits, b"cluster", b"clusterVersion"),
+        b"members": members,
+        b"lease": {lease.to_bytes(8, "big"): sparse(lease, ttls.get(lease, UNKNOWN_TTL)) for lease in leases},
+    }
+    buckets = {name: sorted(small.get(name, {}).items(), reverse=True) for name in (*small, *_EMPTY)}
+    out.truncate(out.seek(0))
+    write_snapshot(out, {b"key": _entries(found, changed, revision), **buckets})
+    return revision
+
+
+def _entries(found: Survivors, changed: Mapping[bytes, bytes], last: int) -> Iterator[Pair]:
+    revisions = {key: survivor.revision for key, survivor in found.live.items()} | dict.fromkeys(changed, last)
+    if last not in revisions.values():  # etcdutl takes a snapshot's revision from its last entry
+        yield NAME.pack(last, b"_", 0) + b"t", sparse(b"runbook-salvage")
+    newest_first = sorted(revisions, key=lambda key: (revisions[key], key), reverse=True)
+    for revision, group in itertools.groupby(newest_first, revisions.__getitem__):
+        for sub, key in reversed(list(enumerate(sorted(group)))):
+            stored = sparse(key, revision, revision, 1, changed.get(key, b""))
+            if old := found.live.get(key):
+                version = old.version + 1 if key in changed else old.version
+                value = changed.get(key) or old.value.read()
+                stored = sparse(key, old.created, revision, version, value, old.value.lease)
+            yield NAME.pack(revision, b"_", sub), stored
+
+
+def _version(commits: Sequence[Database], bucket: bytes, name: bytes) -> dict[bytes, bytes]:
+    found = (rows(commit, bucket).get(name, b"") for commit in commits)
+    return next(({name: version} for version in found if _VERSION.fullmatch(version)), {})
+
+
+def _members(commits: Sequence[Database]) -> dict[bytes, bytes]:
+    """A restore replaces them, but the checks compare them with the plan."""
+    for commit in commits:
+        with contextlib.suppress(NotBolt):
+            if members := position_of(commit).members:
+                return {
+                    b"%x" % id_: json.dumps({"id": id_, "peerURLs": sorted(peer.peer_urls), "name": peer.name}).encode()
+                    for id_, peer in members.items()
+                }
+    return {}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from runbook.base.errors import closing
 from runbook.guidance import explanation, run_commands
@@ -11,14 +11,11 @@ from runbook.hosts.connecting import enter_lab
 from runbook.hosts.parallel import connect
 from runbook.model.login_options import LoginOptions
 from runbook.model.step import Target
-from runbook.model.transport import Claim
+from runbook.model.transport import Claim, RunHosts
 from runbook.operate.adopt import takeover
 from runbook.operate.adopt.host_copies import AdoptRequest
+from runbook.operate.adopt.takeover import Adopted
 from runbook.view import status
-
-if TYPE_CHECKING:
-    from runbook.model.transport import RunHosts
-    from runbook.operate.adopt.takeover import Adopted
 
 
 def adopt(hosts: Sequence[str], login: LoginOptions, workspace: str, wanted: str) -> tuple[dict[str, Any], str]:

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from runbook import __version__
 from runbook.base.errors import Halted, NextStep
-from runbook.base.files import replace_file
+from runbook.base.files import contents, replace_file
 from runbook.hosts.host_argument import targets_of
 from runbook.model.command_lines import adoption
 from runbook.model.events import Event
@@ -29,7 +29,7 @@ from runbook.planfile.yaml_tree import as_text, parse, text_at
 from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay_run
 from runbook.runs import directory as runs
-from runbook.runs import host_records, local_checks, program_source, regular_files
+from runbook.runs import host_records, local_checks, program_source
 from runbook.runs.journal import Journal, now
 from runbook.runs.replicas import JOURNAL, Copies
 from runbook.runs.run_state import ADOPTED, LEFT_OUT, RunState
@@ -196,7 +196,7 @@ def _own(run: runs.Run) -> dict[str, HostCopy]:
     files = {}
     for name, path in ((JOURNAL, run.journal_path), (PLAN, run.plan_path), (SETTINGS, run.settings_path)):
         with contextlib.suppress(OSError):
-            files[name] = regular_files.contents(path)
+            files[name] = contents(path)
     return {LOCAL: host_copies.held(files, here=True)} if files else {}
 
 
@@ -291,7 +291,7 @@ def _journal(run: runs.Run, choice: Choice) -> Iterator[Journal]:
     runs.sync_names(run)
     with run.held_here():
         replace_file(run.plan_path, choice.plan)
-        old = regular_files.contents(run.journal_path) if run.journal_path.is_file() else b""
+        old = contents(run.journal_path) if run.journal_path.is_file() else b""
         if old and old != choice.journal:
             replace_file(run.path / f"journal.jsonl.before-{now().replace(':', '')}", old)
         replace_file(run.journal_path, choice.journal)

@@ -16,10 +16,14 @@ import zstandard
 
 from runbook.base.packing import HEAD, packing
 from runbook.base.tars import Stream
+from runbook.base.text import size
 from runbook.etcd_files.zipped import UNUSED
-from runbook.sources.foreign.endings import STRAY, Damaged, require_harmless
 
 _PIECE = 1 << 20
+STRAY = 512
+"""Bytes other than zeros that may follow the data, such as a script's last line."""
+_USUAL_BLOCK, _LARGEST_BLOCK = 64 << 10, 4 << 20
+"""tar, and dd with conv=sync, fill their last block with zeros. GNU tar's has 10 KiB unless it is told otherwise."""
 
 
 def decompressed(stream: Stream, kind: str) -> Iterator[bytes]:
@@ -30,7 +34,7 @@ def decompressed(stream: Stream, kind: str) -> Iterator[bytes]:
         end = stream.tell()
         _skip_padding(stream)
         zeros = stream.tell() - end
-    require_harmless(zeros=zeros, stray=len(stream.peek(STRAY + 1)), padded_to=stream.tell())
+    require_harmless_end(zeros=zeros, stray=len(stream.peek(STRAY + 1)), padded_to=stream.tell())
 
 
 def _skip_padding(stream: Stream) -> None:
@@ -83,3 +87,17 @@ KINDS: dict[str, Callable[[Stream], Iterator[bytes]]] = {
     "xz": lambda stream: _with_a_limit(stream, lzma.LZMADecompressor()),
     "zstd": _zstd,
 }
+
+
+# What may follow the end of an archive or a compressed file, without hiding a second, newer snapshot.
+class Damaged(Exception):
+    """The message continues a sentence about the file."""
+
+
+def require_harmless_end(*, zeros: int, stray: int, padded_to: int) -> None:
+    """Raise Damaged unless these bytes are a short message, or fill a block. A power cut can leave zeros for data."""
+    if stray > STRAY:
+        raise Damaged("has other data behind its end: it is damaged, or two in a row")
+    largest_power_of_two = padded_to & -padded_to
+    if zeros > max(_USUAL_BLOCK, min(largest_power_of_two, _LARGEST_BLOCK)):
+        raise Damaged(f"ends in {size(zeros)} of zeros: data was lost there, or it was written in unusual blocks")

@@ -21,10 +21,10 @@ from runbook.base.tars import Stream
 from runbook.base.text import listed, printable, size
 from runbook.etcd_files import zipped
 from runbook.etcd_files.format.bolt import MAGIC, Database, NotBolt
-from runbook.etcd_files.format.file_facts import TRAILER
+from runbook.etcd_files.format.trailer import TRAILER
 from runbook.etcd_files.zipped import LIMIT, UNUSED
 from runbook.model.bundle import File
-from runbook.sources.foreign import decompression, endings, names
+from runbook.sources.foreign import decompression, names
 from runbook.stores.sealing import Counted
 
 ENTRIES = 20_000
@@ -169,7 +169,7 @@ class _Search:
                 if self._made[layer] > LIMIT:
                     raise self._too_large(f"it unpacks to more than the limit of {size(LIMIT)}")
                 yield piece
-        except endings.Damaged as error:
+        except decompression.Damaged as error:
             raise self._damaged(f"this {kind} file {error}", entry) from None
         if not (layer or self._made[layer]):
             raise self._damaged(f"this {kind} file is empty", entry)
@@ -196,8 +196,8 @@ class _Search:
             raise self._too_large(f"more than {size(UNUSED)} follow the end of the archive")
         padded_to = stream.tell() - stray
         try:
-            endings.require_harmless(zeros=padded_to - marker, stray=stray, padded_to=padded_to)
-        except endings.Damaged as error:
+            decompression.require_harmless_end(zeros=padded_to - marker, stray=stray, padded_to=padded_to)
+        except decompression.Damaged as error:
             raise self._damaged(f"this tar archive {error}", outer) from None
 
     def _count(self, octets: int) -> None:

@@ -18,8 +18,8 @@ from runbook.base.text import plural
 from runbook.cluster.identity import Profile, Stage
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.content import Changed, Content
-from runbook.etcd_files.format.file_facts import SnapshotFacts
 from runbook.etcd_files.format.integrity import SnapshotDamaged
+from runbook.etcd_files.format.trailer import SnapshotFacts
 from runbook.sources.foreign.unpacking import BadArchive, NoSnapshot
 from runbook.stores.sealing import Unsealable
 from runbook.stores.sidecar import Sidecar

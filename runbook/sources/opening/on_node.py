@@ -22,9 +22,9 @@ from runbook.base.shell import load
 from runbook.base.untrusted import whole
 from runbook.etcd_files.format.bolt import MAGIC
 from runbook.etcd_files.format.content import WRITTEN, Changed, Content
-from runbook.etcd_files.format.file_facts import SnapshotFacts
 from runbook.etcd_files.format.integrity import SnapshotDamaged, refuse_part
 from runbook.etcd_files.format.reader import beside
+from runbook.etcd_files.format.trailer import SnapshotFacts
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address
 from runbook.hosts.connection import Link

@@ -18,8 +18,8 @@ from runbook.base.packing import is_packed
 from runbook.etcd_files.format import reader
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.content import Changed, Content, read, read_open
-from runbook.etcd_files.format.file_facts import SnapshotFacts
 from runbook.etcd_files.format.integrity import inspect_once, inspect_open, refuse_part
+from runbook.etcd_files.format.trailer import SnapshotFacts
 from runbook.model.plan import Snapshot
 from runbook.sources.foreign.unpacking import Unpacked, unpack
 from runbook.sources.opening import flaws, held_copy

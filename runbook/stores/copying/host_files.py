@@ -20,9 +20,11 @@ from runbook.base.shell import load
 from runbook.base.text import listed
 from runbook.base.waits import WAITS
 from runbook.cluster.commands import script
-from runbook.hosts import remote_command
+from runbook.hosts import remote_command, remote_script
 from runbook.hosts.connection import Link
-from runbook.hosts.script_output import script_output
+from runbook.hosts.login import Unreachable
+from runbook.hosts.remote_command import nonce
+from runbook.hosts.session import Ended, Lost, Session
 from runbook.hosts.upload import SourceTrouble
 from runbook.model.step import Command, Result
 from runbook.stores.copying import progress, wire
@@ -280,3 +282,20 @@ def _write(block: bytes, out: IO[bytes]) -> None:
     with scratch.own_disk(scratch.place()):
         out.write(block)
         out.flush()
+
+
+def script_output(link: Link, script: str, words: Sequence[str]) -> Generator[bytes, None, None]:
+    """Yield blocks of output. The script first sends one frame, and waits for a line. Raises SourceTrouble.
+
+    A lost connection may look like the end, so the data itself must show that it is complete.
+    """
+    word = nonce()
+    try:
+        with Session(link, remote_script.shell(link.address.elevates), word, remote_script.TAIL) as session:
+            session.send(remote_script.streaming(word, words, script))
+            session.next(WAITS.shell_start)
+            session.next(WAITS.shell_start)
+            session.send(b"go\n")
+            yield from session.raw(WAITS.stalled_upload)
+    except (Unreachable, Lost, Ended) as error:
+        raise SourceTrouble(f"{link.address.label}: {error}") from error

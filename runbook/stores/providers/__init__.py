@@ -2,3 +2,33 @@
 
 Each module has ``NAME``, ``CREDENTIALS`` for messages, and ``access(place, env)``, which connects to nothing.
 """
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from runbook.model.plan import StoreLocation
+from runbook.stores.base import StoreTrouble
+
+
+@dataclass(frozen=True)
+class Access:
+    """The library's ``options``, and a CA certificate to trust.
+
+    ``login`` returns credentials in the library's form, or raises StoreTrouble. Without it, the library finds them.
+    """
+
+    options: dict[str, Any]
+    login: Callable[[], dict[str, Any]] | None = None
+    certificate: bytes = b""
+
+
+def refuse_s3_encryption(place: StoreLocation) -> None:
+    """Raise StoreTrouble if the place has settings that only S3 knows."""
+    if place.server_side or place.kms_key:
+        raise StoreTrouble(
+            f"serverSideEncryption and kmsKey are for S3 only, and the store is {place.url}",
+            "remove both from the plan: with this provider, the bucket's own settings decide about encryption",
+        )

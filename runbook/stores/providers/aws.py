@@ -10,8 +10,7 @@ from urllib.parse import urlsplit
 
 from runbook.model.plan import StoreLocation
 from runbook.stores.base import StoreTrouble
-from runbook.stores.providers import aws_profile
-from runbook.stores.providers.base import Access
+from runbook.stores.providers import Access, aws_profile
 
 NAME = "S3"
 CREDENTIALS = "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (AWS_SESSION_TOKEN), or AWS_PROFILE, or the machine's role"

@@ -15,8 +15,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
-from runbook.stores.base import StoreTrouble
-from runbook.stores.server_message import shown
+from runbook.stores.base import StoreTrouble, server_message
 
 INSTALL = 'install runbook with botocore, in its source directory: pip install ".[aws]"'
 _INDIRECT = ("role_arn", "sso_session", "sso_start_url", "login_session", "credential_process")
@@ -74,7 +73,7 @@ class _BotocoreProfile(Profile):
         try:
             return ConfiguredEndpointProvider(self._session.full_config, self._settings, "s3").provide() or ""
         except Exception as error:
-            raise StoreTrouble(f"cannot use {self._url}: {shown(str(error))}", "correct the profile") from None
+            raise StoreTrouble(f"cannot use {self._url}: {server_message(str(error))}", "correct the profile") from None
 
     def login(self, region: str) -> dict[str, Any]:
         try:
@@ -84,7 +83,7 @@ class _BotocoreProfile(Profile):
         except Exception as error:  # a credential process or a cache file can cause any kind
             sso = self.get("sso_session") or self.get("sso_start_url")
             do = "log in again: aws sso login" if sso else "try the profile: aws sts get-caller-identity"
-            what = f"cannot use {self._url}: the profile {self.name} does not work: {shown(str(error))}"
+            what = f"cannot use {self._url}: the profile {self.name} does not work: {server_message(str(error))}"
             raise StoreTrouble(what, f"{do} --profile {self.name}", "no-credentials") from None
         return _keys(found.access_key, found.secret_key, found.token)
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from runbook.model.plan import StoreLocation
 from runbook.stores.base import StoreTrouble
-from runbook.stores.providers.base import Access, refuse_s3_encryption
+from runbook.stores.providers import Access, refuse_s3_encryption
 
 NAME = "Azure Blob Storage"
 CREDENTIALS = (

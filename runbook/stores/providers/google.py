@@ -13,9 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from runbook.model.plan import StoreLocation
-from runbook.stores.base import StoreTrouble
-from runbook.stores.providers.base import Access, refuse_s3_encryption
-from runbook.stores.server_message import shown
+from runbook.stores.base import StoreTrouble, server_message
+from runbook.stores.providers import Access, refuse_s3_encryption
 
 NAME = "Google Cloud Storage"
 CREDENTIALS = "GOOGLE_APPLICATION_CREDENTIALS or GOOGLE_SERVICE_ACCOUNT (a file), or the machine's service account"
@@ -44,7 +43,7 @@ def access(place: StoreLocation, env: Mapping[str, str]) -> Access:
     if gcloud := shutil.which("gcloud"):
         return Access(options, partial(_token, place.url, gcloud))
     raise StoreTrouble(
-        f"cannot use {place.url}: {file} has credentials of the type {shown(kind)}, and gcloud is not on PATH",
+        f"cannot use {place.url}: {file} has credentials of the type {server_message(kind)}, and gcloud is not on PATH",
         "install gcloud, which gets a token with them, or use a service account's key",
         "no-credentials",
     )
@@ -69,5 +68,5 @@ def _token(url: str, gcloud: str) -> dict[str, Any]:
         if done.returncode == 0 and done.stdout.strip():
             return {"token": done.stdout.strip(), "expires_at": datetime.now(UTC) + _VALID}
         said = done.stderr
-    what = f"cannot use {url}: gcloud cannot log in: {shown(said)}"
+    what = f"cannot use {url}: gcloud cannot log in: {server_message(said)}"
     raise StoreTrouble(what, f"try it: gcloud {' '.join(_PRINT_TOKEN)}", "no-credentials")

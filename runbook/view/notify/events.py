@@ -8,16 +8,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass
 from datetime import datetime
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from runbook.base.text import duration
+from runbook.model.step import Effect
 from runbook.runs.entries import Entry, StateChange, entry_of
+from runbook.runs.journal import Line
 from runbook.runs.replay import update
 from runbook.runs.run_state import RunState
-
-if TYPE_CHECKING:
-    from runbook.model.step import Effect
-    from runbook.runs.journal import Line
 
 FORMAT = "runbook/notification/v1"
 """The format of a notification. Existing keys never change their type."""

@@ -3,23 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from runbook.base.layout import Screen
 from runbook.base.text import visible
 from runbook.checks.preflight.data_loss import WhatIsLost
+from runbook.model.finding import Finding
+from runbook.model.plan import Plan
+from runbook.model.procedure import Procedure
+from runbook.model.step import RunInputs
 from runbook.view.preview import addresses, collect, fresh_hosts
+from runbook.view.preview.collect import RunOutline
 from runbook.view.preview.stakes import Row, labelled
 from runbook.view.preview.summary import where
-from runbook.view.preview.text import checksum, title
-
-if TYPE_CHECKING:
-    from runbook.model.finding import Finding
-    from runbook.model.plan import Plan
-    from runbook.model.procedure import Procedure
-    from runbook.model.step import RunInputs
-    from runbook.view.preview.collect import RunOutline
-    from runbook.view.preview.text import Checked
+from runbook.view.preview.text import Checked, checksum, title
 
 PAGE = 46
 """Rows beyond which the lost objects are summed up in fewer rows. No warning gives way."""

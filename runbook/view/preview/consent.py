@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from runbook.base.layout import Screen
 from runbook.base.text import listed, size, visible
@@ -11,13 +10,11 @@ from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.disk_space import DiskSpace
 from runbook.guidance import measured_outage
 from runbook.guidance.host_facts import together
+from runbook.model.finding import Finding
+from runbook.model.plan import Plan
+from runbook.model.step import RunInputs
 from runbook.view.preview import addresses, estimate, fresh_hosts, restore
 from runbook.view.preview.stakes import Row, labelled
-
-if TYPE_CHECKING:
-    from runbook.model.finding import Finding
-    from runbook.model.plan import Plan
-    from runbook.model.step import RunInputs
 
 
 def render(

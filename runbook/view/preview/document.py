@@ -5,23 +5,20 @@ The digest is the same as in the text for people; ``run --approve`` compares it.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from runbook import __version__
-from runbook.model.plan import RestorePlan
+from runbook.model.plan import Plan, RestorePlan
 from runbook.model.plan_digest import plan_digest
+from runbook.model.procedure import Procedure
 from runbook.model.services import COMPONENTS, ETCD
 from runbook.model.step import Action, Command, Effect, Irreversible, Probe, RunInputs, Upload
 from runbook.supervisors.systemd.unit import fence_of, hold_of
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import fresh_hosts, repair
+from runbook.view.preview.collect import Part, RunOutline, StepPart
 from runbook.view.preview.follow_up import follow_up
 from runbook.view.preview.quoting import Scripts
-
-if TYPE_CHECKING:
-    from runbook.model.plan import Plan
-    from runbook.model.procedure import Procedure
-    from runbook.view.preview.collect import Part, RunOutline, StepPart
 
 NEVER_RESTORED = (
     "data on persistent volumes: it does not change, and deleted volumes stay deleted",

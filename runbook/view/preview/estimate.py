@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from runbook.base.clock import between
 from runbook.base.errors import RunbookError
@@ -16,6 +15,8 @@ from runbook.base.text import duration, size
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole, summed_up
 from runbook.guidance.measured_outage import FASTER
 from runbook.hosts import packing
+from runbook.model.finding import Finding
+from runbook.model.plan import Plan
 from runbook.model.states import StepState
 from runbook.model.step import Effect
 from runbook.procedures.replay import replay_run
@@ -24,10 +25,6 @@ from runbook.runs.entries import CheckResult, EngineStart, StepChange
 from runbook.runs.run_state import RunState
 from runbook.sources.opening import held_copy
 from runbook.stores.copying import progress
-
-if TYPE_CHECKING:
-    from runbook.model.finding import Finding
-    from runbook.model.plan import Plan
 
 RUNS = 10
 """Maximum number of journals to read."""

@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TypeGuard
 
-from runbook.base.redaction.secret import Secret
+from runbook.base.redaction import Secret
 from runbook.base.shell import Script
 from runbook.model.step import Action, Command, Upload
 

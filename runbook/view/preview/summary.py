@@ -6,24 +6,19 @@ At most 60 lines for three hosts. ``text`` has every command and every script; t
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
 
 from runbook.base.layout import Screen
 from runbook.base.text import columns, listed, printable, visible
 from runbook.model import data_places
-from runbook.model.step import Phase, Target
+from runbook.model.plan import Plan
+from runbook.model.procedure import Procedure
+from runbook.model.step import Phase, RunInputs, Target
 from runbook.model.workers import AT_ONCE, further
 from runbook.view.preview import collect, fresh_hosts, repair
+from runbook.view.preview.collect import RunOutline, StepPart
 from runbook.view.preview.document import OUTAGE_COVERS, holding, never_restored
 from runbook.view.preview.estimate import UNKNOWN
-from runbook.view.preview.text import head, phases
-
-if TYPE_CHECKING:
-    from runbook.model.plan import Plan
-    from runbook.model.procedure import Procedure
-    from runbook.model.step import RunInputs
-    from runbook.view.preview.collect import RunOutline, StepPart
-    from runbook.view.preview.text import Checked
+from runbook.view.preview.text import Checked, head, phases
 
 PHASES = {
     Phase.PREPARE: "PREPARE: nothing is stopped yet",

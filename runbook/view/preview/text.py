@@ -4,28 +4,23 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from runbook import __version__
 from runbook.base.layout import Screen
 from runbook.base.text import columns, duration, plural, printable, visible
-from runbook.model.plan import RestorePlan
+from runbook.model.finding import Finding
+from runbook.model.plan import Plan, RestorePlan
+from runbook.model.procedure import Procedure
 from runbook.model.services import API_SERVER
-from runbook.model.step import Action, Command, Effect, Irreversible, Phase, Probe
-from runbook.model.webhook import EVENTS
+from runbook.model.step import Action, Command, Effect, Irreversible, Phase, Probe, RunInputs
+from runbook.model.webhook import EVENTS, Webhook
 from runbook.view.preview import addresses, fresh_hosts, repair
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import document as preview
+from runbook.view.preview.collect import CheckPart, RunOutline, StepPart
 from runbook.view.preview.follow_up import follow_up, sentence
 from runbook.view.preview.quoting import Scripts, action_line, grouped, in_order
-
-if TYPE_CHECKING:
-    from runbook.model.finding import Finding
-    from runbook.model.plan import Plan
-    from runbook.model.procedure import Procedure
-    from runbook.model.step import RunInputs
-    from runbook.model.webhook import Webhook
-    from runbook.view.preview.collect import CheckPart, RunOutline, StepPart
 
 
 class Checked(Protocol):

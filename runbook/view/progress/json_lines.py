@@ -6,22 +6,18 @@ import contextlib
 import json
 import threading
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, TextIO
+from typing import Any, TextIO
 
 from runbook.base import formats
-from runbook.runs.journal import now
+from runbook.base.errors import RunbookError
+from runbook.model.plan import Plan
+from runbook.model.step import Command, Result
+from runbook.runs.journal import Line, now
 from runbook.runs.run_state import RunState
 from runbook.runs.signing import MECHANICS
 from runbook.view.progress.listener import Start, dropped
 from runbook.view.progress.relay import Outlet, drain
 from runbook.view.progress.tracker import Tracker
-
-if TYPE_CHECKING:
-    from runbook.base.errors import RunbookError
-    from runbook.model.plan import Plan
-    from runbook.model.step import Command, Result
-    from runbook.runs.journal import Line
-
 
 Summary = Callable[[RunState, "Plan | None"], dict[str, Any]]
 """Returns further fields of the ``result``."""

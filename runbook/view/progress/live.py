@@ -8,28 +8,26 @@ from __future__ import annotations
 import contextlib
 import textwrap
 import threading
-from typing import TYPE_CHECKING, TextIO
+from typing import TextIO
 
 from rich.console import Console, Group, RenderableType
 from rich.live import Live as RichLive
 from rich.text import Text
 
 from runbook.base.clock import SteadyTime, between
+from runbook.base.errors import RunbookError
 from runbook.base.layout import Screen
 from runbook.base.terminal import ASKING
 from runbook.base.text import duration, printable, utc, visible
+from runbook.model.step import Command, Result
+from runbook.runs.journal import Line
+from runbook.runs.run_state import RunState
 from runbook.view.progress.activity import activity, if_interrupted, phase
 from runbook.view.progress.keys import Keys
 from runbook.view.progress.layout import fold, table
 from runbook.view.progress.listener import Start, ending, not_shown, timer
 from runbook.view.progress.rows import Row
 from runbook.view.progress.tracker import Tracker
-
-if TYPE_CHECKING:
-    from runbook.base.errors import RunbookError
-    from runbook.model.step import Command, Result
-    from runbook.runs.journal import Line
-    from runbook.runs.run_state import RunState
 
 PER_SECOND = 8
 CLOCK = 3

@@ -5,26 +5,24 @@ from __future__ import annotations
 import contextlib
 import threading
 from datetime import datetime
-from typing import TYPE_CHECKING, TextIO
+from typing import TextIO
 
 from runbook.base.clock import SteadyTime, between
+from runbook.base.errors import RunbookError
 from runbook.base.layout import Screen
 from runbook.base.text import duration, listed, printable, utc
 from runbook.model.events import Event
+from runbook.model.finding import Finding
 from runbook.model.states import FINISHED
+from runbook.model.step import Command, Result
 from runbook.runs.entries import CheckResult, EngineStart, StepChange, entry_of
+from runbook.runs.journal import Line
 from runbook.runs.run_state import RunState
 from runbook.view.progress.activity import activity, answering, away, unanswered
 from runbook.view.progress.listener import LONG_SILENCE, Start, ending, not_shown, timer
 from runbook.view.progress.relay import Outlet, drain
 from runbook.view.progress.sentences import of_findings
 from runbook.view.progress.tracker import Tracker
-
-if TYPE_CHECKING:
-    from runbook.base.errors import RunbookError
-    from runbook.model.finding import Finding
-    from runbook.model.step import Command, Result
-    from runbook.runs.journal import Line
 
 LOOK = 0.2
 """Seconds between two looks at the connections."""

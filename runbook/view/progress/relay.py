@@ -16,17 +16,14 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import replace
 from queue import SimpleQueue
-from typing import TYPE_CHECKING, Generic, TextIO, TypeVar
+from typing import Generic, TextIO, TypeVar
 
+from runbook.base.errors import RunbookError
 from runbook.base.waits import WAITS
-from runbook.view.progress.listener import Start
-
-if TYPE_CHECKING:
-    from runbook.base.errors import RunbookError
-    from runbook.model.step import Command, Result
-    from runbook.runs.journal import Line
-    from runbook.runs.run_state import RunState
-    from runbook.view.progress.listener import Progress
+from runbook.model.step import Command, Result
+from runbook.runs.journal import Line
+from runbook.runs.run_state import RunState
+from runbook.view.progress.listener import Progress, Start
 
 T = TypeVar("T")
 ENTRIES = 4096

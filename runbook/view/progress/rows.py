@@ -6,16 +6,13 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import datetime
 from enum import StrEnum
-from typing import TYPE_CHECKING
 
 from runbook.base.clock import between
 from runbook.base.text import duration
 from runbook.guidance.host_facts import together
 from runbook.model.states import StepState, journalled_view
 from runbook.model.step import Command, Probe, Step, Target
-
-if TYPE_CHECKING:
-    from runbook.runs.entries import HostCommand
+from runbook.runs.entries import HostCommand
 
 
 class Mark(StrEnum):

@@ -3,23 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING
 
 from runbook.base.clock import between
 from runbook.base.text import duration
 from runbook.base.waits import WAITS
 from runbook.guidance.findings import FEW, grouped, to_read, well
 from runbook.model.check import CheckStep
+from runbook.model.finding import Finding
 from runbook.model.plan import Worker
 from runbook.model.states import StepState
 from runbook.model.step import Effect, Phase
-from runbook.runs.run_state import ADOPTED
+from runbook.runs.entries import StepChange
+from runbook.runs.run_state import ADOPTED, RunState
 from runbook.view.progress.rows import Row, objections
-
-if TYPE_CHECKING:
-    from runbook.model.finding import Finding
-    from runbook.runs.entries import StepChange
-    from runbook.runs.run_state import RunState
 
 STOPS = "this run stops"
 

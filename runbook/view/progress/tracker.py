@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from datetime import datetime
 
 from runbook.base.clock import between
 from runbook.base.text import clipped, duration, listed, printable
@@ -34,17 +34,12 @@ from runbook.runs.entries import (
     StepChange,
     entry_of,
 )
+from runbook.runs.journal import Line
 from runbook.runs.replay import update
 from runbook.runs.run_state import RunState
 from runbook.runs.signing import MECHANICS
 from runbook.view.progress.rows import EVERYWHERE, SAW, Mark, Row, waits
 from runbook.view.progress.sentences import of_findings, of_outage, of_step, patience
-
-if TYPE_CHECKING:
-    from datetime import datetime
-
-    from runbook.runs.journal import Line
-
 
 _SLOW = 10.0
 """Seconds from which on a single command gets a message."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from shlex import quote
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from runbook.base import invocation
 from runbook.base.errors import NextStep, closing
@@ -20,6 +20,7 @@ from runbook.checks.preflight.restore_needed import RestoreNeeded
 from runbook.checks.preflight.rollback_requirements import WayBack
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.static_pods.kubelets import KubeletObeys, Runtime
+from runbook.checks.undelete.afterwards import NOT_BACK
 from runbook.checks.verify.work_by_hand import WorkByHand
 from runbook.cluster import tools
 from runbook.etcd_files.changes import some
@@ -29,6 +30,7 @@ from runbook.guidance.outage import last_seen
 from runbook.members.recovery.account import SALVAGED
 from runbook.model.finding import LATER, SETTLED, Finding, Severity, reference
 from runbook.model.generation import tag
+from runbook.model.plan import Plan
 from runbook.model.repair_order import discarded
 from runbook.model.repairs import restart_clients
 from runbook.model.services import API_SERVER
@@ -37,13 +39,9 @@ from runbook.procedures.registry import known_checks
 from runbook.runs.directory import Run
 from runbook.runs.run_state import RECOVERED, RunState
 from runbook.sources import newer_copies
+from runbook.undelete.parcel import MEANWHILE, OTHER_CLUSTER, TWICE
 from runbook.view.preview.follow_up import Found, follow_up, sentence
-from runbook.view.report import undeletion
 from runbook.view.report.data_loss import NOTHING, OPEN, REPAIR, SINCE_RESTORE, SINCE_SNAPSHOT, lost
-
-if TYPE_CHECKING:
-    from runbook.model.plan import Plan
-    from runbook.runs.run_state import RunState
 
 LASTING = {reference(check.id()) for check in (Members, Peers)}
 """Checks for members outside the plan. Their advice also holds after the restore."""
@@ -53,6 +51,8 @@ OF_ROLLBACK = {check.id() for check in (WayBack, KeptServer)}
 """Checks whose warnings matter only if there is old data."""
 INDENT = 15
 """Of the text at the end of a command; the indent is that of ``What it means:``."""
+UNDELETE_ENDED = ("complete", "unverified")
+_DOUBTS = (OTHER_CLUSTER, TWICE, MEANWHILE)
 
 
 def to_do(past: RunState, plan: Plan | None) -> list[dict[str, str]]:
@@ -80,7 +80,7 @@ def _lost_history(past: RunState) -> list[str]:
 
 def _not_back(past: RunState) -> list[str]:
     lines: list[str] = []
-    for label, findings in (("Source:", undeletion.doubts(past)), ("Not as before:", undeletion.shortfalls(past))):
+    for label, findings in (("Source:", undelete_doubts(past)), ("Not as before:", undelete_shortfalls(past))):
         for number, found in enumerate(findings):
             lines += _wrapped("" if number else label, printable(found.saw))
     return lines
@@ -350,3 +350,14 @@ def verified(past: RunState) -> list[str]:
         if found.check in checks and found.check not in doubted and (words := checks[found.check].proves):
             hosts.setdefault((words, found.saw), []).append(found.host)
     return list(dict.fromkeys(words.format(saw=saw, hosts=listed(on)) for (words, saw), on in hosts.items()))
+
+
+def undelete_shortfalls(past: RunState) -> list[Finding]:
+    """Return the findings that name objects which are missing or differ, once the run has ended."""
+    return [one for one in past.findings if one.data.get(NOT_BACK)] if past.state in UNDELETE_ENDED else []
+
+
+def undelete_doubts(past: RunState) -> list[Finding]:
+    """Return the warnings that the objects may be the wrong ones. With ``--yes``, nobody has read them."""
+    found = past.findings if past.state in UNDELETE_ENDED else []
+    return list({one.saw: one for one in found if one.do and one.data.get("about") in _DOUBTS}.values())

@@ -5,15 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from runbook.base.clock import between
 from runbook.model.events import Event
 from runbook.model.states import StepState
 from runbook.runs.entries import HostCommand, StepChange, entry_of
-
-if TYPE_CHECKING:
-    from runbook.runs.journal import Line
+from runbook.runs.journal import Line
 
 
 @dataclass

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.etcd_files.changes import VERBS
@@ -12,11 +12,8 @@ from runbook.guidance.run_selection import ENDED
 from runbook.model.generation import OLD
 from runbook.model.states import FINISHED
 from runbook.model.step import Effect
-from runbook.runs.run_state import RECOVERED
+from runbook.runs.run_state import RECOVERED, RunState
 from runbook.sources import newer_copies
-
-if TYPE_CHECKING:
-    from runbook.runs.run_state import RunState
 
 SINCE_SNAPSHOT, SINCE_RESTORE, NOTHING, OPEN = "since-snapshot", "since-restore", "nothing", "open"
 """What is lost: all changes after the snapshot, all changes to the restored cluster, nothing; or not decided yet."""

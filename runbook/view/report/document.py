@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from runbook.base import invocation
 from runbook.base.clock import between
@@ -13,13 +13,15 @@ from runbook.guidance.before_the_run import had_no_data, was_salvaged
 from runbook.model import data_places
 from runbook.model.events import Event
 from runbook.model.generation import tag
-from runbook.model.plan import RestorePlan
+from runbook.model.plan import Plan, RestorePlan
+from runbook.model.procedure import Procedure
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, RunInputs, Target
 from runbook.procedures.registry import of_run
 from runbook.runs import program_source
 from runbook.runs.entries import CheckResult, EngineStart, Entry, StateChange, StepChange, entry_of
-from runbook.runs.journal import head
+from runbook.runs.journal import Line, head
+from runbook.runs.run_state import RunState
 from runbook.runs.signing import MECHANICS, PUBLIC
 from runbook.view.preview.document import never_restored
 from runbook.view.progress.tracker import Tracker
@@ -27,12 +29,6 @@ from runbook.view.report.aftercare import to_do, warnings
 from runbook.view.report.attempts import Attempt, Ran, read
 from runbook.view.report.data_loss import lost
 from runbook.view.report.markdown import text
-
-if TYPE_CHECKING:
-    from runbook.model.plan import Plan
-    from runbook.model.procedure import Procedure
-    from runbook.runs.journal import Line
-    from runbook.runs.run_state import RunState
 
 PROVEN = (
     "only the planned members, all with the restored cluster ID",

@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from runbook.base.clock import between
 from runbook.base.errors import RunbookError
@@ -16,22 +16,18 @@ from runbook.guidance import approved_plan, run_commands
 from runbook.guidance.findings import grouped, to_read
 from runbook.guidance.repairs import NOT_MEASURED, stops_services
 from runbook.guidance.run_selection import ENDED
+from runbook.model.plan import Plan
 from runbook.model.states import StepState
-from runbook.model.step import Effect
+from runbook.model.step import Effect, RunInputs
 from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay_run
+from runbook.runs.directory import AtWork, Run
+from runbook.runs.run_state import RunState
 from runbook.view.preview.follow_up import sentence
-from runbook.view.progress.rows import Mark
+from runbook.view.progress.rows import Mark, Row
 from runbook.view.progress.tracker import Tracker
 from runbook.view.report import aftercare, data_loss, document, html
 from runbook.view.status import silent_hosts
-
-if TYPE_CHECKING:
-    from runbook.model.plan import Plan
-    from runbook.model.step import RunInputs
-    from runbook.runs.directory import AtWork, Run
-    from runbook.runs.run_state import RunState
-    from runbook.view.progress.rows import Row
 
 Item = tuple[str, ...]
 """An item of a list: its class in the style sheet, then its texts."""

@@ -5,7 +5,7 @@ import os
 import pytest
 
 from runbook.backup.inspection import Inspection
-from runbook.base import memory_file
+from runbook.base import scratch
 from tests.support.store import SAMPLE
 
 
@@ -16,7 +16,7 @@ def test_it_needs_no_disk_if_there_is_plenty_of_memory(tmp_path, monkeypatch, av
     for name, text in (files | {"sys/fs/cgroup/slice/memory.max": limit}).items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
-    monkeypatch.setattr(memory_file, "ROOT", tmp_path)
+    monkeypatch.setattr(scratch, "ROOT", tmp_path)
     data = SAMPLE.read_bytes()
     on_disk, inspection = (Inspection([data], len(data), off_disk=off_disk) for off_disk in (False, True))
     assert list(on_disk) == [data]

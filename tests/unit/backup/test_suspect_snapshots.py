@@ -29,10 +29,10 @@ from runbook.model.retention import Keep
 from runbook.model.snapshot_url import parse_reference
 from runbook.operate.snapshot_supply import located
 from runbook.sources import selection
-from runbook.stores import catalogue, provenance
+from runbook.stores import catalogue
 from runbook.stores.base import StoreTrouble
 from runbook.stores.files import Files
-from runbook.stores.sidecar import Sidecar
+from runbook.stores.sidecar import SIGNED, Sidecar, is_signed, signed_payload
 from runbook.stores.upload import Facts
 from tests.support.backup_plan import backup
 from tests.support.cluster_data import (
@@ -220,9 +220,9 @@ def test_the_mark_is_signed_and_a_good_signature_is_that_of_the_released_version
     keys = [(backups.home / "key.pub").read_text().strip()]
     backups.write_plan(sign="key")
     good, suspect = backups.released(real(), 1), backups.push(empty())
-    signed = [provenance.is_signed(one, keys) for one in (good, suspect, replace(suspect, suspect=""))]
+    signed = [is_signed(one, keys) for one in (good, suspect, replace(suspect, suspect=""))]
     assert signed == [True, True, False]
-    assert tuple(json.loads(provenance.payload(good))) == provenance.SIGNED
+    assert tuple(json.loads(signed_payload(good))) == SIGNED
 
 
 def test_the_identity_is_read_below_any_prefix_and_not_from_lookalikes(backups: Backups) -> None:

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from runbook.base import debug_log
-from runbook.base.redaction.secret import Secret
+from runbook.base.redaction import Secret
 from runbook.model.step import Command
 
 KEY = "-----BEGIN RSA PRIVATE KEY-----\nMIIEowIBAAKCAQEAx7\nq9w8e7r6\n-----END RSA PRIVATE KEY-----"

@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 
 from runbook.base import redaction
 from runbook.base.redaction import MASK, masked, redact
-from runbook.etcd_files.format.file_facts import SnapshotFacts
+from runbook.etcd_files.format.trailer import SnapshotFacts
 from runbook.lab.layout import Host
 from runbook.lab.manifests import manifests
 from runbook.model.finding import Finding, Severity

@@ -8,7 +8,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from runbook.base import sshsig
 from runbook.base.errors import Unavailable
-from runbook.stores import provenance
+from runbook.stores.sidecar import is_signed, signed_payload, with_signature
 from tests.unit.drill.conftest import drills as drills
 
 KEY, OTHER = Ed25519PrivateKey.generate(), Ed25519PrivateKey.generate()
@@ -34,12 +34,12 @@ def broken_keygen(request, tmp_path, monkeypatch):
 
 def test_a_sidecar_is_verified_without_ssh_keygen(drills, broken_keygen):
     plain = drills.shelf.put()
-    signed = provenance.signed(plain, KEY)
-    assert provenance.is_signed(signed, [public(OTHER), f"{public(KEY)} backup@ops1"])
-    assert not provenance.is_signed(signed, [public(OTHER)])
-    assert not provenance.is_signed(replace(signed, revision=signed.revision + 1), [public(KEY)])
-    for signature in ("", signed.signature[:-40], sshsig.sign(provenance.payload(plain), KEY, "file").decode()):
-        assert not provenance.is_signed(replace(plain, signature=signature), [public(KEY)])
+    signed = with_signature(plain, KEY)
+    assert is_signed(signed, [public(OTHER), f"{public(KEY)} backup@ops1"])
+    assert not is_signed(signed, [public(OTHER)])
+    assert not is_signed(replace(signed, revision=signed.revision + 1), [public(KEY)])
+    for signature in ("", signed.signature[:-40], sshsig.sign(signed_payload(plain), KEY, "file").decode()):
+        assert not is_signed(replace(plain, signature=signature), [public(KEY)])
 
 
 def test_a_failure_of_ssh_keygen_is_no_verdict_on_a_signature(broken_keygen):

@@ -12,13 +12,13 @@ import click
 import pytest
 
 from runbook.base import debug_log
-from runbook.base.redaction.secret import Secret
+from runbook.base.redaction import Secret
 from runbook.base.shell import Script
 from runbook.cli.log_options import readable
+from runbook.cli.output import make_listener
 from runbook.hosts.remote_command import log
 from runbook.model.finding import Finding, Severity
 from runbook.model.step import Command, Result, Upload
-from runbook.view.progress import factory
 from runbook.view.progress.plain import Plain
 from tests.fake.desk import Desk
 from tools import docs
@@ -102,5 +102,5 @@ class Terminal(io.StringIO):
 def test_the_log_is_never_drawn_over(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TERM", "xterm")
     monkeypatch.delenv("NO_COLOR", raising=False)
-    assert isinstance(factory.make("text", Terminal(), io.StringIO(), redraws=False), Plain)
-    assert not isinstance(factory.make("text", Terminal(), io.StringIO()), Plain)
+    assert isinstance(make_listener("text", Terminal(), io.StringIO(), redraws=False), Plain)
+    assert not isinstance(make_listener("text", Terminal(), io.StringIO()), Plain)

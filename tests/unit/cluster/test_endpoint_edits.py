@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from runbook.base.untrusted import ParseError
-from runbook.cluster.endpoint_edits import in_config_map, in_kubeconfig
+from runbook.cluster.address_edits import in_config_map, in_kubeconfig
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from click.testing import CliRunner
 from runbook.cli.main import cli
 from runbook.cluster import certificates
 from runbook.stores.cluster_names import distinct
-from runbook.view import installed_units
+from runbook.view import units
 from tests.support.healthy_cluster import certificate
 from tests.support.objects import answer
 from tests.support.store import Shelf
@@ -23,8 +23,8 @@ pytestmark = pytest.mark.slow
 @pytest.fixture
 def desk(tmp_path, monkeypatch):
     monkeypatch.setattr("runbook.discovery.protection._COLLECTORS", ())
-    monkeypatch.setattr(installed_units, "SYSTEM", tmp_path / "system")
-    installed_units.SYSTEM.mkdir()
+    monkeypatch.setattr(units, "SYSTEM", tmp_path / "system")
+    units.SYSTEM.mkdir()
     return Desk(tmp_path, monkeypatch)
 
 
@@ -84,7 +84,7 @@ def test_another_plans_units_are_refused(desk, first):
     guard = shlex.split(install.partition(" && ")[0])[1:]
     assert code(*guard) == 0
     for unit in Path("a").glob("*.service"):
-        (installed_units.SYSTEM / unit.name).write_text(unit.read_text())
+        (units.SYSTEM / unit.name).write_text(unit.read_text())
     assert code(*guard) == 3
     Path("link.yaml").symlink_to(first)
     for options in (["--systemd"], ["-o", "new"]):

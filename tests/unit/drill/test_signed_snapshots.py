@@ -15,7 +15,7 @@ from runbook.model.plan import Plan
 from runbook.model.plan_digest import plan_digest
 from runbook.operate.snapshot_supply import located
 from runbook.planfile.load import PlanErrors, read
-from runbook.stores import provenance
+from runbook.stores.sidecar import is_signed, with_signature
 from tests.bench.tampering import Signed
 from tests.support.backup_plan import NODES, backup
 from tests.support.drills import Drills
@@ -52,12 +52,12 @@ def test_a_newer_snapshot_without_a_signature_is_refused(drills: Drills) -> None
 
 def test_the_signature_binds_the_key_the_content_and_the_time(drills: Drills) -> None:
     ours, theirs = Signed(drills.home / "ours"), Signed(drills.home / "theirs")
-    sidecar = provenance.signed(drills.shelf.put(), ours.key)
-    assert provenance.is_signed(replace(sidecar, verified=""), [*public(theirs), *public(ours)])
-    assert not provenance.is_signed(sidecar, public(theirs))
+    sidecar = with_signature(drills.shelf.put(), ours.key)
+    assert is_signed(replace(sidecar, verified=""), [*public(theirs), *public(ours)])
+    assert not is_signed(sidecar, public(theirs))
     for field in ("sha256", "at", "name", "cluster", "signature"):
         change: dict[str, Any] = {field: "other"}
-        assert not provenance.is_signed(replace(sidecar, **change), public(ours))
+        assert not is_signed(replace(sidecar, **change), public(ours))
 
 
 def test_a_requirement_is_never_ignored(drills: Drills) -> None:

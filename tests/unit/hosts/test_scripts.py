@@ -22,7 +22,7 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from runbook.base.redaction.secret import Secret
+from runbook.base.redaction import Secret
 from runbook.hosts import remote_script
 from runbook.hosts import scripts as texts
 from runbook.hosts.framing import Frames, Piece

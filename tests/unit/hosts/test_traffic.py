@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from runbook.hosts import keepalive, traffic
+from runbook.hosts import connection, traffic
 from runbook.hosts.address import Address
 from runbook.hosts.connection import Link
 from runbook.hosts.traffic import SILENT, Upload, received, silence, uploads, watched
@@ -115,7 +115,7 @@ def test_a_link_without_a_connection_shows_nothing() -> None:
 
 
 def test_a_heartbeat_behind_a_jump_host_may_take_its_time() -> None:
-    class Pulse(keepalive.Pulse):
+    class Pulse(connection.Pulse):
         def __init__(self, ago: float) -> None:
             self._answered = time.monotonic() - ago
 

@@ -9,7 +9,7 @@ import yaml
 
 from runbook.backup.arguments import where
 from runbook.backup.listing import listed
-from runbook.backup.prune import prune
+from runbook.backup.pruning import prune
 from runbook.cluster import mounts
 from runbook.lab.guest.kernel import started_at
 from runbook.members.followed.restoring import bases

@@ -10,21 +10,21 @@ import pytest
 from runbook.etcd_files.changes import Changes
 from runbook.model.generation import FORWARD, Generation
 from runbook.model.step import Command, Result
-from runbook.operate import discarded_writes
-from runbook.operate.discarded_writes import Writes
+from runbook.operate import rollback
+from runbook.operate.rollback import DiscardedWrites
 from runbook.runs.run_state import RunState
 from tests.fake.sessions import BOUND, PROCEDURE, plan
 
 FIGURES = '{"hash": 1, "revision": 50, "totalKey": 1, "totalSize": 1}'
 NONE = Changes([], [])
 CASES = {
-    "page {began} 1 end": Writes(0, NONE),
-    "page {now} 1 end": Writes(9, NONE),
-    "pods {now} {now} a/b\nsecrets 3 {now} a/c\npods 4 4 a/d\npage {now} 1 end": Writes(
+    "page {began} 1 end": DiscardedWrites(0, NONE),
+    "page {now} 1 end": DiscardedWrites(9, NONE),
+    "pods {now} {now} a/b\nsecrets 3 {now} a/c\npods 4 4 a/d\npage {now} 1 end": DiscardedWrites(
         9, Changes([b"/registry/pods/a/b"], [b"/registry/secrets/a/c"])
     ),
-    "page {now} 1 more\nlate": Writes(9),
-    "failed no answer": Writes(),
+    "page {now} 1 more\nlate": DiscardedWrites(9),
+    "failed no answer": DiscardedWrites(),
 }
 
 
@@ -41,8 +41,8 @@ def test_the_writes(
         assert capsys.readouterr().err, "the responder is told before the wait"
         return SimpleNamespace(ask=ask, close=lambda: None)
 
-    monkeypatch.setattr(discarded_writes, "hosts_of", lambda *_: connect)
-    assert discarded_writes.counted(plan(), BOUND, RunState(PROCEDURE.effects, back=back)) == CASES[listing]
+    monkeypatch.setattr(rollback, "hosts_of", lambda *_: connect)
+    assert rollback.count_discarded(plan(), BOUND, RunState(PROCEDURE.effects, back=back)) == CASES[listing]
 
 
 def test_each_case_has_its_own_words() -> None:

@@ -15,7 +15,7 @@ from runbook.cluster.address_edits import Change
 from runbook.lab.layout import make_hosts
 from runbook.lab.pki import ClusterPki
 from runbook.model.plan import Paths
-from runbook.model.printed_uploads import filled
+from runbook.model.sequels import filled_upload
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.procedures.etcd.moving import actions, files
 from runbook.procedures.etcd.repair.reissuing import ReissueCertificates
@@ -33,7 +33,7 @@ def ask(command: Command) -> Result:
 
 def carry_out(steps) -> None:
     for action in steps:
-        done = ask(action) if isinstance(action, Command) else filled(action, ask)
+        done = ask(action) if isinstance(action, Command) else filled_upload(action, ask)
         if isinstance(done, Result):
             assert done.ok, done
         else:

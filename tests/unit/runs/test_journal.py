@@ -15,9 +15,8 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from runbook.base.errors import Halted
-from runbook.base.redaction.secret import Secret
-from runbook.model.recorded_words import words
-from runbook.model.step import Command
+from runbook.base.redaction import Secret
+from runbook.model.step import Command, recorded_words
 from runbook.procedures.replay import replay
 from runbook.runs import journal, signing
 from runbook.runs.journal import ZEROS, Journal, JournalDamaged, read, sha
@@ -386,7 +385,7 @@ def test_the_epoch_is_the_newest_that_was_written(tmp_path: Path) -> None:
 
 
 def test_a_secret_is_never_written() -> None:
-    shown = words(Command(("etcdctl", "--password", Secret("hunter2"), "--user", "root")))
+    shown = recorded_words(Command(("etcdctl", "--password", Secret("hunter2"), "--user", "root")))
     assert "hunter2" not in shown
     assert "•••" in shown
 
@@ -448,7 +447,7 @@ def test_what_the_program_reads_back_stays_as_it_is(tmp_path: Path) -> None:
 
 
 def test_a_script_is_not_written_out() -> None:
-    shown = words(Command(("sh", "-c", "set -eu\nrm x\n", "runbook", "/a")))
+    shown = recorded_words(Command(("sh", "-c", "set -eu\nrm x\n", "runbook", "/a")))
     assert "rm x" not in shown
     assert shown.startswith("sh -c ")
     assert shown.endswith(" runbook /a")
@@ -458,7 +457,7 @@ def test_no_step_brings_a_secret_in_the_clear() -> None:
     from runbook.model.step import Target
 
     n = Target(plan(), BOUND, plan().nodes[0])
-    shown = [words(a) for s in PROCEDURE.steps if s.on != "workers" for a in s.do(n)]
+    shown = [recorded_words(a) for s in PROCEDURE.steps if s.on != "workers" for a in s.do(n)]
     assert shown
     assert not [text for text in shown if "password" in text.lower()]
 

@@ -24,10 +24,10 @@ from runbook.lab.manifests import manifests
 from runbook.lab.pki import ClusterPki
 from runbook.model.bundle import Bundle, File
 from runbook.model.retention import Keep
-from runbook.stores import bundles, catalogue, provenance
+from runbook.stores import bundles, catalogue
 from runbook.stores.files import Files
 from runbook.stores.sealing import Locked, Unsealable
-from runbook.stores.sidecar import Sidecar, StoredBundle
+from runbook.stores.sidecar import Sidecar, StoredBundle, signed_payload
 from runbook.stores.upload import Facts, ship
 from runbook.supervisors.kubeadm import fit
 from runbook.supervisors.kubeadm.stored import read_completed
@@ -92,7 +92,7 @@ def test_anyone_can_encrypt_so_the_sidecar_binds_the_bundle(store: Files, tmp_pa
     forged = bundles.write(store, sidecar.name, bundle({"pki/ca.key": OTHERS["pki/ca.key"]}), [PUBLIC])
     with pytest.raises(Unsealable, match="SHA-256"):
         bundles.read(store, sidecar.bundle, [IDENTITY])
-    assert provenance.payload(replace(sidecar, bundle=forged)) != provenance.payload(sidecar)
+    assert signed_payload(replace(sidecar, bundle=forged)) != signed_payload(sidecar)
 
 
 @pytest.mark.parametrize(
@@ -178,7 +178,7 @@ def test_verify_judges_the_bundle_and_the_snapshot_stays_good(store: Files, tmp_
     assert ("keys.yaml" in str(found["bundle"]["lacks"])) == (state == "incomplete")
     (item,) = catalogue.read(store, NOW).items
     assert (item.good, item.sidecar.bundle.complete) == (True, state == "complete")
-    assert provenance.payload(item.sidecar) == provenance.payload(sidecar)
+    assert signed_payload(item.sidecar) == signed_payload(sidecar)
 
 
 def test_a_huge_bundle_is_damaged_and_no_trouble_of_the_store(store: Files, tmp_path: Path) -> None:

@@ -20,7 +20,7 @@ from runbook.supervisors.flags import (
 )
 from runbook.supervisors.static_pods import etcd_pod, host_config, pod_manifest
 from runbook.supervisors.static_pods.manifest_files import files, not_running
-from runbook.supervisors.static_pods.references import expand
+from runbook.supervisors.static_pods.pod_manifest import expand
 from tests.support.golden import golden
 from tests.support.healthy_cluster import sample
 

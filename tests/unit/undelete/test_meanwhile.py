@@ -3,7 +3,7 @@
 import pytest
 
 from runbook.undelete.kept_copy import KeptCopy
-from runbook.view.report import undeletion
+from runbook.view.report.aftercare import undelete_doubts
 from tests.unit.undelete.test_rules import BOOK, CLAIM, SHOP, dying, key, names, thing, volume
 
 OLD = thing("Secret", "db", owner=BOOK, data={"password": "old"})
@@ -30,7 +30,7 @@ def test_the_last_password_returns_and_the_advice_takes_the_former(held, typed):
     held.compact()
     note = held.undelete(typed)["meanwhile"]
     assert (held.live[key(OLD)]["data"], note.data["names"]) == (ROTATED["data"], ["secrets/shop/db"])
-    assert [one.saw for one in undeletion.doubts(held.past)] == [note.saw]
+    assert [one.saw for one in undelete_doubts(held.past)] == [note.saw]
     (file,) = note.data["copies"]
     assert file in held.finish()
     held.delete(OLD)

@@ -8,7 +8,7 @@ from runbook.etcd_files.objects.index import Index, Wanted
 from runbook.model.step import Result, RunInputs
 from runbook.undelete import account, managers, parcel, sight, work
 from runbook.undelete.reading import Reader
-from runbook.view.report import undeletion
+from runbook.view.report.aftercare import undelete_shortfalls
 from tests.unit.undelete.test_rules import BOOK, CLAIM, PLAN, SHOP, WEB, dying, key, names, packed, patches, seen, thing
 
 TENANT = thing("Tenant", "team")
@@ -141,7 +141,7 @@ def test_an_operators_objects_come_back_and_its_missing_pods_are_named(world):
     assert {"balancers", "operated"} <= world.undelete("ns/shop").keys()
     assert {key(service), key(db)} <= world.live.keys()
     assert world.not_back == ["pod/shop/worker"]
-    assert [one.severity for one in undeletion.shortfalls(world.past)] == ["warns"]
+    assert [one.severity for one in undelete_shortfalls(world.past)] == ["warns"]
 
 
 def test_a_new_pod_stands_in_for_one_old_pod_of_the_same_controller():

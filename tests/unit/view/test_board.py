@@ -18,7 +18,7 @@ from runbook.procedures.replay import replay
 from runbook.view.progress.rows import Mark
 from runbook.view.status_page import content as board
 from runbook.view.status_page.content import Content, content, follow
-from runbook.view.status_page.page import page
+from runbook.view.status_page.server import page
 from tests.examples import examples
 from tests.fake.desk import Desk
 from tests.support import lifelike

@@ -13,7 +13,7 @@ from runbook.model.step import Result
 from runbook.operate import workers
 from runbook.procedures.replay import replay
 from runbook.view.report import document, html
-from runbook.view.status_page import content, page
+from runbook.view.status_page import content, server
 from tests.support import healthy_cluster
 from tests.support.repair_plans import plan
 from tests.unit.checks.test_repair_quorum import quorum_findings, serving, status
@@ -39,7 +39,7 @@ def test_a_repairs_reports_say_what_was_broken():
     past = replacing_m2("complete")
     report = html.page(document.document(past.lines, past))
     assert "Repair of etcd" in report
-    assert "Repair of etcd" in page.page(content.content(past, None))[0]
+    assert "Repair of etcd" in server.page(content.content(past, None))[0]
     assert "At most" not in report
     for text in (report, document.markdown(past.lines, past)):
         assert "Before the repair, etcd served on 2 of 3 members, but not on m2" in text

@@ -14,8 +14,7 @@ from runbook.base.errors import Halted
 from runbook.guidance import run_commands
 from runbook.hosts.traffic import Upload
 from runbook.model.plan import Plan, Worker
-from runbook.model.recorded_words import words
-from runbook.model.step import RunInputs, Target
+from runbook.model.step import RunInputs, Target, recorded_words
 from runbook.procedures.etcd.steps.outage import StartEtcd, StopEtcd
 from runbook.procedures.replay import replay
 from runbook.view.progress.activity import activity, if_interrupted, phase, sending
@@ -92,7 +91,7 @@ def test_the_reason_for_a_wait_is_never_cut(width: int) -> None:
             live(one)
         for node in plan(3).nodes:
             actions = StopEtcd().do(Target(plan(3), RunInputs(RUN), node))
-            running = {"action": words(actions[-1]), "key": f"StopEtcd.do.1.9.{len(actions) - 1}"}
+            running = {"action": recorded_words(actions[-1]), "key": f"StopEtcd.do.1.9.{len(actions) - 1}"}
             live({**life.lines[0], "event": "begin", "step": "StopEtcd", "host": node.name, **running})
         rows = plainly(live, width)
     finally:

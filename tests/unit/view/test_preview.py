@@ -15,7 +15,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from runbook.base.redaction.secret import Secret
+from runbook.base.redaction import Secret
 from runbook.base.shell import Script
 from runbook.cluster.commands import script
 from runbook.model.check import CheckStep

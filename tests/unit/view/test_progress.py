@@ -14,19 +14,19 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from runbook.base.errors import Halted
+from runbook.cli.output import make_listener
 from runbook.guidance import explanation
 from runbook.model.check import CheckStep
 from runbook.model.plan import Verify, Worker
 from runbook.model.reason import PREPARING_FAILED
-from runbook.model.recorded_words import words
-from runbook.model.step import Command, Irreversible, Result, RunInputs, Target
+from runbook.model.step import Command, Irreversible, Result, RunInputs, Target, recorded_words
 from runbook.procedures.etcd.steps.outage import StartControllers, StartEtcd, StopApiServers
 from runbook.procedures.etcd.steps.prepare import SnapshotKeptData
 from runbook.procedures.etcd.steps.verify import RestartWorkerKubelets
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Line
 from runbook.supervisors.static_pods import scripts as pod_scripts
-from runbook.view.progress import factory, json_lines
+from runbook.view.progress import json_lines
 from runbook.view.progress import listener as progress
 from runbook.view.progress import plain as plain_lines
 from runbook.view.progress.listener import Start
@@ -236,7 +236,7 @@ def test_a_stop_says_why_it_waits() -> None:
         began = datetime.now(UTC)
         view(step("ACTING", step="StopApiServers", at=began.isoformat()))
         for node in plan(3).nodes:
-            action = words(StopApiServers().do(Target(plan(3), RunInputs(RUN), node))[-1])
+            action = recorded_words(StopApiServers().do(Target(plan(3), RunInputs(RUN), node))[-1])
             view(line("begin", step="StopApiServers", host=node.name, key="StopApiServers.do.1.9.1", action=action))
         gone = StopApiServers().do(Target(plan(3), RunInputs(RUN), node))[-1].waits
         said = ended(view, out, began, 42)
@@ -278,7 +278,7 @@ def test_every_stop_of_the_procedure_says_what_it_waits_for() -> None:
             undo = one.undo(n)
             for action in (*one.do(n), *(() if isinstance(undo, Irreversible) else undo)):
                 stops = isinstance(action, Command) and pod_scripts.STOP in action.argv
-                assert bool(isinstance(action, Command) and action.waits) is stops, words(action)
+                assert bool(isinstance(action, Command) and action.waits) is stops, recorded_words(action)
                 found += stops
     assert found >= 6
 
@@ -388,7 +388,7 @@ class Broken(io.StringIO):
 
 @pytest.mark.parametrize("output", ["text", "json"])
 def test_a_view_that_cannot_be_written_stops_nothing(output: str) -> None:
-    view = factory.make(output, Broken(), Broken())
+    view = make_listener(output, Broken(), Broken())
     view.start(Start(plan(1), PROCEDURE, RUN))
     view(step("ACTING"))
     view.stop(None, replay([]))
@@ -499,7 +499,7 @@ def test_any_journal_can_be_followed(kind: str) -> None:
 def test_json_is_one_line_an_event_and_a_result() -> None:
     life = halted_life()
     out = io.StringIO()
-    view = factory.make("json", io.StringIO(), out)
+    view = make_listener("json", io.StringIO(), out)
     view.start(Start(plan(3), PROCEDURE, RUN))
     for one in life.lines:
         view(one)
@@ -541,7 +541,7 @@ def test_the_live_view_is_for_terminals_that_want_it(monkeypatch: pytest.MonkeyP
     monkeypatch.delenv("NO_COLOR", raising=False)
 
     def kind(output: str, err: io.StringIO) -> str:
-        return type(factory.make(output, err, io.StringIO())).__name__
+        return type(make_listener(output, err, io.StringIO())).__name__
 
     assert kind("text", Terminal()) == "Live"
     assert kind("text", io.StringIO()) == "Plain"
@@ -612,7 +612,15 @@ def test_in_a_pipe_every_wait_is_one_short_line_that_names_its_reason(one: Any) 
     said = [ended(view, out, began, 42)]
     for number, action in enumerate(one.do(row.targets[0])):
         for n in row.targets:
-            view(line("begin", step=one.id(), host=n.name, key=f"{one.id()}.do.1.9.{number}", action=words(action)))
+            view(
+                line(
+                    "begin",
+                    step=one.id(),
+                    host=n.name,
+                    key=f"{one.id()}.do.1.9.{number}",
+                    action=recorded_words(action),
+                )
+            )
         said.append(ended(view, out, began, 42))
     view.stop(None, replay([]))
     for text in said:

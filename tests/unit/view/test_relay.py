@@ -23,9 +23,10 @@ from hypothesis import strategies as st
 
 from runbook.base import debug_log
 from runbook.base.waits import WAITS
+from runbook.cli.output import make_listener
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Journal, Line, read
-from runbook.view.progress import factory, json_lines, listener, relay
+from runbook.view.progress import json_lines, listener, relay
 from runbook.view.progress.listener import Start
 from runbook.view.progress.relay import DropQueue, Relay
 from tests import launcher
@@ -207,7 +208,7 @@ def test_a_view_that_blocks_never_blocks_the_journal(tmp_path: Path, monkeypatch
 
 def test_a_view_gets_every_line_in_order(tmp_path: Path) -> None:
     out = io.StringIO()
-    book, view = Journal(tmp_path / "journal.jsonl"), Relay(factory.make("json", io.StringIO(), out))
+    book, view = Journal(tmp_path / "journal.jsonl"), Relay(make_listener("json", io.StringIO(), out))
     book.append("run", {"run": RUN})
     view.start(Start(plan(1), PROCEDURE, RUN, book.lines))
     book.listener = view
@@ -264,7 +265,7 @@ def test_a_reader_that_comes_back_is_told_what_it_missed(
 ) -> None:
     monkeypatch.setattr(DropQueue.__init__, "__defaults__", (50,))
     reader, stream = full
-    view = factory.make("json", io.StringIO(), stream)
+    view = make_listener("json", io.StringIO(), stream)
     view.start(Start(plan(1), PROCEDURE, RUN))
     head = read_all(reader, '"start"')
     for number in range(1000):
@@ -285,7 +286,7 @@ def test_a_reader_that_comes_back_is_told_what_it_missed(
 def test_plain_says_it_too(full: tuple[int, io.TextIOWrapper], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(DropQueue.__init__, "__defaults__", (20,))
     reader, stream = full
-    view = factory.make("text", stream, io.StringIO())
+    view = make_listener("text", stream, io.StringIO())
     view.start(Start(plan(1), PROCEDURE, RUN))
     for number in range(500):
         view({"seq": 1, "at": "2026-04-09T14:00:00.000000Z", "epoch": 1, "event": "x", "text": f"say {number}"})

@@ -8,7 +8,7 @@ from dataclasses import replace
 from functools import partial
 
 from runbook.base.shell import Script, load
-from runbook.cluster import clients, endpoint_edits
+from runbook.cluster import address_edits, clients
 from runbook.cluster.commands import in_run, script
 from runbook.cluster.file_edits import edit_file
 from runbook.model.services import API_SERVER
@@ -18,7 +18,7 @@ from runbook.procedures.etcd.fresh import check_lists
 from runbook.procedures.etcd.fresh.api import PATIENTLY, through_api
 from runbook.procedures.etcd.proof import planned_members
 from runbook.procedures.etcd.steps import outage, prepare, verify
-from runbook.supervisors.kubeadm import kubelet_access, new_machine, registration
+from runbook.supervisors.kubeadm import new_machine, registration
 
 MOVE_ENDPOINT = Script("fresh.MOVE_ENDPOINT", PATIENTLY + load(__file__, "move_endpoint"))
 REMOVE_NODES = Script("fresh.REMOVE_NODES", PATIENTLY + load(__file__, "remove_nodes"))
@@ -187,9 +187,9 @@ class MoveEndpoint(_Once, id="MoveEndpoint"):
 
     def commands(self, n: Target) -> Sequence[Action]:
         how, edited, edits = n.plan.rebuild, in_run(n, "configmap-"), []
-        for namespace, name, key in endpoint_edits.CONFIG_MAPS:
+        for namespace, name, key in address_edits.CONFIG_MAPS:
             read = replace(through_api(n, READ_CONFIG_MAP, namespace, name), changes=False)
-            change = partial(endpoint_edits.in_config_map, key=key, old=how.old_endpoint, new=how.endpoint)
+            change = partial(address_edits.in_config_map, key=key, old=how.old_endpoint, new=how.endpoint)
             what = f"the ConfigMap {name} with the endpoint {how.endpoint}"
             edits.append(Upload(f"{edited}{name}.json", "", what, printed_by=read, through=change))
         return [*edits, through_api(n, MOVE_ENDPOINT, edited)]
@@ -227,7 +227,7 @@ class RegisterNodes(_Once, id="RegisterNodes"):
         return answers.within(n.plan.timeouts.api_server)
 
     def commands(self, n: Target) -> Sequence[Action]:
-        return [cluster.restart_kubelet(n), *registration.mark_node(n), kubelet_access.grant(n)]
+        return [cluster.restart_kubelet(n), *registration.mark_node(n), registration.grant_kubelet_access(n)]
 
 
 class StartControllers(outage.StartControllers, id="StartControllers"):  # noqa: D101
@@ -246,7 +246,7 @@ class MoveWorkers(verify.RestartWorkerKubelets, id="MoveWorkers"):
             return super().do(n)
         *before, restart = super().do(n)
         exists = Command(("ls", "-L", "--", KUBELET_CONF), n.plan.timeouts.command)
-        change = partial(endpoint_edits.in_kubeconfig, old=how.old_endpoint, new=how.endpoint)
+        change = partial(address_edits.in_kubeconfig, old=how.old_endpoint, new=how.endpoint)
         edit = edit_file(n, KUBELET_CONF, f"with the server {how.endpoint}", change, keep=in_run(n, "kubelet.conf"))
         return [*before, exists, *edit, restart]
 
@@ -254,7 +254,7 @@ class MoveWorkers(verify.RestartWorkerKubelets, id="MoveWorkers"):
         how, kept = n.plan.rebuild, in_run(n, "kubelet.conf")
         if not how.moves:
             return []
-        change = partial(endpoint_edits.in_kubeconfig, old=how.endpoint, new=how.old_endpoint)
+        change = partial(address_edits.in_kubeconfig, old=how.endpoint, new=how.old_endpoint)
         back = f"with the server {how.old_endpoint}"
         edit = edit_file(n, KUBELET_CONF, back, change, keep=kept, only_if=("-e", kept))
         return [host.make_run_dir(n), *edit, script(UNPOINT_KUBELET, kept, timeout=n.plan.timeouts.command)]

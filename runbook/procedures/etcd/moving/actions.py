@@ -8,9 +8,8 @@ from functools import partial
 from runbook.base.shell import Script, load
 from runbook.base.untrusted import Untrusted, from_json
 from runbook.cluster import repair_files
-from runbook.cluster.address_edits import Change
+from runbook.cluster.address_edits import CONFIG_MAPS, Change
 from runbook.cluster.commands import in_generation, in_run, script
-from runbook.cluster.endpoint_edits import CONFIG_MAPS
 from runbook.model.step import Action, Command, Target
 from runbook.procedures.etcd.fresh.api import PATIENTLY, through_api
 from runbook.procedures.etcd.moving import files

@@ -19,7 +19,7 @@ from runbook.procedures.etcd.repair import etcd, host, issuing, same_cluster, sc
 from runbook.procedures.etcd.repair.base import RepairStep
 from runbook.procedures.etcd.repair.same_cluster import SNAPSHOT
 from runbook.supervisors import fence
-from runbook.supervisors.kubeadm import kubelet_access, registration
+from runbook.supervisors.kubeadm import registration
 from runbook.supervisors.registry import editor, supervisor
 
 
@@ -271,7 +271,7 @@ class StartClients(RepairStep, id="StartClients"):
             same_cluster.note(n),
             *editor(n).forget_retired(),
             *registration.finalize_kubelet(n),
-            kubelet_access.grant(n),
+            registration.grant_kubelet_access(n),
             self.mark(n),
         ]
 
