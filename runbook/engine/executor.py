@@ -21,12 +21,11 @@ from runbook.model.check import CheckStep
 from runbook.model.command_lines import adoption
 from runbook.model.events import Event
 from runbook.model.plan import Plan
-from runbook.model.reason import IRREVERSIBLE, Reason
+from runbook.model.reason import Reason
 from runbook.model.states import READY, StepState, Verdict, View, Views, cause, failure, output
 from runbook.model.step import (
     Action,
     Command,
-    Irreversible,
     Probe,
     Result,
     RunInputs,
@@ -206,10 +205,7 @@ class Executor:
         turns: dict[str, Probe] = {}
         self.trouble, self.unsettled = {}, set()
         for n in self.targets(step):
-            undo = step.undo(n)
-            if isinstance(undo, Irreversible):
-                self.trouble[n.name] = View(Verdict.NO, (Reason(IRREVERSIBLE, f"cannot be undone: {undo.why}"),))
-            elif undo:
+            if undo := step.undo(n):
                 todo[n.name], turns[n.name] = undo, step.turn_back(n)
         settled = self._settle(todo)
         self._in_turns(step, {name: todo[name] for name in settled}, "undo", {name: turns[name] for name in settled})

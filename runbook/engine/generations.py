@@ -122,7 +122,7 @@ class Generations:
             live.executor.carry_out(step, {n.name: list(step.do(n)) for n in live.executor.targets(step)}, "again")
         step = live.procedure.step(live.procedure.effects[Effect.STARTS_CONTROLLERS])
         if before.get(live.procedure.effects[Effect.ENDS_OUTAGE]) in FINISHED and before.get(step.id()) not in FINISHED:
-            live.executor.carry_out(step, {n.name: step.way_back(n) for n in live.executor.targets(step)}, "again")
+            live.executor.carry_out(step, {n.name: step.undo(n) for n in live.executor.targets(step)}, "again")
 
     def typed(self) -> NextStep:
         """The command that begins a rollback by restore."""

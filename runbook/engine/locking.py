@@ -54,7 +54,7 @@ class RunLock:
         views = ask_once(self.executor.hosts, {name: self.step.done(n) for name, n in free.items()})
         foreign = {h: v.reasons[0] for h, v in views.items() if v.verdict is Verdict.NO}
         if foreign:
-            self.executor.carry_out(self.step, {name: self.step.way_back(n) for name, n in free.items()}, "let-go")
+            self.executor.carry_out(self.step, {name: self.step.undo(n) for name, n in free.items()}, "let-go")
             raise self.anothers(foreign)
 
     def not_anothers(self) -> None:
@@ -79,7 +79,7 @@ class RunLock:
     def release(self) -> str:
         """Release the locks. Returns an error text if that failed on a host, else ""."""
         nodes = self.executor.nodes
-        self.executor.carry_out(self.step, {n.name: self.step.way_back(n) for n in nodes}, "release")
+        self.executor.carry_out(self.step, {n.name: self.step.undo(n) for n in nodes}, "release")
         views = ask_once(self.executor.hosts, {n.name: self.step.undone(n) for n in nodes})
         kept = [f"{host}: {view.saw}" for host, view in views.items() if view.verdict is not Verdict.YES]
         return f"the lock could not be released on {'; '.join(kept)}" if kept else ""

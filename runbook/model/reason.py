@@ -21,7 +21,6 @@ HOST_FAULT = {"fault": "host"}
 """The data of a failed command, if its cause is the host: a full disk, for example."""
 HOST_LOCKED = "host-locked"
 """Another run has locked the host. ``data["lock"]`` is the lock's line of JSON, if it could be read."""
-IRREVERSIBLE = "irreversible"
 BUMP_TOO_SMALL = "bump-too-small"
 """The restored revision would not be above the old cluster's last one. ``data["bump"]`` is a value that would do."""
 NEWER_WRITES = "newer-writes"

@@ -261,13 +261,6 @@ NOTHING = Probe()
 
 
 @dataclass(frozen=True)
-class Irreversible:
-    """A step that cannot be undone. ``why`` is shown to the responder."""
-
-    why: str
-
-
-@dataclass(frozen=True)
 class RunInputs:
     """Facts about a run that are not in its plan. In a preview, they are the placeholders below.
 
@@ -484,14 +477,9 @@ class Step(ABC):
         """Return what must hold before a rollback undoes anything. ``--give-up`` leaves such a step as it is."""
         return NOTHING
 
-    def undo(self, n: Target) -> Sequence[Action] | Irreversible:
+    def undo(self, n: Target) -> Sequence[Action]:
         """Return the actions that undo the step, in order: safe to repeat, limited to things with this run's id."""
         return ()
-
-    def way_back(self, n: Target) -> Sequence[Action]:
-        """Return the actions that undo the step; none if it is irreversible."""
-        undo = self.undo(n)
-        return () if isinstance(undo, Irreversible) else undo
 
     def undone(self, n: Target) -> Probe:
         """Check that nothing of this step remains on the host. Never a question of health."""

@@ -67,7 +67,7 @@ def _removed(
         for h, n in targets.items()
         if settled[h].ok and not (past.closed and h in live.executor.hosts_without_run_dir)
     }
-    locks = {h: live.procedure.lock.way_back(n) for h, n in free.items() if past.closed}
+    locks = {h: live.procedure.lock.undo(n) for h, n in free.items() if past.closed}
     todo = {h: [*locks.get(h, ()), *live.procedure.sweep(n)] for h, n in free.items()}
     return {**settled, **live.executor.carry_out(live.procedure.lock, todo, "sweep")}
 

@@ -12,7 +12,7 @@ from runbook import __version__
 from runbook.model.check import CheckList, CheckStep
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.plan_digest import plan_digest
-from runbook.model.step import Action, Command, Effect, Irreversible, Probe, RunInputs, Step, Target, Upload
+from runbook.model.step import Action, Command, Effect, Probe, RunInputs, Step, Target, Upload
 
 if TYPE_CHECKING:
     from runbook.model.check import Check
@@ -27,7 +27,7 @@ class Part:
     do: tuple[Action, ...]
     done: Probe
     clue: Probe
-    undo: tuple[Action, ...] | Irreversible
+    undo: tuple[Action, ...]
     undone: Probe
 
 
@@ -87,26 +87,21 @@ def gather(plan: Plan, bound: RunInputs, procedure: Procedure) -> RunOutline:
         bound,
         procedure.effects,
         tuple(steps),
-        {n.name: _actions(lock.undo(n)) for n in nodes},
+        {n.name: tuple(lock.undo(n)) for n in nodes},
         {n.name: procedure.may_roll_back(n) for n in nodes},
         {n.name: tuple(procedure.sweep(n)) for n in (*nodes, *workers)},
     )
 
 
 def _part(step: Step, n: Target) -> Part:
-    undo = step.undo(n)
     return Part(
         step.ready(n),
         tuple(step.do(n)),
         step.done(n),
         step.clue(n),
-        undo if isinstance(undo, Irreversible) else tuple(undo),
+        tuple(step.undo(n)),
         step.undone(n),
     )
-
-
-def _actions(undo: Sequence[Action] | Irreversible) -> tuple[Action, ...]:
-    return () if isinstance(undo, Irreversible) else tuple(undo)
 
 
 def _checks(checks: CheckList, plan: Plan, bound: RunInputs, targets: Sequence[Target]) -> tuple[CheckPart, ...]:
@@ -201,13 +196,12 @@ def _step(s: StepPart, plan: Plan) -> dict[str, Any]:
 
 
 def _plain_part(part: Part, plan: Plan) -> dict[str, Any]:
-    undo = part.undo
     return {
         "ready": _probe(part.ready),
         "do": [_action(a, plan) for a in part.do],
         "done": _probe(part.done),
         "clue": _probe(part.clue),
-        "undo": undo.why if isinstance(undo, Irreversible) else [_action(a, plan) for a in undo],
+        "undo": [_action(a, plan) for a in part.undo],
         "undone": _probe(part.undone),
     }
 

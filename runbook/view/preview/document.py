@@ -12,7 +12,7 @@ from runbook.model.plan import Plan, RestorePlan
 from runbook.model.plan_digest import plan_digest
 from runbook.model.procedure import Procedure
 from runbook.model.services import COMPONENTS, ETCD
-from runbook.model.step import Action, Command, Effect, Irreversible, Probe, RunInputs, Upload
+from runbook.model.step import Action, Command, Effect, Probe, RunInputs, Upload
 from runbook.supervisors.systemd.unit import fence_of, hold_of
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import fresh_hosts, repair
@@ -149,16 +149,15 @@ def _step(s: StepPart, scripts: Scripts) -> dict[str, Any]:
 
 def _part(part: Part, scripts: Scripts) -> dict[str, Any]:
     do = _actions(part.do, scripts)
-    plain = {
+    return {
         "ready": _probe(part.ready, scripts),
         "commands": do["commands"],
         "uploads": do["uploads"],
         "done": _probe(part.done, scripts),
         "clue": _probe(part.clue, scripts),
-        "undo": [] if isinstance(part.undo, Irreversible) else _actions(part.undo, scripts)["commands"],
+        "undo": _actions(part.undo, scripts)["commands"],
         "undone": _probe(part.undone, scripts),
     }
-    return plain | ({"irreversible": part.undo.why} if isinstance(part.undo, Irreversible) else {})
 
 
 def _actions(actions: tuple[Action, ...] | tuple[Command, ...], scripts: Scripts) -> dict[str, list[Any]]:

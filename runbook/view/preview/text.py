@@ -13,14 +13,14 @@ from runbook.model.finding import Finding
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.procedure import Procedure
 from runbook.model.services import API_SERVER
-from runbook.model.step import Action, Command, Effect, Irreversible, Phase, Probe, RunInputs
+from runbook.model.step import Action, Command, Effect, Phase, Probe, RunInputs
 from runbook.model.webhook import EVENTS, Webhook
 from runbook.view.preview import addresses, fresh_hosts, repair
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import document as preview
 from runbook.view.preview.collect import CheckPart, RunOutline, StepPart
 from runbook.view.preview.follow_up import follow_up, sentence
-from runbook.view.preview.quoting import Scripts, action_line, grouped, in_order
+from runbook.view.preview.quoting import Scripts, action_line, in_order
 
 
 class Checked(Protocol):
@@ -248,12 +248,10 @@ def _step(number: int, s: StepPart, scripts: Scripts) -> list[str]:
     lines += _checks(s.checks)
     lines += _says("done when", [p.done for p in s.hosts.values()])
     lines += _says("if not done, shows", [p.clue for p in s.hosts.values()])
-    undos = {host: () if isinstance(p.undo, Irreversible) else p.undo for host, p in s.hosts.items()}
-    never = [(host, p.undo.why) for host, p in s.hosts.items() if isinstance(p.undo, Irreversible)]
-    lines += [f"{PAD}cannot be undone on {', '.join(on)}: {why}" for on, why in grouped(never)]
+    undos = {host: p.undo for host, p in s.hosts.items()}
     lines += [f"{PAD}no undo: {s.step.stays}"] if s.step.stays else []
     undo = _listed("undone by", undos, scripts)
-    if not (undo or never or s.step.stays):
+    if not (undo or s.step.stays):
         undo = [f"{PAD}undo: nothing to undo"]
     return [*lines, *undo, *_says("undone when", [p.undone for p in s.hosts.values()])]
 

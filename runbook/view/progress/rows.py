@@ -106,6 +106,6 @@ def waits(row: Row, begin: HostCommand) -> str:
     key = begin.key.split(".")
     if target is None or len(key) != 5 or not key[4].isdecimal():
         return ""
-    actions = row.step.way_back(target) if key[1] == "undo" else row.step.do(target)
+    actions = row.step.undo(target) if key[1] == "undo" else row.step.do(target)
     action = actions[int(key[4])] if int(key[4]) < len(actions) else None
     return action.waits if isinstance(action, Command) else ""

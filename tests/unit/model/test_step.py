@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 import pytest
 
-from runbook.model.step import Action, Irreversible, Phase, Result, Step, Target
+from runbook.model.step import Action, Phase, Result, Step, Target
 from runbook.procedures.etcd.steps.prepare import LockHosts
 from tests.support.golden import golden
 
@@ -15,19 +15,14 @@ def undo(self: Step, n: Target) -> Sequence[Action]:
     return []
 
 
-def never(self: Step, n: Target) -> Irreversible:
-    return Irreversible("it was said aloud")
-
-
 def define(**attributes: object) -> type[Step]:
     return type("Toy", (Step,), {"phase": Phase.PREPARE, "after": "it was done", **attributes}, id="Toy")
 
 
-@pytest.mark.parametrize("way", [undo, never])
-def test_an_undo_needs_a_text_for_the_preview(way: Callable[..., object]) -> None:
+def test_an_undo_needs_a_text_for_the_preview() -> None:
     with pytest.raises(TypeError, match=r"Toy .*undo_short"):
-        define(undo=way)
-    assert define(undo=way, undo_short="remove it").undo_short == "remove it"
+        define(undo=undo)
+    assert define(undo=undo, undo_short="remove it").undo_short == "remove it"
 
 
 def test_a_text_without_an_undo_is_a_promise_that_nobody_keeps() -> None:

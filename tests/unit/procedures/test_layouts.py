@@ -29,9 +29,7 @@ TARGETS = [Target(APART, BOUND, node) for node in APART.nodes]
 
 def words(step: Step, n: Target) -> list[str]:
     asked = [q.ask for probe in (step.ready(n), step.done(n), step.undone(n), step.clue(n)) for q in probe.questions]
-    return [
-        word for one in (*step.do(n), *step.way_back(n), *asked) if isinstance(one, Command) for word in one.words()
-    ]
+    return [word for one in (*step.do(n), *step.undo(n), *asked) if isinstance(one, Command) for word in one.words()]
 
 
 def test_each_step_acts_on_the_hosts_of_its_service_and_all_hosts_are_locked() -> None:

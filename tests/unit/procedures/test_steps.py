@@ -23,7 +23,6 @@ from runbook.model.step import (
     Action,
     Command,
     Effect,
-    Irreversible,
     Phase,
     Probe,
     RunInputs,
@@ -82,13 +81,8 @@ def probes(step: Step, n: Target) -> list[Probe]:
     return [step.ready(n), step.done(n), step.undone(n)]
 
 
-def undo(step: Step, n: Target) -> Sequence[Action]:
-    back = step.undo(n)
-    return () if isinstance(back, Irreversible) else back
-
-
 def changes(step: Step, n: Target) -> list[Action]:
-    return [*step.do(n), *undo(step, n)]
+    return [*step.do(n), *step.undo(n)]
 
 
 def commands(step: Step, n: Target) -> Iterator[Command]:
@@ -226,7 +220,7 @@ def test_what_is_undone_carries_the_runs_own_mark(step: Step) -> None:
         places = (
             set() if step.on is Scope.WORKERS else {n.node.paths.manifests, n.node.paths.data_dir, n.node.paths.wal_dir}
         )
-        for action in undo(step, n):
+        for action in step.undo(n):
             assert isinstance(action, Command), "an undo uploads nothing"
             words = list(action.words())
             if words[:2] == ["sh", "-c"]:
@@ -244,7 +238,7 @@ def test_what_is_undone_carries_the_runs_own_mark(step: Step) -> None:
 def test_what_changes_a_host_before_it_serves_again_can_be_undone(step: Step) -> None:
     for n in targets(step, rich()):
         if step.do(n) and step.phase is not Phase.VERIFY:
-            assert undo(step, n)
+            assert step.undo(n)
             assert step.undone(n).questions, "and the undo is proven on the host"
 
 
@@ -258,7 +252,7 @@ def test_undoing_a_start_stops_what_the_procedure_had_stopped() -> None:
     by_name = {s.id(): s for s in STEPS}
     n = targets(STEPS[1], plan())[0]
     for stop, starts in (("StopApiServers", ("StartControllers", "StartApiServers")), ("StopEtcd", ("StartEtcd",))):
-        told = [stopped_by(undo(by_name[start], n)) for start in starts]
+        told = [stopped_by(by_name[start].undo(n)) for start in starts]
         assert stopped_by(by_name[stop].do(n)) >= set().union(*told)
         assert set().union(*told) <= set(COMPONENTS)
 
@@ -334,7 +328,6 @@ def test_going_back_waits_for_what_served_before() -> None:
     for n in targets(StopApiServers(), rich()):
         note, _ = (a.words() for a in StopApiServers().do(n) if isinstance(a, Command))
         undo_ = StopApiServers().undo(n)
-        assert not isinstance(undo_, Irreversible)
         first, start, last, others, kubelet = (a.words() for a in undo_ if isinstance(a, Command))
         wanted = (scripts.AWAIT, pod_scripts.START, scripts.AWAIT, pod_scripts.START)
         assert (first[2], start[2], last[2], others[2]) == wanted

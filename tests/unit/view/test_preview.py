@@ -25,7 +25,6 @@ from runbook.model.step import (
     NOTHING,
     Action,
     Command,
-    Irreversible,
     Phase,
     Probe,
     RunInputs,
@@ -129,7 +128,6 @@ def test_every_command_of_every_step_is_shown_exactly(plan: Plan) -> None:
     for number, step in enumerate(PROCEDURE.steps, start=1):
         for n in targets(plan, step):
             undo = step.undo(n)
-            assert not isinstance(undo, Irreversible)
             for section, actions in (("does", step.do(n)), ("undone by", undo)):
                 mine = lines.pop((number, section, n.name), [])
                 assert len(mine) == len(actions), (step.id(), section, n.name)
@@ -307,7 +305,6 @@ def test_the_document_has_every_word(plan: Plan) -> None:
             uploads = [(a.dest, a.sha256) for a in step.do(n) if isinstance(a, Upload)]
             assert [(u["to"], u["sha256"]) for u in mine["uploads"]] == uploads
             undo = step.undo(n)
-            assert not isinstance(undo, Irreversible)
             assert [resolve(argv, named) for argv in mine["undo"]] == [
                 list(a.words()) for a in undo if isinstance(a, Command)
             ]
@@ -338,7 +335,7 @@ def test_nothing_but_placeholders_stands_unquoted_before_a_shell(word: str) -> N
 class Odd(Step, id="Odd"):
     """A step with a secret, an undo that cannot be, and a host that differs."""
 
-    undo_short = "impossible"
+    stays = "it was said aloud"
     phase: ClassVar[Phase] = Phase.OUTAGE
     after = "the secret was said"
 
@@ -348,9 +345,6 @@ class Odd(Step, id="Odd"):
 
     def done(self, n: Target) -> Probe:
         return NOTHING
-
-    def undo(self, n: Target) -> Irreversible:
-        return Irreversible("it was said aloud")
 
 
 def odd() -> Procedure:
@@ -363,9 +357,9 @@ def test_secrets_are_masked_and_what_cannot_be_undone_is_told() -> None:
     for shown_ in (text, json.dumps(document, ensure_ascii=False)):
         assert "hunter22" not in shown_
         assert "•••" in shown_
-    assert " m1, m2, m3: it was said aloud" in text
+    assert "no undo: it was said aloud" in text
     golden(text[text.index("\n 1. ") + 1 : text.index("\n 2. ")])
-    assert document["steps"][0]["hosts"]["m1"]["irreversible"] == "it was said aloud"
+    assert document["steps"][0]["no_undo"] == "it was said aloud"
 
 
 def test_no_control_character_reaches_the_terminal() -> None:

@@ -38,7 +38,7 @@ def test_a_step_that_undoes_something_says_what() -> None:
 
     for step in PROCEDURE.steps:
         if step.on is not Scope.WORKERS:
-            assert bool(step.way_back(Target(plan(3), BOUND, plan(3).nodes[0]))) is bool(step.undo_short), step.id()
+            assert bool(step.undo(Target(plan(3), BOUND, plan(3).nodes[0]))) is bool(step.undo_short), step.id()
 
 
 def test_each_form_has_the_same_digest() -> None:

@@ -19,7 +19,7 @@ from runbook.guidance import explanation
 from runbook.model.check import CheckStep
 from runbook.model.plan import Verify, Worker
 from runbook.model.reason import PREPARING_FAILED
-from runbook.model.step import Command, Irreversible, Result, RunInputs, Target, recorded_words
+from runbook.model.step import Command, Result, RunInputs, Target, recorded_words
 from runbook.procedures.etcd.steps.outage import StartControllers, StartEtcd, StopApiServers
 from runbook.procedures.etcd.steps.prepare import SnapshotKeptData
 from runbook.procedures.etcd.steps.verify import RestartWorkerKubelets
@@ -276,7 +276,7 @@ def test_every_stop_of_the_procedure_says_what_it_waits_for() -> None:
         for node in plan(1).nodes:
             n = Target(plan(1), RunInputs(RUN), node)
             undo = one.undo(n)
-            for action in (*one.do(n), *(() if isinstance(undo, Irreversible) else undo)):
+            for action in (*one.do(n), *undo):
                 stops = isinstance(action, Command) and pod_scripts.STOP in action.argv
                 assert bool(isinstance(action, Command) and action.waits) is stops, recorded_words(action)
                 found += stops
