@@ -154,7 +154,11 @@ def references() -> dict[str, set[int]]:
                 name = ast.unparse(node.func)  # type: ignore[attr-defined]
                 codes = {kinds[name]} if name in kinds else {Refused.code, Halted.code}  # as the hosts answered
                 codes = {UsageError.code} if name == "super().__init__" and "planfile" in str(path) else codes
-                codes = {Refused.code} if name == "super().__init__" and "snapshots" in str(path) else codes
+                codes = (
+                    {Refused.code}
+                    if name == "super().__init__" and {"etcd_files", "members"} & {*path.parts}
+                    else codes
+                )
                 found.setdefault(ast.literal_eval(value), set()).update(codes)
     return found
 

@@ -18,8 +18,6 @@ from typing import Any, Protocol, cast
 
 from runbook.base.redaction import MASK, NAMED, Secret, redact
 
-__all__ = ["MASK", "NAME", "Log", "clean", "close_log", "load", "logger", "open_log", "redact"]
-
 NAME = "debug.log"
 """The log's file in a run's directory."""
 

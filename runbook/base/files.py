@@ -56,3 +56,19 @@ def contents(path: Path, most: int | None = None) -> bytes:
     if most is not None and len(raw) > most:
         raise OSError(errno.EFBIG, f"the file has more than {most:,} bytes")
     return raw
+
+
+def sync_directory(path: Path) -> None:
+    """Fsync a directory: after a power failure, a file is found only if its name is on disk."""
+    fd = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        os.fsync(fd)
+    finally:
+        os.close(fd)
+
+
+def write_all(fd: int, data: bytes) -> None:
+    """Write all of the data, also if the system takes only a part at a time."""
+    view = memoryview(data)
+    while view:
+        view = view[os.write(fd, view) :]

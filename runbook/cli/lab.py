@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import functools
 import json
 import os
 import subprocess
 import sys
-from collections.abc import Callable
 from typing import Any
 
 import click
@@ -21,28 +19,9 @@ from runbook.lab.units import CHOICES
 OUTPUT = click.option("--output", type=click.Choice(["text", "json"]), default="text", help="Output format.")
 
 
-def tells(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Turn the lab's errors into a message and an exit code."""
-
-    @functools.wraps(function)
-    def wrapper(*args: Any, **kwargs: Any) -> Any:
-        try:
-            return function(*args, **kwargs)
-        except LabError as error:
-            click.echo(f"Error: {error}", err=True)
-            sys.exit(error.code)
-
-    return wrapper
-
-
 def show(document: dict[str, Any], text: str, output: str) -> None:
     """Print the result on standard output."""
     click.echo(json.dumps(document) if output == "json" else text)
-
-
-def chosen(context: click.Context) -> Lab:
-    """Return the lab that `--name` or RUNBOOK_LAB names."""
-    return Lab(context.obj)
 
 
 def _hosts(context: click.Context, _: click.Parameter, incomplete: str) -> list[str]:
@@ -62,6 +41,14 @@ class _Named(click.Command):
         super().__init__(*args, **options)
         help_ = "Name of the lab. This option may also precede the command."
         self.params.append(click.Option(["--name"], metavar="NAME", help=help_, expose_value=False, callback=_name))
+
+    def invoke(self, ctx: click.Context) -> Any:
+        """Turn the lab's errors into a message and an exit code."""
+        try:
+            return super().invoke(ctx)
+        except LabError as error:
+            click.echo(f"Error: {error}", err=True)
+            sys.exit(error.code)
 
 
 def _name(context: click.Context, _: click.Parameter, value: str | None) -> None:
@@ -104,8 +91,7 @@ def lab(context: click.Context, name: str | None) -> None:
 )
 @OUTPUT
 @click.pass_context
-@tells
-def up(context: click.Context, wal_dir: bool, units: str | None, output: str, **shape: Any) -> None:
+def up(context: click.Context, /, wal_dir: bool, units: str | None, output: str, **shape: Any) -> None:
     """Boot a lab and wait until it is healthy."""
     made = Lab.up(context.obj, wal_dir=WAL_DIR if wal_dir else "", units=units or "", **shape)
     status = made.status()
@@ -118,10 +104,9 @@ def up(context: click.Context, wal_dir: bool, units: str | None, output: str, **
 @lab.command(epilog="Example: runbook lab down")
 @OUTPUT
 @click.pass_context
-@tells
 def down(context: click.Context, output: str) -> None:
     """Remove the lab. Works in any state, and exits with 0 if there is no lab."""
-    which = chosen(context)
+    which = Lab(context.obj)
     there = which.down()
     show(
         {"name": which.name, "removed": there},
@@ -133,10 +118,9 @@ def down(context: click.Context, output: str) -> None:
 @lab.command(epilog="Example: runbook lab status")
 @OUTPUT
 @click.pass_context
-@tells
 def status(context: click.Context, output: str) -> None:
     """Show the state of the hosts. Exits with 2 if the lab is not up."""
-    which = chosen(context)
+    which = Lab(context.obj)
     found = which.status()
     lines = [f"lab {which.name} is {'up' if found['up'] else 'not up'}"]
     for host in found["hosts"]:
@@ -156,14 +140,13 @@ def status(context: click.Context, output: str) -> None:
 @click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED, metavar="-- CMD…")
 @OUTPUT
 @click.pass_context
-@tells
 def exec_(context: click.Context, host: str, command: tuple[str, ...], output: str) -> None:
     """Run a command on a host of the lab.
 
     HOST is a name (m1, cp1) or an address; the command runs as root. `operator` runs it on this machine, in the
     network of the lab. The exit code is the command's. JSON has `exit_code`, `stdout` and `stderr`.
     """
-    which = chosen(context)
+    which = Lab(context.obj)
     argv = which.argv(host, command)
     if output == "json":
         done = subprocess.run(argv, env=which.operator_env(), capture_output=True, errors="replace", check=False)
@@ -180,9 +163,8 @@ def _on_host(name: str, doc: str, said: str) -> None:
     @click.argument("host", shell_complete=_hosts)
     @OUTPUT
     @click.pass_context
-    @tells
     def command(context: click.Context, host: str, output: str) -> None:
-        which = chosen(context)
+        which = Lab(context.obj)
         getattr(which, name)(host)
         host = which.host(host).name
         show({"name": which.name, "host": host, "did": name}, f"{host} {said}", output)
@@ -205,10 +187,9 @@ _on_host("plug", "Reconnect a host to the network.", "is plugged in")
 )
 @OUTPUT
 @click.pass_context
-@tells
 def fill(context: click.Context, objects: int, mb: int, output: str) -> None:
     """Write test objects into the cluster. They are namespaces, pods, Secrets, ConfigMaps and random ballast."""
-    done = chosen(context).fill(objects=objects, mb=mb)
+    done = Lab(context.obj).fill(objects=objects, mb=mb)
     size = done["db_bytes"] / (1 << 20)
     show(
         dict(done),
@@ -228,8 +209,7 @@ def fill(context: click.Context, objects: int, mb: int, output: str) -> None:
 )
 @OUTPUT
 @click.pass_context
-@tells
 def snapshot(context: click.Context, file: str, host: str | None, output: str) -> None:
     """Save a snapshot of the lab's etcd. FILE is on this machine, mode 0600."""
-    path = chosen(context).snapshot(file, host)
+    path = Lab(context.obj).snapshot(file, host)
     show({"file": str(path), "bytes": path.stat().st_size}, f"{path}: {path.stat().st_size} bytes", output)

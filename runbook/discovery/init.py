@@ -39,13 +39,14 @@ from runbook.hosts.login import Unreachable
 from runbook.hosts.parallel import connect
 from runbook.hosts.settings import look_up
 from runbook.model.login_options import LoginOptions, as_options, host_options
+from runbook.model.network_address import host_key
 from runbook.model.plan import Plan, Ssh, StoreLocation
 from runbook.model.recovery_url import is_salvage
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import Claim
 from runbook.planfile import load as planfile
 from runbook.planfile.characters import LOGIN
-from runbook.planfile.locations import host, host_key
+from runbook.planfile.locations import host
 from runbook.planfile.locations import jump as jump_fault
 from runbook.planfile.sources import url_of
 from runbook.stores import bucket

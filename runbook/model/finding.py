@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
-from runbook.base.debug_log import redact
+from runbook.base.redaction import redact
 from runbook.base.untrusted import cut, one_line
 
 MOST = 2000

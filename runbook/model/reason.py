@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from runbook.base.debug_log import redact
+from runbook.base.redaction import redact
 from runbook.base.untrusted import one_line
 
 NOT_DONE = "not-done"

@@ -12,8 +12,8 @@ import hashlib
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from runbook.base.debug_log import redact
 from runbook.base.errors import Halted, NextStep, UsageError
+from runbook.base.redaction import redact
 from runbook.base.text import plural, printable
 from runbook.checks.facts.host import of_changed_config
 from runbook.engine.live_run import LiveRun

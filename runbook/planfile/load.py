@@ -13,35 +13,18 @@ from typing import Any
 from runbook.base.files import decoded
 from runbook.model.backup_plan import Backup
 from runbook.model.drill_plan import Drill
-from runbook.model.durations import format_duration, parse_duration
 from runbook.model.fleet_plan import Inventory
 from runbook.model.plan import Plan
 from runbook.planfile import backup, blanks, drill, fleet, layout, moments, repair, webhooks
 from runbook.planfile.builder import build
 from runbook.planfile.kind import kind_of
-from runbook.planfile.pinned import pinned_differences
-from runbook.planfile.problems import PlanErrors, Problem, file_name, in_order, written
+from runbook.planfile.pinned import pinned_differences as pinned_differences
+from runbook.planfile.problems import PlanErrors as PlanErrors
+from runbook.planfile.problems import Problem, file_name, in_order, written
 from runbook.planfile.rules import View, errors, host_errors, signer_errors, warnings
 from runbook.planfile.schema import BACKUP, DRILL, FLEET, REPAIR, RESTORE, faults, validator
 from runbook.planfile.writer import without_notes
 from runbook.planfile.yaml_tree import MAX_BYTES, Fault, Spot, Unreadable, odd_spaces, parse, position
-
-__all__ = [
-    "PlanErrors",
-    "Problem",
-    "format_duration",
-    "is_backup",
-    "load",
-    "load_backup",
-    "load_drill",
-    "load_fleet",
-    "load_hosts",
-    "load_with_warnings",
-    "parse_duration",
-    "pinned_differences",
-    "read",
-    "validate",
-]
 
 
 def load(path: Path, *, base: Path | None = None, repairs: bool = False) -> Plan:

@@ -9,25 +9,10 @@ import ipaddress
 import re
 from urllib.parse import unquote, urlsplit
 
-from runbook.model.network_address import host_key, is_loopback, url_address
+from runbook.model.network_address import url_address
 from runbook.model.recovery_url import parse_recovery
 from runbook.model.snapshot_url import SCHEMES, is_reference, parse_reference
 from runbook.planfile.characters import MEMBER, USER, strange
-
-__all__ = [
-    "endpoint",
-    "endpoint_url",
-    "etcd_url",
-    "host",
-    "host_key",
-    "host_path",
-    "is_loopback",
-    "jump",
-    "local_path",
-    "snapshot_url",
-    "store_url",
-    "url_address",
-]
 
 
 def host(text: str) -> str:

@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterable, Iterator
 from typing import Any
 
 from runbook.model.durations import parse_duration
-from runbook.model.network_address import share_one_machine
+from runbook.model.network_address import host_key, is_loopback, share_one_machine
 from runbook.model.plan import default_client_urls
 from runbook.model.recovery_url import FRESHEST, snapshot_part
 from runbook.model.services import SYSTEMD
@@ -135,7 +135,7 @@ def machines(view: View) -> list[Where]:
 
 def _address(view: View, at: Where) -> tuple[str, object] | None:
     name, port = view.get((*at, "host")), view.get((*at, "ssh", "port"), view.get((*SPEC, "ssh", "port"), 22))
-    return (places.host_key(name), port) if isinstance(name, str) else None
+    return (host_key(name), port) if isinstance(name, str) else None
 
 
 def _names(view: View) -> Iterator[Complaint]:
@@ -169,9 +169,9 @@ def _hosts(view: View) -> Iterator[Complaint]:
         for at in view.entries((*SPEC, "workers"))
         if isinstance(name := view.get(w := _worker_host(view, at)), str)
     ]
-    yield from _once(((places.host_key(n), w, n) for w, n in workers), "list each worker once")
+    yield from _once(((host_key(n), w, n) for w, n in workers), "list each worker once")
     for where, name in workers:
-        if (key := places.host_key(name)) in known:
+        if (key := host_key(name)) in known:
             yield (
                 where,
                 f"found {shown(name)}, which is a control-plane node ({written(known[key])}); list only workers here",
@@ -207,7 +207,7 @@ def _urls(view: View) -> Iterator[Complaint]:
             own = {url: where for where, url in reversed(peers.items())}
             found += [(places.endpoint(url), where, f"{url} (clientURLs by default)") for url, where in own.items()]
     # Loopback is a different address on each host. Within one node's URLs it counts like any other address.
-    elsewhere = {e for e in found if places.is_loopback(e[0][0]) and any(_apart(e, other) for other in found)}
+    elsewhere = {e for e in found if is_loopback(e[0][0]) and any(_apart(e, other) for other in found)}
     yield from _once([e for e in found if e not in elsewhere], "two listeners cannot share a host and port")
     yield from _once([e for e in found if e in elsewhere], LOOPBACK)
 
@@ -421,7 +421,7 @@ def _warn_nodes(view: View) -> Iterator[Complaint]:
     for at in nodes:
         for where, url in view.texts((*at, "peerURLs")):
             schemes.setdefault(url.partition(":")[0], where)
-            if places.is_loopback(places.endpoint(url)[0]) and are_apart:
+            if is_loopback(places.endpoint(url)[0]) and are_apart:
                 yield (
                     where,
                     f"{url} is a loopback address, which the other members cannot reach; use the host's own address",

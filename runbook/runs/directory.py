@@ -21,12 +21,12 @@ from typing import IO, Any
 
 from runbook.base import formats
 from runbook.base.errors import HostLocked, NextStep, RunbookError
-from runbook.base.files import contents
+from runbook.base.files import contents, sync_directory
 from runbook.base.state_directory import state_path
 from runbook.base.text import stamp
 from runbook.model.events import Event
 from runbook.runs import silent_hosts
-from runbook.runs.journal import Journal, Line, now, read, sync_directory
+from runbook.runs.journal import Journal, Line, now, read
 
 
 def state_dir() -> Path:

@@ -24,8 +24,9 @@ from typing import Any, NamedTuple
 
 from runbook.base import files, formats
 from runbook.base.clock import SteadyTime
-from runbook.base.debug_log import redact
 from runbook.base.errors import Halted, NextStep, UsageError
+from runbook.base.files import sync_directory, write_all
+from runbook.base.redaction import redact
 from runbook.model.events import Event
 from runbook.runs import first_release, journal_schema, program_source, signing
 
@@ -364,9 +365,7 @@ class Journal:
         try:
             os.ftruncate(self._fd, end.size)  # remove the rest of an interrupted attempt
             os.lseek(self._fd, end.size, os.SEEK_SET)
-            view = memoryview(raw + b"\n")
-            while view:
-                view = view[os.write(self._fd, view) :]
+            write_all(self._fd, raw + b"\n")
             os.fsync(self._fd)
         except OSError as error:
             with contextlib.suppress(OSError):
@@ -411,12 +410,3 @@ class Journal:
         with self._mutex:
             fd, self._fd = self._fd, -1
             os.close(fd)
-
-
-def sync_directory(path: Path) -> None:
-    """Fsync a directory: after a power failure, a file is found only if its name is on disk."""
-    fd = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        os.fsync(fd)
-    finally:
-        os.close(fd)

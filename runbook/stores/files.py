@@ -18,6 +18,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import quote
 
+from runbook.base.files import sync_directory, write_all
 from runbook.cluster import mounts
 from runbook.model.plan import Paths
 from runbook.stores.base import (
@@ -55,7 +56,9 @@ class Files(Store):
         linked = part.with_name(f".trial.{secrets.token_hex(4)}.part")
         try:
             with self._translated("write into"):
-                _all(fd, os.urandom(_PIECE))  # random, because a full disk with compression still has room for zeros
+                write_all(
+                    fd, os.urandom(_PIECE)
+                )  # random, because a full disk with compression still has room for zeros
                 os.fsync(fd)
                 self._linked(part, linked)
         finally:
@@ -145,7 +148,7 @@ class Files(Store):
         try:
             for piece in pieces:
                 with self._translated(f"write {name} into"):
-                    _all(fd, piece)
+                    write_all(fd, piece)
             with self._translated(f"write {name} into"):
                 os.fsync(fd)
                 self._name(part, name, over=over)
@@ -159,7 +162,7 @@ class Files(Store):
         with self._translated(f"remove {name} from"):
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(self._place(name))
-            self._sync()
+            sync_directory(self.path)
 
     def _unmounted(self, script: str) -> tuple[mounts.Mount, ...]:
         return mounts.unmounted_here(script, str(self.path))
@@ -195,7 +198,7 @@ class Files(Store):
                     f"{self.url} already has {name}",
                     "nothing was overwritten; remove that file, or try again in a second",
                 ) from None
-        self._sync()
+        sync_directory(self.path)
 
     def _linked(self, part: Path, place: Path) -> None:
         """Add a second name. Unlike a rename, a link never replaces an existing file."""
@@ -208,13 +211,6 @@ class Files(Store):
                 f"cannot write into {self.url}: its file system does not support hard links",
                 f"use a directory on ext4, xfs or NFS; to see the file system: df -T {self.path}",
             ) from error
-
-    def _sync(self) -> None:
-        fd = os.open(self.path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-        try:
-            os.fsync(fd)
-        finally:
-            os.close(fd)
 
     def _tidy(self) -> None:
         """Remove the temporary files of killed writers."""
@@ -250,9 +246,3 @@ class Files(Store):
             case errno.EACCES | errno.EPERM | errno.EROFS:
                 return f"let the user that runs this command write to it; to check: ls -ld {self.path}"
         return f"check the directory: ls -l {self.path}"
-
-
-def _all(fd: int, data: bytes) -> None:
-    view = memoryview(data)
-    while view:
-        view = view[os.write(fd, view) :]

@@ -10,11 +10,10 @@ import contextlib
 import itertools
 import time
 from collections.abc import Callable, Iterable, Iterator
-from typing import TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 import google_crc32c
 import obstore
-from obstore import GetOptions, GetResult, PutMode, PutResult  # the library has these for type checkers only
 from obstore.exceptions import BaseError, PreconditionError
 from obstore.store import ObjectStore
 
@@ -25,6 +24,9 @@ from runbook.stores.base import MOST_LISTED, AlreadyThere, Entry, NotThere, Stor
 from runbook.stores.bucket import Bucket
 from runbook.stores.bucket_errors import is_missing, is_taken, trouble
 from runbook.stores.stall_warning import Silence, Tell, nobody
+
+if TYPE_CHECKING:
+    from obstore import GetOptions, GetResult, PutMode, PutResult  # the library has these for type checkers only
 
 T = TypeVar("T")
 _READ, _WRITE, _REMOVE = "read {} in", "write {} into", "remove {} from"

@@ -23,7 +23,7 @@ from runbook.base.errors import NextStep
 from runbook.cluster.kubeadm_certificates import pki
 from runbook.model.backup_plan import Backup
 from runbook.model.durations import format_duration
-from runbook.planfile.locations import url_address
+from runbook.model.network_address import url_address
 from runbook.planfile.writer import document, scalar
 from runbook.view.templating import fill
 

@@ -131,11 +131,6 @@ class Outlet(io.TextIOBase):
         """When the reader last took something."""
         return self._queue.moved
 
-    @property
-    def dropped(self) -> int:
-        """Total number of dropped entries."""
-        return self._queue.dropped
-
     def write(self, text: str) -> int:
         """Queue the text."""
         self._queue.put(text, len(text))

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.base import debug_log
+from runbook.base import debug_log, redaction
 from runbook.base.redaction import Secret
 from runbook.model.step import Command
 
@@ -50,10 +50,10 @@ def _closed() -> Iterator[None]:
     ],
 )
 def test_secrets_are_redacted(text: str, hidden: str) -> None:
-    once = debug_log.redact(text)
+    once = redaction.redact(text)
     assert hidden not in once
-    assert debug_log.MASK in once
-    assert hidden not in debug_log.redact(once)
+    assert redaction.MASK in once
+    assert hidden not in redaction.redact(once)
 
 
 @pytest.mark.parametrize(
@@ -68,7 +68,7 @@ def test_secrets_are_redacted(text: str, hidden: str) -> None:
     ],
 )
 def test_what_is_no_secret_stays(text: str) -> None:
-    assert debug_log.redact(text) == text
+    assert redaction.redact(text) == text
 
 
 def test_values_are_redacted_at_every_depth() -> None:

@@ -14,6 +14,7 @@ import yaml
 from hypothesis import assume, example, given, settings
 from hypothesis import strategies as st
 
+from runbook.model.durations import format_duration, parse_duration
 from runbook.model.object_name import rbac_path, secret_path
 from runbook.model.plan import (
     NOWHERE,
@@ -36,7 +37,7 @@ from runbook.model.plan_digest import plan_digest
 from runbook.model.webhook import EVENTS, SecretFrom, Webhook
 from runbook.planfile.builder import FIELDS
 from runbook.planfile.formats import FORMATS
-from runbook.planfile.load import PlanErrors, Problem, format_duration, parse_duration, pinned_differences, read
+from runbook.planfile.load import PlanErrors, Problem, pinned_differences, read
 from runbook.planfile.problems import nearest, shown
 from runbook.planfile.schema import schema
 from tests.examples import examples
