@@ -37,7 +37,7 @@ class Copies:
         self.has: dict[str, int] = {}
         """Bytes of the journal on each host. A host is missing if the number is unknown."""
         self.deaf: set[str] = set()
-        """Hosts that did not answer; they are not asked again until :meth:`renew`."""
+        """Hosts that did not answer; they are not asked again until they answer something else."""
         self.told: set[str] = set()
         self.compared: set[str] = set() if compares else set(names)
         self.ahead: dict[str, int] = {}
@@ -108,11 +108,6 @@ class Copies:
         if name not in self.told:
             self.told.add(name)
             self.journal.append(Event.COPY, {"code": result.code, "said": cause(result) or output(result)}, host=name)
-
-    def renew(self) -> None:
-        """Send all files to all hosts again next time: files may have changed, and a host may be back."""
-        self.has.clear()
-        self.deaf.clear()
 
 
 def _begins_otherwise(own: Sequence[Line], copy: bytes) -> bool:
