@@ -22,7 +22,7 @@ LONGEST = 1800
 
 @dataclass(frozen=True)
 class Package:
-    """A package for linux-64."""
+    """One build of a package."""
 
     name: str
     version: str
@@ -63,7 +63,9 @@ def obstacle() -> str:
 
 
 @contextlib.contextmanager
-def environment(what: str, packages: Sequence[Package], folder: Path, *, otherwise: str) -> Iterator[Path]:
+def environment(
+    what: str, packages: Sequence[Package], folder: Path, *, otherwise: str, subdir: str = "linux-64"
+) -> Iterator[Path]:
     """Yield a temporary environment in the folder, with exactly these packages. Raises Missing."""
     if (sys.platform, platform.machine()) != ("linux", "x86_64"):
         raise Missing(f"{what} is pinned for Linux on x86-64 only: {otherwise}")
@@ -77,7 +79,7 @@ def environment(what: str, packages: Sequence[Package], folder: Path, *, otherwi
     with tempfile.TemporaryDirectory(dir=folder) as scratch:
         prefix = Path(scratch, "environment")
         argv = [str(micromamba), "create", "--yes", "--quiet", "--no-deps", "--override-channels", "-c", "conda-forge"]
-        argv += ["--root-prefix", f"{scratch}/root", "--prefix", str(prefix)]
+        argv += ["--root-prefix", f"{scratch}/root", "--prefix", str(prefix), "--platform", subdir, "--no-pyc"]
         _run([*argv, *(f"{one.name}={one.version}={one.build}" for one in packages)])
         for one in packages:
             record = json.loads((prefix / f"conda-meta/{one.name}-{one.version}-{one.build}.json").read_text())

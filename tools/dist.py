@@ -1,7 +1,8 @@
 """`make dist`: all files of a release, in dist/. Each is tried in an empty environment before it gets its checksum.
 
 The same commit gives the same bytes, with the same versions of the tools. pex and cyclonedx-py run in environments of
-their own, which uv makes.
+their own, which uv makes. The program for arm64 cannot start here, so tests/long/test_arm64.py tries it instead.
+`--only-native` leaves it out.
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ from pathlib import Path
 
 from packaging.tags import compatible_tags, cpython_tags
 
+from runbook.base.one_file import NAMES
 from tools import standalone
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -165,7 +167,7 @@ def sums(files: Sequence[Path]) -> str:
     return "".join(f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.name}\n" for path in sorted(files))
 
 
-def main() -> None:
+def main(*, only_native: bool) -> None:
     """Build, try and sum up."""
     at = os.environ.setdefault("SOURCE_DATE_EPOCH", run("git", "log", "-1", "--format=%ct").strip())
     os.umask(0o022)
@@ -177,9 +179,11 @@ def main() -> None:
         attempt(venv / "bin/runbook", room, venv)
         attempt(one_file(room, locked, wheel), room, venv)
         if why := standalone.obstacle():
-            print(f"dist: dist/runbook, the program that needs no Python, is NOT built: {why}", file=sys.stderr)
+            print(f"dist: the programs that need no Python are NOT built: {why}", file=sys.stderr)
         else:
-            attempt(standalone.build(room, wheel, DIST / "runbook", int(at)), room, venv)
+            for machine in (standalone.X86_64,) if only_native else standalone.MACHINES:
+                standalone.build(room, wheel, DIST / NAMES[machine.name], int(at), machine)
+            attempt(DIST / "runbook", room, venv)
         shutil.copyfile(ROOT / "requirements.txt", DIST / "requirements.txt")
         own = ("--pyproject", ROOT / "pyproject.toml", "--output-reproducible", "--output-file", DIST / "sbom.cdx.json")
         uv("tool", "run", *SBOM, "environment", *own, venv)
@@ -190,4 +194,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    main(only_native="--only-native" in sys.argv)

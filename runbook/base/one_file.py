@@ -11,6 +11,8 @@ from pathlib import Path
 
 MARKER = "RUNBOOK-STANDALONE"
 """A file in the prefix of the interpreter that `runbook` brings."""
+NAMES = {"x86_64": "runbook", "aarch64": "runbook-arm64"}
+"""That program's name in a release, by machine."""
 
 
 def standalone() -> bool:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import os
 import re
 from collections.abc import Collection, Iterable, Mapping
 from importlib import metadata
@@ -21,7 +22,7 @@ from runbook.base.errors import NextStep
 DISTRIBUTION = "etcd-runbook"
 COMMIT = re.compile(r"[0-9a-f]{40}")
 _SUM = re.compile(r"[0-9a-f]{64}")
-_FILE = re.compile(r"runbook|[A-Za-z0-9][A-Za-z0-9._+-]{0,150}\.(?:whl|tar\.gz|pyz)")
+_FILE = re.compile(r"runbook(?:-arm64)?|[A-Za-z0-9][A-Za-z0-9._+-]{0,150}\.(?:whl|tar\.gz|pyz)")
 
 
 def origin() -> dict[str, str]:
@@ -64,7 +65,7 @@ def _one_file() -> dict[str, str]:
     """Return the checksum of the one-file program, and its name in a release: installed, it may have another."""
     if not (path := one_file.path()):
         return {}
-    name = "runbook" if one_file.standalone() else "runbook.pyz"
+    name = one_file.NAMES[os.uname().machine] if one_file.standalone() else "runbook.pyz"
     with path.open("rb") as file:
         return {"file": name, "sha256": hashlib.file_digest(file, "sha256").hexdigest()}
 
@@ -125,7 +126,7 @@ def to_install(build: Mapping[str, Any]) -> tuple[NextStep, ...]:
         steps.append(NextStep(typed, f"in the top directory of a clone of this project: installs {place}/bin/runbook"))
     if {"file", "sha256"} <= known.keys():
         use = f"{'python3' if known['file'].endswith('.pyz') else 'pip install'} ./{known['file']}"
-        use = "./runbook" if known["file"] == "runbook" else use
+        use = f"./{known['file']}" if known["file"] in one_file.NAMES.values() else use
         note = f"must print {known['sha256']}; then: {use}"
         steps.append(NextStep(f"sha256sum {known['file']}", f"or, without a clone: {note}" if steps else note))
     return tuple(steps)

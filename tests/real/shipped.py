@@ -31,7 +31,7 @@ def program(name: str = "runbook.pyz") -> Path:
     with locked(made.parent):
         if not made.exists():
             with said("make dist"):
-                _run(sys.executable, "-m", "tools.dist")
+                _run(sys.executable, "-m", "tools.dist", "--only-native")
             shutil.copy(TOP / "dist" / name, made.with_suffix(".new"))
             made.with_suffix(".new").rename(made)
     return made

@@ -68,3 +68,9 @@ def test_a_cache_that_others_can_write_is_not_used(start, tmp_path):
 def test_a_file_that_is_cut_short_says_so(start, tmp_path):
     os.truncate(tmp_path / "run book", (tmp_path / "run book").stat().st_size - 9)
     assert (start().returncode, "cut short" in start().stderr) == (2, True)
+
+
+def test_another_architecture_is_refused_even_with_a_filled_cache(start, tmp_path):
+    start()
+    standalone.pack(tmp_path / "tree", tmp_path / "run book", 0, standalone.ARM64)
+    assert (start().returncode, start().stderr.split()[-1]) == (2, "dist/runbook")

@@ -1,4 +1,4 @@
-"""Build `dist/runbook`: one file with runbook and an interpreter, for Linux on x86-64 with glibc 2.28 or newer.
+"""Build `dist/runbook` and `dist/runbook-arm64`: runbook and an interpreter in one file, for glibc 2.28 or newer.
 
 conda-pack makes conda-forge's Python independent of its path, and `start.sh` unpacks it. That is an ordinary
 installation, in which `sys.executable` and `__file__` mean what they always do. A frozen program would unpack itself
@@ -21,11 +21,12 @@ from pathlib import Path
 
 from runbook.base.one_file import MARKER
 from tools import condaforge
-from tools.standalone.packages import PACKAGES, PYTHON
+from tools.standalone.packages import ARM64, PYTHON, X86_64, Machine
 
+MACHINES = (X86_64, ARM64)
 HERE = Path(__file__).parent
 NEWEST_GLIBC = (2, 28)
-OF_GLIBC = re.compile(r"(lib(c|m|dl|rt|util|pthread)|ld-linux-x86-64)\.so\.\d")
+OF_GLIBC = re.compile(r"(lib(c|m|dl|rt|util|pthread)|ld-linux-(x86-64|aarch64))\.so\.\d")
 LIBRARY = f"lib/{PYTHON}"
 NOT_NEEDED = (
     *("include", "share", "man", "ssl", "conda-meta", "*compiler_compat", "lib/pkgconfig", "lib/cmake", "lib/*.a"),
@@ -44,25 +45,17 @@ def obstacle() -> str:
     return condaforge.obstacle() or ("" if shutil.which("readelf") else "readelf is missing (package binutils)")
 
 
-def build(room: Path, wheel: Path, made: Path, at: int) -> Path:
+def build(room: Path, wheel: Path, made: Path, at: int, machine: Machine = X86_64) -> Path:
     """Write the program with this wheel to ``made``. ``at`` is the time of its files."""
-    tree = _interpreter(room)
+    tree = _interpreter(room, machine)
     packages = tree / LIBRARY / "site-packages"
-    install = (
-        "pip",
-        "install",
-        "--python",
-        tree / "bin" / PYTHON,
-        "--target",
-        packages,
-        "--no-deps",
-        "--link-mode=copy",
-    )
-    wheels = ("--only-binary=:all:", "--python-platform=x86_64-manylinux_2_28", "--require-hashes")
-    _uv(*install, *wheels, "--requirement", HERE.parents[1] / "requirements.txt")
-    _uv(*install, wheel)
+    target = (f"--python-version={PYTHON.removeprefix('python')}", f"--python-platform={machine.name}-manylinux_2_28")
+    install = ("pip", "install", "--python", sys.executable, *target, "--target", packages, "--no-deps")
+    wheels = ("--only-binary=:all:", "--require-hashes")
+    _uv(*install, "--link-mode=copy", *wheels, "--requirement", HERE.parents[1] / "requirements.txt")
+    _uv(*install, "--link-mode=copy", wheel)
     shutil.copy(HERE / "sitecustomize.py", packages)
-    (tree / MARKER).write_text("".join(f"{one.name} {one.version} {one.build}\n" for one in PACKAGES))
+    (tree / MARKER).write_text("".join(f"{one.name} {one.version} {one.build}\n" for one in machine.packages))
     programs = [path for path in (tree / "bin").iterdir() if path.name != PYTHON]
     for path in [*programs, *(path for pattern in NOT_NEEDED for path in tree.glob(pattern))]:
         if path.is_dir() and not path.is_symlink():
@@ -71,19 +64,21 @@ def build(room: Path, wheel: Path, made: Path, at: int) -> Path:
             path.unlink(missing_ok=True)
     if faults := list(too_demanding(tree)):
         raise SystemExit("\n".join(f"dist: {fault}" for fault in faults))
-    return pack(tree, made, at)
+    return pack(tree, made, at, machine)
 
 
 def _uv(*words: str | Path) -> None:
     subprocess.run([Path(sys.executable).with_name("uv"), "--quiet", *words], check=True)
 
 
-def _interpreter(room: Path) -> Path:
+def _interpreter(room: Path, machine: Machine) -> Path:
     """Return a directory with Python, and with the licence of each package."""
-    packager, tree = room / "packager", room / "standalone"
+    packager, tree = room / f"packager-{machine.name}", room / f"standalone-{machine.name}"
     _uv("venv", "--python", sys.executable, packager)
     _uv("pip", "install", "--python", packager, "--require-hashes", "-r", HERE.parents[1] / "requirements-dist.txt")
-    with condaforge.environment("Python", PACKAGES, room, otherwise="use runbook.pyz") as prefix:
+    with condaforge.environment(
+        "Python", machine.packages, room, otherwise="use runbook.pyz", subdir=machine.subdir
+    ) as prefix:
         packing = ("--quiet", "--prefix", prefix, "--format", "no-archive", "--output", tree)
         subprocess.run([packager / "bin/conda-pack", *packing], check=True)
         for record in (json.loads(file.read_text()) for file in prefix.glob("conda-meta/*.json")):
@@ -111,7 +106,7 @@ def too_demanding(tree: Path) -> Iterator[str]:
                 yield f"{path.relative_to(tree)} needs {library}"
 
 
-def pack(tree: Path, made: Path, at: int) -> Path:
+def pack(tree: Path, made: Path, at: int, machine: Machine = X86_64) -> Path:
     """Write `start.sh` and the tree into one file. The same tree gives the same bytes."""
 
     def plain(entry: tarfile.TarInfo) -> tarfile.TarInfo:
@@ -125,6 +120,7 @@ def pack(tree: Path, made: Path, at: int) -> Path:
     packed, script = gzip.compress(files.getvalue(), 6, mtime=at), (HERE / "start.sh").read_text()
     checksum = hashlib.sha256(packed).hexdigest()
     values = {"SUM": checksum, "ID": checksum[:16], "PYTHON": PYTHON, "LINES": script.count("\n") + 1}
+    values |= {"MACHINE": machine.name, "LOADER": machine.loader}
     values["ROOM"] = 2 * files.tell() // 1_000_000 + 1  # the cache must not fill a disk that etcd may need
     made.write_bytes(re.sub(r"@([A-Z]+)@", lambda found: str(values[found[1]]), script).encode() + packed)
     made.chmod(0o755)

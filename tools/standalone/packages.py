@@ -1,9 +1,11 @@
 """conda-forge's Python, with the libraries that runbook needs of it."""
 
+from dataclasses import dataclass
+
 from tools.condaforge import Package
 
 PYTHON = "python3.13"
-PACKAGES = (
+_FOR_X86_64 = (
     Package("bzip2", "1.0.8", "hda65f42_10", "1a0d382c515ebf55f8ee1f38c8b81bc95af5c2acc42ad53b66bc5df932032f96"),
     Package("libexpat", "2.8.5", "hd2095e1_0", "6de73033a7c5f712c9c5a54124e4581e025691029835e5bceaf10a333a7e7bc0"),
     Package("libffi", "3.7.0", "h81df57d_1", "c8c7583ef063bc3c430f1d48298e5ad24f796a35c22ed5b14183325825a61106"),
@@ -19,3 +21,34 @@ PACKAGES = (
         "python", "3.13.16", "hf47f18c_102_cp313", "38d9b47548304992a6bcdc9bc5472730a77178047ecee142381acf626984c5d2"
     ),
 )
+_FOR_ARM64 = (
+    Package("bzip2", "1.0.8", "h4777abc_10", "24eacc8a20fd7c4616566178562bef7f9344eb4a8700cfc3180fa75a6ff9d39f"),
+    Package("libexpat", "2.8.5", "h4154aff_0", "d155b9ee74abac0865095a66ebb008be967937a6deea6e7666ba01ead4a155fc"),
+    Package("libffi", "3.7.0", "hdaad0be_1", "b1879d78b622c5f4817fd6d77fe7ae3ab7b501542e3c2f4ac77198c54c62c189"),
+    Package("libgcc", "16.2.0", "h205dda4_7", "eae7a3449d5a3b5351c5427137c076cc3fc826645c7bfc42dc10772b783826f1"),
+    Package("liblzma", "5.8.3", "he30d5cf_1", "f760669fd1cea27f689f411c0d5488e26ce50e382c9b63e4ad348f959850124a"),
+    Package("libmpdec", "4.0.0", "he30d5cf_2", "5d6621a2229777824386164b40c67ff804fe98dd4165354cf73ee73e282a2adf"),
+    # A build without ICU.
+    Package("libsqlite", "3.51.2", "h022381a_0", "22d51ca175abb6792bb31a67c8d13d55de04a1140500fb82629f6fb77e1d28df"),
+    Package("libstdcxx", "16.2.0", "hef695bb_7", "b241a3acfa9cdb1359112864a1241225533c92642de3000d52ae65ef5d3a9786"),
+    Package("libuuid", "2.42.4", "hd6fdeab_0", "4d94770cc7c47eb4a0d7b92f16d7a450506d1a82406d63c987d6208ab2fb8a16"),
+    Package("libzlib", "1.3.2", "hdc9db2a_3", "76efa6cc9d7e6f5ee3bbca0939f64054af2bdfb3c3632531f8e633cf6c2ea41e"),
+    Package("openssl", "3.6.5", "he6ad1d5_0", "238136f1df197ecd89bafd728a34d0642176f3170423d13d8276746d675a9485"),
+    Package(
+        "python", "3.13.15", "hd0fdf85_103_cp313", "26e18ba9ffeb63df902ef5bad7307835f3a729b9a490a38586f9adcbc3207c01"
+    ),
+)
+
+
+@dataclass(frozen=True)
+class Machine:
+    """An architecture. ``name`` is as ``uname -m`` prints it, and ``subdir`` as conda-forge calls it."""
+
+    name: str
+    subdir: str
+    loader: str
+    packages: tuple[Package, ...]
+
+
+X86_64 = Machine("x86_64", "linux-64", "/lib64/ld-linux-x86-64.so.2", _FOR_X86_64)
+ARM64 = Machine("aarch64", "linux-aarch64", "/lib/ld-linux-aarch64.so.1", _FOR_ARM64)

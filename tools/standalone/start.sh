@@ -51,12 +51,23 @@ first_place() {
   return 1
 }
 
+# At each start: machines of both kinds may share a home directory, and with it the cache.
+check_architecture() {
+  system="$(uname -sm)"
+  [ "$system" != "Linux @MACHINE@" ] || return 0
+  case $system in
+    'Linux x86_64') instead='use dist/runbook' ;;
+    'Linux aarch64') instead='use dist/runbook-arm64' ;;
+    *) instead='install runbook with Python' ;;
+  esac
+  fail "this file is for Linux @MACHINE@; on $system, $instead"
+}
+
 check_machine() {
-  [ "$(uname -sm)" = "Linux x86_64" ] || fail "this file is for Linux on x86-64; on $(uname -sm), install runbook with Python"
   case $(getconf GNU_LIBC_VERSION 2> /dev/null) in
     'glibc 2.'? | 'glibc 2.1'? | 'glibc 2.2'[0-7]) false ;;
-    *) [ -e /lib64/ld-linux-x86-64.so.2 ] ;;
-  esac || fail "this file needs glibc 2.28 or newer; start it on another machine, and name this one with --host"
+    *) [ -e @LOADER@ ] ;;
+  esac || fail "this file needs a 64-bit glibc 2.28 or newer; start it on another machine, and name this one with --host"
   for tool in tar gzip; do
     command -v "$tool" > /dev/null || fail "this file needs $tool to unpack itself: install the package $tool"
   done
@@ -66,6 +77,7 @@ check_machine() {
 # In a subshell, so that no variable of the user's environment is overwritten.
 find_or_unpack() (
   user=$(id -u) megabytes=@ROOM@
+  check_architecture
   first_place is_unpacked && exit
   check_machine
   # shellcheck disable=SC3067 # as above
