@@ -31,6 +31,7 @@ class FakeUnit:
     script: str = ""
     running: Mapping[str, str] | None = None
     """The variables of its process."""
+    version: str = "etcd Version: 3.5.24\n"
 
     @property
     def name(self) -> str:
@@ -54,7 +55,7 @@ class FakeUnit:
         parts += [("file", *one) for one in own.items()]
         parts += [("variables", p, self.files[p]) for pattern in patterns for p in fnmatch.filter(self.files, pattern)]
         parts += [("config", path, text) for path, text in self.files.items() if path.endswith(".yml")]
-        parts += [("script", program, self.script) if self.script else ("program", program, "etcd Version: 3.5.24\n")]
+        parts += [("script", program, self.script) if self.script else ("program", program, self.version)]
         parts += [("machine", "", "host cp1.example\n" + "user 105\n" * ("User=etcd" in text))]
         if self.running is not None:
             parts += [("arguments", "", f"{program}\n")]

@@ -67,9 +67,14 @@ def _needs_etcds_tools(n: Target) -> bool:
     return n.node.is_member and not n.plan.repair
 
 
+def uploads_in_use(n: Target) -> list[str]:
+    """Return the uploaded tools that a run starts on this host."""
+    return [name for name in tools.uploaded(n.plan, n.bound) if _needs_etcds_tools(n) or name not in tools.ETCD_TOOLS]
+
+
 def _copied(n: Target, where: Sequence[Result]) -> list[str]:
     """Return the tools that would run from a copy in the run's directory."""
-    names = [name for name in tools.uploaded(n.plan, n.bound) if _needs_etcds_tools(n) or name not in tools.ETCD_TOOLS]
+    names = uploads_in_use(n)
     for answer in where:
         found = tools.found(answer)
         names += [name for name in tools.of_hosts(n.plan, n.bound) if _is_from_image(n.plan, name, found.get(name))]

@@ -68,6 +68,9 @@ class UnitsUsable(OnUnits, id="Units"):
         elif facts.get("NeedDaemonReload") == "yes":
             do = f"let systemd read them: {reload}"
             yield self.blocks(node.name, f"systemd may not have read the present files of {name}", do)
+        elif not unit.version and (path := next(iter(unit.of_kind("program")), "")).endswith("/etcd"):
+            do = f"install an etcd for the host's architecture; to try it: {ssh_command(node, path, '--version')}"
+            yield self.blocks(node.name, f"{name} starts {path}, which does not print its version", do)
         if facts.get("UnitFileState") == "disabled":
             do = f"enable it after the restore: {ssh_command(node, 'systemctl', 'enable', name)}"
             yield self.warns(node.name, f"{name} is disabled, so it does not start after a reboot", do, LATER)

@@ -36,6 +36,7 @@ from runbook.checks.preflight.running_jobs import OtherJobs
 from runbook.checks.preflight.services_start import ServicesStart
 from runbook.checks.preflight.snapshot_content import KnownObjects, SnapshotContent
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
+from runbook.checks.preflight.tool_architecture import ToolArchitecture
 from runbook.checks.preflight.unlisted_api_servers import ApiServersListed
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.preflight.webhooks import Webhooks
@@ -122,6 +123,7 @@ PREFLIGHT = CheckList(
         OwnerExists(),
         WorkspaceOwner(),
         WorkspacePrograms(),
+        ToolArchitecture(),
         Webhooks(),
     ),
 )

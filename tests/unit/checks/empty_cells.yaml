@@ -31,7 +31,7 @@ ServicesStart:
   clearAlarm prepareRestore: It waits for no service to start.
 KubeletObeys ApiAddress Webhooks:
   rollback: It only informs, and the run's question has done so.
-WorkspacePrograms:
+WorkspacePrograms ToolArchitecture:
   rollback: It runs its programs in that directory while it prepares, before anything is stopped.
 Workers:
   newMachines: No API server can say beforehand which Nodes work.

@@ -42,6 +42,7 @@ ELSEWHERE = {
     "new-addresses",
     "signing",
     "moved",
+    "tool-architecture",
 }
 """Checks that need files or commands of this machine, or another plan: other tests have their cases."""
 

@@ -36,12 +36,13 @@ def _guards(plan: Plan, operation: str) -> list[Check]:
 
 
 def _repair_plans(verb: str) -> Iterator[Plan]:
-    """With static pods and with a unit, and with names in the peer URLs."""
+    """With static pods and with a unit, with uploads, and with names in the peer URLs."""
     text = repair_plans.text(f"{verb}: {'NOSPACE' if verb == ClearAlarm.verb else 'm3'}")
     text = text.replace("revertManifests: m3", "revertManifests: m3, from: /root/before")
     text = text.replace("10.0.1.", "cp", 2)
     plan = planfile.read(text.encode(), Path("plan.yaml"), repairs=True)[0]
     yield plan
+    yield replace(plan, tools=replace(plan.tools, upload=Path("tools")))
     if plan.readdress:
         yield replace(plan, nodes=plan.nodes[2:])
     yield replace(plan, runs_as=replace(plan.runs_as, etcd_unit="etcd.service"))

@@ -62,6 +62,7 @@ def stating(**facts: str) -> Edit:
 
 EDITS: dict[str, tuple[Edit, dict[str, str]]] = {
     "masked": (stating(LoadState="masked"), {"Units": "blocks", "EtcdUnit": "blocks"}),
+    "another architecture": (lambda one: replace(one, version=""), {"Units": "blocks"}),
     "an alias": (stating(Id="store.service"), {"Units": "blocks"}),
     "held by another run": (stating(DropInPaths=unit.hold_of("etcd.service")), {"Units": "blocks"}),
     "not reloaded": (stating(NeedDaemonReload="yes"), {"Units": "blocks"}),

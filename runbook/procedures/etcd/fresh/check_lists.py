@@ -23,6 +23,7 @@ from runbook.checks.preflight.revision_bump import Bump
 from runbook.checks.preflight.running_jobs import OtherJobs
 from runbook.checks.preflight.snapshot_content import KnownObjects, SnapshotContent
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
+from runbook.checks.preflight.tool_architecture import ToolArchitecture
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workspace import WorkspaceOwner
@@ -36,7 +37,7 @@ PREFLIGHT = CheckList(
         *(Reachable(), Locks(), Clocks(), NewMachines(), MachinePrograms(), EtcdTools(), PeerPorts(), OldClusterGone()),
         *(FollowedLogEnd(), SnapshotChoice(), SnapshotWhole(), SnapshotContent(), KnownObjects(), BundleFits()),
         *(Token(), Bump(), WhatIsLost(), DataDisk(), DiskSpace(), WorkspaceOwner(), Webhooks(), NewerVersions()),
-        *(Peers(), EndpointServed(), AdmissionWebhooks(), WorkspacePrograms()),
+        *(Peers(), EndpointServed(), AdmissionWebhooks(), WorkspacePrograms(), ToolArchitecture()),
         *(DisksWork(), Quota(), OtherJobs(), OwnerExists()),
     ),
 )

@@ -15,6 +15,7 @@ from runbook.checks.preflight.host_locks import Locks
 from runbook.checks.preflight.peer_network import PeerPorts
 from runbook.checks.preflight.running_jobs import OtherJobs
 from runbook.checks.preflight.services_start import ServicesStart
+from runbook.checks.preflight.tool_architecture import ToolArchitecture
 from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workspace import WorkspaceOwner
 from runbook.checks.preflight.workspace_programs import WorkspacePrograms
@@ -78,6 +79,7 @@ REPAIR = CheckList(
         RepairRoom(),
         WorkspaceOwner(),
         WorkspacePrograms(),
+        ToolArchitecture(),
         Webhooks(),
         NewerVersions(),
     ),
@@ -106,6 +108,7 @@ REVERT = CheckList(
     (
         *(Reachable(), Locks(), Clocks(), OtherJobs(), OtherManifests(), DisksWork(), StaysFenced(), FormerManifests()),
         *(OwnData(), Quorum(), DataDisk(), WorkspaceOwner(), WorkspacePrograms(), Webhooks(), NewerVersions()),
+        ToolArchitecture(),
         WholeLog(),
         AlarmsBefore(),
     ),

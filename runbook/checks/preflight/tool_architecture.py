@@ -1,0 +1,82 @@
+"""Check that the plan's programs are built for the hosts. That an upload runs on this machine says nothing about it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from runbook.base.text import listed
+from runbook.checks.preflight.workspace_programs import uploads_in_use
+from runbook.checks.scripts import shell
+from runbook.cluster import tools
+from runbook.cluster.etcd_versions import ARCHITECTURES
+from runbook.hosts.commands import ask, is_member, is_node, script
+from runbook.model.check import Answers, Check, heard
+from runbook.model.finding import Finding
+from runbook.model.plan import Plan
+from runbook.model.step import Command, Result, RunInputs, Target
+
+HEADER = shell("program_header", "tools.HEADER")
+_ELF, _MACH_O = "7f454c46", ("cffaedfe", "cafebabe")
+_ELF_MACHINES = {"3e00": "amd64", "b700": "arm64", "1500": "ppc64le", "0016": "s390x"}
+"""The last two of a header's first 20 bytes."""
+
+
+def _header(program: Path) -> Result:
+    try:
+        with program.open("rb") as file:
+            return Result(0, file.read(20).hex())
+    except OSError:
+        return Result(0)  # a run refuses a file whose checksum it cannot take
+
+
+def _built_for(header: Result) -> str:
+    """Return a program's system, such as linux-arm64; "" if it does not tell, as a script does not."""
+    digits = "".join(header.out.split())
+    if digits.startswith(_ELF) and digits[-4:] in _ELF_MACHINES:
+        return f"linux-{_ELF_MACHINES[digits[-4:]]}"
+    return "macOS" if digits.startswith(_MACH_O) else ""
+
+
+class ToolArchitecture(Check, id="ToolArchitecture"):
+    """The plan's programs are built for the hosts."""
+
+    advice = "Use builds for the hosts' architecture in `spec.tools`."
+
+    def applies(self, plan: Plan) -> bool:
+        """Other checks start the host's own etcdctl and etcdutl."""
+        return bool(plan.tools.upload or plan.tools.etcd)
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The host's architecture, and the header of the server that the plan names for a rollback."""
+        server = [script(HEADER, n.plan.tools.etcd)] if n.plan.tools.etcd and is_member(n) and not n.plan.repair else []
+        return [ask("uname", "-m"), *server] if is_node(n) else ()
+
+    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
+        """The headers of the tools to upload."""
+        directory = plan.tools.upload
+        return [_header(directory / name) for name in tools.uploaded(plan, bound)] if directory else ()
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """A run might otherwise start the wrong program for the first time in the outage."""
+        uploads = dict(zip(tools.uploaded(plan, bound), map(_built_for, answers[""]), strict=True))
+        hosts = dict(heard(answers, plan.nodes))
+        is_mixed = len({machine.out for machine, *_ in hosts.values() if machine.ok}) > 1
+        for node, (machine, *server) in hosts.items():
+            built = {f"{plan.tools.upload}/{name}": uploads[name] for name in uploads_in_use(Target(plan, bound, node))}
+            if server:
+                built[plan.tools.etcd] = _built_for(server[0])
+            architecture = ARCHITECTURES.get(machine.out.strip())
+            needed = f"linux-{architecture}"
+            wrong = {path: system for path, system in built.items() if system not in ("", needed)}
+            saw = listed(f"{path} is for {system}" for path, system in wrong.items())
+            if wrong and architecture:
+                do = f"replace {listed(wrong)} with the build for {needed}"
+                if is_mixed and set(wrong) != {plan.tools.etcd}:
+                    do = "the hosts' architectures differ: install the tools on each, and leave spec.tools.upload empty"
+                yield self.blocks(node.name, f"the host is {needed}, but {saw}", do)
+            elif wrong or not all(header.ok for header in server):
+                saw = f"cannot tell whether {listed(built)} can run on the host"
+                yield self.warns(node.name, saw, "compare `file PROGRAM` with `uname -m` on the host")
+            else:
+                yield self.ok(node.name, "no program of the plan is for another architecture")

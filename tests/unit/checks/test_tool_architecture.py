@@ -1,0 +1,39 @@
+"""A program for another machine blocks the run, whether it is uploaded or lies on the host."""
+
+import subprocess
+from dataclasses import replace
+
+import pytest
+
+from runbook.checks.preflight.tool_architecture import ToolArchitecture
+from runbook.model.finding import Severity
+from runbook.model.plan import Tools
+from runbook.model.step import Result, Target
+from tests.support.healthy_cluster import BOUND, PLAN, bad, findings, says, where
+
+ELF = bytes.fromhex("7f454c46 02010100 00000000 00000000 0200")
+AMD64, ARM64, MACOS, SCRIPT = ELF + b"\x3e\0", ELF + b"\xb7\0", bytes.fromhex("cffaedfe 0c000001"), b"#!/bin/sh\n"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("program", "refused"),
+    [(AMD64, {"m2"}), (ARM64, {"m1", "m3"}), (MACOS, {"m1", "m2", "m3"}), (SCRIPT, set())],
+    ids=["amd64", "arm64", "macos", "script"],
+)
+def test_an_upload_is_compared_with_each_host(tmp_path, program, refused):
+    (tmp_path / "etcdctl").write_bytes(program + bytes(99))
+    found = findings(where("uname", says("aarch64\n"), on="m2"), plan=replace(PLAN, tools=Tools(upload=tmp_path)))
+    own = {f.host: f.severity for f in bad(found) if f.check == ToolArchitecture.id()}
+    assert own == dict.fromkeys(refused, Severity.BLOCKS)
+
+
+def test_the_server_for_a_rollback_is_read_on_the_host(tmp_path):
+    (etcd := tmp_path / "etcd").write_bytes(ARM64 + bytes(99))
+    etcd.chmod(0o700)
+    plan, check = replace(PLAN, tools=Tools(etcd=str(etcd))), ToolArchitecture()
+    _, question = check.asks(Target(plan, BOUND, plan.nodes[0]))
+    header = Result(0, subprocess.check_output(question.words(), text=True))
+    machines = {"m1": Result(0, "x86_64\n"), "m2": Result(0, "aarch64\n"), "m3": Result(1)}
+    answers = {"": (), **{host: (machine, header) for host, machine in machines.items()}}
+    assert [f.severity for f in check.judge(plan, BOUND, answers)] == [Severity.BLOCKS, Severity.OK, Severity.WARNS]
