@@ -94,6 +94,7 @@ def lab(context: click.Context, name: str | None) -> None:
     type=click.Choice(CHOICES),
     help="Run etcd under systemd, or all of the control plane.",
 )
+@click.option("--ipv6", is_flag=True, help="Give the hosts only IPv6 addresses.")
 @click.option("--wal-dir", is_flag=True, help="Put etcd's WAL into a separate directory, /var/lib/etcd-wal/wal.")
 @click.option("--user", default="ops", show_default=True, help="A second user besides root, with passwordless sudo.")
 @click.option(

@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 import click
 
 from runbook.base.errors import NextStep, UsageError
+from runbook.base.ip_versions import with_port
 from runbook.base.process import polite_end
 from runbook.cli.options import OUTPUT, RUN
 from runbook.cli.output import show
@@ -59,7 +60,7 @@ def serve(
     try:
         server = PageServer(address, access, follow(found), context)
     except OSError as error:
-        raise _unusable(f"{address[0]}:{address[1]}: {error.strerror}") from error
+        raise _unusable(f"{with_port(*address)}: {error.strerror}") from error
     with server, contextlib.suppress(KeyboardInterrupt), polite_end():
         url = access.url(server.port)
         text = f"{url}\n\nThis page shows {found.id}. Ctrl-C ends the page, not the run."

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field
 
+from runbook.base.ip_versions import with_port
 from runbook.base.untrusted import ParseError, Untrusted, brief, from_json, whole
 
 PLACEHOLDER = "runbook/placeholder"
@@ -135,7 +136,7 @@ def _probes(spec: Untrusted) -> tuple[str, ...]:
         except ParseError:
             port = named.get(get.text("port"), 0)
         host, scheme = get.text("host"), "https" if get.text("scheme", "") == "HTTPS" else "http"
-        urls.append(f"{scheme}://{f'[{host}]' if ':' in host else host}:{port}/{get.text('path', '').lstrip('/')}")
+        urls.append(f"{scheme}://{with_port(host, port)}/{get.text('path', '').lstrip('/')}")
     return tuple(urls)
 
 

@@ -16,6 +16,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import cached_property
 
+from runbook.base.ip_versions import with_port
 from runbook.base.shell import load
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError, whole
@@ -99,7 +100,7 @@ class Known:
 
 def url_of(scheme: str, host: str, port: int) -> str:
     """Return a URL, with an IPv6 address in brackets."""
-    return f"{scheme}://[{host}]:{port}" if ":" in host else f"{scheme}://{host}:{port}"
+    return f"{scheme}://{with_port(host, port)}"
 
 
 def _hosts(urls: Iterable[str]) -> list[str]:

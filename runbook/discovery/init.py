@@ -18,6 +18,7 @@ import yaml
 
 from runbook import __version__
 from runbook.base.errors import NextStep, Refused, RunbookError, UsageError, command
+from runbook.base.ip_versions import with_port
 from runbook.base.text import visible
 from runbook.cluster.tools import in_directory
 from runbook.discovery import backup_writer, fresh_hosts, plan_names, plan_writer, surveying, worker_logins
@@ -413,7 +414,7 @@ def _places(words: Sequence[str], ssh: Ssh, again: Callable[[Sequence[str]], str
         first[key], found[word] = word, place
     names = [host_key(p.host) for p in found.values()]
     return {
-        word: p if names.count(host_key(p.host)) == 1 else replace(p, name=f"{p.host}:{p.ssh.port}")
+        word: p if names.count(host_key(p.host)) == 1 else replace(p, name=with_port(p.host, p.ssh.port))
         for word, p in found.items()
     }
 

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from runbook.base.errors import UsageError
+from runbook.base.ip_versions import with_port
 from runbook.base.text import listed, printable
 from runbook.discovery import ansible_files
 from runbook.discovery.ansible_files import Inventory, Unusable, Variables
@@ -108,7 +109,8 @@ def _jump(arguments: str) -> str:
         case [host]:
             return host
         case ["-p", port, host] | [host, "-p", port]:
-            return f"{host}:{port}"
+            user, at, name = host.rpartition("@")
+            return user + at + with_port(name, port)
     return ""
 
 

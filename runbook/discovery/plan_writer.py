@@ -258,7 +258,7 @@ def _flags(host: HostFacts | None) -> Iterator[str]:
     """Yield the API server's flags that matter to a restore."""
     for flag in ("etcd-servers", "encryption-provider-config"):
         value = host.setup.api.flag(flag) if host and host.setup.api else ""
-        if value and (flag != "etcd-servers" or value != "https://127.0.0.1:2379"):
+        if value and (flag != "etcd-servers" or value not in ("https://127.0.0.1:2379", "https://[::1]:2379")):
             yield f"kube-apiserver --{flag}={value}"
 
 

@@ -7,9 +7,11 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
+from runbook.base.ip_versions import loopback_for, with_port
 from runbook.checks.preflight import etcd_tools
 from runbook.discovery.client_certificate import CLIENT_PAIR
 from runbook.hosts.parallel import connect
+from runbook.model.network_address import is_loopback
 from runbook.model.plan import Node, Plan, Tools
 from runbook.model.services import CLIENTS, COMPONENTS, ETCD
 from runbook.model.step import Result, RunInputs, Target
@@ -72,7 +74,8 @@ class ForPlans:
 def target(s: HostFacts, count: int = 1) -> Target:
     """Return the host as a target, with the paths and URLs of its own files; ``count`` hosts in all."""
     own = s.setup
-    urls = own.client_urls or ("https://127.0.0.1:2379",)
+    address = next((one for one in (s.machine.addresses if s.machine else ()) if not is_loopback(one)), "")
+    urls = own.client_urls or (f"https://{with_port(loopback_for(address), 2379)}",)
     services = (ETCD,) if own.etcd_only and own.unit else COMPONENTS
     node = replace(s.node, paths=own.paths, client_urls=urls, api_server=own.api_server, services=services)
     tools = Tools(own.tools.get("etcdctl", "etcdctl"), own.tools.get("etcdutl", "etcdutl"))

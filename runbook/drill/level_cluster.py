@@ -66,7 +66,7 @@ def restore_plan(lab: Lab, name: str, snapshot: Path, ssh: Path) -> Json:
     """Return a plan for the lab. ``ssh`` is a directory with the lab's key and known hosts."""
     spec = {
         "snapshot": {"from": snapshot.as_uri()},
-        "nodes": [{"name": h.name, "host": h.ip, "peerURLs": [f"https://{h.ip}:2380"]} for h in lab.nodes],
+        "nodes": [{"name": h.name, "host": h.ip, "peerURLs": [h.url(2380)]} for h in lab.nodes],
         "ssh": {"identityFile": str(ssh / lab.identity.name), "knownHostsFile": str(ssh / lab.known_hosts.name)},
         "verify": {"nodesReady": False, "pods": False},
     }

@@ -6,6 +6,7 @@ import json
 import os
 from dataclasses import asdict, dataclass, replace
 
+from runbook.base.ip_versions import with_port
 from runbook.model.plan import RepairPlan, RestorePlan, Ssh
 from runbook.model.step import Target
 
@@ -89,7 +90,7 @@ class Address:
         """Name and destination, for messages."""
         if self.is_local:
             return f"{self.name} (this machine)"
-        return f"{self.name} ({self.host}:{self.port or 22})"
+        return f"{self.name} ({with_port(self.host, self.port or 22)})"
 
     def to_json(self) -> str:
         """Return one line of JSON, for a sender process."""

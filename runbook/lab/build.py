@@ -17,13 +17,17 @@ from runbook.lab.errors import LabError, LabUsageError, Missing
 from runbook.lab.fill import first_objects
 from runbook.lab.handle import LabHandle
 from runbook.lab.health import wait_healthy
-from runbook.lab.layout import GUEST, MAX_NODES, MAX_WORKERS, OPERATOR_IP, SHARED, Host, counts
+from runbook.lab.layout import GUEST, MAX_NODES, MAX_WORKERS, OPERATOR_IP, OPERATOR_IPV6, SHARED, Host, counts, on_link
 from runbook.lab.pki import ClusterPki
 from runbook.lab.privileges import WITHOUT_ROOT, require_root_on_linux
 from runbook.lab.process import script
 from runbook.lab.units import ETCD_SETTINGS
 
-BRIDGE = f"link set lo up\nlink add br0 type bridge\naddr add {OPERATOR_IP}/24 dev br0\nlink set br0 up"
+
+def bridge(*, ipv6: bool = False) -> str:
+    """Return the commands for `ip` that make the lab's network."""
+    operator = on_link(OPERATOR_IPV6 if ipv6 else OPERATOR_IP)
+    return f"link set lo up\nlink add br0 type bridge\naddr add {operator} dev br0\nlink set br0 up"
 
 
 def build(
@@ -38,6 +42,7 @@ def build(
     etcd: str,
     shared: Mapping[str, str],
     layers: Sequence[str],
+    ipv6: bool,
 ) -> None:
     """Do all of `Lab.up`. If the lab does not boot, nothing is left."""
     require_root_on_linux()  # before anything is downloaded or built
@@ -62,6 +67,7 @@ def build(
                 "names": [host.name for host in hosts if host.port],
                 "wal_dir": wal_dir,
                 "units": units,
+                "ipv6": ipv6,
                 "user": user,
                 "layers": dict(zip((host.name for host in hosts), itertools.cycle(layers))),
                 "disk": disk,
@@ -70,7 +76,7 @@ def build(
             spec |= {"ip_program": str(tools.programs["ip"]), "extra_env": tools.extra_env()}
             spec |= {"etcdctl": str(tools.programs["etcdctl"])}
             furnish(lab, tools, hosts, spec, shared)
-            lab._net(BRIDGE)
+            lab._net(bridge(ipv6=ipv6))
             lab.boot_all(hosts)
         except BaseException:
             lab.remove()
@@ -142,7 +148,7 @@ def furnish(
 def operator_pki(lab: LabHandle, pki: ClusterPki, api: Host) -> None:
     """Write the operator's credentials for etcd and the API servers."""
     crt, key = pki.etcd_ca.issue("lab-operator", pki.client_usage)
-    servers = [f"https://{api.ip}:6443"]
+    servers = [api.url(6443)]
     files = {
         "etcd-ca.crt": pki.etcd_ca.crt,
         "etcd-client.crt": crt,

@@ -242,7 +242,7 @@ class HostDisk:
             self.folder(folder, 0o755)
         if self.host.api:
             servers = [h for h in control if h.api] if self.host.worker else [self.host]
-            files["kubelet.conf"], pem = pki.kubelet(self.host, [f"https://{h.ip}:6443" for h in servers])
+            files["kubelet.conf"], pem = pki.kubelet(self.host, [h.url(6443) for h in servers])
             self.write("/var/lib/kubelet/pki/kubelet-client-current.pem", pem, 0o600)
         else:
             self.write(STANDALONE, "[Service]\n")
@@ -271,7 +271,7 @@ class HostDisk:
 
     def bootstrap(self) -> None:
         """Let all etcd members of the new lab start at once; see `runtime.bootstrap_args`."""
-        members = ",".join(f"{h.name}=https://{h.ip}:2380" for h in self.everyone if h.etcd and not h.worker)
+        members = ",".join(f"{h.name}={h.url(2380)}" for h in self.everyone if h.etcd and not h.worker)
         args = f"--initial-cluster={members} --initial-cluster-state=new"
         self.write(f"{GUEST}/etc/bootstrap-etcd", args)
 

@@ -142,7 +142,7 @@ def put_all(lab: LabHandle, entries: Sequence[tuple[bytes, bytes]], ballast: Seq
 
 def etcd_of(lab: LabHandle, host: Host, timeout: float = 30.0) -> Etcd:
     """Connect to one member; the caller must close the connection."""
-    return Etcd(Client(f"https://{host.ip}:2379", etcd_context(lab), timeout))
+    return Etcd(Client(host.url(2379), etcd_context(lab), timeout))
 
 
 def db_size(lab: LabHandle, host: Host) -> int:
@@ -162,7 +162,7 @@ def snapshot(lab: LabHandle, path: Path, host: str | None) -> Path:
     member = lab.host(host) if host else next((h for h in lab.nodes if lab.host_pid(h.name)), lab.nodes[0])
     etcdctl, pki = lab.spec.get("etcdctl") or toolchain.ensure().programs["etcdctl"], lab.layout.pki
     lab.in_operator(lambda: db_size(lab, member))  # etcdctl would wait forever for a member that is down
-    argv = [str(etcdctl), f"--endpoints=https://{member.ip}:2379", f"--cacert={pki / 'etcd-ca.crt'}"]
+    argv = [str(etcdctl), f"--endpoints={member.url(2379)}", f"--cacert={pki / 'etcd-ca.crt'}"]
     argv += [f"--cert={pki / 'etcd-client.crt'}", f"--key={pki / 'etcd-client.key'}", "snapshot", "save", str(path)]
     env = {**os.environ, "ETCDCTL_API": "3"}
     process = lab.popen_operator(

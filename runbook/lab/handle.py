@@ -18,7 +18,7 @@ from typing import Any, TypeVar
 from runbook.base import lab_network
 from runbook.base.lab_network import ROOT
 from runbook.lab.errors import LabError, LabUsageError
-from runbook.lab.layout import Host, Layout, chosen_name, make_hosts
+from runbook.lab.layout import Host, Layout, chosen_name, make_hosts, on_link
 from runbook.lab.privileges import require_root_on_linux
 from runbook.lab.process import alive, kill_file, script
 
@@ -85,7 +85,13 @@ class LabHandle:
     def hosts(self) -> tuple[Host, ...]:
         """All hosts, workers last. One that is named in the parameter `addresses` boots with that address."""
         spec = self.spec
-        hosts = make_hosts(spec["nodes"], spec["workers"], spec.get("names", ()), spec.get("api_hosts", 0))
+        hosts = make_hosts(
+            spec["nodes"],
+            spec["workers"],
+            spec.get("names", ()),
+            spec.get("api_hosts", 0),
+            ipv6=spec.get("ipv6", False),
+        )
         return tuple(replace(host, ip=spec.get("addresses", {}).get(host.name, host.ip)) for host in hosts)
 
     @property
@@ -270,6 +276,7 @@ class LabHandle:
             "name": host.name,
             "link": host.link,
             "ip": host.ip,
+            "on_link": on_link(host.ip),
             "plugged": not self.layout.unplugged(host.name).exists(),
             "layer": self.spec.get("layers", {}).get(host.name, ""),
             "disk": self.layout.disk(host.name),

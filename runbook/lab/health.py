@@ -31,7 +31,7 @@ def api_context(lab: LabHandle) -> ssl.SSLContext:
 
 def api_client(lab: LabHandle, host: Host, timeout: float = 5.0) -> Client:
     """Return a client for one node's API server."""
-    return Client(f"https://{host.ip}:6443", api_context(lab), timeout)
+    return Client(host.url(6443), api_context(lab), timeout)
 
 
 def wait_healthy(lab: LabHandle, timeout: float) -> None:

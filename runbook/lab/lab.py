@@ -34,6 +34,7 @@ class Lab(LabHandle):
         names: Sequence[str] = (),
         shared: Mapping[str, str] | None = None,
         layers: Sequence[str] = (),
+        ipv6: bool = False,
     ) -> Self:
         """Build and boot a lab, and wait until it is healthy (at most `wait` seconds; 0: do not wait).
 
@@ -41,7 +42,7 @@ class Lab(LabHandle):
         (memory, allocated as it fills); `etcd` is "3.6", "3.7" or a directory of programs. Raises LabUsageError if a
         lab of that name is up; LabError if it does not boot (then nothing is left) or does not become healthy (then it
         stays). With `api_hosts`, the API servers have that many hosts of their own, and etcd is external. With
-        `units`, systemd runs "etcd", or "all" of the control plane.
+        `units`, systemd runs "etcd", or "all" of the control plane. With `ipv6`, only the loopback has IPv4.
 
         `names` are valid host names for all hosts, workers last. `shared` maps a path below `layout.SHARED` to a
         directory of this machine, which every host can read there. `layers` are directories with other programs
@@ -49,7 +50,7 @@ class Lab(LabHandle):
         """
         lab = cls(name)
         check(nodes, workers, wal_dir, user, disk, api_hosts)
-        hosts = make_hosts(nodes, workers, names, api_hosts)
+        hosts = make_hosts(nodes, workers, names, api_hosts, ipv6=ipv6)
         build(
             lab,
             hosts,
@@ -61,6 +62,7 @@ class Lab(LabHandle):
             etcd=etcd,
             shared=shared or {},
             layers=layers,
+            ipv6=ipv6,
         )
         return lab
 

@@ -8,12 +8,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from runbook.base.ip_versions import loopback_for, with_port
 from runbook.base.lab_network import HOLDER, KNOWN_HOSTS, ROOT
 
 GUEST = "/opt/runbook-lab"  # on every host: bin, lib, tools
 SHARED = f"{GUEST}/shared"
-NETWORK = "10.0.1"
-OPERATOR_IP = f"{NETWORK}.2"
+NETWORK, NETWORK_IPV6 = "10.0.1.", "2001:db8:1::"
+OPERATOR_IP, OPERATOR_IPV6 = f"{NETWORK}2", f"{NETWORK_IPV6}2"
 DEFAULT_NAME = "default"
 MAX_NODES = 9
 MAX_WORKERS = 9
@@ -36,15 +37,32 @@ class Host:
         """The host's interface on the bridge. A real host's name may be too long for an interface."""
         return self.port or self.name
 
+    def url(self, port: int) -> str:
+        """Return the URL of a server at the host's address."""
+        return f"https://{with_port(self.ip, port)}"
 
-def make_hosts(nodes: int, workers: int, names: Sequence[str] = (), api_hosts: int = 0) -> tuple[Host, ...]:
+    @property
+    def local_etcd(self) -> str:
+        """The URL of a stacked member on its host's loopback."""
+        return f"https://{with_port(loopback_for(self.ip), 2379)}"
+
+
+def on_link(ip: str) -> str:
+    """Return the words for `ip addr add`. Without `nodad`, no server could bind a new IPv6 address at once."""
+    return f"{ip}/64 nodad" if ":" in ip else f"{ip}/24"
+
+
+def make_hosts(
+    nodes: int, workers: int, names: Sequence[str] = (), api_hosts: int = 0, *, ipv6: bool = False
+) -> tuple[Host, ...]:
     """Return the nodes m1, m2 …, the API hosts a1, a2 …, then the workers w1, w2 …; `names` renames all of them.
 
     With API hosts, the nodes run only etcd.
     """
-    control = [Host(f"m{i + 1}", f"cp{i + 1}", f"{NETWORK}.{10 + i}", api=not api_hosts) for i in range(nodes)]
-    control += [Host(f"a{i + 1}", f"api{i + 1}", f"{NETWORK}.{30 + i}", etcd=False) for i in range(api_hosts)]
-    hosts = (*control, *(Host(f"w{i + 1}", f"worker{i + 1}", f"{NETWORK}.{50 + i}", True) for i in range(workers)))
+    network = NETWORK_IPV6 if ipv6 else NETWORK
+    control = [Host(f"m{i + 1}", f"cp{i + 1}", f"{network}{10 + i}", api=not api_hosts) for i in range(nodes)]
+    control += [Host(f"a{i + 1}", f"api{i + 1}", f"{network}{30 + i}", etcd=False) for i in range(api_hosts)]
+    hosts = (*control, *(Host(f"w{i + 1}", f"worker{i + 1}", f"{network}{50 + i}", True) for i in range(workers)))
     if not names:
         return hosts
     return tuple(replace(h, name=name, alias=name, port=h.name) for h, name in zip(hosts, names, strict=True))

@@ -8,6 +8,7 @@ from typing import Any
 
 import yaml
 
+from runbook.base.ip_versions import loopback_for, with_port
 from runbook.lab.guest.wire import KUBERNETES
 from runbook.lab.layout import Host
 
@@ -30,7 +31,7 @@ def manifests(
     if host.etcd:
         pods.append(_etcd(host, members, wal_dir, etcd, stacked))
     if host.api:
-        servers = ["127.0.0.1"] if stacked else [member.ip for member in members]
+        servers = [host.local_etcd] if stacked else [member.url(2379) for member in members]
         pods += [_api_server(host, servers), _controller_manager(), _scheduler()]
     return {f"{pod['metadata']['name']}.yaml": _dump(pod) for pod in pods}
 
@@ -58,18 +59,18 @@ def _etcd(host: Host, control_plane: Sequence[Host], wal_dir: str, etcd: str, st
     # kubeadm's guide for external etcd lists all members everywhere, and has no listener on the loopback address.
     known = control_plane[: control_plane.index(host) + 1] if stacked else control_plane
     flags = {
-        "advertise-client-urls": f"https://{host.ip}:2379",
+        "advertise-client-urls": host.url(2379),
         "cert-file": f"{PKI}/etcd/server.crt",
         "client-cert-auth": "true",
         "data-dir": "/var/lib/etcd",
         **_newer_flags(etcd),
-        "initial-advertise-peer-urls": f"https://{host.ip}:2380",
-        "initial-cluster": ",".join(f"{h.name}=https://{h.ip}:2380" for h in known),
+        "initial-advertise-peer-urls": host.url(2380),
+        "initial-cluster": ",".join(f"{h.name}={h.url(2380)}" for h in known),
         **({"initial-cluster-state": "existing"} if len(known) > 1 and stacked else {}),
         "key-file": f"{PKI}/etcd/server.key",
-        "listen-client-urls": "https://127.0.0.1:2379," * host.api + f"https://{host.ip}:2379",
-        "listen-metrics-urls": "http://127.0.0.1:2381",
-        "listen-peer-urls": f"https://{host.ip}:2380",
+        "listen-client-urls": f"{host.local_etcd},{host.url(2379)}" if host.api else host.url(2379),
+        "listen-metrics-urls": f"http://{with_port(loopback_for(host.ip), 2381)}",
+        "listen-peer-urls": host.url(2380),
         "name": host.name,
         "peer-cert-file": f"{PKI}/etcd/peer.crt",
         "peer-client-cert-auth": "true",
@@ -92,9 +93,9 @@ def _etcd(host: Host, control_plane: Sequence[Host], wal_dir: str, etcd: str, st
         memory="100Mi",
         volumes=volumes,
         writable=("etcd-data", "etcd-certs", "etcd-wal"),
-        annotations={"kubeadm.kubernetes.io/etcd.advertise-client-urls": f"https://{host.ip}:2379"},
-        liveness=_probe("/health?exclude=NOSPACE&serializable=true", "127.0.0.1", 2381, "HTTP", 8),
-        startup=_probe("/health?serializable=false", "127.0.0.1", 2381, "HTTP", 24),
+        annotations={"kubeadm.kubernetes.io/etcd.advertise-client-urls": host.url(2379)},
+        liveness=_probe("/health?exclude=NOSPACE&serializable=true", loopback_for(host.ip), 2381, "HTTP", 8),
+        startup=_probe("/health?serializable=false", loopback_for(host.ip), 2381, "HTTP", 24),
     )
 
 
@@ -109,7 +110,7 @@ def _api_server(host: Host, servers: Sequence[str]) -> Json:
         "etcd-cafile": f"{PKI}/etcd/ca.crt",
         "etcd-certfile": f"{PKI}/apiserver-etcd-client.crt",
         "etcd-keyfile": f"{PKI}/apiserver-etcd-client.key",
-        "etcd-servers": ",".join(f"https://{server}:2379" for server in servers),
+        "etcd-servers": ",".join(servers),
         "kubelet-client-certificate": f"{PKI}/apiserver-kubelet-client.crt",
         "kubelet-client-key": f"{PKI}/apiserver-kubelet-client.key",
         "kubelet-preferred-address-types": "InternalIP,ExternalIP,Hostname",
@@ -135,7 +136,7 @@ def _api_server(host: Host, servers: Sequence[str]) -> Json:
         cpu="250m",
         memory="",
         volumes={"ca-certs": ("/etc/ssl/certs", "DirectoryOrCreate"), "k8s-certs": (PKI, "DirectoryOrCreate")},
-        annotations={"kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint": f"{host.ip}:6443"},
+        annotations={"kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint": with_port(host.ip, 6443)},
         liveness=_probe("/livez", host.ip, 6443, "HTTPS", 8),
         startup=_probe("/livez", host.ip, 6443, "HTTPS", 24),
     )

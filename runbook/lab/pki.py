@@ -132,7 +132,7 @@ class ClusterPki:
         files = dict(self.shared)
         for stem, (crt, key) in issued.items():
             files |= {f"{stem}.crt": crt, f"{stem}.key": key}
-        servers = [f"https://{host.ip}:6443"]
+        servers = [host.url(6443)]
         files["admin.conf"] = self.kubeconfig(servers, "kubernetes-admin", ADMINS)
         files["controller-manager.conf"] = self.kubeconfig(servers, "system:kube-controller-manager")
         files["scheduler.conf"] = self.kubeconfig(servers, "system:kube-scheduler")

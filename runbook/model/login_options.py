@@ -7,6 +7,7 @@ from dataclasses import dataclass, fields
 from pathlib import Path
 from typing import Any
 
+from runbook.base.ip_versions import with_port
 from runbook.model.durations import format_duration
 from runbook.model.plan import Ssh, Transport
 
@@ -79,7 +80,7 @@ def host_options(words: Iterable[str]) -> list[str]:
 def destination(host: str, user: str = "", port: int = 0) -> str:
     """Return ``[user@]host[:port]``."""
     if port:
-        host = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+        host = with_port(host, port)
     return f"{user}@{host}" if user else host
 
 

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, Literal, Self
 from urllib.parse import urlsplit
 
+from runbook.base.ip_versions import with_port
 from runbook.base.plain_data import to_plain
 from runbook.model.bundle import Bundle
 from runbook.model.network_address import host_and_port, host_key
@@ -100,8 +101,7 @@ class ApiServer:
     @property
     def socket(self) -> str:
         """Address and port at which the host reaches it, as in a URL."""
-        host = self.bind_address or "127.0.0.1"
-        return f"{f'[{host}]' if ':' in host else host}:{self.secure_port}"
+        return with_port(self.bind_address or "127.0.0.1", self.secure_port)  # in Go, "::" includes IPv4
 
     def collides(self, address: str) -> bool:
         """Return True if a socket on its port with this address, as ``ss`` prints it, is its own or in its way."""
@@ -597,7 +597,7 @@ class RepairPlan(Plan):
 
 def usual_peer_url(address: str) -> str:
     """Return the peer URL that kubeadm gives a member at this IP address."""
-    return f"https://{f'[{address}]' if ':' in address else address}:2380"
+    return f"https://{with_port(address, 2380)}"
 
 
 def default_client_urls(peer_urls: tuple[str, ...]) -> tuple[str, ...]:
@@ -606,5 +606,5 @@ def default_client_urls(peer_urls: tuple[str, ...]) -> tuple[str, ...]:
     for url in peer_urls:
         parts = urlsplit(url)
         host = parts.hostname or ""
-        urls.append(f"{parts.scheme}://{f'[{host}]' if ':' in host else host}:2379")
+        urls.append(f"{parts.scheme}://{with_port(host, 2379)}")
     return tuple(dict.fromkeys(urls))

@@ -88,7 +88,7 @@ class Desk:
 
     def write_plan(self, **changes: Any) -> Path:
         """The plan of this lab; ``changes`` are put into its spec."""
-        nodes = [{"name": h.name, "host": h.ip, "peerURLs": [f"https://{h.ip}:2380"]} for h in self.lab.nodes]
+        nodes = [{"name": h.name, "host": h.ip, "peerURLs": [h.url(2380)]} for h in self.lab.nodes]
         spec: dict[str, Any] = {
             "snapshot": {"from": f"file://{self.snapshot}"},
             "nodes": nodes,
@@ -227,7 +227,7 @@ class Desk:
         pki = "/etc/kubernetes/pki/etcd"
         flags = [f"--cacert={pki}/ca.crt", f"--cert={pki}/server.crt", f"--key={pki}/server.key", *PATIENT]
         at = self.lab.host(host)
-        own = f"--endpoints=https://{'127.0.0.1' if at.api else at.ip}:2379"
+        own = f"--endpoints={at.local_etcd if at.api else at.url(2379)}"
         done = self.lab.exec(host, ["etcdctl", own, *flags, *args], check=True)
         return done.stdout
 
@@ -257,7 +257,7 @@ class Desk:
         ``members``: what stands before the host's name in each member's.
         """
         names = {h.name for h in self.lab.nodes}
-        urls = {f"https://{h.ip}:2380" for h in self.lab.nodes}
+        urls = {h.url(2380) for h in self.lab.nodes}
         clusters, hashes = set(), set()
         at = min(self.revision(h) for h in names)  # the API servers write on: what all of them have
         for host in names:

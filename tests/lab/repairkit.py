@@ -29,7 +29,7 @@ def plan(desk: Responder, *repair: dict[str, Any], nodes: str = "", **spec: Any)
     hosts = [lab.host(name) for name in nodes.split()] or lab.nodes
     spec |= {
         "repair": list(repair),
-        "nodes": [{"name": h.name, "host": h.ip, "peerURLs": [f"https://{h.ip}:2380"]} for h in hosts],
+        "nodes": [{"name": h.name, "host": h.ip, "peerURLs": [h.url(2380)]} for h in hosts],
         "ssh": {"identityFile": str(lab.identity), "knownHostsFile": str(lab.known_hosts), "connectTimeout": "5s"},
     }
     if SSH_CLIENT != "auto":
@@ -56,7 +56,7 @@ def restore_alone(desk: Responder, host: str) -> None:
     """Restore a member by hand, as a cluster of its own."""
     desk.etcdctl(host, "snapshot", "save", "/root/own.db")
     do(desk, f"stop {host}", f"wipe {host}")
-    url = f"https://{desk.lab.host(host).ip}:2380"
+    url = desk.lab.host(host).url(2380)
     alone = f"--name={host} --initial-cluster={host}={url} --initial-advertise-peer-urls={url}"
     restore = f"etcdutl snapshot restore /root/own.db {alone} --data-dir=/root/new"
     on(desk, host, f"{restore} && mv /root/new/member /var/lib/etcd && rmdir /root/new")

@@ -25,7 +25,7 @@ from tests.lab.repairkit import SSH_CLIENT, on, writing
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 LAYOUTS = {
-    "stacked": {},
+    "stacked-ipv6": {"ipv6": True},
     "external": {"api_hosts": 2},
     "etcd-unit": {"units": "etcd"},
     "all-units": {"units": "all"},

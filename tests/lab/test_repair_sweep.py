@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from runbook.lab.layout import NETWORK_IPV6
 from runbook.runs.journal import Line
 from tests.faults.triage.damage import do, takes_writes
 from tests.faults.triage.kit import Responder
@@ -20,6 +21,7 @@ from tests.lab.repairkit import LEFT, furnished, members, on, plan, restore_alon
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(3600)]
 FILES = "cd /etc/kubernetes; find . -type f ! -name 'etcd.yaml' -exec cksum {} + | sort"
+OLD, NEW = f"{NETWORK_IPV6}12", f"{NETWORK_IPV6}22"
 
 
 def removed(desk: Responder) -> None:
@@ -41,6 +43,7 @@ class Case:
     breaks: Callable[[Responder], object] = id
     mends: str = "replace"
     first: tuple[dict[str, str], ...] = ()
+    ipv6: bool = False
 
 
 CASES = {
@@ -56,14 +59,14 @@ CASES = {
     "renew": Case({"renewCertificates": "m3"}, mends=""),
     "revert": Case({"revertManifests": "m3", "from": "/root/before"}, edited, ""),
     "reissue": Case({"reissueCertificates": "m3"}, mends=""),
-    "readdress": Case({"readdress": "m3"}, lambda desk: move(desk.lab, m3="10.0.1.22"), "readdress"),
+    "readdress": Case({"readdress": "m3"}, lambda desk: move(desk.lab, m3=NEW), "readdress", ipv6=True),
     "alarm": Case({"clearAlarm": "NOSPACE"}, lambda desk: do(desk, "space_alarm m1"), ""),
 }
 
 
 @pytest.fixture
-def desk(fresh_lab, tmp_path: Path) -> Responder:
-    found = furnished(Responder(fresh_lab(), tmp_path))
+def desk(fresh_lab, tmp_path: Path, name: str) -> Responder:
+    found = furnished(Responder(fresh_lab(ipv6=CASES[name].ipv6), tmp_path))
     found.stops_between_commands = True
     return found
 
@@ -101,9 +104,10 @@ def with_the_old_address(desk: Responder, found: Moment, first):
         return first
     assert '"undo-unsafe"' in first.stdout, (found, first)
     assert desk.get("m3", "era") == "kept"
-    on(desk, "m3", "ip addr add 10.0.1.12/32 dev eth0")
+    on(desk, "m3", f"ip addr add {OLD}/128 dev eth0 nodad")
     second = desk.runbook("rollback")
-    move(desk.lab, m3="10.0.1.22")  # the boot takes the old address away
+    assert not [line for line in desk.lines() if "WriteAddress" in line.get("key", "") and line.get("code")]
+    move(desk.lab, m3=NEW)  # the boot takes the old address away
     return second
 
 

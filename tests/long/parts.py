@@ -62,6 +62,7 @@ DRAWS = {
         Draw("lab/test_ssh_transports", most=30),
         Draw("lab/test_wal_etcd", ("every_acknowledged_write_is_in_the_snapshot",), most=1),
     ),
+    # The stacked layout and the repair `readdress` have only IPv6.
     "kills": (
         Draw("lab/test_layouts", ("a_restore_and_its_rollback*seeded",), mixed=True),
         Draw("lab/test_layouts", ("a_restore_is_rolled_back*seeded",), most=1, mixed=True),

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from runbook.base.sshsig import new_key
 from runbook.lab import Lab
-from runbook.lab.build import BRIDGE, hold, ssh_config, write_private
+from runbook.lab.build import bridge, hold, ssh_config, write_private
 from runbook.lab.disk import HostDisk, hosts_file, known_hosts_file
 from runbook.lab.errors import LabError, LabUsageError, Missing
 from runbook.lab.layout import GUEST, Host, counts
@@ -72,7 +72,7 @@ def boot(parts: Parts, tools: Toolchain, hosts: tuple[Host, ...]) -> Lab:
                 folder.mkdir()
             hold(lab, lock, DISK, hosts)
             _furnish(lab, parts, tools, hosts)
-            lab._net(BRIDGE)
+            lab._net(bridge())
             _route_pods(lab, hosts)
             lab.boot_all(hosts)
         except BaseException:

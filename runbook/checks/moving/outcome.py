@@ -18,7 +18,7 @@ from runbook.cluster import clients, node_listing
 from runbook.cluster.kubernetes import KubeNode
 from runbook.model.check import Answers, heard
 from runbook.model.finding import LATER, Finding
-from runbook.model.network_address import host_key, is_own, url_address
+from runbook.model.network_address import host_key, host_of, is_own, url_address
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.facts.machine import Machine
@@ -56,7 +56,7 @@ def _pinned(n: Target) -> list[Command]:
 def _left_behind(plan: Plan, listing: str) -> Iterator[str]:
     """Yield the workloads with an old address. If the plan lacks that, any address that it does not have may be one."""
     olds = {host_key(one.old_address) for one in plan.readdress}
-    known = {*(node.address for node in plan.nodes), host_key(plan.endpoint.rpartition(":")[0])}
+    known = {*(node.address for node in plan.nodes), host_of(plan.endpoint)}
     for name, *values in filter(None, map(str.split, listing.splitlines())):
         for value in dict.fromkeys(map(host_key, values)):
             if value not in known and (value in olds or ("" in olds and url_address(value) and not is_own(value))):

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from urllib.parse import urlsplit
 
+from runbook.base.ip_versions import with_port
 from runbook.base.text import listed, plural
 from runbook.base.untrusted import brief
 from runbook.checks import concerns
@@ -93,7 +94,7 @@ def _reached(check: Check, plan: Plan, answers: Answers, absent: Sequence[str] =
         for result in answers.get(place.name, ())[:1]:
             if result.unknown:
                 trouble = result.trouble or Trouble(result.tail() or "no answer")
-                saw, do = f"{place.host}:{place.ssh.port}: {trouble.text}", _advice(place, trouble)
+                saw, do = f"{with_port(place.host, place.ssh.port)}: {trouble.text}", _advice(place, trouble)
                 found = say(place.name, saw, do + without.get(place.name, more))
                 yield replace(found, code=trouble.cause, data=DEAD_WORKER if spare and trouble.cause in SILENT else {})
             elif not result.ok:

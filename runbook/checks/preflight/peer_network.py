@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from urllib.parse import urlsplit
 
+from runbook.base.ip_versions import with_port
 from runbook.base.text import listed
 from runbook.checks import concerns
 from runbook.checks.facts.cluster import STATUS, answering
@@ -67,7 +68,7 @@ class PeerPorts(Surveyed, id="PeerPorts"):
                 continue
             others = [name for name, other in asked.items() if _must_connect(plan, node, other)]
             if lost := [one for one in peers.blocked(node.name, members) if one.member in others]:
-                shown = listed(f"{one.member} at {one.host}:{one.port} ({one.error})" for one in lost)
+                shown = listed(f"{one.member} at {with_port(one.host, one.port)} ({one.error})" for one in lost)
                 do = "open the port in the firewalls between the hosts"
                 do += "; if etcd was only restarting, try again" if any(one.refused for one in lost) else ""
                 do += f"; to test the port: {ssh_command(node, 'nc', '-vz', lost[0].host, lost[0].port)}"

@@ -295,7 +295,8 @@ def main(argv: list[str]) -> int:
     threading.Thread(target=server.keep_lease, daemon=True).start()
     server.serving_since = time.monotonic()
     print(f"pid {os.getpid()} serving on port {server.flags['secure-port']}", flush=True)
-    address = server.flags.get("bind-address", "0.0.0.0")  # noqa: S104 - like the real one
+    everywhere = "::" if ":" in server.flags.get("advertise-address", "") else "0.0.0.0"  # noqa: S104 - like the real one
+    address = server.flags.get("bind-address", everywhere)
     serve(address, int(server.flags["secure-port"]), context, server.handle)
     return 0
 

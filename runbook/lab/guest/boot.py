@@ -62,7 +62,7 @@ def pid_of_peer(channel: socket.socket) -> int:
 
 def hardware_address(ip: str) -> str:
     """Return the host's MAC address. It is constant, or neighbours would use the old one for 30 s after a boot."""
-    return ":".join(["02", "00", *(f"{part:02x}" for part in ipaddress.IPv4Address(ip).packed)])
+    return ":".join(["02", "00", *(f"{part:02x}" for part in ipaddress.ip_address(ip).packed[-4:])])
 
 
 def connect(spec: dict[str, Any], pid: int) -> None:
@@ -73,7 +73,7 @@ def connect(spec: dict[str, Any], pid: int) -> None:
         f"link add {name} type veth peer name eth0 address {hardware_address(spec['ip'])} netns /proc/{pid}/ns/net\n"
         f"link set {name} master br0 {state}\n"
     )
-    host_side = f"link set lo up\naddr add {spec['ip']}/24 dev eth0\nlink set eth0 up\n"
+    host_side = f"link set lo up\naddr add {spec['on_link']} dev eth0\nlink set eth0 up\n"
     for target, commands in ((spec["holder"], lab_side), (pid, host_side)):
         enter = ["nsenter", f"--net=/proc/{target}/ns/net", program, "-batch", "-"]
         done = subprocess.run(enter, input=commands, text=True, capture_output=True, check=False)

@@ -141,6 +141,7 @@ class Client:
     def __init__(self, url: str, context: ssl.SSLContext, timeout: float = 5.0) -> None:
         split = urlsplit(url)
         self.host, self.port = split.hostname or "", split.port or 443
+        self.authority = split.netloc
         self.context, self.timeout = context, timeout
         self.sock: ssl.SSLSocket | None = None
         self.reader: _Reader | None = None
@@ -197,7 +198,7 @@ class Client:
 
     def _request(self, method: str, path: str, body: Any) -> bytes:
         data = b"" if body is None else json.dumps(body).encode()
-        head = f"{method} {path} HTTP/1.1\r\nHost: {self.host}:{self.port}\r\nAccept: application/json\r\n"
+        head = f"{method} {path} HTTP/1.1\r\nHost: {self.authority}\r\nAccept: application/json\r\n"
         head += f"Content-Type: application/json\r\nContent-Length: {len(data)}\r\n\r\n"
         return head.encode() + data
 
@@ -251,7 +252,9 @@ def serve(address: str, port: int, context: ssl.SSLContext, handler: Handler) ->
         raise _Terminated
 
     signal.signal(signal.SIGTERM, terminate)
-    with contextlib.suppress(_Terminated), socket.create_server((address, port), backlog=128) as listener:
+    family = socket.AF_INET6 if ":" in address else socket.AF_INET
+    listener = socket.create_server((address, port), family=family, dualstack_ipv6=address == "::", backlog=128)
+    with contextlib.suppress(_Terminated), listener:
         while True:
             plain, _ = listener.accept()
             threading.Thread(target=_converse, args=(plain, context, handler), daemon=True).start()

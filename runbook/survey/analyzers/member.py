@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from runbook.base.ip_versions import with_port
 from runbook.base.text import duration, listed, size
 from runbook.hosts.commands import ssh_command
 from runbook.model.services import ETCD
@@ -41,7 +42,8 @@ def peer_ports(facts: Facts) -> Iterator[Problem]:
         fails = may_run(host, ETCD) and not members[host.name].has_leader
         yield causes.PEER_UNREACHABLE.seen(
             host.name,
-            f"{sources} cannot connect to etcd's peer port on {one.member}, {one.host}:{one.port}: {one.error}",
+            f"{sources} cannot connect to etcd's peer port on {one.member}, "
+            f"{with_port(one.host, one.port)}: {one.error}",
             service=ETCD,
             severity=Severity.FAULT if fails else Severity.RISK,
             steps=(Look(ssh_command(source.place, "nc", "-vz", "-w", "3", one.host, one.port), "tests the port"),),

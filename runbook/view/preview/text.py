@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Protocol
 
 from runbook import __version__
+from runbook.base.ip_versions import with_port
 from runbook.base.layout import Screen
 from runbook.base.text import columns, duration, plural, printable, visible
 from runbook.model.plan import RestorePlan
@@ -189,13 +190,13 @@ def fetches(plan: RestorePlan) -> str:
 def _hosts(plan: Plan, absent: Sequence[str]) -> list[str]:
     rows = [("member", "host", "peer URLs", "client URLs", "data", "WAL")]
     for n in plan.members:
-        ssh = f"{n.ssh.user}@{n.host}:{n.ssh.port}"
+        ssh = f"{n.ssh.user}@{with_port(n.host, n.ssh.port)}"
         wal = n.paths.wal_dir or "in the data directory"
         rows.append((n.name, ssh, " ".join(n.peer_urls), " ".join(n.client_urls), n.paths.data_dir, wal))
-    workers = [f"{w.ssh.user}@{w.host}:{w.ssh.port}" for w in plan.workers]
+    workers = [f"{w.ssh.user}@{with_port(w.host, w.ssh.port)}" for w in plan.workers]
     pending = "no step runs there until a later `runbook resume`, and the digest does not cover these steps"
     pending = "no step runs there" if plan.repair else pending
-    api = [f"{n.name} ({n.ssh.user}@{n.host}:{n.ssh.port})" for n in plan.api_only]
+    api = [f"{n.name} ({n.ssh.user}@{with_port(n.host, n.ssh.port)})" for n in plan.api_only]
     remarks = [
         *([f"  API servers: {', '.join(api)}"] if api else []),
         *([f"  workers: {', '.join(workers)}"] if workers else []),

@@ -8,6 +8,8 @@ from dataclasses import dataclass, field
 from ipaddress import ip_address
 from urllib.parse import parse_qs
 
+from runbook.base.ip_versions import with_port
+
 HOST = re.compile(r"(?:\[([0-9a-f:.]+)\]|([a-z0-9_.-]+))(?::[0-9]{1,5})?", re.IGNORECASE)
 """The Host header: an address or a name, perhaps with a port."""
 
@@ -25,8 +27,7 @@ class Access:
 
     def url(self, port: int) -> str:
         """Return the URL to open first."""
-        host = f"[{self.name}]" if ":" in self.name else self.name
-        return f"http{'s' if self.secure else ''}://{host}:{port}/?token={self.token}"
+        return f"http{'s' if self.secure else ''}://{with_port(self.name, port)}/?token={self.token}"
 
     def expects(self, host: str) -> bool:
         """Return True if the Host header has an address or a name of this machine.

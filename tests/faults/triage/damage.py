@@ -207,9 +207,7 @@ def remove_leader_and_die(desk: Desk, host: str) -> None:
 
 def add_again(desk: Desk, host: str, *options: str) -> None:
     remove_member(desk, host)
-    _change_members(
-        desk, _other(desk, host), "add", host, f"--peer-urls=https://{desk.lab.host(host).ip}:2380", *options
-    )
+    _change_members(desk, _other(desk, host), "add", host, f"--peer-urls={desk.lab.host(host).url(2380)}", *options)
 
 
 def add_stranger(desk: Desk, host: str, options: tuple[str, ...] = ()) -> None:
@@ -220,7 +218,7 @@ def add_stranger(desk: Desk, host: str, options: tuple[str, ...] = ()) -> None:
 def stay_learner(desk: Desk, host: str) -> None:
     add_again(desk, host, "--learner")
     do(desk, f"stop {host}", f"wipe {host}")
-    everyone = ",".join(f"{node.name}=https://{node.ip}:2380" for node in desk.lab.nodes)
+    everyone = ",".join(f"{node.name}={node.url(2380)}" for node in desk.lab.nodes)
     desk.lab.exec(host, ["sh", "-c", SCRIPT, "damage", "join", everyone], check=True)
     do(desk, f"start {host}")
     eventually(f"{host} follows", lambda: desk.etcdctl(host, "get", "era", "--consistency=s"), every=1)

@@ -18,6 +18,7 @@ from runbook.model.plan import Paths
 from runbook.model.printed_uploads import filled
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.procedures.etcd.moving import actions, files
+from runbook.procedures.etcd.repair.readdressing import WriteAddress
 from runbook.procedures.etcd.repair.reissuing import ReissueCertificates
 from runbook.supervisors.kubeadm import addresses
 from tests.support.healthy_cluster import NODES, manifest
@@ -169,3 +170,10 @@ def test_new_pairs_have_the_hosts_names_and_the_donors_ca(tmp_path: Path) -> Non
     assert not Path(n.run_dir, "new-pairs").exists()
     carry_out(step.undo(n))
     assert content(pki) == before
+
+
+@pytest.mark.parametrize(("address", "loopback"), [("10.0.1.22", "127.0.0.1"), ("[2001:db8::22]", "[::1]")])
+def test_an_undone_move_waits_for_etcd_on_the_loopback_of_its_ip_version(address: str, loopback: str) -> None:
+    made = plan("readdress: m1", 3)
+    n = Target(made, RunInputs(run="run"), replace(made.nodes[0], peer_urls=(f"https://{address}:2380",)))
+    assert f"--endpoints=https://{loopback}:2379" in WriteAddress(0, made.repair[0]).undo(n)[-1].argv

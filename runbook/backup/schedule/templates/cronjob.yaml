@@ -93,7 +93,7 @@ spec:
                 - save
                 - /work/snapshot.db
               # The node's own address, where etcd listens. If the kubelet uses another address than etcd, write
-              # 127.0.0.1 into --endpoints instead: kubeadm's etcd listens there too.
+              # 127.0.0.1 (with IPv6, [::1]) into --endpoints instead: kubeadm's etcd listens there too.
               env: [{name: ${host_ip}, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}]
               resources: {requests: {cpu: 50m, memory: 128Mi}, limits: {cpu: "1", memory: 512Mi}}
               # Root, because etcd's key belongs to root and has mode 0600. Without capabilities, root can read its

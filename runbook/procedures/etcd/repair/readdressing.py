@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from runbook.base.ip_versions import loopback_for, with_port
 from runbook.cluster import clients, ports
 from runbook.cluster.commands import in_run, script
 from runbook.model import repair_order
@@ -190,7 +191,7 @@ class WriteAddress(_Marked, id="WriteAddress"):
         # The next host must not stop before this one votes again. Only its loopback address is known in advance.
         health = (
             *clients.etcdctl_words(n, 5),
-            f"--endpoints=https://127.0.0.1:{ports.client_port(n)}",
+            f"--endpoints=https://{with_port(loopback_for(n.node.address), ports.client_port(n))}",
             "endpoint",
             "health",
         )

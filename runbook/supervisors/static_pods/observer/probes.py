@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from runbook.base.ip_versions import with_port
 from runbook.base.shell import load
 from runbook.base.untrusted import Untrusted, whole
 from runbook.hosts.commands import script
@@ -31,7 +32,7 @@ def of(name: str, pod: StaticPod, container: Untrusted) -> Iterator[HealthProbe]
         host, port = request.text("host", ""), request.text("port", "")
         if host and "httpHeaders" not in request:
             port, scheme = named.get(port, port), request.text("scheme", "HTTP").lower()
-            url = f"{scheme}://{f'[{host}]' if ':' in host else host}:{port}/{request.text('path', '').lstrip('/')}"
+            url = f"{scheme}://{with_port(host, port)}/{request.text('path', '').lstrip('/')}"
             if scheme in ("http", "https") and url.isprintable():
                 found = replace(found, url=url, is_served=_may_listen(name, pod, scheme, port))
         flag = "listen-metrics-urls" if name == ETCD else "secure-port"
