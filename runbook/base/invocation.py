@@ -96,6 +96,7 @@ def _program() -> list[str]:
     if not os.access(program, os.X_OK):  # on a file system with noexec
         return ["sh" if one_file.standalone() else "python3", program]
     name = Path(program).name
-    if shutil.which(name) == program:
+    # After `sudo env PATH=… runbook`, a plain sudo would search only its secure_path.
+    if shutil.which(name) == program and " PATH=" not in os.environ.get("SUDO_COMMAND", ""):
         return [name]
     return [program if os.path.isabs(program) or program.startswith("./") else f"./{program}"]

@@ -8,7 +8,7 @@ import select
 import termios
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import TextIO
 
 from runbook.base import process
@@ -18,6 +18,8 @@ ASKING = threading.Event()
 _TURN = threading.Lock()
 SETTLE = 0.3
 """Seconds for other threads to notice :data:`ASKING`."""
+WARNERS: list[Callable[[str], object]] = []
+"""The last one prints warnings: the command line's, or that of a view which redraws. A child process has none."""
 
 
 def is_terminal(stream: TextIO) -> bool:
@@ -37,6 +39,13 @@ def tell(text: str) -> None:
     """Show a line on the terminal, if there is one."""
     with contextlib.suppress(OSError), _terminal() as fd:
         os.write(fd, f"\r{text}\n".encode())
+
+
+def warn(text: str) -> None:
+    """Print a warning from any thread of any command, but not into an open question."""
+    with _TURN:
+        for show in WARNERS[-1:]:
+            show(f"warning: {text}")
 
 
 def ask(question: str, seconds: float) -> str:

@@ -15,7 +15,7 @@ from typing import Any, ClassVar, NoReturn
 import click
 
 from runbook import __version__
-from runbook.base import invocation, process, state_directory
+from runbook.base import invocation, process, state_directory, terminal
 from runbook.base.errors import Again, Interrupted, NextStep, RunbookError
 from runbook.cli.errors import fail, interrupted, misused, unexpected, unwritable
 from runbook.cli.verbs import Verbs
@@ -118,11 +118,18 @@ def _remove_expired() -> None:
             shared_copy.remove_expired()
 
 
+def _say(text: str) -> None:
+    from runbook.view.progress import waiting  # noqa: PLC0415 # slow to import
+
+    waiting.say(sys.stderr, text)
+
+
 def main() -> NoReturn:
     """Run the command line. Exit without the interpreter's cleanup, which would wait for a stalled reader."""
     gc.set_threshold(20_000)  # the default would search the modules for cycles again and again while they are imported
     process.hold()
     invocation.record()
+    terminal.WARNERS.append(_say)
     try:
         cli(prog_name="runbook")
     except SystemExit as end:

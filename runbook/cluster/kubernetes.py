@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from runbook.base.ip_versions import with_port
 from runbook.base.untrusted import ParseError, Untrusted, brief, from_json, whole
+from runbook.cluster.cluster_api import Cluster, named_in
 
 PLACEHOLDER = "runbook/placeholder"
 """The annotation of an object that a salvage has made in the place of a lost one."""
@@ -34,6 +35,8 @@ class KubeNode:
     """All that are true."""
     internals: tuple[str, ...] = field(default=(), compare=False)
     placeholder: bool = field(default=False, compare=False)
+    cluster_api: Cluster | None = field(default=None, compare=False)
+    """The short list of a large cluster's Nodes leaves it out."""
 
 
 _ROLES = ("node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master")
@@ -66,6 +69,7 @@ def node(item: Untrusted) -> KubeNode:
         conditions=tuple(c.text("type", "") for c in conditions if c.text("status", "") == "True"),
         internals=internals,
         placeholder=PLACEHOLDER in meta.maybe("annotations"),
+        cluster_api=named_in(meta.maybe("annotations")),
     )
 
 

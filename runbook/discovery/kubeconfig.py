@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import base64
+import contextlib
 import http.client
+import os
 import shutil
 import ssl
 import subprocess
@@ -12,7 +14,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlsplit
+from urllib.parse import SplitResult, unquote, urlsplit
 
 import yaml
 
@@ -21,6 +23,7 @@ from runbook.base.errors import UsageError
 from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError
 from runbook.cluster import kubernetes
+from runbook.discovery import proxy
 from runbook.hosts import private_directory, this_machine
 from runbook.hosts.login import last_words
 from runbook.planfile.locations import host as host_fault
@@ -119,13 +122,20 @@ def _syntax_error(text: str, error: yaml.MarkedYAMLError) -> str:
 def _listing(context: Context) -> str:
     """Return the Nodes as JSON. A certificate or a token needs no kubectl."""
     cluster, user, url = context.cluster, context.user, urlsplit(context.cluster["server"])
-    special = (user.get("exec"), user.get("auth-provider"), cluster.get("proxy-url"), cluster.get("tls-server-name"))
-    if any(special) or url.scheme != "https":
+    port = url.port or 443
+    through = _proxy(context, port)
+    special = (user.get("exec"), user.get("auth-provider"), cluster.get("tls-server-name"))
+    # http.client knows only plain proxies, and some versions send them an IPv6 address without its brackets.
+    if any(special) or url.scheme != "https" or (through and (through.scheme != "http" or ":" in context.host)):
         return _from_kubectl(context.file)
     token = str(user.get("token") or context.content(user, "tokenFile").decode()).strip()
     if not token.isprintable():  # http.client would quote it
         raise ValueError("the token has a line break")
-    connection = http.client.HTTPSConnection(context.host, url.port or 443, timeout=TIMEOUT, context=_tls(context))
+    first_hop = (through.hostname or "", through.port or 80) if through else (context.host, port)
+    connection = http.client.HTTPSConnection(*first_hop, timeout=TIMEOUT, context=_tls(context))
+    if through:
+        login = base64.b64encode(unquote(f"{through.username}:{through.password or ''}").encode()).decode()
+        connection.set_tunnel(context.host, port, {"Proxy-Authorization": f"Basic {login}"} if through.username else {})
     try:
         headers = {"Authorization": f"Bearer {token}"} if token else {}
         connection.request("GET", url.path.rstrip("/") + NODES, headers=headers)
@@ -133,8 +143,23 @@ def _listing(context: Context) -> str:
             if answer.status != 200:
                 raise ValueError(f"{answer.status} {answer.reason}")
             return answer.read(LARGEST).decode()
+    except OSError as error:
+        if through:
+            raise ConnectionError(f"through the proxy {through.hostname}: {error}") from error
+        raise
     finally:
         connection.close()
+
+
+def _proxy(context: Context, port: int) -> SplitResult | None:
+    """The kubeconfig's own proxy has no exemptions. No error quotes the URL, which may have a password."""
+    own = context.cluster.get("proxy-url")
+    if not (text := str(own or proxy.from_environment(context.host, port, os.environ))):
+        return None
+    with contextlib.suppress(ValueError):
+        if (url := urlsplit(text)).hostname and url.port != 0:
+            return url
+    raise ValueError(f"{'its proxy-url' if own else 'HTTPS_PROXY'} is not a valid URL")
 
 
 def _tls(context: Context) -> ssl.SSLContext:

@@ -11,6 +11,7 @@
 ``new_keys``          the question about a host that known_hosts does not list
 ``this_machine``      the third transport, which needs no login
 ``sudo``              sudo's question for a password, which ``sudo_passwords`` answers
+``sudo_records``      the sessions that sudo records
 ``connection``        one connection per host, kept open; ``keepalive`` monitors it behind a jump host
 ``channel``           the streams of one program, over Fabric or (``ssh_channel``) over ``ssh``
 ``session``           one exec: a script in, framed answers out (``framing``)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shlex
 
 from runbook.base import invocation
@@ -14,6 +15,9 @@ from runbook.model.step import Command, Target
 
 ASK = 20.0
 """Seconds for a query that a healthy host answers at once."""
+_UNPACKAGED = re.compile(r"(?<![\w/.-])(?:kubectl|kubeadm|crictl|ctr|etcdctl|etcdutl|k3s|rke2)(?![\w/])")
+"""Programs that installers put into /usr/local/bin, which sudo's ``secure_path`` lacks on RHEL."""
+_PATH = "PATH=$PATH:/usr/local/bin"
 
 
 def script(text: str, *words: str, timeout: float = ASK) -> Command:
@@ -50,7 +54,7 @@ def ssh_command(place: Node | Worker, *words: str) -> str:
     """Return a command line for the responder: runs ``words`` as root on that host, with the plan's SSH settings."""
     ssh, usual = place.ssh, Ssh()
     if ssh.is_local:
-        return shlex.join(("sudo", *words) if os.geteuid() or invocation.has_sudo() else words)
+        return shlex.join(_with_sudo(words) if os.geteuid() or invocation.has_sudo() else words)
     # The usual file is never named, because that would hide one that the SSH configuration names.
     own_file = ssh.known_hosts_file.expanduser() != usual.known_hosts_file.expanduser()
     options = {
@@ -59,12 +63,23 @@ def ssh_command(place: Node | Worker, *words: str) -> str:
         "-o": known_hosts_option(ssh.known_hosts_file) if own_file else "",
         "-J": ssh.jump or "",
     }
-    sudo = () if ssh.user == "root" or ssh.sudo == "never" else ("sudo",)
-    plain = " ".join((*sudo, *words))
-    there = shlex.join((*sudo, *words))
+    if ssh.user != "root" and ssh.sudo != "never":
+        words = _with_sudo(words)
+    there = shlex.join(words)
     # ssh joins its arguments with spaces for the remote shell, so anything quoted there must be quoted here again.
-    command = there if there == plain else shlex.quote(there)
+    command = there if there == " ".join(words) else shlex.quote(there)
+    if _PATH in there and not re.search(r'["`\\!]', there):  # the same, but easier to read
+        command = '"' + there.replace("$", r"\$") + '"'
     given = [word for flag, value in options.items() if value for word in (flag, value)]
     if wants_password(ssh.user, place.host):
         given.append("-t")
     return f"{shlex.join(['ssh', *given, f'{ssh.user}@{place.host}'])} {command}"
+
+
+def _with_sudo(words: tuple[str, ...]) -> tuple[str, ...]:
+    match words:
+        case ("sh", "-c", text, *arguments) if _UNPACKAGED.search(" ".join(words)):
+            return ("sudo", "sh", "-c", f"{_PATH}; {text}", *arguments)
+        case (program, *_) if _UNPACKAGED.match(program):
+            return ("sudo", "sh", "-c", f"{_PATH} {shlex.join(words)}")
+    return ("sudo", *words)

@@ -11,6 +11,7 @@ from types import TracebackType
 from typing import Self
 
 from runbook.base.text import duration
+from runbook.hosts import sudo_records
 from runbook.hosts.channel import Channel
 from runbook.hosts.connection import Link
 from runbook.hosts.framing import Frames
@@ -149,6 +150,8 @@ class Session:
                 raise (Lost if used else Silent)(f"no answer for {duration(patience)}")
             if self._link.pulse_lost():
                 raise Lost("the host stopped answering")
+        if frame.code == sudo_records.RECORDED:
+            sudo_records.note(self._link.address)
         return frame
 
     def raw(self, patience: float) -> Iterator[bytes]:

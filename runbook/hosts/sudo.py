@@ -6,6 +6,7 @@ needs none would leave it for the shell.
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Callable
 from dataclasses import replace
@@ -20,7 +21,9 @@ from runbook.hosts.settings import local_user
 from runbook.model.trouble import Cause, Trouble
 
 ASKS, PASSED = "runbook-sudo-asks", "runbook-sudo-passed"
-_ASKING = f"""exec sudo -S -p {ASKS} /bin/sh -c 'echo {PASSED} >&2; exec "$@"' sh """
+_ASKING = f"""exec sudo -S -p {ASKS}:%p: /bin/sh -c 'echo {PASSED} >&2; exec "$@"' sh """
+_PROMPT = re.compile(rf"{ASKS}:([^:\n]*):".encode())
+"""With the user whose password sudo wants. That is root with ``targetpw``, as on SUSE."""
 TRIES = 3
 _REFUSED: dict[str, Trouble] = {}
 """By login. It is not tried again, because a few wrong passwords lock an account."""
@@ -72,7 +75,9 @@ def _passes(channel: Channel, address: Address, login: str, attempt: sudo_passwo
         if has_ended and channel.exit_code() is None:
             raise ConnectionError("the connection was lost")
         _WANTS_PASSWORD.add((address.user, address.host))
-        why = last_words(said.replace(ASKS.encode(), b""))
+        why = last_words(_PROMPT.sub(b"", said))
+        if (asked := _PROMPT.search(said)) and (wanted := asked[1].decode(errors="replace")) != address.user:
+            attempt.user = f"{wanted} (login {address.user})"  # so that no host gets the password of another login
         if len(attempt.tried) == TRIES:
             attempt.exhausted()
             break
@@ -83,7 +88,7 @@ def _passes(channel: Channel, address: Address, login: str, attempt: sudo_passwo
             why = "the password was wrong" if attempt.tried else "no password was typed"
             break
         channel.send(password + b"\n", WAITS.shell_start)
-    check = f"the password of {address.user}, and that this user may run any command with sudo"
+    check = f"the password of {attempt.user}, and that {address.user} may run any command with sudo"
     _REFUSED[login] = Trouble(f"sudo refused, so nothing was run: {why}", Cause.SUDO_REFUSED, check)
     return False
 
@@ -91,7 +96,7 @@ def _passes(channel: Channel, address: Address, login: str, attempt: sudo_passwo
 def _next_words(channel: Channel) -> tuple[bytes, bool]:
     """Return sudo's words up to its next question or its decision, and whether it has ended. Raises TimeoutError."""
     said, until = b"", time.monotonic() + WAITS.shell_start
-    while ASKS.encode() not in said and f"{PASSED}\n".encode() not in said:
+    while not _PROMPT.search(said) and f"{PASSED}\n".encode() not in said:
         if time.monotonic() > until:
             raise TimeoutError(last_words(said) or "it said nothing")
         news = channel.receive(1.0)

@@ -58,29 +58,29 @@ class Attempt:
 
     def __init__(self, user: str, host: str) -> None:
         self.tried: list[bytes] = []
-        self._user, self._host, self._has_turn = user, host, False
+        self.user, self._host, self._has_turn = user, host, False
 
     def next(self) -> bytes | None:
         """Return the next password to try; None if there is none."""
         if not self._has_turn:
             self._has_turn = _TRIAL.acquire()
-        password = get(self._user, self._host, self.tried)
+        password = get(self.user, self._host, self.tried)
         if password:
             self.tried.append(password)
-            if (self._user, password) in _ACCEPTED:
+            if (self.user, password) in _ACCEPTED:
                 self.close()
         return password
 
     def passed(self) -> None:
         """Let all hosts have the last password."""
         if self.tried:
-            _ACCEPTED.add((self._user, self.tried[-1]))
+            _ACCEPTED.add((self.user, self.tried[-1]))
 
     def exhausted(self) -> None:
         """Keep the last password from the other hosts. One that was typed twice is no typo, and may be right there."""
         if self.tried.count(self.tried[-1]) == 1:
             with _LOCK:
-                _LATEST[self._user] = dict(_ACCEPTED.copy()).get(self._user)
+                _LATEST[self.user] = dict(_ACCEPTED.copy()).get(self.user)
 
     def close(self) -> None:
         """Let the other hosts go on."""

@@ -6,9 +6,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
+from runbook.base import terminal
 from runbook.base.errors import UsageError
 from runbook.base.text import listed, stamp
 from runbook.base.untrusted import shown
+from runbook.checks.preflight import cluster_api
 from runbook.guidance import preconditions
 from runbook.guidance.approved_plan import bound_plan
 from runbook.model.command_lines import again
@@ -76,10 +78,18 @@ def rollback(
         if word := preconditions.rollback(past, run.id, discard=back.discard, to=back.to, give_up=back.give_up):
             return past, word
         _check_source(past, back, run.id)
+    pauses = [
+        f"{cluster_api.DANGER}; {cluster_api.pausing(one, restores=not past.repairs)}"
+        for one in cluster_api.clusters_in(past.findings)
+    ]
     if confirm and past.shown and past.back.to != back.to:
-        confirm(_thrown_away(past, discarded_writes.counted(*bound_plan(run, past, back.typed(run.id)), past)))
+        written = discarded_writes.counted(*bound_plan(run, past, back.typed(run.id)), past)
+        confirm("\n".join([_thrown_away(past, written), *pauses]))
     elif confirm and past.fresh_hosts and past.served and not past.consented:
-        confirm(EMPTY)
+        confirm("\n".join([EMPTY, *pauses]))
+    else:
+        for pause in pauses:
+            terminal.warn(pause)
     with run.locked() as journal:
         past = replay(journal.lines)
         if journal.lines[-1:] != asked:

@@ -71,7 +71,7 @@ class Desk:
         self.world = World(self.plan)
         self.patch.setenv("RUNBOOK_STATE_DIR", str(self.home / "state"))
         self.patch.setenv("NO_COLOR", "1")
-        for module in ("restore.session", "restore.preflight"):
+        for module in ("operate.session", "operate.preflight"):
             everywhere(self.patch, f"runbook.{module}.hosts_of", self._hosts_of)
         everywhere(self.patch, "runbook.operate.binding.dial_ahead", lambda _: None)
         for module in ("runbook.operate.checking", "runbook.checks.runner"):

@@ -6,6 +6,7 @@ import collections
 import datetime
 import json
 import re
+import shlex
 import subprocess
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -22,12 +23,15 @@ from tests.real.api import Api, Json, namespace, unique
 from tests.real.building import etcd_image
 from tests.real.desk import RealDesk
 from tests.real.judge import NOTES, eventually
+from tests.real.lab import USER
 from tests.real.writer import Writer
 from tests.stores import signing
 from tests.stores.servers import BUCKET, S3
 
 pytestmark = pytest.mark.real
 KEYS = "/etc/runbook/keys"
+HOME = f"/home/{USER}"
+RHEL = "/etc/sudoers.d/secure-path"
 CLUSTERS, DAMAGED, UNSIGNED = 20, 7, 13
 """The size of the fleet, and the indexes of its two bad backups."""
 WORKERS = "grep -l 'runbook.fleet.worke[r]' /proc/[0-9]*/cmdline | wc -l"
@@ -133,9 +137,9 @@ def report(desk: RealDesk, s3: LabS3, prefix: str, signed: Signed) -> dict[str, 
     return {row["cluster"]: (row["state"], row["newest"]["failed"]) for row in rows}
 
 
-def restore_from(desk: RealDesk, s3: LabS3, choice: str, **snapshot: object) -> None:
+def restore_from(desk: RealDesk, s3: LabS3, choice: str, prefix: str = "test", **snapshot: object) -> None:
     desk.init("member://freshest", identity=desk.identity)
-    plan, store = yaml.safe_load(desk.plan.read_text()), s3.store("test")
+    plan, store = yaml.safe_load(desk.plan.read_text()), s3.store(prefix)
     plan["spec"]["snapshot"] |= {"from": f"{store.pop('url')}?{choice}", "store": store, **snapshot}
     desk.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
     with desk.outage("run"):
@@ -264,6 +268,15 @@ class Machine:
             self.units.append(Path(self.put(place, text.encode(), "644", "root")).name)
         self.run("systemctl", "daemon-reload")
 
+    def type(self, line: str, variables: dict[str, str]) -> str:
+        """Type a line as an ordinary user who may use sudo. It must succeed."""
+        login = ("setpriv", f"--reuid={USER}", f"--regid={USER}", "--clear-groups", "env", f"HOME={HOME}")
+        shell = (f"USER={USER}", *map("=".join, variables.items()), "sh", "-c", f"umask 022; cd; {line}")
+        done = self.lab.exec(self.name, [*login, *shell], timeout=600)
+        print("$", line, f"# exit {done.returncode}\n{done.stderr}{done.stdout}")
+        assert done.returncode == 0
+        return done.stdout
+
     def shown(self, unit: str, fact: str) -> str:
         return self.run("systemctl", "show", "--value", "-p", fact, unit).strip()
 
@@ -277,11 +290,14 @@ class Machine:
         assert self.shown(service, "Result") == "success"
         self.run("systemctl", "disable", "--now", f"{name}.timer")
 
-    def metric(self, name: str) -> float:
+    def metric(self, name: str, folder: str = METRICS) -> float:
         """As a user like node_exporter reads it; 0 if there is none."""
-        read = ["runuser", "-u", "nobody", "--", "sh", "-c", f"cat {self.METRICS}/*.prom"]
+        read = ["runuser", "-u", "nobody", "--", "sh", "-c", f"cat {folder}/*.prom"]
         found = re.search(rf"^runbook_{name}\{{.*\}} (\S+)$", self.lab.exec(self.name, read).stdout, re.MULTILINE)
         return float(found[1]) if found else 0
+
+    def wait_until_shipped(self, revision: int, folder: str = METRICS) -> None:
+        eventually("it ships", lambda: "" if self.metric("follow_revision", folder) >= revision else "not yet", 180)
 
 
 @pytest.fixture
@@ -298,10 +314,17 @@ def machine(desk: RealDesk, s3: LabS3) -> Iterator[Machine]:
         found.run("rm", f"/etc/systemd/system/{unit}")
     found.run("systemctl", "daemon-reload")
     found.run("rm", "-rf", "/etc/runbook", "/var/lib/runbook", "/var/lib/etcd-drill-test", found.METRICS)
+    found.run("rm", "-rf", RHEL, "/var/lib/runbook-printed")
+    found.run("find", HOME, "-mindepth", "1", "-delete")
     found.run("userdel", "runbook")
 
 
 def test_timers(desk: RealDesk, s3: LabS3, machine: Machine) -> None:
+    rendered_units(desk, s3, machine)
+    printed_commands(desk, s3, machine)
+
+
+def rendered_units(desk: RealDesk, s3: LabS3, machine: Machine) -> None:
     """Timers save and drill, and the follower's service survives SIGKILL. Then a restore uses the signed log."""
     lab, signed, tools = desk.lab, Signed(desk.home / "keys"), "/opt/etcd"
     for name in toolchain.ETCD:
@@ -325,23 +348,53 @@ def test_timers(desk: RealDesk, s3: LabS3, machine: Machine) -> None:
     assert machine.metric("drill_last_run_success") == 1
     assert report(desk, s3, "test", signed) == {"test": ("proven", [])}
 
-    def wait_until_shipped() -> None:
-        revision = desk.revision_shown()
-        eventually("it ships", lambda: "" if machine.metric("follow_revision") >= revision else f"not {revision}", 180)
-
     follower = "runbook-follow-test.service"
     machine.run("systemctl", "enable", "--now", follower)
-    wait_until_shipped()
+    machine.wait_until_shipped(desk.revision_shown())
     machine.run("systemctl", "kill", "--signal=SIGKILL", follower)
     with Writer(lab) as writer:
         writer.wait_for(40)
-    wait_until_shipped()
+    machine.wait_until_shipped(desk.revision_shown())
     assert machine.shown(follower, "NRestarts") == "1"
     machine.run("systemctl", "stop", follower)
     assert machine.shown(follower, "Result") == "success"
     with Writer(lab) as later:
         later.wait_for(10)
     restore_from(desk, s3, "latest", **required)
+    assert (writer.lost(), later.lost()) == (set(), set(later.acknowledged))
+    desk.judge("run")
+    desk.runbook("finish", "--yes")
+
+
+def printed_commands(desk: RealDesk, s3: LabS3, machine: Machine) -> None:
+    """A user types what `schedule -o` prints, with RHEL's secure_path. Only the units write to the store."""
+    lab, store, metrics = desk.lab, s3.store("printed"), f"{HOME}/metrics"
+    machine.put(RHEL, b'Defaults secure_path="/sbin:/bin:/usr/sbin:/usr/bin"\n', "440", "root")
+    init = ["runbook", "init", "--kind=backup", "--name=printed", f"--metrics={metrics}", "-o", "backup.yaml"]
+    init += [f"--store={store['url']}", f"--endpoint={store['endpoint']}", f"--region={store['region']}"]
+    init += [f"--host=root@{host.ip}" for host in lab.nodes]
+    for option, file in (("--identity-file", lab.identity), ("--known-hosts-file", lab.known_hosts)):
+        init += [option, machine.put(f"{HOME}/{file.name}", file.read_bytes(), "600", USER)]
+    machine.type(shlex.join(init), s3.variables)
+    screen = machine.type("runbook snapshot schedule backup.yaml --systemd -o units", s3.variables)
+    try:
+        for line in screen.partition("Type next:\n")[2].splitlines():
+            machine.type(line, s3.variables)
+    finally:
+        machine.units += [name for name in machine.run("ls", "/etc/systemd/system").split() if "-printed." in name]
+    lasting = ("runbook-snapshot-printed.timer", "etcd-drill-printed.timer", "runbook-follow-printed.service")
+    for unit in lasting:
+        assert (machine.shown(unit, "UnitFileState"), machine.shown(unit, "ActiveState")) == ("enabled", "active"), unit
+    assert [machine.metric(f"{job}_last_run_success", metrics) for job in ("snapshot", "drill")] == [1, 1]
+
+    with Writer(lab) as writer:
+        writer.wait_for(20)
+    machine.wait_until_shipped(desk.revision_shown(), metrics)
+    machine.run("systemctl", "stop", *lasting, "runbook-snapshot-printed.service")
+    with Writer(lab) as later:
+        later.wait_for(10)
+    desk.identity.write_text(machine.run("cat", f"{HOME}/backup.key"))
+    restore_from(desk, s3, "latest", "printed")
     assert (writer.lost(), later.lost()) == (set(), set(later.acknowledged))
     desk.judge("run")
     desk.runbook("finish", "--yes")

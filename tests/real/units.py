@@ -117,7 +117,7 @@ def test_turning_back_with_units(desk: RealDesk) -> None:
 
 
 def test_units_timers(desk: RealDesk, s3, machine) -> None:  # noqa: F811
-    schedules.test_timers(desk, s3, machine)
+    schedules.rendered_units(desk, s3, machine)
 
 
 def test_replaced_unit(desk: RealDesk) -> None:

@@ -19,4 +19,12 @@ frame() {
   printf '\n%s %s %s\n' "$nonce" "$1" "$2"
   printf '\n%s %s %s\n' "$nonce" "$1" "$2" >&2
 }
-frame start 0
+# sudo hands its own streams to the command, unless it records them: then it puts pipes in between.
+streams=0
+if [ -n "${LOGIN_UID:-}" ] && read -r parent 2>/dev/null <"/proc/$PPID/comm" && [ "$parent" = sudo ]; then
+  for stream in 0 1; do
+    # shellcheck disable=SC3013 # dash, bash and BusyBox have -ef
+    [ ! -e "/proc/$PPID/fd/$stream" ] || [ "/proc/$PPID/fd/$stream" -ef "/proc/$$/fd/$stream" ] || streams=recorded
+  done
+fi
+frame start "$streams"

@@ -12,6 +12,7 @@ from runbook.checks.preflight.backups_cluster import BackupsCluster
 from runbook.checks.preflight.certificate_chain import Chain, SnapshotsCluster
 from runbook.checks.preflight.certificates import Certificates, NamedCertificates, SameCertificates
 from runbook.checks.preflight.client_access import ClientCertificate, StepCommands
+from runbook.checks.preflight.cluster_api import ClusterApiRestore
 from runbook.checks.preflight.cluster_token import Token
 from runbook.checks.preflight.connectivity import Clocks, PeerNames, Reachable, StillReachable
 from runbook.checks.preflight.data_directory import DataDirectory
@@ -36,6 +37,7 @@ from runbook.checks.preflight.running_jobs import OtherJobs
 from runbook.checks.preflight.services_start import ServicesStart
 from runbook.checks.preflight.snapshot_content import KnownObjects, SnapshotContent
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
+from runbook.checks.preflight.sudo_records import SudoRecords
 from runbook.checks.preflight.tool_architecture import ToolArchitecture
 from runbook.checks.preflight.unlisted_api_servers import ApiServersListed
 from runbook.checks.preflight.unlisted_members import Peers
@@ -125,6 +127,8 @@ PREFLIGHT = CheckList(
         WorkspacePrograms(),
         ToolArchitecture(),
         Webhooks(),
+        SudoRecords(),
+        ClusterApiRestore(),
     ),
 )
 """Before anything is changed."""

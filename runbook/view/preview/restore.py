@@ -10,6 +10,7 @@ from typing import Any
 from runbook.base.errors import NextStep
 from runbook.base.layout import Screen
 from runbook.base.text import duration, listed, utc
+from runbook.checks.preflight.cluster_api import ClusterApiRestore
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.newest_data import FollowedLogEnd, SnapshotChoice
 from runbook.checks.preflight.restore_needed import RestoreNeeded
@@ -53,7 +54,7 @@ NEWER = {
     "other-history": "perhaps on a member that has diverged",
 }
 """Where newer data is, by the ID of the warning or note about the choice of the source."""
-OF_DATA = {check.id() for check in (RestoreNeeded, SnapshotChoice, WhatIsLost, WayBack)}
+OF_DATA = {check.id() for check in (RestoreNeeded, SnapshotChoice, WhatIsLost, WayBack, ClusterApiRestore)}
 """Checks whose warnings come last."""
 
 

@@ -17,7 +17,7 @@ from rich.text import Text
 
 from runbook.base.clock import SteadyTime, between
 from runbook.base.layout import Screen
-from runbook.base.terminal import ASKING
+from runbook.base.terminal import ASKING, WARNERS
 from runbook.base.text import duration, printable, utc, visible
 from runbook.view.progress.activity import activity, if_interrupted, phase
 from runbook.view.progress.keys import Keys
@@ -90,6 +90,7 @@ class Live:
                 redirect_stderr=False,
             )
             self._live.start()
+            WARNERS.append(self._say)
             threading.Thread(target=self._refresh, name="live", daemon=True).start()
         self._say(f"{run}: {'this command started' if past else 'started'} {utc(self.began)}")
 
@@ -132,6 +133,7 @@ class Live:
         with self._drawing, contextlib.suppress(Exception):
             if self._live:
                 self._live.stop()
+                WARNERS.remove(self._say)
 
     def redraw(self) -> None:
         """Draw the current view at once."""

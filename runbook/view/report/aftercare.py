@@ -11,6 +11,7 @@ from runbook.base.errors import NextStep, closing
 from runbook.base.layout import Screen
 from runbook.base.state_directory import state_path
 from runbook.base.text import listed, plural, printable, stamp
+from runbook.checks.preflight.cluster_api import clusters_in
 from runbook.checks.preflight.connectivity import Reachable
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.etcd_tools import EtcdTools
@@ -21,7 +22,7 @@ from runbook.checks.preflight.rollback_requirements import WayBack
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.static_pods.kubelets import KubeletObeys, Runtime
 from runbook.checks.verify.work_by_hand import WorkByHand
-from runbook.cluster import tools
+from runbook.cluster import cluster_api, tools
 from runbook.etcd_files.changes import some
 from runbook.guidance import explanation
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
@@ -61,10 +62,24 @@ def to_do(past: RunState, plan: Plan | None) -> list[dict[str, str]]:
     First the commands for what the cluster has, then the advice of checks that was for after the restore.
     """
     if not restored(past):
-        return [{"why": why, "on": "", "command": "", "when": ""} for why in _after_a_repair(past, plan)]
+        tasks = [{"why": why, "on": "", "command": "", "when": ""} for why in _after_a_repair(past, plan)]
+        return [*tasks, *_unpause(past)]
     bound = tools.as_journalled(RunInputs(past.run, absent=tuple(past.absent), back=past.back), past.header)
     always = follow_up(plan, bound, _found(past)) if plan else []
-    return [*_after_a_salvage(past), *_revoke_again(past), *always, *_grow(past), *_from_checks(past)]
+    return [*_after_a_salvage(past), *_revoke_again(past), *always, *_grow(past), *_from_checks(past), *_unpause(past)]
+
+
+def _unpause(past: RunState) -> Iterator[dict[str, str]]:
+    """A halted run still needs the pause. Cluster API may remove a member for which it has no Machine."""
+    if past.state in ("complete", "unverified", "rolled-back") and not past.closed:
+        for cluster in clusters_in(past.findings):
+            yield {
+                "id": "resume-cluster-api",
+                "why": "resume Cluster API",
+                "on": cluster_api.WHERE,
+                "command": cluster.command(paused=False),
+                "when": "once all Nodes are Ready, and each control plane has its Machine",
+            }
 
 
 def _given_up(past: RunState) -> list[str]:

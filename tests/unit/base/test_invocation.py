@@ -19,6 +19,7 @@ SUDO = {"SUDO_USER": "ops", "SUDO_COMMAND": "./runbook run plan.yaml"}
         ("./runbook", SUDO | {"SUDO_COMMAND": "/bin/bash"}, True, "./runbook"),
         ("./runbook", SUDO | {"RUNBOOK_STATE_DIR": "/s"}, True, "sudo RUNBOOK_STATE_DIR=/s ./runbook"),
         ("{}/runbook", SUDO | {"PATH": "{}"}, True, "sudo runbook"),
+        ("{}/runbook", SUDO | {"PATH": "{}", "SUDO_COMMAND": "/bin/env PATH={} runbook run"}, True, "sudo {}/runbook"),
         ("{}/runbook", {}, True, "{}/runbook"),
         ("{}/runbook", {}, False, "runbook"),
     ],

@@ -127,6 +127,16 @@ NewerData:
   restores: WhatIsLost, and the rollback's question, name the writes that are lost.
   restart renewCertificates clearAlarm prepareRestore fence: It sets no data aside.
   remove: It concerns a host outside the member list, and a removal names one inside it.
+SudoRecords:
+  rollback: Every command warns at its first recorded session.
+ClusterApi:
+  restore newMachines: ClusterApiRestore asks the same, and reads the snapshot too.
+  clearAlarm: It stops no service, and changes no member.
+  prepareRestore: The restore that follows has this check.
+ClusterApiRestore:
+  repairs: It restores no snapshot. ClusterApi asks the API servers.
+ClusterApi ClusterApiRestore:
+  rollback: Its prompt comes before its checks, and names the Cluster that the run has found.
 AdmissionWebhooks:
   rollback: It brings back the webhooks that the cluster had before the restore.
   repairs: It restores no snapshot, so the webhooks and their pods stay as they are.

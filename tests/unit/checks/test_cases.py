@@ -26,6 +26,7 @@ SCALE = [Severity.OK, Severity.WARNS, Severity.BLOCKS, Severity.HELD]
 ELSEWHERE = {
     "snapshot-content",
     "admission-webhooks",
+    "sudo-records",
     "encryption",
     "api-servers-listed",
     "units",

@@ -28,6 +28,7 @@ def options(tmp_path, monkeypatch):
         (tmp_path / "config").write_text(text)
         return host_options(resolved(Named(kubeconfig=tmp_path / "config"), LoginOptions(), print))
 
+    monkeypatch.setenv("NO_PROXY", "*")
     monkeypatch.setattr(http.client.HTTPSConnection, "connect", refuse)
     return of
 

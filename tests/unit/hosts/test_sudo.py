@@ -5,18 +5,23 @@ import os
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 
 import pytest
 
 from runbook.base import terminal
 from runbook.hosts import remote_script, sudo, sudo_passwords
 from runbook.hosts.address import Address
+from runbook.hosts.commands import ssh_command
 from runbook.hosts.login import Unreachable
 from runbook.hosts.ssh_channel import SshChannel
+from runbook.model.plan import Ssh
 from runbook.model.trouble import Cause
+from tests.support.healthy_cluster import PLAN
 
 SUDO = """#!/bin/sh
-while [ "${got:-}" != "$WANTED" ]; do printf '[sudo: %s] Password: ' "$3" >&2; read -r got || exit 1; done
+prompt=${3%%%p*}$WHOSE${3#*%p}
+while [ "${got:-}" != "$WANTED" ]; do printf '[sudo: %s] Password: ' "$prompt" >&2; read -r got || exit 1; done
 shift 3
 [ "$WANTED" != denied ] || { echo "not allowed to execute '$*'" >&2; exit 1; }
 exec "$@"
@@ -40,10 +45,12 @@ def cat(tmp_path):
     (tmp_path / "sudo").write_text(SUDO)
     (tmp_path / "sudo").chmod(0o755)
 
-    def run(host, wanted):
+    def run(host, wanted, whose="ops"):
         def opens(line):
             return SshChannel(
-                ["/bin/sh", "-c", line], {"PATH": str(tmp_path), "WANTED": wanted}, contextlib.nullcontext
+                ["/bin/sh", "-c", line],
+                {"PATH": str(tmp_path), "WANTED": wanted, "WHOSE": whose},
+                contextlib.nullcontext,
             )
 
         command = f"{remote_script.SUDO}/bin/cat"
@@ -91,3 +98,24 @@ def test_a_mistyped_password_reaches_one_host(typed, cat, monkeypatch, answers, 
         ends = [pool.submit(cat, host, "one") for host in "abcd"]
     assert [one for one in sent if b"typo" in one] == [one for one in answers if b"typo" in one]
     assert all(end.result() if passes else isinstance(end.exception(), Unreachable) for end in ends)
+
+
+def test_the_question_names_the_user_whose_password_sudo_wants(typed, cat, monkeypatch):
+    asked = []
+    monkeypatch.setattr(terminal, "ask_secret", lambda text, _: asked.append(text.split()[3]) or asked[-1].encode())
+    for host, whose in zip("abcd", ["root", "ops"] * 2, strict=True):
+        assert cat(host, whose, whose) == b"script"
+    assert asked == ["root", "ops"]
+
+
+@pytest.mark.parametrize("argument", ["plain", "a $b; c", "it's `\"!\\"])
+@pytest.mark.parametrize("program", [("crictl",), ("sh", "-c", '"$0" "$1"', "crictl")])
+def test_a_printed_command_adds_to_the_secure_path(tmp_path, program, argument):
+    (tmp_path / "sh").symlink_to("/bin/sh")
+    texts = {"ssh": 'shift; sh -c "$*"', "sudo": 'PATH=$PATH:/secure "$@"', "crictl": 'printf %s "$PATH $1"'}
+    for name, text in texts.items():
+        (tmp_path / name).write_text(f"#!/bin/sh\n{text}")
+        (tmp_path / name).chmod(0o755)
+    line = ssh_command(replace(PLAN.nodes[0], ssh=Ssh(user="ops")), *program, argument)
+    said = subprocess.check_output(["/bin/sh", "-c", line], env={"PATH": str(tmp_path)}, text=True)
+    assert said == f"{tmp_path}:/secure:/usr/local/bin {argument}"

@@ -8,6 +8,7 @@ from runbook.checks.fresh_hosts.machines import MachinePrograms, NewMachines
 from runbook.checks.fresh_hosts.old_cluster import OldClusterGone
 from runbook.checks.newer_versions import NewerVersions
 from runbook.checks.preflight.admission_webhooks import AdmissionWebhooks
+from runbook.checks.preflight.cluster_api import ClusterApiRestore
 from runbook.checks.preflight.cluster_token import Token
 from runbook.checks.preflight.connectivity import Clocks, Reachable
 from runbook.checks.preflight.data_disk import DataDisk
@@ -23,6 +24,7 @@ from runbook.checks.preflight.revision_bump import Bump
 from runbook.checks.preflight.running_jobs import OtherJobs
 from runbook.checks.preflight.snapshot_content import KnownObjects, SnapshotContent
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
+from runbook.checks.preflight.sudo_records import SudoRecords
 from runbook.checks.preflight.tool_architecture import ToolArchitecture
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.preflight.webhooks import Webhooks
@@ -38,7 +40,7 @@ PREFLIGHT = CheckList(
         *(FollowedLogEnd(), SnapshotChoice(), SnapshotWhole(), SnapshotContent(), KnownObjects(), BundleFits()),
         *(Token(), Bump(), WhatIsLost(), DataDisk(), DiskSpace(), WorkspaceOwner(), Webhooks(), NewerVersions()),
         *(Peers(), EndpointServed(), AdmissionWebhooks(), WorkspacePrograms(), ToolArchitecture()),
-        *(DisksWork(), Quota(), OtherJobs(), OwnerExists()),
+        *(DisksWork(), Quota(), OtherJobs(), OwnerExists(), SudoRecords(), ClusterApiRestore()),
     ),
 )
 """Before anything is changed."""

@@ -7,6 +7,7 @@ from runbook.checks.moving.alone import MovesAlone
 from runbook.checks.moving.outcome import Moved, WorkersFollow
 from runbook.checks.moving.signing import Signing
 from runbook.checks.newer_versions import NewerVersions
+from runbook.checks.preflight.cluster_api import ClusterApi
 from runbook.checks.preflight.connectivity import Clocks, PeerNames, Reachable, StillReachable
 from runbook.checks.preflight.data_directory import DataDirectory
 from runbook.checks.preflight.data_disk import DataDisk
@@ -15,6 +16,7 @@ from runbook.checks.preflight.host_locks import Locks
 from runbook.checks.preflight.peer_network import PeerPorts
 from runbook.checks.preflight.running_jobs import OtherJobs
 from runbook.checks.preflight.services_start import ServicesStart
+from runbook.checks.preflight.sudo_records import SudoRecords
 from runbook.checks.preflight.tool_architecture import ToolArchitecture
 from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workspace import WorkspaceOwner
@@ -82,6 +84,8 @@ REPAIR = CheckList(
         ToolArchitecture(),
         Webhooks(),
         NewerVersions(),
+        SudoRecords(),
+        ClusterApi(),
     ),
 )
 """Before anything is changed."""
@@ -111,11 +115,15 @@ REVERT = CheckList(
         ToolArchitecture(),
         WholeLog(),
         AlarmsBefore(),
+        SudoRecords(),
+        ClusterApi(),
     ),
 )
 """Before manifests are reverted. The other checks of a repair would judge the faulty manifests that it replaces."""
 
-UNDELETE = CheckList("undelete", (Reachable(), Locks(), Undeletable(), AlarmsBefore(), WorkspaceOwner(), Webhooks()))
+UNDELETE = CheckList(
+    "undelete", (Reachable(), Locks(), Undeletable(), AlarmsBefore(), WorkspaceOwner(), Webhooks(), SudoRecords())
+)
 UNDELETED = CheckList(
     "undeleted",
     (StillReachable(), Undeleted(), UndeletedWork(), NoNewAlarm(), Secrets(), Rbac(), OwnChecks(), HeldBack()),

@@ -1,0 +1,83 @@
+"""Check for Cluster API, whose health checks replace a machine while its Node is missing or not Ready."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable, Iterator, Sequence
+
+from runbook.base.untrusted import ParseError
+from runbook.checks.facts.cluster import CONTROL_PLANE_NODES
+from runbook.checks.preflight import snapshot_content
+from runbook.checks.surveyed import Surveyed
+from runbook.cluster import kubernetes
+from runbook.cluster.cluster_api import WHERE, Cluster
+from runbook.etcd_files.format.content import Content
+from runbook.etcd_files.objects.kept import kept_objects
+from runbook.model.check import Answers
+from runbook.model.finding import SETTLED, Finding, Severity
+from runbook.model.plan import Node, Plan, Worker
+from runbook.model.step import Result, RunInputs
+
+DANGER = "Cluster API may replace machines during the run, and a control plane takes its data with it"
+
+
+class ClusterApi(Surveyed, id="ClusterApi"):
+    """Cluster API does not manage the control planes."""
+
+    advice = "Pause the Cluster with the command in the message. The run's result has the command that resumes it."
+    severity, skip_on_catch_up = Severity.WARNS, True
+    collectors = (CONTROL_PLANE_NODES,)
+
+    def applies(self, plan: Plan) -> bool:
+        """Of the repairs, those that stop a service or change the members."""
+        return not plan.repair or any(one.fences or (one.may_interrupt and one.names_node) for one in plan.repair)
+
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """New machines have no API server yet."""
+        return isinstance(place, Node) and not plan.fresh_hosts
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """Only the management cluster knows whether the Cluster is paused already."""
+        live = _clusters(node for listing in CONTROL_PLANE_NODES.of(answers).values() for node in listing.nodes)
+        clusters = live or _clusters(_stored(answers.get("", ())))
+        nodes = "the Nodes" if live else "the snapshot's Nodes"
+        for one in clusters:
+            saw = f"{nodes} belong to the Cluster {one.namespace}/{one.name}: unless it is paused, {DANGER}"
+            yield self.warns("", saw, pausing(one, restores=not plan.repair), {**SETTLED, "cluster_api": one._asdict()})
+        if not clusters:
+            yield self.ok("", "no readable Node names a Cluster")
+
+
+class ClusterApiRestore(ClusterApi, id="ClusterApiRestore"):
+    """No live or restored Node belongs to Cluster API."""
+
+    slow, fetches = True, True
+
+    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
+        """The snapshot's content, read once for all checks."""
+        return snapshot_content.look(plan)
+
+
+def pausing(cluster: Cluster, *, restores: bool) -> str:
+    """Return the advice. A cluster that manages itself has the pause in the data that a restore replaces."""
+    again = " (if that is this cluster, again as soon as the API is back)" if restores else ""
+    return f"first pause the Cluster on {WHERE}{again}: {cluster.command(paused=True)}"
+
+
+def clusters_in(findings: Iterable[Finding]) -> Iterator[Cluster]:
+    """Yield the Clusters that the responder was told to pause."""
+    for found in findings:
+        match found.data:
+            case {"cluster_api": {"namespace": str(namespace), "name": str(name)}}:
+                yield Cluster(namespace, name)
+
+
+def _clusters(nodes: Iterable[kubernetes.KubeNode]) -> list[Cluster]:
+    return sorted({node.cluster_api for node in nodes if node.cluster_api})
+
+
+def _stored(looked: Sequence[Result]) -> Iterator[kubernetes.KubeNode]:
+    if looked and looked[0].ok:
+        for item in kept_objects(Content.from_json(looked[0].out), "Node"):
+            with contextlib.suppress(ParseError):
+                yield kubernetes.node(item)

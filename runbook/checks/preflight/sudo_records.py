@@ -1,0 +1,27 @@
+"""Check whether sudo keeps a copy of what a run sends and fetches."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from runbook.hosts import sudo_records
+from runbook.model.check import Answers, Check
+from runbook.model.finding import Finding, Severity
+from runbook.model.plan import Plan
+from runbook.model.step import RunInputs
+
+
+class SudoRecords(Check, id="SudoRecords"):
+    """No session record of sudo gets the cluster's Secrets."""
+
+    advice = "Exempt the login from `log_input` and `log_output`, or log in as root."
+    severity = Severity.WARNS
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """The sessions of the other checks have shown it. Workers get no data."""
+        users = {node.name: user for node in plan.nodes if (user := sudo_records.user_on(node.host, node.ssh.port))}
+        for name, user in users.items():
+            saw = f"sudo records the sessions of {user}: {sudo_records.DANGER}"
+            yield self.warns(name, saw, sudo_records.remedy(user))
+        if not users:
+            yield self.ok("", "no session was seen to be recorded")

@@ -1,0 +1,31 @@
+"""Cluster API's Cluster, which its controllers name on each Node. While it is paused, they replace no Machine."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from typing import NamedTuple
+
+from runbook.base.text import printable
+from runbook.base.untrusted import Untrusted
+
+WHERE = "the management cluster"
+
+
+class Cluster(NamedTuple):
+    """The object in the management cluster. A kubelet can write any text into these names."""
+
+    namespace: str
+    name: str
+
+    def command(self, *, paused: bool) -> str:
+        """Return the command that pauses or resumes it."""
+        patch = json.dumps({"spec": {"paused": paused}}, separators=(",", ":"))
+        which = (f"clusters.cluster.x-k8s.io/{self.name}", f"--namespace={self.namespace}")
+        return shlex.join(["kubectl", "patch", *map(printable, which), "--type=merge", "-p", patch])
+
+
+def named_in(annotations: Untrusted) -> Cluster | None:
+    """Return the Cluster of a Node, if it has one. Raises ParseError."""
+    namespace, name = (annotations.text(f"cluster.x-k8s.io/cluster-{key}", "") for key in ("namespace", "name"))
+    return Cluster(namespace, name) if namespace and name else None

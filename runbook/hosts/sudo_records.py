@@ -1,0 +1,39 @@
+"""The logins whose sessions sudo records. All data passes through sudo's streams, so those records get the Secrets."""
+
+from __future__ import annotations
+
+import threading
+
+from runbook.base import terminal
+from runbook.hosts.address import Address
+from runbook.hosts.settings import local_user
+
+RECORDED = "recorded"
+"""The code of the frame ``start`` in such a session; see ``scripts/prelude.sh``."""
+DANGER = "the records keep each snapshot and key that runbook copies, with the cluster's Secrets, unencrypted"
+_USERS: dict[tuple[str, int], str] = {}
+"""By host and port."""
+_LOCK = threading.Lock()
+
+
+def note(address: Address) -> None:
+    """Remember a recorded session. Warn once for each user, because a site's hosts have the same rules."""
+    user = local_user() if address.is_local else address.user or "USER"
+    with _LOCK:
+        is_news = user not in _USERS.values()
+        _USERS[address.host, address.port or 22] = user
+    if is_news:
+        terminal.warn(f"sudo records the sessions of {user} on {address.host}: {DANGER}; {remedy(user)}")
+
+
+def user_on(host: str, port: int) -> str:
+    """Return the user whose session was recorded there; "" if none was."""
+    return _USERS.get((host, port), "")
+
+
+def remedy(user: str) -> str:
+    """Return the exemption. It must come last, because sudo takes the last setting that matches."""
+    return (
+        f"on each control plane, add `Defaults:{user} !log_input, !log_output` as the last line in `visudo`, "
+        "and protect the existing records (usually in /var/log/sudo-io) like a snapshot"
+    )
