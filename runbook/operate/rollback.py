@@ -7,9 +7,11 @@ from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
 
+from runbook.base import terminal
 from runbook.base.errors import RunbookError, UsageError
 from runbook.base.text import listed, stamp
 from runbook.base.untrusted import shown
+from runbook.checks.preflight import cluster_api
 from runbook.checks.preflight.running_keys import listing, living, written
 from runbook.engine.engine import Engine
 from runbook.etcd_files.changes import Changes, by_kind
@@ -84,10 +86,18 @@ def rollback(
         if word := preconditions.rollback(past, run.id, discard=back.discard, to=back.to, give_up=back.give_up):
             return past, word
         _check_source(past, back, run.id)
+    pauses = [
+        f"{cluster_api.DANGER}; {cluster_api.pausing(one, restores=not past.repairs)}"
+        for one in cluster_api.clusters_in(past.findings)
+    ]
     if confirm and past.shown and past.back.to != back.to:
-        confirm(_thrown_away(past, count_discarded(*bound_plan(run, past, back.typed(run.id)), past)))
+        writes = count_discarded(*bound_plan(run, past, back.typed(run.id)), past)
+        confirm("\n".join([_thrown_away(past, writes), *pauses]))
     elif confirm and past.fresh_hosts and past.served and not past.consented:
-        confirm(EMPTY)
+        confirm("\n".join([EMPTY, *pauses]))
+    else:
+        for pause in pauses:
+            terminal.warn(pause)
     with run.locked() as journal:
         past = replay(journal.lines)
         if journal.lines[-1:] != asked:

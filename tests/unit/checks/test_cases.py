@@ -26,6 +26,7 @@ SCALE = [Severity.OK, Severity.WARNS, Severity.BLOCKS, Severity.HELD]
 ELSEWHERE = {
     "snapshot-content",
     "admission-webhooks",
+    "sudo-records",
     "encryption",
     "api-servers-listed",
     "units",
@@ -42,6 +43,7 @@ ELSEWHERE = {
     "new-addresses",
     "signing",
     "moved",
+    "tool-architecture",
 }
 """Checks that need files or commands of this machine, or another plan: other tests have their cases."""
 
