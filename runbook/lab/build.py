@@ -1,8 +1,7 @@
-"""Build and boot a lab."""
+"""The stages in which `Lab.up` builds and boots a lab."""
 
 from __future__ import annotations
 
-import itertools
 import json
 import re
 import subprocess
@@ -13,13 +12,13 @@ from pathlib import Path
 from runbook.base.sshsig import new_key
 from runbook.lab import toolchain
 from runbook.lab.disk import HostDisk, hosts_file, known_hosts_file, write_base
-from runbook.lab.errors import LabError, LabUsageError, Missing
+from runbook.lab.errors import LabError, LabUsageError
 from runbook.lab.fill import first_objects
 from runbook.lab.handle import LabHandle
 from runbook.lab.health import wait_healthy
-from runbook.lab.layout import GUEST, MAX_NODES, MAX_WORKERS, OPERATOR_IP, OPERATOR_IPV6, SHARED, Host, counts, on_link
+from runbook.lab.layout import GUEST, MAX_NODES, MAX_WORKERS, OPERATOR_IP, OPERATOR_IPV6, SHARED, Host, on_link
 from runbook.lab.pki import ClusterPki
-from runbook.lab.privileges import WITHOUT_ROOT, require_root_on_linux
+from runbook.lab.privileges import WITHOUT_ROOT
 from runbook.lab.process import script
 from runbook.lab.units import ETCD_SETTINGS
 
@@ -28,61 +27,6 @@ def bridge(*, ipv6: bool = False) -> str:
     """Return the commands for `ip` that make the lab's network."""
     operator = on_link(OPERATOR_IPV6 if ipv6 else OPERATOR_IP)
     return f"link set lo up\nlink add br0 type bridge\naddr add {operator} dev br0\nlink set br0 up"
-
-
-def build(
-    lab: LabHandle,
-    hosts: Sequence[Host],
-    *,
-    wal_dir: str,
-    units: str,
-    user: str,
-    disk: str,
-    wait: float,
-    etcd: str,
-    shared: Mapping[str, str],
-    layers: Sequence[str],
-    ipv6: bool,
-) -> None:
-    """Do all of `Lab.up`. If the lab does not boot, nothing is left."""
-    require_root_on_linux()  # before anything is downloaded or built
-    try:
-        tools = toolchain.ensure(etcd)
-    except Missing as missing:
-        raise LabError(str(missing)) from missing
-    with lab.locked() as lock:
-        if lab.is_up:
-            raise LabUsageError(
-                f"lab {lab.name} is already running; to remove it: `runbook lab --name {lab.name} down`"
-            )
-        lab.remove()  # leftovers of a killed one
-        try:
-            lab.dir.mkdir(mode=0o700)
-            for folder in (lab.dir / "hosts", lab.layout.pki):
-                folder.mkdir()
-            hold(lab, lock, disk, hosts)
-            spec: dict[str, object] = {
-                "name": lab.name,
-                **counts(hosts),
-                "names": [host.name for host in hosts if host.port],
-                "wal_dir": wal_dir,
-                "units": units,
-                "ipv6": ipv6,
-                "user": user,
-                "layers": dict(zip((host.name for host in hosts), itertools.cycle(layers))),
-                "disk": disk,
-                "etcd": tools.etcd_version(),
-            }
-            spec |= {"ip_program": str(tools.programs["ip"]), "extra_env": tools.extra_env()}
-            spec |= {"etcdctl": str(tools.programs["etcdctl"])}
-            furnish(lab, tools, hosts, spec, shared)
-            lab._net(bridge(ipv6=ipv6))
-            lab.boot_all(hosts)
-        except BaseException:
-            lab.remove()
-            raise
-        if wait:
-            settle(lab, wait)
 
 
 def check(nodes: int, workers: int, wal_dir: str, user: str, disk: str, api_hosts: int = 0) -> None:

@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Self
 
 from runbook.lab import fill as content
-from runbook.lab import health
-from runbook.lab.build import build, check
+from runbook.lab import health, toolchain
+from runbook.lab.build import bridge, check, furnish, hold, settle
+from runbook.lab.errors import LabError, LabUsageError, Missing
 from runbook.lab.handle import LabHandle
-from runbook.lab.layout import make_hosts
+from runbook.lab.layout import counts, make_hosts
+from runbook.lab.privileges import require_root_on_linux
 
 
 class Lab(LabHandle):
@@ -51,19 +54,44 @@ class Lab(LabHandle):
         lab = cls(name)
         check(nodes, workers, wal_dir, user, disk, api_hosts)
         hosts = make_hosts(nodes, workers, names, api_hosts, ipv6=ipv6)
-        build(
-            lab,
-            hosts,
-            wal_dir=wal_dir,
-            units=units,
-            user=user,
-            disk=disk,
-            wait=wait,
-            etcd=etcd,
-            shared=shared or {},
-            layers=layers,
-            ipv6=ipv6,
-        )
+        require_root_on_linux()  # before anything is downloaded or built
+        try:
+            tools = toolchain.ensure(etcd)
+        except Missing as missing:
+            raise LabError(str(missing)) from missing
+        with lab.locked() as lock:
+            if lab.is_up:
+                raise LabUsageError(
+                    f"lab {lab.name} is already running; to remove it: `runbook lab --name {lab.name} down`"
+                )
+            lab.remove()  # leftovers of a killed one
+            try:
+                lab.dir.mkdir(mode=0o700)
+                for folder in (lab.dir / "hosts", lab.layout.pki):
+                    folder.mkdir()
+                hold(lab, lock, disk, hosts)
+                spec: dict[str, object] = {
+                    "name": lab.name,
+                    **counts(hosts),
+                    "names": [host.name for host in hosts if host.port],
+                    "wal_dir": wal_dir,
+                    "units": units,
+                    "ipv6": ipv6,
+                    "user": user,
+                    "layers": dict(zip((host.name for host in hosts), itertools.cycle(layers))),
+                    "disk": disk,
+                    "etcd": tools.etcd_version(),
+                }
+                spec |= {"ip_program": str(tools.programs["ip"]), "extra_env": tools.extra_env()}
+                spec |= {"etcdctl": str(tools.programs["etcdctl"])}
+                furnish(lab, tools, hosts, spec, shared or {})
+                lab._net(bridge(ipv6=ipv6))
+                lab.boot_all(hosts)
+            except BaseException:
+                lab.remove()
+                raise
+            if wait:
+                settle(lab, wait)
         return lab
 
     def wait_healthy(self, timeout: float = 60.0) -> None:
