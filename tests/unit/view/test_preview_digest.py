@@ -1,7 +1,6 @@
 """The digest changes with whatever would be done, and with nothing else."""
 
 import dataclasses
-import sys
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -19,6 +18,7 @@ from runbook.procedures.etcd.steps.prepare import LockHosts
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import document as preview
 from tests.fake.sessions import PROCEDURE, plan
+from tests.support.step_scripts import HOMES
 
 BOUND = RunInputs(sha256="ab" * 32, etcdctl_sha256="cd" * 32, etcdutl_sha256="ef" * 32)
 
@@ -125,9 +125,7 @@ USED = sorted(preview.document(full_plan(), BOUND, PROCEDURE)["scripts"])
 def test_the_digest_changes_with_a_script_in_any_role(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     before = preview.digest(full_plan(), BOUND, PROCEDURE)
     text = preview.document(full_plan(), BOUND, PROCEDURE)["scripts"][name]
-    modules = [module for called, module in sys.modules.items() if called.startswith("runbook.")]
-    for module, constant in [(m, c) for m in modules for c, value in vars(m).items() if value is text]:
-        monkeypatch.setattr(module, constant, Script(name, f"{text}# changed\n"))
+    monkeypatch.setattr(HOMES[name], name, Script(name, f"{text}# changed\n"))
     assert preview.digest(full_plan(), BOUND, PROCEDURE) != before
 
 
