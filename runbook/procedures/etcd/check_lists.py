@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from runbook.checks.fresh_hosts.bundle import BundleFits
+from runbook.checks.fresh_hosts.endpoint import EndpointServed
+from runbook.checks.fresh_hosts.machines import MachinePrograms, NewMachines
+from runbook.checks.fresh_hosts.old_cluster import OldClusterGone
 from runbook.checks.moving.addresses import NewAddresses
 from runbook.checks.moving.outcome import Moved
 from runbook.checks.moving.signing import Signing
@@ -187,3 +191,14 @@ RETURN = CheckList(
     ),
 )
 """Before a rollback that restores."""
+ON_FRESH_HOSTS = CheckList(
+    "fresh-hosts",
+    (
+        *(Reachable(), Locks(), Clocks(), NewMachines(), MachinePrograms(), EtcdTools(), PeerPorts(), OldClusterGone()),
+        *(FollowedLogEnd(), SnapshotChoice(), SnapshotWhole(), SnapshotContent(), KnownObjects(), BundleFits()),
+        *(Token(), Bump(), WhatIsLost(), DataDisk(), DiskSpace(), WorkspaceOwner(), Webhooks(), NewerVersions()),
+        *(Peers(), EndpointServed(), AdmissionWebhooks(), WorkspacePrograms(), ToolArchitecture()),
+        *(DisksWork(), Quota(), OtherJobs(), OwnerExists(), SudoRecords(), ClusterApiRestore()),
+    ),
+)
+"""Before a restore on new machines changes anything."""

@@ -14,7 +14,7 @@ from runbook.cluster.file_edits import edit_file
 from runbook.model.services import API_SERVER
 from runbook.model.step import Action, Command, Effect, Phase, Probe, Step, Target, Upload, probe
 from runbook.procedures.etcd import cluster, data, host
-from runbook.procedures.etcd.fresh import check_lists
+from runbook.procedures.etcd.check_lists import ON_FRESH_HOSTS
 from runbook.procedures.etcd.fresh.api import PATIENTLY, through_api
 from runbook.procedures.etcd.proof import planned_members
 from runbook.procedures.etcd.steps import outage, prepare, verify
@@ -31,7 +31,7 @@ SERVES = "etcd and the API server were started with the restored data"
 class CheckMachines(prepare.CheckEverything, id="CheckMachines"):
     """Check the new machines, the snapshot and its bundle, before anything is changed."""
 
-    checks = check_lists.PREFLIGHT
+    checks = ON_FRESH_HOSTS
 
 
 class LockHosts(prepare.LockHosts, id="LockHosts"):  # noqa: D101
