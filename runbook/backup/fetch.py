@@ -13,6 +13,7 @@ from typing import IO
 from runbook.backup.arguments import Source, Tell
 from runbook.backup.verify import Proof, marked_if_damaged, naming, reference_of, select
 from runbook.base.errors import NextStep, UsageError
+from runbook.base.files import sync_name
 from runbook.base.text import size
 from runbook.model.snapshot_url import PACKED
 from runbook.sources.download import backup_of
@@ -80,6 +81,7 @@ def _name(path: Path, file: Path) -> None:
         os.link(path.name, file, src_dir_fd=folder, follow_symlinks=True)
     finally:
         os.close(folder)
+    sync_name(file)
 
 
 @contextlib.contextmanager

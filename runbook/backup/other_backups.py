@@ -17,6 +17,7 @@ from typing import Any
 
 from runbook.base import untrusted
 from runbook.base.errors import RunbookError
+from runbook.base.files import replace_file
 from runbook.base.state_directory import state_path
 from runbook.base.text import columns, printable, size
 from runbook.etcd_files.format.content import Content
@@ -65,7 +66,7 @@ def remember(backup: Backup, reading: Reading) -> None:
     with contextlib.suppress(OSError, RunbookError):
         file = state_dir() / _file(backup)
         file.parent.mkdir(mode=0o700, exist_ok=True)
-        file.write_text(json.dumps(asdict(reading)))
+        replace_file(file, json.dumps(asdict(reading)).encode())
 
 
 def readings(backups: Sequence[Backup]) -> dict[Backup, Reading | None]:

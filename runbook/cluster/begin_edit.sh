@@ -5,9 +5,9 @@ set -eu
 file=$1
 copy=$2
 shift 2
-rm -f -- "$copy"
-touch -- "$copy"
+rm -f -- "$copy.part"
+touch -- "$copy.part"
 if [ "$#" = 0 ] || test "$@"; then
-  if [ -e "$file" ]; then cat -- "$file" > "$copy"; fi
+  if [ -e "$file" ]; then cat -- "$file" > "$copy.part"; fi
 fi
-sync -d -- "$copy" "${copy%/*}"
+commit_file "$copy.part" "$copy"

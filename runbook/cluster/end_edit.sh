@@ -1,5 +1,5 @@
 # Arguments: a file, its copy from begin_edit.sh, the edited text, where to keep the first version or "", and the
-# condition of begin_edit.sh. An empty text means that nothing changes, but only if the copy has the file's text.
+# condition of begin_edit.sh. The text `unchanged` means just that, but only if the copy has the file's text.
 # The new file is written under a hidden name, which the kubelet ignores.
 # An undo finds nothing to change if the edit was cut off, and must still remove its partial files.
 
@@ -18,7 +18,8 @@ if [ "$#" = 0 ] || test "$@"; then
   if [ -e "$file" ]; then now=$(cat -- "$file"); fi
 fi
 before=$(cat -- "$copy")
-if [ -n "$now" ] && [ -z "$before" ] || [ ! -e "$edited" ]; then
+after=$(cat -- "$edited" || :)
+if [ -n "$now" ] && [ -z "$before" ] || [ -z "$after" ]; then
   echo "the host has lost runbook's working copy of $file, perhaps in a power cut, so the file is not edited yet" >&2
   exit 1
 fi
@@ -26,17 +27,13 @@ fi
   echo "$file was changed while runbook was editing it, so it is left as it is" >&2
   exit 1
 }
-if [ -s "$edited" ]; then
+if [ "$after" != unchanged ]; then
   if [ -n "$first" ] && [ ! -e "$first" ]; then
     cp -a -- "$file" "$first.part"
-    sync -d -- "$first.part"
-    mv -T -- "$first.part" "$first"
-    sync -d -- "${first%/*}"
+    commit_file "$first.part" "$first"
   fi
   cp -a -- "$file" "$part"
   cat -- "$edited" > "$part"
-  sync -d -- "$part"
-  mv -T -- "$part" "$file"
-  sync -d -- "${file%/*}"
+  commit_file "$part" "$file"
 fi
 rm -f -- "$copy" "$edited" "$edited.proven"

@@ -32,7 +32,7 @@ def edit_file(
     def through(text: str) -> str:
         changed = change(text) if text else text
         if changed == text:
-            return ""
+            return "unchanged"
         if "\N{REPLACEMENT CHARACTER}" in text:
             raise ParseError("the file is not UTF-8")
         return changed

@@ -32,9 +32,9 @@ while [ $# -gt 1 ]; do
     if [ "$origin" = host ]; then
       ln -s -- "$tool" "$to/$1.part" || exit 1
     else
-      { cp -- "$tool" "$to/$1.part" && chmod 700 -- "$to/$1.part" && sync -d -- "$to/$1.part"; } || exit 1
+      { cp -- "$tool" "$to/$1.part" && chmod 700 -- "$to/$1.part"; } || exit 1
     fi
-    mv -T -- "$to/$1.part" "$to/$1" || exit 1
+    commit_file "$to/$1.part" "$to/$1" || exit 1
   fi
   shift 2
 done

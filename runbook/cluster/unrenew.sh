@@ -12,9 +12,7 @@ if [ -d "$1" ]; then
     touch -- "$1.back$real"
     sync -d -- "$1.back${real%/*}"
     cp -a -- "$old" "$real.part"
-    sync -d -- "$real.part"
-    mv -T -- "$real.part" "$real"
-    sync -d -- "${real%/*}"
+    commit_file "$real.part" "$real"
   done
 fi
 rm -f -- "$2"

@@ -11,6 +11,7 @@ import pyrage
 
 from runbook.base import age_keys
 from runbook.base.errors import UsageError
+from runbook.base.files import sync_name
 from runbook.base.redaction.typed import masked
 from runbook.discovery.output_file import NO_PLAN
 from runbook.model.plan import StoreLocation
@@ -52,6 +53,7 @@ class Protection:
                     file.write(f"# public key: {self.recipients[-1]}\n{self.new_key}\n")
                     file.flush()
                     os.fsync(file.fileno())
+                sync_name(self.key)
         except OSError as error:
             said = f"cannot create {error.filename or self.key}: {error.strerror}"
             raise UsageError(said, reference="file-unwritable", true=NO_PLAN, next=_HELP) from error

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import os
 import tempfile
 from pathlib import Path
 
 from runbook.base.errors import Unavailable
+from runbook.base.files import commit_file
 from runbook.base.shell import load
 from runbook.base.text import listed
 from runbook.cluster import tools
@@ -63,7 +63,7 @@ def fetch_etcd(host: Target, out: Path | None) -> tuple[Path, str]:
             out = out or programs.cached_etcd(programs.series_of(version))
             out.mkdir(exist_ok=True)
             for name in toolchain.ETCD:
-                os.replace(Path(folder, name), out / name)
+                commit_file(Path(folder, name), out / name)
         return out, version
     except (SourceTrouble, OSError) as error:
         raise Unavailable(f"cannot copy etcd from {host.name}: {error}", reference="drill-etcd-missing") from error
@@ -82,4 +82,4 @@ def _copy(file: NodeFile, out: Path) -> None:
         finally:
             file.close()
         part.chmod(0o755)
-        os.replace(part, out)
+        commit_file(part, out)

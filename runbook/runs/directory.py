@@ -21,11 +21,12 @@ from typing import IO, Any
 
 from runbook.base import formats
 from runbook.base.errors import HostLocked, NextStep, RunbookError
+from runbook.base.files import replace_file, sync
 from runbook.base.state_directory import state_path
 from runbook.base.text import stamp
 from runbook.model.events import Event
 from runbook.runs import regular_files, silent_hosts
-from runbook.runs.journal import Journal, Line, now, read, sync_directory
+from runbook.runs.journal import Journal, Line, now, read
 
 
 def state_dir() -> Path:
@@ -225,10 +226,10 @@ def _held(run: str, engine: AtWork) -> HostLocked:
 
 def sync_names(run: Run) -> None:
     """Make the path to a run's directory durable; the first run may have created every part. Raises OSError."""
-    sync_directory(run.path.parent)
+    sync(run.path.parent)
     for folder in run.path.parents[1:5]:
         with contextlib.suppress(OSError):  # above the responder's own directories
-            sync_directory(folder)
+            sync(folder)
 
 
 def create(run_id: str, plan_text: bytes, header: Mapping[str, Any]) -> Run:
@@ -237,10 +238,7 @@ def create(run_id: str, plan_text: bytes, header: Mapping[str, Any]) -> Run:
     try:
         run.path.mkdir(mode=0o700)
         sync_names(run)
-        with open(run.plan_path, "xb", opener=private) as file:
-            file.write(plan_text)
-            file.flush()
-            os.fsync(file.fileno())
+        replace_file(run.plan_path, plan_text)
     except OSError as error:
         raise _no_room(run.path, error.strerror) from error
     journal = Journal(run.journal_path)

@@ -26,6 +26,7 @@ from runbook.base import formats
 from runbook.base.clock import SteadyTime
 from runbook.base.debug_log import redact
 from runbook.base.errors import Halted, NextStep, UsageError
+from runbook.base.files import sync
 from runbook.model.events import Event
 from runbook.runs import first_release, journal_schema, program_source, regular_files, signing
 
@@ -293,7 +294,7 @@ class Journal:
         if self._key is None and not self.lines:
             self.new_key()
         self.epoch = max((int(line["epoch"]) for line in self.lines), default=0)
-        sync_directory(path.parent)
+        sync(path.parent)
 
     def new_key(self) -> None:
         """Create a new key, for a new journal or a takeover. Raises Halted if the key cannot be saved."""
@@ -411,12 +412,3 @@ class Journal:
         with self._mutex:
             fd, self._fd = self._fd, -1
             os.close(fd)
-
-
-def sync_directory(path: Path) -> None:
-    """Fsync a directory: after a power failure, a file is found only if its name is on disk."""
-    fd = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        os.fsync(fd)
-    finally:
-        os.close(fd)

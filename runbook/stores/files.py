@@ -18,6 +18,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import quote
 
+from runbook.base.files import sync
 from runbook.cluster import mounts
 from runbook.model.plan import Paths
 from runbook.stores.base import (
@@ -159,7 +160,7 @@ class Files(Store):
         with self._translated(f"remove {name} from"):
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(self._place(name))
-            self._sync()
+            sync(self.path)
 
     def _unmounted(self, script: str) -> tuple[mounts.Mount, ...]:
         return mounts.unmounted_here(script, str(self.path))
@@ -195,7 +196,7 @@ class Files(Store):
                     f"{self.url} already has {name}",
                     "nothing was overwritten; remove that file, or try again in a second",
                 ) from None
-        self._sync()
+        sync(self.path)
 
     def _linked(self, part: Path, place: Path) -> None:
         """Add a second name. Unlike a rename, a link never replaces an existing file."""
@@ -208,13 +209,6 @@ class Files(Store):
                 f"cannot write into {self.url}: its file system does not support hard links",
                 f"use a directory on ext4, xfs or NFS; to see the file system: df -T {self.path}",
             ) from error
-
-    def _sync(self) -> None:
-        fd = os.open(self.path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
-        try:
-            os.fsync(fd)
-        finally:
-            os.close(fd)
 
     def _tidy(self) -> None:
         """Remove the temporary files of killed writers."""

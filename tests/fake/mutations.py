@@ -124,8 +124,7 @@ def no_syncs() -> None:
     known = (*sources, pod_scripts.KEEP_SERVER)
     for name, text in all_scripts().items():
         if text not in known:
-            kept = "\n".join(line for line in text.split("\n") if not line.strip().startswith("sync"))
-            setattr(HOMES[name], name, Script(name, kept))
+            setattr(HOMES[name], name, Script(name, text.replace("sync -", ": -")))
 
 
 def partial_edits_stay() -> None:

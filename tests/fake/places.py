@@ -66,7 +66,8 @@ def _within(place: Place, job: Job) -> Place:
     steps, command, line = job.steps, "", 0
     while frame := getattr(steps, "gi_frame", None):
         if isinstance(node := frame.f_locals.get("self"), Simple):
-            command = f"{node.words[0].constant}@{node.position}"
+            caller = f"{command}/" if command.startswith("commit_file@") else ""
+            command = f"{caller}{node.words[0].constant}@{node.position}"
         line, steps = frame.f_lineno, steps.gi_yieldfrom
     return place._replace(inside=f"{command}:{line}")
 

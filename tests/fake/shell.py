@@ -10,7 +10,7 @@ from __future__ import annotations
 import functools
 import re
 from collections.abc import Generator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Protocol
 
 from tests.fake.syntax import Captured, Parameter, Part, Sum, Unsupported, Word, pattern_of, tokens, word_of
@@ -77,6 +77,11 @@ class Simple:
         builtin = BUILTINS.get(argv[0])
         if builtin:
             return builtin(shell, argv)
+        if argv[0] in shell.functions:
+            code = yield from shell.functions[argv[0]].run(replace(shell, args=argv[1:]), tested)
+            if code and shell.strict and not tested:
+                raise _Exit(code)
+            return code
         out: list[str] = []
         err: list[str] = []
         target = shell.expand(self.target)[0] if self.target else ""
@@ -123,6 +128,17 @@ class _Hold:
     def run(self, shell: Shell, tested: bool) -> Step:
         yield from ()
         shell.held[f"/proc/self/fd/{self.number}"] = shell.join(self.path)
+        return 0
+
+
+@dataclass(frozen=True, slots=True)
+class _Function:
+    name: str
+    body: _Node
+
+    def run(self, shell: Shell, tested: bool) -> Step:
+        yield from ()
+        shell.functions[self.name] = self.body
         return 0
 
 
@@ -263,6 +279,8 @@ class _Parser:
             return self._while()
         if head == "case":
             return self._case()
+        if head.endswith("()"):
+            return _Function(self._take().removesuffix("()"), self._command())
         if head == "{":
             self._take()
             body = self.block("}")
@@ -404,6 +422,7 @@ class Shell:
     out: list[str] = field(default_factory=list)
     err: list[str] = field(default_factory=list)
     names: dict[str, str] = field(default_factory=dict)
+    functions: dict[str, _Node] = field(default_factory=dict)
     strict: bool = False
     careful: bool = False
     held: dict[str, str] = field(default_factory=dict)

@@ -7,6 +7,7 @@ fails again after the script, whose result must last. Each place has its own fil
 from __future__ import annotations
 
 import fcntl
+import gzip
 import hashlib
 import itertools
 import os
@@ -18,8 +19,12 @@ from pathlib import Path
 import pytest
 
 import runbook
+from runbook.base.files import replace_file
+from runbook.base.shell import load
 from runbook.cluster.repair_files import UNRENEW
 from runbook.procedures.etcd.repair.scripts import REISSUE, RENEW
+from runbook.supervisors.kubeadm.scripts import MAKE_WAY
+from runbook.supervisors.static_pods.blank_host import ISSUE_FILES, UNISSUE
 from runbook.supervisors.systemd import scripts as systemd
 from tests.faults.loop_disk import MKFS, LoopDisk, Loss, NotOurs, cut_power, with_own_mounts
 
@@ -45,6 +50,20 @@ echo pod > etc/manifests/etcd.yaml; echo old > etc/a.crt
 chmod 700 data/etcd/member; chmod 600 etc/a.crt; chown -R 7:7 data/etcd wal/wal etc/a.crt"""
 ETCDUTL = """mkdir -p /proc/self/fd/7/data/member/snap /proc/self/fd/8/data
 echo new > /proc/self/fd/7/data/member/snap/db; echo new > /proc/self/fd/8/data/0.wal"""
+ETCDCTL = """#!/bin/sh
+case $4 in
+  endpoint) echo '{"raftAppliedIndex":9}' ;;
+  member) echo '{"ID":1}' ;;
+  snapshot) cat data/member/snap/db > "$6"; sync -f . ;;
+esac
+"""
+KUBEADM = """#!/bin/sh
+case $3 in
+  certs) echo issued > etc/pki/apiserver.key ;;
+  kubeconfig) echo issued > "etc/$4.conf" ;;
+  kubelet-start) echo issued > data/kubelet/config.yaml ;;
+esac
+"""
 VARYING = ("lock", "swapped")
 """Files with a time or an inode number."""
 PEM = re.compile(rb"-----BEGIN ([A-Z ]+)-----\n[\w+/=\n]+-----END \1-----\n")
@@ -55,7 +74,8 @@ request -subj /CN=m1 -days 1 -CA ca.crt -CAkey ca.key -keyout peer.key -out peer
 
 
 def script(*names):
-    return "".join((Path(runbook.__file__).parent / f"{name}.sh").read_text() for name in names)
+    paths = (Path(runbook.__file__).parent / name for name in names)
+    return "".join(load(str(path), path.name) for path in paths)
 
 
 class Host:
@@ -66,10 +86,13 @@ class Host:
         self.run = home / "var/runs/r"
         self.first_pems = set()
         (home / "bin").mkdir()
-        for name, text in (("sync", SYNC), ("systemctl", SYSTEMCTL)):
-            (home / "bin" / name).write_text(text)
-            (home / "bin" / name).chmod(0o755)
+        self.install(sync=SYNC, systemctl=SYSTEMCTL)
         self.prepare(FILES)
+
+    def install(self, **programs):
+        for name, text in programs.items():
+            (self.home / "bin" / name).write_text(text)
+            (self.home / "bin" / name).chmod(0o755)
 
     def prepare(self, text):
         """Make a change that no cut takes back."""
@@ -91,7 +114,7 @@ class Host:
         """Run a script. Return False if it was killed, because it wanted more than so many syncs."""
         (self.home / "bin/sync.left").write_text(f"{syncs}\n")
         env = {**os.environ, "PATH": f"{self.home}/bin:{os.environ['PATH']}"}
-        argv = ["sh", "-c", text, "sh", *arguments]
+        argv = ["sh", "-c", text.replace("/var/lib/kubelet", f"{self.home}/data/kubelet"), "sh", *arguments]
         done = subprocess.run(argv, env=env, cwd=self.home, capture_output=True, start_new_session=True, check=False)
         assert done.returncode in (0, -signal.SIGKILL), done.stderr
         return done.returncode == 0
@@ -261,7 +284,7 @@ def certificates(h):
     h.step(script("cluster/replace_file") + 'set -e; keep_in "$1" "$2"; echo new | replace_file "$2"', kept, file)
     h.has("new", file)
     h.has("old", Path(f"{kept}{file}"))
-    h.step(script("supervisors/kubeadm/put_back"), h.run / "bundle", kept, scratch=[kept])
+    h.step(script("supervisors/kubeadm/put_back"), h.run / "bundle", kept)
     h.has("old", file)
 
 
@@ -304,7 +327,69 @@ def kept_snapshots(h):
     h.has("old", h.run / "history.db", h.run / "discarded.db")
 
 
+def snapshot_of_old_data(h):
+    """The stand-in for etcd ends at once. The copy that it reads has every Secret, and must not come back."""
+    work, snapshot = h.data / ".r.source", h.run / "source.db"
+    h.install(etcdctl=ETCDCTL)
+    before = h.files()
+    words = (h.data, h.wal, work, snapshot, "true", "etcdctl", "9", "0", "0.wal", "4", "record", "", "9")
+    h.step(script(f"{RESTORE}/take_source"), *words)
+    h.has("old", snapshot)
+    h.prepare("cp -a data/etcd/member data/etcd/.r.source")
+    h.step(script(f"{RESTORE}/untake"), work, snapshot)
+    assert h.files() == before
+
+
+def new_machine(h):
+    pack, work, kept, file = h.run / "pack", h.run / "issued", h.run / "in-the-way", h.home / "etc/a.crt"
+    places = (h.manifests, h.home / "etc/pki/etcd", h.home / "etc/pki", h.home / "etc")
+
+    def upload():
+        files = (("manifest", "etcd.yaml"), ("manifest", "vip.yaml"), ("config", "kubeadm.yaml"), ("644", file))
+        replace_file(pack, "".join(f"{kind} :bmV3Cg== {path}\n" for kind, path in files).encode())
+
+    h.install(kubeadm=KUBEADM)
+    h.prepare("rm etc/manifests/*; mkdir etc/pki data/kubelet; touch data/kubelet/theirs")
+    h.step(script("supervisors/kubeadm/note_kubelet"), h.run / "note")
+    h.has("theirs", h.run / "note")
+    before = h.files()
+    h.step(MAKE_WAY, *places, pack, work, kept, file, h.manifests / "vip.yaml", first=upload)
+    h.step(ISSUE_FILES, *places, pack, work, first=upload, scratch=[work / "wanted"])
+    h.step(ISSUE_FILES, *places, pack, work, first=upload, scratch=[work / "wanted"])  # takes the first try back
+    h.has("new", file, h.manifests / ".etcd.yaml.removed")
+    h.step(script(f"{PODS}/blank_host/configure_kubelet"), work, work / "was-stopped")
+    h.has("issued", h.home / "etc/admin.conf", h.home / "data/kubelet/config.yaml")
+    h.step(script(f"{PODS}/blank_host/blank_host", f"{PODS}/blank_host/start_others"), *places)
+    h.has("new", h.manifests / "vip.yaml")
+    h.prepare("rm etc/manifests/vip.yaml")
+    h.step(UNISSUE, pack, work, h.run / "manifests", h.manifests)
+    h.step(script("supervisors/kubeadm/put_back"), h.run / "bundle", kept)
+    assert h.files() == before
+
+
+def undelete(h):
+    """This kubectl answers a repeated request like the first, so only the run's records are judged."""
+    objects = b"needs\tstatus\tb\nend\nbody\ta\texact\ta\nbody\tb\texact\tb\n"
+    replace_file(h.run / "objects.gz", gzip.compress(objects))
+    replace_file(h.run / "list", b"1\ta\texact\n2\tb\texact\n")
+    kubectl = ("sh", "-c", '{ cat; [ "$0" = create ] || echo b; } | sed "s/$/\tuid/"')
+    drafts = [h.run / name for name in ("needs", "wanted", "present", "open", "left", "refusals")]
+    h.step(script("undelete/create"), h.run, "list", "0", *kubectl, scratch=drafts)
+    h.has("a\tuid\nb\tuid", h.run / "created")
+    h.has("b\tuid", h.run / "done.status")
+
+
+def file_on_this_machine(h):
+    replace_file(h.home / "etc/a.crt", b"new\n")
+    cut_power(h.disks, h.loss)
+    h.has("new", h.home / "etc/a.crt")
+
+
 STORIES = (
+    snapshot_of_old_data,
+    new_machine,
+    undelete,
+    file_on_this_machine,
     restore_and_rollback,
     new_directory,
     new_directory_beside_a_link,

@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import contextlib
 import json
-import os
 import tempfile
 from collections.abc import Callable
 from pathlib import Path
@@ -13,6 +12,7 @@ from pathlib import Path
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 
 from runbook.base.errors import UsageError
+from runbook.base.files import commit_file, replace_file
 from runbook.base.signing_key import load_key
 from runbook.base.sshsig import Key, fingerprint, new_key, parts, signer, verifies
 from runbook.runs.directory import holder, state_dir
@@ -39,11 +39,10 @@ def _own_key(tell: Callable[[str], None]) -> Path:
     if not signers.parent.exists():
         private, public = new_key(NAMESPACE)
         with tempfile.TemporaryDirectory(dir=state_dir()) as folder:
-            Path(folder, "key").touch(0o600)
-            Path(folder, "key").write_bytes(private)
-            Path(folder, signers.name).write_bytes(f'{holder()} namespaces="{NAMESPACE}" '.encode() + public)
+            replace_file(Path(folder, "key"), private)
+            replace_file(Path(folder, signers.name), f'{holder()} namespaces="{NAMESPACE}" '.encode() + public, None)
             with contextlib.suppress(OSError):  # another drill was faster
-                os.rename(folder, signers.parent)
+                commit_file(Path(folder), signers.parent)
                 tell(f"created a signing key for this machine; an auditor needs a copy of {signers}")
     return signers.with_name("key")
 

@@ -75,8 +75,8 @@ forgotten() {
 endorse() {
   line="$epoch ${owner:--}${public:+ $public}"
   [ -n "$public" ] && ! grep -q -x -F -e "$line" claims 2>/dev/null || return 0
-  { { cat claims 2>/dev/null || :; printf '%s\n' "$line"; } >claims.new && fsync claims.new &&
-    mv -f claims.new claims && fsync .; } || refuse 1 "cannot write to $dir on this host; nothing was started"
+  { { cat claims 2>/dev/null || :; printf '%s\n' "$line"; } >claims.new && commit_file ./claims.new ./claims; } ||
+    refuse 1 "cannot write to $dir on this host; nothing was started"
 }
 raise_epoch() {
   exec 8>>epoch.lock
@@ -96,7 +96,7 @@ raise_epoch() {
   # Made durable with the epoch. A crash may leave the file empty, which means the same as none.
   [ -s format ] || printf '%s\n' "$format" >format
   if [ "$held" -lt "$epoch" ]; then
-    { printf '%s\n' "$epoch${owner:+ $owner}" >epoch.new && fsync epoch.new format && mv -f epoch.new epoch && fsync .; } ||
+    { printf '%s\n' "$epoch${owner:+ $owner}" >epoch.new && fsync format && commit_file ./epoch.new ./epoch; } ||
       refuse 1 "cannot write to $dir on this host; nothing was started"
   fi
   exec 8>&-

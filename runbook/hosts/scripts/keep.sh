@@ -10,8 +10,7 @@ while [ $# -gt 0 ]; do
   name=$1 offset=$2 data=$3
   shift 3
   if [ "$offset" = 0 ]; then
-    { printf '%s' "$data" >"$name.new" && fsync "$name.new" && mv -f "$name.new" "$name" && fsync .; } ||
-      refuse 1 "cannot write $dir/$name"
+    { printf '%s' "$data" >"$name.new" && commit_file "./$name.new" "./$name"; } || refuse 1 "cannot write $dir/$name"
   else
     [ "$(stat -c %s "$name" 2>/dev/null)" = "$offset" ] || refuse 94 "the length of $dir/$name has changed unexpectedly"
     { printf '%s' "$data" >>"$name" && fsync "$name"; } || refuse 1 "cannot write $dir/$name"

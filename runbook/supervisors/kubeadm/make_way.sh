@@ -13,10 +13,10 @@ set_aside() {
   fi
   mkdir -p -- "$kept${1%/*}"
   cp -aT -- "$1" "$kept/.part"
-  sync -f -- "$kept"
-  mv -T -- "$kept/.part" "$kept$1"
+  commit_file "$kept/.part" "$kept$1"
   sync -f -- "$kept"
   rm -f -- "$1"
+  sync -d -- "${1%/*}/"
 }
 while read -r kind data path; do
   case $kind in

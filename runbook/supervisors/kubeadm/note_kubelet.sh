@@ -3,6 +3,4 @@
 set -eu
 [ ! -e "$1" ] || exit 0
 if [ -d /var/lib/kubelet ]; then ls -A /var/lib/kubelet/; fi > "$1.part"
-sync -d -- "$1.part"
-mv -T -- "$1.part" "$1"
-sync -d -- "${1%/*}"
+commit_file "$1.part" "$1"

@@ -7,8 +7,7 @@ rm -rf -- "$1" "$1.d"
 must find "$2" ! -type d ! -name .part | while IFS= read -r old; do
   file=${old#"$2"}
   cp -aT -- "$old" "$file.part"
-  sync -f -- "${file%/*}/"
-  mv -T -- "$file.part" "$file"
-  sync -f -- "${file%/*}/"
+  commit_file "$file.part" "$file"
 done
 rm -rf -- "$2"
+sync -d -- "${2%/*}"

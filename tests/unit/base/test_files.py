@@ -1,5 +1,6 @@
 """A small file is replaced completely or not at all."""
 
+import errno
 import os
 import stat
 
@@ -27,3 +28,16 @@ def test_a_write_that_fails_leaves_the_old_file_and_nothing_else(tmp_path, monke
     with pytest.raises(OSError, match="No space"):
         replace_file(file, b"new")
     assert (list(tmp_path.iterdir()), file.read_bytes()) == ([file], b"old")
+
+
+def test_a_share_that_syncs_no_directory_still_gets_the_file(tmp_path, monkeypatch):
+    seen = []
+
+    def fsync(fd):
+        seen.append((tmp_path / "file").exists())
+        if stat.S_ISDIR(os.fstat(fd).st_mode):
+            raise OSError(errno.EINVAL, "Invalid argument")
+
+    monkeypatch.setattr(os, "fsync", fsync)
+    replace_file(tmp_path / "file", b"new")
+    assert seen == [False, True]

@@ -9,7 +9,8 @@ from runbook.base.untrusted import from_yaml
 from runbook.cluster.commands import script
 from runbook.cluster.file_edits import BEGIN_EDIT, END_EDIT, edit_and_check, edit_file
 from runbook.model.step import RunInputs, Target
-from runbook.procedures.etcd.moving.actions import FETCH_CONFIG_MAPS
+from runbook.procedures.etcd.moving.actions import FETCH_CONFIG_MAPS, PATCH_CONFIG_MAPS
+from runbook.procedures.etcd.moving.files import WRITE_FILES
 from tests.fake.sessions import plan
 from tests.support.acting import act, run
 
@@ -66,9 +67,10 @@ def test_the_undo_of_an_edit_that_was_cut_off_leaves_no_partial_file(n, tmp_path
     ("after", "name", "left"),
     [(1, "old", b""), (1, "old", bytes(3)), (1, "old", b"A"), (1, "old", None), (2, "new", b""), (2, "new", None)],
 )
-def test_a_working_file_that_a_power_cut_has_lost_fails_the_step(n, tmp_path, after, name, left):
+@pytest.mark.parametrize("edit", [edit_file, edit_and_check])
+def test_a_working_file_that_a_power_cut_has_lost_fails_the_step(n, tmp_path, edit, after, name, left):
     (file := tmp_path / "file").write_text("Abc")
-    actions = edit_and_check(n, str(file), "", str.upper)
+    actions = edit(n, str(file), "", str.upper)
     assert act(actions[:after]).ok
     (lost := Path(n.run_dir, f"edit.{name}")).unlink()
     if left is not None:
@@ -81,6 +83,21 @@ def test_working_copies_are_synced_with_their_text(tmp_path):
     (file := tmp_path / "file").write_text("text\n")
     sync = 'sync() { shift 2; for one; do cat "$one" || echo "$one"; done; }'
     copied = run(script(sync + BEGIN_EDIT, str(file), f"{tmp_path}/copy", timeout=9))
-    assert copied.out.split() == ["text", str(tmp_path)]
+    assert copied.out.split() == ["text", f"{tmp_path}/"]
     fetched = run(script(sync + FETCH_CONFIG_MAPS, "0", f"{tmp_path}/maps", "a/b", "sh", "-c", "echo map", timeout=9))
-    assert fetched.out.split() == ["map", f"{tmp_path}/maps", str(tmp_path)]
+    assert fetched.out.split() == ["map", f"{tmp_path}/maps/", str(tmp_path)]
+
+
+@pytest.mark.parametrize(("left", "code"), [(b"end\n", 0), (b"", 1), (bytes(4), 1)])
+def test_an_empty_list_of_edits_is_a_lost_one(tmp_path, left, code):
+    (tmp_path / "list").write_bytes(left)
+    assert run(script(WRITE_FILES, f"{tmp_path}/list", f"{tmp_path}/kept", timeout=9)).code == code
+
+
+def test_an_empty_file_is_not_taken_for_a_config_map_that_does_not_exist(tmp_path):
+    words = ("0", str(tmp_path), "kube-system/kube-proxy")
+    patch = script(PATCH_CONFIG_MAPS, *words, "", str(tmp_path), "echo", timeout=9)
+    assert run(script(FETCH_CONFIG_MAPS, *words, "true", timeout=9)).ok
+    assert (run(patch).code, run(patch).out) == (0, "")
+    (tmp_path / "kube-proxy").write_text("")
+    assert run(patch).code == 1

@@ -354,7 +354,7 @@ def test_the_language(text: str, tmp_path: Path) -> None:
     assert (code, out) == real[:2]
 
 
-@pytest.mark.parametrize("text", ["echo `ls`", "a() { :; }", "if true", "until :; do :; done"])
+@pytest.mark.parametrize("text", ["echo `ls`", "a() { :;", "if true", "until :; do :; done"])
 def test_what_it_does_not_know_it_refuses(text: str, tmp_path: Path) -> None:
     with pytest.raises((Unsupported, KeyError, AssertionError)):
         on_the_fake(tmp_path, {}, text, [])

@@ -75,3 +75,19 @@ def test_an_accepted_link_returns(host):
     host.manifest.unlink()
     host.start()
     assert (host.manifest.readlink(), host.managed.read_text()) == (other, "saved")
+
+
+def test_a_manifest_keeps_its_mode_but_not_the_label_of_its_copy(host):
+    """An SELinux label is an extended attribute. A file that brings none gets that of its directory."""
+    host.manifest.unlink()
+    (host.saved / ".etcd.yaml.link").unlink()
+    for file in (host.saved / "etcd.yaml", host.manifests / ".etcd.yaml.run-1"):
+        file.touch()
+        file.chmod(0o640)
+        try:
+            os.setxattr(file, "user.label", b"var_lib_t")
+        except (AttributeError, OSError):
+            pytest.skip("needs extended attributes")
+    host.start()
+    assert "user.label" not in os.listxattr(host.manifest)
+    assert host.manifest.stat().st_mode & 0o777 == 0o640

@@ -115,4 +115,4 @@ def _edited(plan: Plan, files: Mapping[str, File], answer: str, *, back: bool) -
         if new != old:
             before, after = (one.encode(errors="surrogateescape") for one in (text, file.whole(new)))
             lines.setdefault(real, f"{hashlib.sha256(before).hexdigest()} {base64.b64encode(after).decode()} {real}\n")
-    return "".join(lines.values())
+    return "".join([*lines.values(), "end\n"])

@@ -4,12 +4,17 @@
 
 from=$(readlink -f -- "$1") maps=$2 kept=$3 hosts=$4
 shift 4
+exists() {
+  text=$(cat -- "$1")
+  [ -n "$text" ] || { echo "the host has lost runbook's working copy $1, perhaps in a power cut" >&2; exit 1; }
+  [ "$text" != '{}' ]
+}
 for map in $maps; do
   file=$from/${map#*/}
-  if [ -s "$file" ] && [ -e "$kept$file" ]; then
+  if exists "$file" && [ -e "$kept$file" ]; then
     patiently "$@" patch configmap "${map#*/}" -n "${map%/*}" --type merge --patch-file "$file"
   fi
 done
-if [ -s "$from/kube-proxy" ] && { [ -e "$kept$from/kube-proxy" ] || [ -e "$hosts" ]; }; then
+if exists "$from/kube-proxy" && { [ -e "$kept$from/kube-proxy" ] || [ -e "$hosts" ]; }; then
   patiently "$@" delete pod -n kube-system -l k8s-app=kube-proxy --wait=false
 fi

@@ -1,11 +1,12 @@
 # Arguments: a list, the directory for the first versions. Each line has the SHA-256 that a file must still have, its
-# new text in base64, and its path. The list may have keys, so it is removed.
+# new text in base64, and its path. The last line is `end`. The list may have keys, so it is removed.
 
 set -eu
 umask 077
 list=$1 kept=$2
 trap 'rm -f -- "$list" "$list.proven"' EXIT
 while read -r sum text file; do
+  [ "$sum" != end ] || exit 0
   now=$(sha256sum < "$file")
   [ "${now%% *}" = "$sum" ] || {
     echo "$file was changed while runbook was editing it, so it is left as it is" >&2
@@ -15,3 +16,5 @@ while read -r sum text file; do
   text=$(printf '%s' "$text" | base64 -d && echo .)
   printf '%s' "${text%.}" | replace_file "$file"
 done < "$list"
+echo "the host has lost runbook's list of edits, perhaps in a power cut, so the files are not edited yet" >&2
+exit 1

@@ -1,7 +1,7 @@
 """The procedure's shell scripts. They are constants and never contain text from a plan.
 
 Values from a plan are only passed as positional arguments. The scripts use a small subset of POSIX shell (one simple
-command a line, ``if``, ``for``, ``while``, no functions, no pipes that change files). So they are easy to review, and
+command a line, ``if``, ``for``, ``while``, ``commit_file``, no pipes that change files). So they are easy to read, and
 the tests' fake shell can interpret the same text and stop between any two commands.
 
 Every script that changes files can be run again after an interruption at any point, and makes its changes durable

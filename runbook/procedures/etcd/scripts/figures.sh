@@ -7,11 +7,8 @@ etcdutl=$1
 dir=$2
 shift 2
 if "$@" > "$dir/living.json.part"; then
-  sync -d -- "$dir/living.json.part"
-  mv -T -- "$dir/living.json.part" "$dir/living.json"
+  commit_file "$dir/living.json.part" "$dir/living.json"
 fi
 rm -f -- "$dir/living.json.part"
 "$etcdutl" snapshot status "$dir/snapshot.db" -w json > "$dir/snapshot.json.part"
-sync -d -- "$dir/snapshot.json.part" "$dir"
-mv -T -- "$dir/snapshot.json.part" "$dir/snapshot.json"
-sync -d -- "$dir"
+commit_file "$dir/snapshot.json.part" "$dir/snapshot.json"

@@ -78,6 +78,4 @@ for place in "$data" "$wal"; do
   at=8
 done
 printf '%s\n' "$sha256" > "$dir/.restored"
-sync -d -- "$dir/.restored"
-mv -T -- "$dir/.restored" "$dir/restored"
-sync -d -- "$dir"
+commit_file "$dir/.restored" "$dir/restored"

@@ -39,7 +39,5 @@ if [ ! -e "$4/swapped" ]; then
   fi
   test -d "$1/member/snap"
   stat -c '%i %W' -- "$1/member" > "$4/swapped.part"
-  sync -d -- "$4/swapped.part"
-  mv -T -- "$4/swapped.part" "$4/swapped"
-  sync -d -- "$4"
+  commit_file "$4/swapped.part" "$4/swapped"
 fi

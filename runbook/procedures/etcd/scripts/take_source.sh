@@ -63,9 +63,8 @@ seal() {
 publish() {
   trap - EXIT
   chmod 600 -- "$out.taking"
-  sync -d -- "$out.taking"
-  mv -T -- "$out.taking" "$out"
-  sync -d -- "${out%/*}"
+  sync -d -- "${work%/*}"
+  commit_file "$out.taking" "$out"
 }
 stop
 rm -f -- "$out.taking" "$out.taking.part"

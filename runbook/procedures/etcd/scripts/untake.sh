@@ -10,5 +10,6 @@ while left=$(grep -lszxF "-e--data-dir=$1/data" /proc/[0-9]*/cmdline || :) && [ 
   sleep 0.1
 done
 rm -rf -- "$1"
+[ ! -d "${1%/*}" ] || sync -d -- "${1%/*}"
 rm -f -- "$2" "$2.taking" "$2.taking.part"
 sync -d -- "${2%/*}"

@@ -14,8 +14,9 @@ while [ $# -gt 1 ]; do
   [ -e "$file" ] || { echo "$file is missing" >&2; exit 1; }
   [ ! -d "$file" ] || file=$file/$name.yaml
   if [ ! -f "$file" ] || cmp -s -- "$file" "$live/$name.yaml"; then continue; fi
-  cat -- "$file" > "$former/$name.yaml"
-  sync -d -- "$former/$name.yaml"
+  cat -- "$file" > "$former/.part"
+  [ -s "$former/.part" ] || { echo "$file is empty" >&2; exit 1; }
+  commit_file "$former/.part" "$former/$name.yaml"
 done
 follows=
 for name in etcd kube-apiserver kube-controller-manager kube-scheduler; do

@@ -10,3 +10,4 @@ for file in /var/lib/kubelet/*.yaml /var/lib/kubelet/*.env; do
   [ ! -e "$file" ] || sync -d -- "$file" /var/lib/kubelet
 done
 touch -- "$1/kubelet"
+sync -d -- "$1"

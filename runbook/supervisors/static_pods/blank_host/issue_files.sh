@@ -28,9 +28,8 @@ target() {
 while IFS= read -r file; do
   [ -e "$file" ] || printf '%s\n' "$file"
 done < "$work/wanted" > "$work/created.part"
-sync -d -- "$work/created.part"
-mv -T -- "$work/created.part" "$work/created"
-sync -d -- "$work" "${work%/*}"
+commit_file "$work/created.part" "$work/created"
+sync -d -- "${work%/*}"
 while read -r kind data path; do
   file=$(target "$kind" "$path")
   [ "$kind" = config ] || [ ! -e "$file" ] || continue
@@ -39,8 +38,7 @@ while read -r kind data path; do
   # On the donor, a directory may be all that protects a file.
   case $file in "$pki"/*.crt | "$of_etcd"/*.crt) chmod 644 -- "$file.part" ;; esac
   case $kind in 644 | 7??) chmod "$kind" -- "$file.part" ;; esac
-  mv -T -- "$file.part" "$file"
-  [ "$kind" != manifest ] || sync -d -- "$manifests"
+  commit_file "$file.part" "$file"
 done < "$pack"
 kubeadm init phase certs all --config "$work/kubeadm.yaml"
 more=
@@ -52,6 +50,6 @@ rm -f -- "$pack"
 while IFS= read -r file; do
   [ ! -e "$file" ] || sync -d -- "$file" "${file%/*}"
 done < "$work/created"
-sync -d -- "$work/kubeadm.yaml" "$pki" "$configs"
+sync -d -- "$pki" "$configs"
 touch -- "$work/done"
 sync -d -- "$work"

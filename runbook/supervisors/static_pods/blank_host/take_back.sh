@@ -17,5 +17,7 @@ take_back() {
     esac
     [ ! -d "${file%/*}" ] || sync -d -- "${file%/*}"
   done < "$2/created"
-  rm -f -- "$ours" "$2/created"
+  rm -f -- "$ours"
+  [ ! -d "$1" ] || sync -d -- "$1"
+  rm -f -- "$2/created"
 }

@@ -10,9 +10,7 @@ hide() {
   sync -d -- "$ours/$1" "$ours" "${ours%/*}"
   rm -f -- "$from/.$1.part"
   cp -aT -- "$from/$1" "$from/.$1.part"
-  sync -d -- "$from/.$1.part"
-  mv -T -- "$from/.$1.part" "$from/.$1.fenced"
-  sync -d -- "$from"
+  commit_file "$from/.$1.part" "$from/.$1.fenced"
 }
 mkdir -p -m 700 -- "$ours"
 for path in "$from"/*; do

@@ -16,7 +16,7 @@ for f in "$@"; do
   fi
   if [ -L "$from/$f" ]; then cp -aT -- "$from/$f" "$saved/.$f.link"; fi
   cp -aL -- "$source" "$saved/.$f"
-  sync -d -- "$saved/.$f" "$saved"
-  mv -T -- "$saved/.$f" "$saved/$f"
+  sync -d -- "$saved"
+  commit_file "$saved/.$f" "$saved/$f"
 done
 sync -d -- "$saved" "${saved%/*}"

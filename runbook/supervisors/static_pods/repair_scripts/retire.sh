@@ -5,10 +5,8 @@ set -eu
 for saved in "$2"/*.yaml; do
   f=${saved##*/}
   if [ ! -e "$saved" ] || [ -e "$1/$f" ] || [ -e "$1/.$f.fenced" ]; then continue; fi
-  cp -a -- "$saved" "$1/.$f.part"
-  sync -d -- "$1/.$f.part"
-  mv -T -- "$1/.$f.part" "$1/.$f.removed"
-  sync -d -- "$1"
+  cp -p -- "$saved" "$1/.$f.part"
+  commit_file "$1/.$f.part" "$1/.$f.removed"
   rm -f -- "$2/.$f.was"
   sync -d -- "$2"
 done

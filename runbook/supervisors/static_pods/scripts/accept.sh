@@ -7,7 +7,6 @@ saved=$2
 sha256=$3
 f=$4
 cp -aL -- "$from/$f" "$saved/.$f"
-sync -d -- "$saved/.$f"
 sum=$(openssl dgst -sha256 -r -- "$saved/.$f" 2>/dev/null || sha256sum -- "$saved/.$f")
 if [ "$sum" != "$sha256 *$saved/.$f" ] && [ "$sum" != "$sha256  $saved/.$f" ]; then
   echo "$from/$f was changed again after it was checked" >&2
@@ -18,5 +17,4 @@ while [ -e "$saved/$f.$number" ]; do number=$(( number + 1 )); done
 ln -T -- "$saved/$f" "$saved/$f.$number"
 sync -d -- "$saved"
 if [ -L "$from/$f" ]; then cp -aT -- "$from/$f" "$saved/.$f.link"; fi
-mv -T -- "$saved/.$f" "$saved/$f"
-sync -d -- "$saved"
+commit_file "$saved/.$f" "$saved/$f"

@@ -40,10 +40,7 @@ keep() {
     return
   fi
   rm -f -- "$to.version"
-  sync -d -- "$to.part" "$to.version.part"
-  mv -T -- "$to.part" "$to"
-  mv -T -- "$to.version.part" "$to.version"
-  sync -d -- "${to%/*}"
+  commit_file "$to.part" "$to" && commit_file "$to.version.part" "$to.version" || exit 1
   exit 0
 }
 from_image() {

@@ -14,7 +14,6 @@ for f in "$@"; do
   fi
   if [ -L "$file" ]; then cp -aT -- "$file" "$saved/.$f.link"; fi
   cp -aL -- "$file" "$saved/.$f"
-  sync -d -- "$saved/.$f"
-  mv -T -- "$saved/.$f" "$saved/$f"
+  commit_file "$saved/.$f" "$saved/$f"
 done
 sync -d -- "$saved" "${saved%/*}"

@@ -1,6 +1,6 @@
 # Arguments: manifest directory, saved copies, run, component that must not be in place or "", `lift` or "",
 # components. The kubelet ignores dot-files, so it never reads a partial manifest. A symbolic link returns as a link if
-# its target still has the saved content.
+# its target still has the saved content. A new file gets its directory's SELinux label; `cp -a` would bring the copy's.
 #
 # Without `lift`, a manifest that this run has taken from behind a fence returns there.
 
@@ -31,13 +31,10 @@ for name in "$@"; do
       cp -aT -- "$saved/.$name.yaml.link" "$new"
       cmp -- "$new" "$saved/$name.yaml" > /dev/null 2>&1 || rm -f -- "$new"
     fi
-    if [ ! -L "$new" ]; then
-      cp -a -- "$saved/$name.yaml" "$new"
-      sync -d -- "$new"
-    fi
+    if [ ! -L "$new" ]; then cp -p --remove-destination -- "$saved/$name.yaml" "$new"; fi
     to=$from/$name.yaml
     if [ -z "$lift" ] && [ -e "$saved/.$name.yaml.fenced" ]; then to=$from/.$name.yaml.fenced; fi
-    mv -T -- "$new" "$to"
+    commit_file "$new" "$to"
   fi
 done
 sync -d -- "$from"

@@ -3,10 +3,9 @@
 
 saved=$1
 look_at "$3"
-settings > "$saved/.$unit" && sync -d -- "$saved/.$unit" || exit 1
+settings > "$saved/.$unit" || exit 1
 sum=$(openssl dgst -sha256 -r -- "$saved/.$unit" 2> /dev/null || sha256sum -- "$saved/.$unit")
 [ "${sum%% *}" = "$2" ] || { echo "the files of $unit were changed again after they were checked" >&2; exit 1; }
 number=1
 while [ -e "$saved/$unit.$number" ]; do number=$((number + 1)); done
-ln -T -- "$saved/$unit" "$saved/$unit.$number" && copy_files && mv -T -- "$saved/.$unit" "$saved/$unit" &&
-  sync -d -- "$saved"
+ln -T -- "$saved/$unit" "$saved/$unit.$number" && copy_files && commit_file "$saved/.$unit" "$saved/$unit"

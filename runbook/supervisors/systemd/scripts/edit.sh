@@ -12,11 +12,9 @@ own_files | while IFS= read -r named; do
   [ "$text" != "$(cat -- "$file")" ] || continue
   before=$saved/$unit.before$file
   if [ ! -e "$before" ]; then
-    mkdir -p -- "${before%/*}" && cp -a -- "$file" "$before.part" && sync -f -- "$before.part" &&
-      mv -T -- "$before.part" "$before" && sync -d -- "${before%/*}" || exit 1
+    mkdir -p -- "${before%/*}" && cp -a -- "$file" "$before.part" && commit_file "$before.part" "$before" || exit 1
   fi
-  cp -a -- "$file" "$file.part" && printf '%s\n' "$text" > "$file.part" && sync -d -- "$file.part" &&
-    mv -T -- "$file.part" "$file" && sync -d -- "${file%/*}" || exit 1
+  cp -a -- "$file" "$file.part" && printf '%s\n' "$text" > "$file.part" && commit_file "$file.part" "$file" || exit 1
 done || exit 1
 systemctl daemon-reload || exit 1
 look_at "$2"
@@ -25,5 +23,4 @@ if [ -n "$3" ] && [ -z "$(config_file)" ] &&
   echo "the files of $unit do not set initial-cluster and initial-cluster-state, so etcd might start a new cluster" >&2
   exit 1
 fi
-copy_files && settings > "$saved/.$unit" && sync -d -- "$saved/.$unit" && mv -T -- "$saved/.$unit" "$saved/$unit" &&
-  sync -d -- "$saved"
+copy_files && settings > "$saved/.$unit" && commit_file "$saved/.$unit" "$saved/$unit"

@@ -19,8 +19,7 @@ for path in "$@"; do
   fi
   env -i "$to.part" --version < /dev/null > "$to.version.part"
   fits "$to.version.part" || continue
-  rm -f -- "$to.version" && sync -d -- "$to.part" "$to.version.part" && mv -T -- "$to.part" "$to" &&
-    mv -T -- "$to.version.part" "$to.version" && sync -d -- "${to%/*}"
+  rm -f -- "$to.version" && commit_file "$to.part" "$to" && commit_file "$to.version.part" "$to.version"
   exit
 done
 rm -f -- "$to.part" "$to.version.part"

@@ -7,5 +7,4 @@ look_at "$2"
 touch -- "$1/.$unit.retired" && sync -d -- "$1" || exit 1
 # shellcheck disable=SC2016 # the text is for a person
 printf '%s\n' '# A repair of runbook has left this member stopped. `runbook triage` shows how it can join again.' \
-  '[Unit]' "ConditionPathExists=!$hold" > "$hold.part" && chmod 644 -- "$hold.part" && sync -d -- "$hold.part" &&
-  mv -T -- "$hold.part" "$hold" && sync -d -- "${hold%/*}" && systemctl daemon-reload
+  '[Unit]' "ConditionPathExists=!$hold" | put "$hold" && systemctl daemon-reload

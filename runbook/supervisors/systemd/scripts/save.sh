@@ -7,7 +7,6 @@ mkdir -p -m 700 -- "$saved" || exit 1
 for name in "$@"; do
   look_at "$name"
   [ "$(fact LoadState)" = loaded ] || { echo "systemd has not loaded $unit: $(fact LoadState)" >&2; exit 1; }
-  copy_files && settings > "$saved/.$unit" && sync -d -- "$saved/.$unit" && mv -T -- "$saved/.$unit" "$saved/$unit" ||
-    exit 1
+  copy_files && settings > "$saved/.$unit" && commit_file "$saved/.$unit" "$saved/$unit" || exit 1
 done
 sync -d -- "$saved" "${saved%/*}"

@@ -45,7 +45,7 @@ own_text() { own_files | while IFS= read -r file; do text_of "$file"; done; }
 all_files() { unit_files; variable_files; config_files; }
 settings() { all_files | while IFS= read -r file; do printf '# %s\n' "$file"; text_of "$file"; done; }
 unchanged() { settings | cmp -s - "$saved/$unit"; }
-put() { cat > "$1.part" && chmod 644 -- "$1.part" && sync -d -- "$1.part" && mv -T -- "$1.part" "$1" && sync -d -- "${1%/*}"; }
+put() { cat > "$1.part" && chmod 644 -- "$1.part" && commit_file "$1.part" "$1"; }
 changed() { echo "the files of $unit were changed since this run saved them ($saved/$unit)"; }
 is_shell() { case ${1##*/} in sh | bash | dash | ash) ;; *) return 1 ;; esac; }
 # Behind a shell, the first word that is a service's program. The parser decides whether the shell does start that.

@@ -23,6 +23,4 @@ copied || "$@" snapshot save "$file.new" || copied || copied || copied || {
   echo "etcd keeps writing to $db, and gives no snapshot; to do without the copy, run a plan without keepHistory" >&2
   exit 1
 }
-sync -d -- "$file.new"
-mv -T -- "$file.new" "$file"
-sync -d -- "${file%/*}"
+commit_file "$file.new" "$file"

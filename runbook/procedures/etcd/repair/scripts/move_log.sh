@@ -7,9 +7,8 @@ move_log() {
   for file in "$1"/*; do
     [ -f "$file" ] || continue
     cp -a -- "$file" "$2/.part"
-    sync -d -- "$2/.part"
-    mv -T -- "$2/.part" "$2/${file##*/}"
-    sync -d -- "$2" "${2%/*}"
+    commit_file "$2/.part" "$2/${file##*/}"
+    sync -d -- "${2%/*}"
     rm -f -- "$file"
   done
   rm -f -- "$1/.part" "$2/.part"

@@ -6,5 +6,4 @@ note=$1
 shift
 [ ! -e "$note" ] || exit 0
 identify "$@" 2> /dev/null || exit 0
-printf '%s\n' "$identity" > "$note.part" && sync -d -- "$note.part" && mv -T -- "$note.part" "$note" &&
-  sync -d -- "${note%/*}"
+printf '%s\n' "$identity" > "$note.part" && commit_file "$note.part" "$note"

@@ -37,20 +37,16 @@ while IFS= read -r file; do
   key=$(key_of "$file") public=
   if is_lost "$key"; then
     openssl genpkey -algorithm RSA -pkeyopt rsa_keygen_bits:2048 -out "$key.part" 2> /dev/null
-    sync -d -- "$key.part"
     public=$(openssl pkey -pubout -in "$key.part")
   fi
   new=$(renewed "$was" "$ca" "$public") || { echo "cannot renew $file: $new" >&2; exit 1; }
   keep_in "$old" "$real"
   if [ "$file" = "$kubelets" ]; then touch -- "$kubelet"; sync -d -- "${kubelet%/*}"; fi
   write_beside "$new" "$real" || { rm -f -- "$real.part"; echo "cannot write the new $file" >&2; exit 1; }
-  sync -d -- "$real.part"
-  mv -T -- "$real.part" "$real"
-  sync -d -- "${real%/*}"
+  commit_file "$real.part" "$real"
   if [ -n "$public" ]; then
     chown --reference="$real" -- "$key.part"
-    mv -T -- "$key.part" "$key"
-    sync -d -- "$of_etcd"
+    commit_file "$key.part" "$key"
   fi
 done << EOF
 $files

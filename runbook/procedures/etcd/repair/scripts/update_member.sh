@@ -17,8 +17,7 @@ while :; do
     has=$(printf '%s\n' "$list" | grep "^$id, " | cut -d ' ' -f 4)
     [ "${has%,}" != "$wanted" ] || break
     if [ ! -e "$kept" ]; then
-      printf '%s\n' "${has%,}" > "$kept.part" && sync -d -- "$kept.part" && mv -T -- "$kept.part" "$kept" &&
-        sync -d -- "${kept%/*}" || exit 1
+      printf '%s\n' "${has%,}" > "$kept.part" && commit_file "$kept.part" "$kept" || exit 1
     fi
     "$@" "$own" member update "$id" "--peer-urls=$wanted" && break
   fi

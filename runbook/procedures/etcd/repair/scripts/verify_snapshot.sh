@@ -9,6 +9,4 @@ sum=$(head -c -32 -- "$file.new" | sha256sum)
   { echo "$file.new does not match its checksum" >&2; exit 1; }
 "$@" snapshot status "$file.new" > /dev/null
 chmod 600 -- "$file.new"
-sync -d -- "$file.new"
-mv -T -- "$file.new" "$file"
-sync -d -- "${file%/*}"
+commit_file "$file.new" "$file"
