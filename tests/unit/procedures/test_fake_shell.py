@@ -50,6 +50,9 @@ class FakeDisk(Files):
 
     now = 1000.0
 
+    def read(self, path: str) -> str | None:
+        return "boot\n" if path == "/proc/sys/kernel/random/boot_id" else super().read(path)
+
     def program(self, argv: list[str], out: list[str], err: list[str]) -> Step:
         own = {"echo": self._echo, "printf": self._printf, "date": self._date, "cut": self._cut, "chmod": self._nothing}
         own |= {"command": self._no, "crictl": self._none, "sleep": self._sleep}
