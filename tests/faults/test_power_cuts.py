@@ -355,7 +355,6 @@ def new_machine(h):
     before = h.files()
     h.step(MAKE_WAY, *places, pack, work, kept, file, h.manifests / "vip.yaml", first=upload)
     h.step(ISSUE_FILES, *places, pack, work, first=upload, scratch=[work / "wanted"])
-    h.step(ISSUE_FILES, *places, pack, work, first=upload, scratch=[work / "wanted"])  # takes the first try back
     h.has("new", file, h.manifests / ".etcd.yaml.removed")
     h.step(script(f"{PODS}/blank_host/configure_kubelet"), work, work / "was-stopped")
     h.has("issued", h.home / "etc/admin.conf", h.home / "data/kubelet/config.yaml")
