@@ -12,6 +12,7 @@ refuse() {
 }
 [ ! -e "$lock" ] || { cat "$lock"; refuse restored "a restore has locked this host"; }
 busy() {
+  [ $? = 1 ] || refuse failed "flock failed on the host"
   cat "$dir"/*.taking/since 2>/dev/null
   refuse busy "another snapshot is being taken on this host"
 }
@@ -59,6 +60,7 @@ nap() {
 }
 rm -rf "$dir"/*.taking
 free=$(df -Pk "$dir" | awk 'NR == 2 { print $4 }')
+[ -n "$free" ] || refuse failed "cannot read the free space of $dir"
 [ "$(( free / 1024 ))" -ge "$(( need / 1048576 ))" ] ||
   refuse full "$(( free / 1024 )) MiB are free in $dir, and the snapshot needs $(( need / 1048576 )) MiB"
 mkdir -m 700 "$own" || refuse failed "cannot write in $dir"

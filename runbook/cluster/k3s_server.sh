@@ -1,5 +1,6 @@
 # The beginning of other scripts. For k3s and RKE2, if this host is one of their servers, prints lines
-# "rancher PROGRAM WORD VALUE". Their settings hold tokens and passwords, so only paths are printed.
+# "rancher PROGRAM WORD VALUE". Their settings hold tokens and passwords, so only paths are printed. If systemd
+# does not answer, nothing is: the unit may name other directories.
 
 # Succeeds for the directory in which RKE2 has static pods, among them an etcd.yaml.
 of_rke2() { case ${1%/} in */agent/pod-manifests) [ -d /etc/rancher/rke2 ] ;; *) false ;; esac; }
@@ -18,21 +19,21 @@ of_rke2() { case ${1%/} in */agent/pod-manifests) [ -d /etc/rancher/rke2 ] ;; *)
         case $f in *.yaml | *.yml) sed -n -e "s/^[\"']\{0,1\}$1[\"']\{0,1\}: *//p" -e "s/^  *\"$1\": *//p" "$f" ;; esac
         echo
       done
-      printf '%s\n' "$started" | tr ' =' '[\n*]' | sed -n -e "/^--$1\$/{n;p;}" -e "/^$2\$/{n;p;}"
-    } 2> /dev/null | grep . | tail -n 1 | sed -e 's/[[:space:]]#.*//' -e 's/[,[:space:]]*$//' | tr -d "\"'"
+      printf '%s\n' "$started" | must tr ' =' '[\n*]' | must sed -n -e "/^--$1\$/{n;p;}" -e "/^$2\$/{n;p;}"
+    } 2> /dev/null | must grep . | must tail -n 1 | must sed -e 's/[[:space:]]#.*//' -e 's/[,[:space:]]*$//' | must tr -d "\"'"
   }
   tell() { [ -z "$2" ] || printf 'rancher %s %s %s\n' "$program" "$1" "$2"; }
   for program in k3s rke2; do
     [ -d "/etc/rancher/$program" ] || [ -d "/var/lib/rancher/$program" ] || continue
     if [ "$program" = k3s ]; then unit=k3s prefix=K3S; else unit=rke2-server prefix=RKE2; fi
-    started=$(timeout 3 systemctl show --property=ExecStart "$unit" 2> /dev/null)
+    started=$(timeout 3 systemctl show --property=ExecStart "$unit" 2> /dev/null) || [ $? != 124 ] || continue
     data=$(setting data-dir -d DATA_DIR)
     data=${data:-/var/lib/rancher/$program}
     [ -e "$data/server/token" ] || [ -d "$data/server/tls" ] || [ -d "$data/server/db" ] || continue
     tell unit "$unit"
     tell data-dir "$data"
-    tell program "$(printf '%s\n' "$started" | sed -n "s|.*{ path=\(/[^ ]*/$program\) .*|\1|p" | tail -n 1)"
-    tell joins "$(setting server -s URL | sed 's/..*/yes/')"
+    tell program "$(printf '%s\n' "$started" | must sed -n "s|.*{ path=\(/[^ ]*/$program\) .*|\1|p" | must tail -n 1)"
+    tell joins "$(setting server -s URL | must sed 's/..*/yes/')"
     if [ -d "$data/server/db/etcd/member" ]; then
       tell store etcd
     elif [ -n "$(setting datastore-endpoint --datastore-endpoint DATASTORE_ENDPOINT)" ]; then
@@ -43,7 +44,6 @@ of_rke2() { case ${1%/} in */agent/pod-manifests) [ -d /etc/rancher/rke2 ] ;; *)
     kept=$(setting etcd-snapshot-dir --etcd-snapshot-dir ETCD_SNAPSHOT_DIR)
     kept=${kept:-$data/server/db/snapshots}
     tell snapshots "$kept"
-    # shellcheck disable=SC2012 # only ls sorts by time everywhere
-    tell newest "$(ls -t -- "$kept" 2> /dev/null | head -n 1)"
+    tell newest "$({ ls -t -- "$kept" 2> /dev/null || [ $? -le 2 ] || no_answer ls; } | must head -n 1)"
   done
 )

@@ -1,7 +1,7 @@
 # Read-only. Prints the process ID of the running API server.
 
 set -eu
-for id in $(crictl ps -q --label io.kubernetes.pod.namespace=kube-system \
+for id in $(must crictl ps -q --label io.kubernetes.pod.namespace=kube-system \
   --label io.kubernetes.container.name=kube-apiserver); do
   crictl inspect -o go-template --template '{{.info.pid}}' "$id"
   exit

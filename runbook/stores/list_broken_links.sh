@@ -2,5 +2,4 @@
 # Exit code 3: no such directory.
 
 cd -- "$1" 2>/dev/null || { echo "there is no directory $1" >&2; exit 3; }
-find -L . -maxdepth "$2" -type l -printf '%P\n' -o -name '.?*' -prune 2> /dev/null
-:
+find -L . -maxdepth "$2" -type l -printf '%P\n' -o -name '.?*' -prune 2> /dev/null || [ $? = 1 ] || no_answer find

@@ -2,7 +2,7 @@
 # such directory.
 
 cd -P -- "$1" 2>/dev/null || { echo "there is no directory $1" >&2; exit 3; }
-find . -maxdepth 1 -type d ! -name . -printf '%f\n'
+find . -maxdepth 1 -type d ! -name . -printf '%f\n' || [ $? = 1 ] || no_answer find
 for link in *; do
   [ -L "$link" ] && [ -d "$link" ] || continue
   case $(readlink -f -- "$link")/ in

@@ -3,5 +3,4 @@
 
 cd -- "$1" 2>/dev/null || { echo "there is no directory $1" >&2; exit 3; }
 find -L . -mindepth 1 -maxdepth "$2" -type f -printf '%s %T@ %P\n' -o -name '.*' -prune \
-  -o -type d -printf '0 %T@ %P/\n' 2> /dev/null
-:
+  -o -type d -printf '0 %T@ %P/\n' 2> /dev/null || [ $? = 1 ] || no_answer find

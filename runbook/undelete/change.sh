@@ -12,15 +12,14 @@ merge() { printf '%s\n' "$input" | "$@" -f - --type=merge --field-manager=runboo
 # `kubectl replace` would overwrite the last applied configuration.
 # shellcheck disable=SC2317,SC2329 # insist calls it
 manage() {
-  {
-    printf '%s\n' "$argument"
-    printf '%s\n' "$input" |
-      "$@" get -f - -o 'jsonpath={range .items[*]}{.metadata.uid}{"\t"}{.metadata.managedFields}{"\t"}{@}{"\n"}{end}'
-  } | awk -F '\t' '
+  live=$(printf '%s\n' "$input" | "$@" get --ignore-not-found -f - \
+    -o 'jsonpath={range .items[*]}{.metadata.uid}{"\t"}{.metadata.managedFields}{"\t"}{@}{"\n"}{end}') || return
+  live=$(printf '%s\n' "$argument" "$live" | awk -F '\t' '
     NR == 1 { count = split($0, words, "\037"); for (at = 1; at < count; at += 2) old[words[at]] = words[at + 1]; next }
     ($1 in old) && $2 != "" && (at = index($3, $2)) && !index($2, "/last-applied-configuration") {
       print substr($3, 1, at - 1) old[$1] substr($3, at + length($2))
-    }' | "$@" replace --validate=false --field-manager=runbook -f -
+    }') || return
+  [ -z "$live" ] || printf '%s\n' "$live" | "$@" replace --validate=false --field-manager=runbook -f -
 }
 # The pod of a webhook may just be starting.
 insist() {

@@ -11,8 +11,10 @@ tab=$(printf '\t')
 printed='jsonpath={.apiVersion}/{.kind}/{.metadata.namespace}/{.metadata.name}{"\t"}{.metadata.uid}{"\n"}'
 touch created done.status done.applied || exit
 : >present
-gzip -dc objects.gz 2>/dev/null | awk -F '\t' '$0 == "end" { exit } $1 == "needs" { print $2 FS $3 }' >needs || exit
-{ cut -f 1 created; cut -f 2 "$list"; } | sort -u >wanted
+gzip -dc objects.gz 2>/dev/null |
+  awk -F '\t' '$0 == "end" { whole = 1; exit } $1 == "needs" { print $2 FS $3 } END { exit !whole }' >needs ||
+  no_answer "reading $PWD/objects.gz"
+{ must cut -f 1 created; must cut -f 2 "$list"; } | must sort -u >wanted
 # kubectl writes a line in pieces, and several of them append to one file.
 append() {
   while IFS= read -r line; do printf '%s\n' "$line"; done >>"$1"
@@ -38,7 +40,7 @@ send() {
     lane=$((lane + 1))
   done
   wait
-  sync -d -- "$record"
+  sync -d -- "$record" . || exit
 }
 missing() {
   awk -F '\t' -v wave="$wave" -v list="$list" '
@@ -50,9 +52,9 @@ missing() {
 }
 # Prints this run's objects that still need the request with this tag.
 without() {
-  grep "^$1$tab" needs | awk -F '\t' -v sent="done.$1" '
+  awk -F '\t' -v tag="$1" -v sent="done.$1" '
     BEGIN { while ((getline <"created") > 0) uid[$1] = $2; while ((getline <sent) > 0) delete uid[$1] }
-    $2 in uid { print $2 "\t" uid[$2] }'
+    $1 == tag && ($2 in uid) { print $2 "\t" uid[$2] }' needs
 }
 seconds() { cut -d . -f 1 /proc/uptime; }
 attempt() {
@@ -87,7 +89,7 @@ await() {
   requests | timeout "$((patience * 5))" "$@" wait --for="$state" --timeout="$((patience * 5))s" -f - >/dev/null 2>&1 || :
   sleep "$(awk -F '\t' '$1 == "ready" && $3 > most { most = $3 } END { print most + 0 }' "$list")"
 }
-cut -f 1 "$list" | uniq | while read -r wave; do
+must cut -f 1 "$list" | must uniq | while read -r wave; do
   if [ "$wave" = ready ] || [ "$wave" = bound ]; then
     await "$@" </dev/null
     continue

@@ -38,6 +38,10 @@ FILES = {
     "saved/etcd.yaml": "pod",
     "etcd.service": "ExecStart=etcd --force-new-cluster\n",
     "lock": "run",
+    "runs/r/commands/StopEtcd.intent": "{}\n",
+    "runs/r/logs/etcd.1.log": "",
+    "etc/rancher/k3s/config.yaml": "data-dir: ~/k3s\netcd-snapshot-dir: ~/saved\n",
+    "k3s/server/token": "",
     "commands/SwapData.intent": "{}\n",
     "ca.crt": "-----BEGIN CERTIFICATE-----\nYQ==\n-----END CERTIFICATE-----\n",
     "etc/fstab": "/dev/sdb ~/data ext4 defaults\n",
@@ -88,6 +92,15 @@ LOOKS = {
     "a log's age": Look("log_written", "~/data/member/wal", "\n"),
     "backups": Look("mounts writers search", "backups ~/none 0 - ~/saved - 3 99", "etcd.yaml|slow"),
     "certificates": Look("kubeconfig read_certificates", "~/ca.crt", "YQ=="),
+    "a store": Look("list_store", "~/saved", "etcd.yaml"),
+    "a store's tree": Look("list_tree", "~/data 3", "snap/db"),
+    "a store's folders": Look("list_folders", "~/data", "member"),
+    "a store's broken links": Look("list_broken_links", "~ 1", "broken"),
+    "a followed log": Look("read_log", "~/lock 0 9", "cnVu"),
+    "a disk's mount": Look("collectors/disks", "pods /proc/self", "\t/proc\t"),
+    "k3s's snapshots": Look("k3s_server signs_of_distributions", "~/none", "newest etcd.yaml"),
+    "a run's commands": Look("say diagnose/scripts/restore", "9 999 ~/runs ~/none -", "r/commands/StopEtcd"),
+    "a saved log": Look("say diagnose/scripts/log", "9 999 etcd 9 999 ~/runs -", "etcd.1.log"),
 }
 
 
@@ -96,7 +109,7 @@ def host(tmp_path_factory):
     """The values of the table's placeholders."""
     home = tmp_path_factory.mktemp("host")
     boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
-    programs = {name: f'exec {shutil.which(name)} "$@"' for name in (*REAL.split(), "timeout")} | STAND_INS
+    programs = {name: f'exec {shutil.which(name)} "$@"' for name in (*REAL.split(), "findmnt", "timeout")} | STAND_INS
     files = FILES | {f"etcd.stopping.{boot}": ""}
     for name, text in programs.items():
         files[f"bin/{name}"] = f'#!/bin/sh\necho {name} >> ~/started\n[ "$FAILING" != {name} ] || exit 126\n{text}\n'
@@ -105,6 +118,7 @@ def host(tmp_path_factory):
         (home / name).write_text(text.replace("~", str(home)))
         (home / name).chmod(0o755)
     (home / "link").symlink_to("manifests")
+    (home / "broken").symlink_to("none")
     job = ["etcdutl", "-c", "read -r _", "snapshot", "restore", f"--data-dir={home}/work/data"]
     with (
         subprocess.Popen(job, executable="/bin/sh", stdin=subprocess.PIPE) as process,
@@ -126,7 +140,8 @@ def test_a_failed_program_hides_nothing(host, look, shell):
     words, says, started = look.words, look.says, Path(host["~"], "started")
     for placeholder, value in host.items():
         words, says = words.replace(placeholder, value), says.replace(placeholder, value)
-    argv = ["sh", "-c", "".join(map(loaded, look.files.split())), "runbook"]
+    text = "".join(map(loaded, look.files.split())).replace("/etc/rancher", f"{host['~']}/etc/rancher")
+    argv = ["sh", "-c", text, "runbook"]
     argv += ["" if word == "-" else word for word in words.split()]
 
     def outcome(failing: str) -> str:

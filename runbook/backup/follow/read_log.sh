@@ -2,4 +2,4 @@
 # read and one pipe.
 
 set -u
-dd if="$1" iflag=skip_bytes skip="$2" bs="$3" count=1 | base64 -w 0
+must dd if="$1" iflag=skip_bytes skip="$2" bs="$3" count=1 | base64 -w 0

@@ -7,7 +7,7 @@ for dir in "$1" ${2:+"$2"}; do
   [ -f "$file" ] || { printf '%s: the file does not exist\n' "$file"; continue; }
   words=$(in_yaml "$file" '{{range .spec.containers}}{{range .command}}{{.}} {{end}}{{range .args}}{{.}} {{end}}{{end}}') ||
     { printf '%s: kubectl is missing, or cannot parse it\n' "$file"; continue; }
-  conf=$(printf '%s\n' "$words" | sed -n 's/.*--encryption-provider-config[= ]\([^ ]*\).*/\1/p')
+  conf=$(printf '%s\n' "$words" | must sed -n 's/.*--encryption-provider-config[= ]\([^ ]*\).*/\1/p')
   if [ -z "$conf" ]; then
     printf '%s: no --encryption-provider-config: encryption at rest is not configured\n' "$file"
     continue
@@ -17,6 +17,6 @@ for dir in "$1" ${2:+"$2"}; do
   found=$conf
   [ -r "$conf" ] || { printf '%s: cannot be read on this host\n' "$conf"; continue; }
   printf '\nencryption providers and names of their keys in %s (the first one encrypts new data):\n' "$conf"
-  key_names "$conf" | head -c "$cap"
+  key_names "$conf" | must head -c "$cap"
 done
 worst=0

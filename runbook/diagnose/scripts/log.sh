@@ -1,6 +1,5 @@
 # Arguments: container, seconds to list containers, bytes of each log but the newest, workspace, run or "" for all. The
 # newest container comes first, the logs that runs saved come last.
-# shellcheck disable=SC2012 # find cannot sort by time, and the names are those of containers
 # shellcheck disable=SC2034 # the end of each script reads `worst`
 # shellcheck disable=SC2086 # without a run, * matches all of them
 
@@ -10,7 +9,7 @@ printf '\n$ crictl ps -a -q --name ^%s$\n' "$name"
 ids=$(timeout -k 1 "$list" crictl ps -a -q --name "^$name\$" 2>&1)
 code=$?
 printf '%s\n' "$ids"
-ids=$(printf '%s\n' "$ids" | grep -E '^[0-9a-f]{12,64}$')
+ids=$(printf '%s\n' "$ids" | must grep -E '^[0-9a-f]{12,64}$')
 if [ "$code" -ne 0 ]; then
   printf '[exit code %s]\n' "$code"
   worst=$code
@@ -25,12 +24,12 @@ for id in $ids; do
   cap=$earlier
 done
 # Without the runtime, and where its containers were removed: what the kubelet keeps on the disk.
-[ -n "$ids" ] || for file in $(ls -1t /var/log/pods/kube-system_"$name"-*/"$name"/*.log 2> /dev/null | head -n 3); do
+[ -n "$ids" ] || for file in $(by_age /var/log/pods/kube-system_"$name"-*/"$name"/*.log | must head -n 3); do
   say tail -c "$((cap + 1))" -- "$file"
   cap=$earlier
 done
 # The kubelet deletes the log of a pod that is stopped; a run keeps the end of it.
-for file in $(ls -1t "$workspace"/${run:-*}/logs/"$name".*.log 2> /dev/null | head -n 4); do
+for file in $(by_age "$workspace"/${run:-*}/logs/"$name".*.log | must head -n 4); do
   cap=$earlier
   say tail -c "$((cap + 1))" -- "$file"
 done

@@ -1,16 +1,15 @@
 # Arguments: workspace, lock, run or "" for the two newest. Output of the run's commands, in their order.
-# shellcheck disable=SC2012 # find cannot sort by time, and the names are runbook's own
 # shellcheck disable=SC2034 # the end of each script reads `worst`
 
 workspace=$1 lock=$2 run=$3
 say ls -la -- "$workspace"
 if [ -e "$lock" ]; then say cat -- "$lock"; else printf '\nthe host is not locked: %s does not exist\n' "$lock"; fi
-[ -n "$run" ] || for dir in $(ls -1t "$workspace" 2> /dev/null | head -n 2); do run="$run $dir"; done
+[ -n "$run" ] || for dir in $(by_age "$workspace" | must head -n 2); do run="$run $dir"; done
 for one in $run; do
   dir=$workspace/$one
   [ -d "$dir" ] || { printf '\nthis host has no directory for the run %s\n' "$one"; continue; }
   say ls -la -- "$dir"
-  for intent in $(ls -1tr "$dir/commands" 2> /dev/null | sed -n 's/\.intent$//p'); do
+  for intent in $(by_age -r "$dir/commands" | must sed -n 's/\.intent$//p'); do
     printf '\n--- %s\n' "$one/commands/$intent"
     f=$dir/commands/$intent
     keep 20000 cat -- "$f.intent"

@@ -12,7 +12,7 @@ NL='
 keep() {
   room=$1
   shift
-  body=$({ timeout -k 1 "$limit" "$@" 2>&1; printf '\n%s' "$?"; } | tail -c "$((room + 5))")
+  body=$({ timeout -k 1 "$limit" "$@" 2>&1; printf '\n%s' "$?"; } | must tail -c "$((room + 5))")
   code=${body##*"$NL"}
   body=${body%"$NL"*}
   if [ "${#body}" -gt "$room" ]; then
@@ -30,4 +30,5 @@ say() {
   printf '\n$ %s\n' "$*"
   keep "$cap" "$@"
 }
+by_age() { ls -1t "$@" 2> /dev/null || case $? in 1 | 2 | 141) ;; *) no_answer ls ;; esac; }
 have() { command -v "$1" > /dev/null 2>&1; }

@@ -3,7 +3,7 @@
 set -eu
 manifests=/etc/kubernetes/manifests
 stop() {
-  for container in $(crictl ps -q --name "^$1\$"); do crictl stop --timeout 0 "$container" || :; done # it may have ended
+  for container in $(must crictl ps -q --name "^$1\$"); do crictl stop --timeout 0 "$container" || :; done # it may have ended
 }
 case $1 in
   stop) systemctl stop kubelet; stop etcd ;;

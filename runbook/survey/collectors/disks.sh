@@ -3,12 +3,15 @@
 # error of a listing, the mount point and the device.
 #
 # After an error, ext4 may refuse writes although it is mounted read-write. The pods' directories are too large to list.
+# shellcheck disable=SC2016 # the fields are awk's
 
 export LC_ALL=C
 while [ $# -gt 1 ]; do
   there=$2 mode=rw deep=R
   while [ ! -e "$there" ]; do there=${there%/*}; [ -n "$there" ] || there=/; done
-  mount=$(findmnt -n -r -o TARGET,SOURCE,OPTIONS -T "$there") mount=${mount##*[[:cntrl:]]}
+  mount=$(findmnt -n -r -o TARGET,SOURCE,OPTIONS -T "$there" ||
+    must awk -v at="$(must stat -L -c %m -- "$there")" '$2 == at { print $2, $1, $4 }' /proc/self/mounts)
+  mount=${mount##*[[:cntrl:]]}
   point=${mount%% *} options=${mount##* } device=${mount#* } device=${device% *}
   case ,$options, in *,emergency_ro,* | *,shutdown,*) mode=ro ;; esac
   [ -w "$there" ] || mode=ro

@@ -385,3 +385,10 @@ def test_what_a_power_cut_left_is_tidied_away_with_its_directory(tmp_path: Path)
     for _ in range(2):
         assert subprocess.run(["sh", "-c", TIDY, "runbook", str(place)], check=True).returncode == 0
         assert not place.parent.exists()
+
+
+@pytest.mark.parametrize("name", ["df", "awk", "flock"])
+def test_a_failed_program_is_neither_a_full_disk_nor_another_snapshot(tmp_path, monkeypatch, name):
+    monkeypatch.setitem(globals(), "TAKE", f"{name}() {{ return 126; }}{TAKE}")
+    names, *_ = ended(Host(tmp_path).begin(need=str(1 << 20)))
+    assert names[-1] == "failed"

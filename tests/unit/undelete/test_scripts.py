@@ -71,6 +71,21 @@ def test_changes_fail_with_awk(tmp_path):
     assert not run(sight.CHANGE, work, "true").returncode
 
 
+@pytest.mark.parametrize("program", ["awk", "cut", "grep", "gzip", "sort", "sync", "uniq"])
+def test_no_failed_program_lets_a_creation_succeed_without_its_requests(tmp_path, program):
+    (tmp_path / "objects.gz").write_bytes(gzip.compress(b"needs\tstatus\ta\nend\n"))
+    (tmp_path / "list").write_text("1\ta\texact\n")
+    broken = f"sync() {{ :; }}; {program}() {{ return 126; }}"
+    done = run(broken + sight.CREATE, tmp_path, "list", "0", "sh", "-c", r'printf "a\tuid\n"')
+    assert done.returncode or all((tmp_path / name).read_text() for name in ("wanted", "created", "done.status"))
+
+
+def test_objects_that_cannot_be_read_do_not_count_as_given_to_their_managers(tmp_path):
+    (work := tmp_path / "list").write_text("manage\ta\x1f[]\t{}\n")
+    late = "sleep() { limit=0; }"
+    assert run(late + sight.CHANGE, work, "sh", "-c", '[ "$0" != get ]').returncode == 1
+
+
 def test_objects_of_many_shapes_get_their_managers_from_one_kubectl(tmp_path):
     def shown(uid, managers):
         body = {"data": {"a": '[{"manager":"runbook"}] \\ & \t'}, "metadata": {"managedFields": managers, "uid": uid}}
