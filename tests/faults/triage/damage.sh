@@ -41,7 +41,7 @@ case $1 in
   overwrite) find /var/lib/etcd -type f -exec shred -n 1 -s 100000 {} + ;;
   overwrite-database) shred -n 1 /var/lib/etcd/member/snap/db ;;
   move-manifest) mv $manifest /root/etcd.yaml; end etcd ;;
-  small-quota) set_flag quota-backend-bytes 4000000 ;;
+  small-quota) set_flag quota-backend-bytes 8000000 ;; # above the size of an enlarged lab
   force-new-cluster) if is_unit etcd; then set_flag force-new-cluster true; else add_flag --force-new-cluster; fi ;;
   frequent-snapshots) set_flag snapshot-count 20 ;;
   list-all)
