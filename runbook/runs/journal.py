@@ -25,7 +25,7 @@ from typing import Any, NamedTuple
 from runbook.base import files, formats
 from runbook.base.clock import SteadyTime
 from runbook.base.errors import Halted, NextStep, UsageError
-from runbook.base.files import sync_directory, write_all
+from runbook.base.files import sync, write_all
 from runbook.base.redaction import redact
 from runbook.model.events import Event
 from runbook.runs import first_release, journal_schema, program_source, signing
@@ -294,7 +294,7 @@ class Journal:
         if self._key is None and not self.lines:
             self.new_key()
         self.epoch = max((int(line["epoch"]) for line in self.lines), default=0)
-        sync_directory(path.parent)
+        sync(path.parent)
 
     def new_key(self) -> None:
         """Create a new key, for a new journal or a takeover. Raises Halted if the key cannot be saved."""

@@ -18,7 +18,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import quote
 
-from runbook.base.files import sync_directory, write_all
+from runbook.base.files import sync, write_all
 from runbook.cluster import mounts
 from runbook.model.plan import Paths
 from runbook.stores.base import (
@@ -162,7 +162,7 @@ class Files(Store):
         with self._translated(f"remove {name} from"):
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(self._place(name))
-            sync_directory(self.path)
+            sync(self.path)
 
     def _unmounted(self, script: str) -> tuple[mounts.Mount, ...]:
         return mounts.unmounted_here(script, str(self.path))
@@ -198,7 +198,7 @@ class Files(Store):
                     f"{self.url} already has {name}",
                     "nothing was overwritten; remove that file, or try again in a second",
                 ) from None
-        sync_directory(self.path)
+        sync(self.path)
 
     def _linked(self, part: Path, place: Path) -> None:
         """Add a second name. Unlike a rename, a link never replaces an existing file."""

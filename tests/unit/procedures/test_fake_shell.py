@@ -50,6 +50,9 @@ class FakeDisk(Files):
 
     now = 1000.0
 
+    def read(self, path: str) -> str | None:
+        return "boot\n" if path == "/proc/sys/kernel/random/boot_id" else super().read(path)
+
     def program(self, argv: list[str], out: list[str], err: list[str]) -> Step:
         own = {"echo": self._echo, "printf": self._printf, "date": self._date, "cut": self._cut, "chmod": self._nothing}
         own |= {"command": self._no, "crictl": self._none, "sleep": self._sleep}
@@ -354,7 +357,7 @@ def test_the_language(text: str, tmp_path: Path) -> None:
     assert (code, out) == real[:2]
 
 
-@pytest.mark.parametrize("text", ["echo `ls`", "a() { :; }", "if true", "until :; do :; done"])
+@pytest.mark.parametrize("text", ["echo `ls`", "a() { :;", "if true", "until :; do :; done"])
 def test_what_it_does_not_know_it_refuses(text: str, tmp_path: Path) -> None:
     with pytest.raises((Unsupported, KeyError, AssertionError)):
         on_the_fake(tmp_path, {}, text, [])
