@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from runbook.base import untrusted
-from runbook.cluster import clients, etcd
-from runbook.model.step import Command, Result, Target
+from runbook.cluster import clients
+from runbook.model.step import Command, Target
 
 QUICK = 5.0
 """Seconds for one query to etcd: a running member answers at once, and a dead cluster must not delay the checks."""
@@ -27,11 +26,3 @@ def all_statuses(n: Target) -> Command:
     """Return the command for the status of every listed member."""
     asked = clients.etcdctl(n, "endpoint", "status", "--cluster", "-w", "json", timeout=15, early=True)
     return clients.of_quorum(n, asked)
-
-
-def listed_members(result: Result) -> etcd.MemberList | None:
-    """Parse the answer to :func:`members_listing`; None if there is no list."""
-    try:
-        return etcd.member_list(result.out) if result.ok else None
-    except untrusted.ParseError:
-        return None

@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import shlex
-import socket
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import Future
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from threading import Thread
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import yaml
 
@@ -22,8 +20,9 @@ from runbook.base.ip_versions import with_port
 from runbook.base.text import visible
 from runbook.cluster.tools import in_directory
 from runbook.discovery import backup_writer, fresh_hosts, plan_names, plan_writer, surveying, worker_logins
-from runbook.discovery.draft import StoredNodes, preview_command, run_command
+from runbook.discovery.draft import Draft, StoredNodes, preview_command, run_command
 from runbook.discovery.duplicate_hosts import refuse_twins, twice
+from runbook.discovery.named_hosts import addresses_of
 from runbook.discovery.output_file import NO_PLAN, NOTHING
 from runbook.discovery.plan_writer import render
 from runbook.discovery.protection import Protection
@@ -31,16 +30,15 @@ from runbook.discovery.snapshot_argument import Named, listing, named, settled, 
 from runbook.discovery.stored_nodes import NodeReader
 from runbook.discovery.surveying import missed_backups
 from runbook.discovery.validation import judge
+from runbook.etcd_files.format.reader import beside
 from runbook.hosts import new_keys
-from runbook.hosts.address import Address
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.host_argument import as_configured, targets_of
 from runbook.hosts.known_hosts import is_private_key
-from runbook.hosts.login import Unreachable
 from runbook.hosts.parallel import connect
-from runbook.hosts.settings import look_up
 from runbook.model.login_options import LoginOptions, as_options, host_options
-from runbook.model.plan import Plan, Ssh, StoreLocation
+from runbook.model.network_address import url_address
+from runbook.model.plan import Node, Plan, Ssh, StoreLocation
 from runbook.model.recovery_url import is_salvage
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import Claim
@@ -53,14 +51,9 @@ from runbook.stores import bucket
 from runbook.stores.copying import shared_copy
 from runbook.survey.collecting import Collector
 from runbook.survey.discovering import data
+from runbook.survey.facts import HostFacts
+from runbook.survey.facts.snapshot import Source
 from runbook.survey.moved_hosts import MovedHost
-
-if TYPE_CHECKING:
-    from runbook.discovery.draft import Draft
-    from runbook.model.plan import Node, Ssh
-    from runbook.survey.facts import HostFacts
-    from runbook.survey.facts.snapshot import Source
-
 
 LOOKUP = 2.0
 """Seconds to resolve the addresses of silent hosts."""
@@ -224,16 +217,8 @@ def ask_hosts(asked: Request) -> tuple[tuple[HostFacts, ...], Source]:
     plan = Plan("init", tuple(places))
     enter_lab(plan)
     places = [_ported(p) for p in places]
-    local: Future[Source] = Future()
-
-    def read() -> None:
-        try:
-            local.set_result(source(wanted))
-        except BaseException as error:  # raised in the caller's thread
-            local.set_exception(error)
-
     # Hash a large snapshot while the hosts are asked. A daemon thread, so that Ctrl-C does not wait for a slow disk.
-    Thread(target=read, daemon=True).start()
+    local = beside(lambda: source(wanted))
     hosts = connect([Target(plan, RunInputs(run="init"), p) for p in places], Claim(0))
     try:
         with new_keys.asking():
@@ -453,18 +438,9 @@ def _ported(place: Node) -> Node:
 def _resolved(seen: Sequence[HostFacts]) -> dict[str, set[str]]:
     """Resolve the addresses of silent hosts on this machine, with a time limit in case DNS is down."""
     found: dict[str, set[str]] = {s.name: set() for s in seen if s.silent}
-
-    def ask(word: str, place: Node) -> None:
-        try:
-            name = look_up(Address.to(place.name, place.host, place.ssh)).host
-            rows = socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)
-            found[word] = {name, *(str(row[4][0]) for row in rows)}
-        except (OSError, UnicodeError, Unreachable):
-            return
-
-    threads = [Thread(target=ask, args=(s.name, s.node), daemon=True) for s in seen if s.silent]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join(LOOKUP)
-    return dict(found)
+    lookups = {s.name: beside(partial(addresses_of, s.place.host, s.place.ssh)) for s in seen if s.silent}
+    for name, lookup in lookups.items():
+        with contextlib.suppress(TimeoutError):
+            # A name that does not resolve comes back alone.
+            found[name] = places if any(map(url_address, places := lookup.result(LOOKUP))) else set()
+    return found

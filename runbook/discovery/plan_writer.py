@@ -17,9 +17,9 @@ from runbook.planfile.builder import FIELDS
 from runbook.planfile.formats import line
 from runbook.planfile.schema import RESTORE, path_of
 from runbook.planfile.writer import MODELINE, Noted, document, one_line
-from runbook.survey.discovering.cluster import NO_TOOL
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import Source
+from runbook.survey.requests import NO_TOOL
 
 KEYS = {field: key for key, field in FIELDS.items()}
 _MOST_COPIES = 99

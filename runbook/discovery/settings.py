@@ -7,10 +7,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from runbook.base.text import listed
-from runbook.base.untrusted import ParseError
-from runbook.checks.preflight.etcd_tools import lacks
+from runbook.checks.preflight.etcd_tools import lacks, version_of
 from runbook.checks.preflight.revision_bump import beyond, enough
-from runbook.cluster import etcd, etcd_versions
+from runbook.cluster import etcd_versions
+from runbook.cluster.tested_versions import older
 from runbook.cluster.tools import ETCD_TOOLS, found, in_directory
 from runbook.discovery.draft import Draft
 from runbook.survey.facts import HostFacts
@@ -84,11 +84,11 @@ def tools(draft: Draft, seen: Sequence[HostFacts]) -> None:
             )
     uploads = in_directory(Path(draft.upload)) if draft.upload else ()
     for s in (s for s in heard if s.inventory):
-        machine = s.setup.architecture
-        if is_too_old(s):
+        machine, version = s.setup.architecture, version_of(etcd_version(s))
+        if older([etcd_version(s)]):
             draft.warn("tools", etcd_versions.too_old(etcd_version(s)), s.setup.name)
             continue
-        if lack := lacks(s.inventory, uploads, _version(s), machine, has_image=not draft.runs_as.etcd_unit):
+        if lack := lacks(s.inventory, uploads, version, machine, has_image=not draft.runs_as.etcd_unit):
             draft.warn("upload", str(lack), s.setup.name)
         etcdutl, server = found(s.inventory[-1]).get("etcdutl"), etcd_version(s)
         if etcdutl and etcdutl.version and "etcdutl" not in uploads:
@@ -100,18 +100,6 @@ def tools(draft: Draft, seen: Sequence[HostFacts]) -> None:
                     "/" in s.setup.tools.get("etcdutl", "")
                 )
                 draft.warn("tools", f"etcdutl is {etcdutl.version}, but etcd is {server}: {do}", s.setup.name)
-
-
-def is_too_old(s: HostFacts) -> bool:
-    """Return True if the host's etcd must be upgraded before a restore."""
-    return bool((version := _version(s)) and version < etcd_versions.OLDEST)
-
-
-def _version(s: HostFacts) -> etcd_versions.Version | None:
-    try:
-        return etcd.version(f"etcd version: {etcd_version(s)}")
-    except ParseError:
-        return None
 
 
 def etcd_version(s: HostFacts) -> str:

@@ -8,16 +8,13 @@ import shlex
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
-from itertools import islice
 from pathlib import Path
 from urllib.parse import quote, unquote
 
 from runbook.base.errors import NextStep, Refused, RunbookError, UsageError
 from runbook.base.packing import READABLE
-from runbook.cluster.member_database import Written, written
 from runbook.discovery import stored_snapshot
 from runbook.discovery.surveying import missed_backups, newest_backups
-from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.etcd_files.format.file_kind import unpacking
 from runbook.hosts.commands import ssh_command
 from runbook.model.recovery_url import with_fixed_times
@@ -29,21 +26,6 @@ from runbook.sources.opening.opener import open_snapshot
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.discovered import Stat
 from runbook.survey.facts.snapshot import Source
-
-MOST = 100
-"""Maximum number of members to read from a snapshot."""
-
-
-def members(path: Path) -> tuple[Written, ...]:
-    """Return the members in a snapshot on this machine, by ID; () if it cannot be read."""
-    try:
-        with path.open("rb") as file:
-            octets = os.fstat(file.fileno()).st_size
-            rows = Database(file.fileno(), octets - octets % 512).newest_first(b"members", head=1 << 16)
-            texts = [text.decode(errors="replace") for _, text, _, _ in islice(rows, MOST)]
-    except (NotBolt, OSError):
-        return ()
-    return tuple(w for text in reversed(texts) if (w := written(text)))
 
 
 @dataclass(frozen=True)
@@ -261,8 +243,5 @@ def source(wanted: Named) -> Source:
         return Source(wanted.url) if wanted.node else stored_snapshot.looked_up(wanted.url, with_log=wanted.is_bare)
     if wanted.node or not wanted.path:
         return Source()
-    path = Path(wanted.path)
-    url = f"file://{quote(wanted.path)}"
-    with open_snapshot(path, Use.READ) as opened:
-        facts, damage = opened.facts, "; ".join(opened.warnings())
-        return Source(url, facts.sha256, facts.revision, not facts.has_trailer, members(path), damage, size=facts.size)
+    with open_snapshot(Path(wanted.path), Use.READ) as opened:
+        return replace(stored_snapshot.source_of(opened), url=f"file://{quote(wanted.path)}")

@@ -192,7 +192,7 @@ def source_of(opened: Opened, doubts: Sequence[str] = ()) -> Source:
     """Return the source that names exactly this backup."""
     facts = opened.facts
     warnings = [*doubts, *opened.warnings()]
-    members = tuple(Written(m.name, m.peer_urls, ()) for m in opened.content.members)
+    members = tuple(Written(m.name, m.peer_urls, m.client_urls) for m in reversed(opened.content.members))
     hints = ("sha256 is that of the unpacked snapshot",) if opened.unpacked.packing else ()
     return Source(
         opened.url,

@@ -52,9 +52,12 @@ def added(hosts: Hosts, seen: Sequence[HostFacts], *collectors: Collector) -> tu
     """Return the hosts with the facts of further collectors."""
     visits = [Visit(target(s, len(seen)), s.setup.config) for s in seen if not s.silent]
     facts = collect(hosts, visits, collectors, known=Facts(tuple(seen)))
-    # Half an answer would read as "no addresses". Triage asks again, and names the gap.
-    failed = {gap.host for gap in facts.not_checked if gap.id == "machine"}
-    return tuple(replace(s, machine=None) if s.name in failed else s for s in facts.hosts)
+    found = {s.name: s for s in facts.hosts}
+    for gap in facts.not_checked:
+        s = found[gap.host]
+        # Half an answer would read as "no addresses". Triage asks for those again.
+        found[s.name] = replace(s, machine=None) if gap.id == MACHINE.field else replace(s, unseen=(*s.unseen, gap))
+    return tuple(found.values())
 
 
 @dataclass

@@ -25,9 +25,9 @@ from runbook.model.services import STATIC_POD, SYSTEMD
 from runbook.planfile.formats import plan_name
 from runbook.planfile.locations import etcd_url
 from runbook.survey.discovering import units
-from runbook.survey.discovering.cluster import NO_TOOL
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import Source
+from runbook.survey.requests import NO_TOOL
 from runbook.view.preview.quoting import grouped
 
 SERVICES = {"etcd": "etcd as a service of the host", "k3s": "k3s", "rke2-server": "RKE2"}

@@ -294,6 +294,8 @@ class RunInputs:
     """Likewise: etcd's alarms before a repair. None in a run of 0.4.0 or earlier, which has not noted them."""
     expected_size: int | None = None
     """Only for triage's checks: the bytes of a snapshot that is not fetched yet, or of the largest database."""
+    without_snapshot: bool = False
+    """Likewise: it would have to be downloaded, so only the hosts are judged."""
 
     @property
     def known(self) -> bool:

@@ -35,17 +35,12 @@ def moved_hosts(facts: Facts) -> list[MovedHost]:
     staying = (
         host for host in facts.hosts if isinstance(host.place, Node) and all(host.name != one.name for one in found)
     )
-    taken = {address for host in staying for address in _addresses(host)}
+    taken = {address for host in staying for address in host.addresses}
     return [one for one in found if one.old not in taken]
 
 
-def _addresses(host: HostFacts) -> list[str]:
-    own = host.machine.addresses if host.machine else ()
-    return [host_key(one) for one in own if url_address(one) and not is_own(one)]
-
-
 def _of_host(facts: Facts, host: HostFacts) -> Iterator[MovedHost]:
-    node, has = host.place, _addresses(host)
+    node, has = host.place, host.addresses
     etcd = host.services.of(ETCD) if host.services else None
     if not (isinstance(node, Node) and etcd and url_address(node.address)) or is_own(node.address):
         return

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 from runbook.base.errors import NextStep
 from runbook.base.text import printable
-from runbook.base.untrusted import cut
-from runbook.cluster import clients
+from runbook.base.untrusted import ParseError, cut
+from runbook.cluster import clients, etcd
 from runbook.hosts.commands import ssh_command
 from runbook.model.services import ETCD
 from runbook.model.step import SECOND_CHANCE, Command, Result, Target
@@ -16,6 +16,8 @@ from runbook.model.timeouts import TIMED_OUT
 from runbook.survey.cause import Look
 from runbook.survey.collecting import Visit
 from runbook.survey.facts import HostFacts
+from runbook.survey.facts.discovered import Roster
+from runbook.survey.facts.member import MemberState
 
 QUICK = 5.0
 """Seconds for the first try: a server that works answers at once."""
@@ -25,6 +27,15 @@ STARTING = 10.0
 FINDING = 3.0
 """Seconds more for finding a tool in etcd's image."""
 NOT_INSTALLED = (126, 127)
+NO_TOOL = "no usable etcdctl on the host or in its etcd container"
+"""Why a member could not be asked; it may still be running."""
+_SHORT = {
+    "connection refused": "connection refused",
+    "was refused": "connection refused",
+    "context deadline exceeded": "no answer in time",
+    "x509": "a certificate is not accepted (x509)",
+    "no leader": "no leader",
+}
 
 
 def side_by_side(command: Command) -> Command:
@@ -89,3 +100,27 @@ def log_of(host: HostFacts, service: str) -> tuple[NextStep, ...]:
     if not (found and found.show_log):
         return ()
     return (Look(ssh_command(host.place, *found.show_log), f"shows the log of {service}"),)
+
+
+def reason_of(result: Result, without_tool: str = NO_TOOL) -> str:
+    """Return a short reason why a tool had no answer; its standard error is often a long line of JSON."""
+    if result.code in NOT_INSTALLED:
+        return without_tool
+    short = (short for long, short in _SHORT.items() if long in result.err.lower())
+    return next(short, "") or error_of(result)[:200] or "unexpected answer"
+
+
+def state_in(answer: Result) -> MemberState:
+    """Parse a member's own status."""
+    found = etcd.statuses(answer)
+    return MemberState(found[0], answer=answer) if found else MemberState(None, reason_of(answer), answer=answer)
+
+
+def roster_in(answer: Result) -> Roster:
+    """Parse etcd's member list. Without a quorum, there is none."""
+    try:
+        return (
+            Roster(etcd.member_list(answer.out).members) if answer.ok else Roster(said=reason_of(answer), answer=answer)
+        )
+    except ParseError as error:
+        return Roster(said=printable(error), answer=answer)

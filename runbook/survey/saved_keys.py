@@ -31,7 +31,7 @@ FORMS: Forms = {
     Facts: Form("hosts not_checked etcd kubeadm_version line blockers"),
     HostFacts: Form(
         "place machine disks kubelet services logged certificates member api routes requests nodes usage former",
-        left_out="setup roster registered kubeadm data named_file secrets backups inventory",
+        left_out="setup roster registered kubeadm data named_file secrets backups inventory unseen",
     ),
     certificates.Certificates: Form("now files not_renewable"),
     certificates.Credential: Form(
@@ -83,7 +83,7 @@ FORMS: Forms = {
     machine.Database: Form("directory size ago"),
     manifests.Former: Form("node chosen refused other_data"),
     manifests.FormerManifest: Form("component path saved_ago version present_version is_on_host"),
-    member.MemberState: Form("status said peers metrics quota logged_sync"),
+    member.MemberState: Form("status said peers metrics quota logged_sync", left_out="answer"),
     member.Connection: Form("member host port error refused"),
     member.Metrics: Form(
         "uptime leader_changes syncs sync_seconds syncs_over_64ms syncs_over_512ms pending recent_sync"

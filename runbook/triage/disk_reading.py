@@ -4,23 +4,25 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 
 from runbook.base.text import listed
 from runbook.checks.repair import newer_data
-from runbook.cluster import data_location, etcd
+from runbook.cluster import data_location
+from runbook.cluster.identity import setup_of
 from runbook.discovery.draft import Draft
 from runbook.members.recovery import kept_history
 from runbook.members.recovery.disks import Disk, HostDisk, host_disks, in_parallel
 from runbook.model.plan import Plan
-from runbook.model.step import Target
+from runbook.model.step import Result, Target
 from runbook.model.transport import Hosts
 from runbook.survey import members as own_views
 from runbook.survey.cause import Cure
-from runbook.survey.collecting import Answers
 from runbook.survey.discovering.cluster import is_serving_voter
 from runbook.survey.etcd_process import process_of
-from runbook.survey.facts import Facts, HostFacts
+from runbook.survey.facts import Facts, HostFacts, etcd_prefix
 from runbook.survey.facts.etcd import Advice, Cluster, Data, History, Listed, Member
+from runbook.survey.requests import PATIENT, etcdctl
 from runbook.triage import (
     best_copy,
     depth,
@@ -49,8 +51,6 @@ class Visit:
     hosts: Hosts
     nodes: Sequence[Target]
     hosts_of: Mapping[str, HostFacts]
-    answers: Mapping[str, Answers]
-    prefix: str
     since: float
     tell: Callable[[str], object]
     facts: Facts
@@ -59,22 +59,31 @@ class Visit:
     monitor: bool = False
 
     @property
-    def places(self) -> dict[str, data_location.Location]:
-        """Where each member's data really is."""
-        return {
-            n: data_location.answered(self.answers[n]["location"], s.setup.member) for n, s in self.hosts_of.items()
-        }
+    def prefix(self) -> str:
+        """That of Kubernetes' objects in etcd."""
+        return etcd_prefix(self.seen)
+
+    @cached_property
+    def _answers(self) -> Mapping[str, Sequence[Result]]:
+        asked = {n.name: [data_location.question(n.node)] for n in self.nodes}
+        for n in self.nodes:
+            if (host := self.facts.host(n.name)) and host.statuses:
+                asked[n.name].append(
+                    etcdctl(n, *setup_of(n.plan).question(self.prefix), timeout=PATIENT, form="simple")
+                )
+        return self.hosts.ask(asked)
 
     @property
-    def lists(self) -> dict[str, tuple[etcd.Member, ...]]:
-        """The member list of each voter that has a quorum."""
-        return {host.name: host.roster.members for host in self.facts.hosts if is_serving_voter(host)}
+    def places(self) -> dict[str, data_location.Location]:
+        """Where each member's data really is."""
+        return {n: data_location.answered(self._answers[n][0], s.setup.member) for n, s in self.hosts_of.items()}
 
     @property
     def configured(self) -> dict[str, bool]:
         """For each etcd that has answered, whether it has the object of the cluster's setup."""
-        said = {name: a["config"] for name, a in self.answers.items() if "config" in a and a["config"].ok}
-        return {name: bool(result.out.strip()) for name, result in said.items()}
+        return {
+            name: bool(one.out.strip()) for name, (_, *of_etcd) in self._answers.items() for one in of_etcd if one.ok
+        }
 
 
 def with_disks(cluster: Cluster, visit: Visit) -> Cluster:
@@ -195,7 +204,8 @@ def with_own_writes(c: Cluster, objection: Callable[[str, str], str]) -> Cluster
 
 def _member_list(visit: Visit, members: Sequence[Member]) -> tuple[Listed, ...]:
     """Return the list of the first of these members that has a quorum."""
-    lists = (visit.lists.get(m.name) for m in members)
+    hosts = filter(None, (visit.facts.host(m.name) for m in members))
+    lists = (host.roster.members for host in hosts if is_serving_voter(host))
     return tuple(Listed(m.id, m.name, m.peer_urls, m.is_learner) for m in next(filter(None, lists), ()))
 
 

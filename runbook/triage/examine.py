@@ -9,7 +9,6 @@ from dataclasses import dataclass, replace
 from runbook.base.errors import HostLocked, Refused, RunbookError
 from runbook.base.references import references
 from runbook.base.text import listed, printable
-from runbook.cluster import data_location
 from runbook.cluster.identity import setup_of
 from runbook.discovery import failed_logins
 from runbook.discovery.draft import Draft
@@ -21,18 +20,16 @@ from runbook.hosts.parallel import Fleet, connect
 from runbook.model.host_lock import described
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.services import CLIENTS, COMPONENTS, ETCD
-from runbook.model.step import Command, RunInputs, Target
+from runbook.model.step import RunInputs, Target
 from runbook.model.transport import Claim, Hosts
 from runbook.survey import collecting
 from runbook.survey.analyzing import analyze
-from runbook.survey.collecting import Answers
 from runbook.survey.collectors.machine import MACHINE
 from runbook.survey.discovering import units
 from runbook.survey.discovering.cluster import LATE_ROSTER, is_serving_voter
-from runbook.survey.facts import Facts, HostFacts, NotChecked, etcd_prefix
+from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts.etcd import Advice, Cluster, Member
 from runbook.survey.members import cluster_of
-from runbook.survey.requests import PATIENT, etcdctl
 from runbook.survey.subjects import analyzers, collectors
 from runbook.triage import depth, membership
 from runbook.triage.disk_reading import Visit, with_disks
@@ -76,7 +73,6 @@ def examine(draft: Draft, seen: Sequence[HostFacts], options: Options, tell: Tel
     apart = {node: s for node, s in membership.clients(plan, seen).items() if s not in heard.values()}
     visits = _visits(plan, heard | apart, seen)
     nodes = [visit.target for visit in visits if visit.target.place in heard]
-    prefix = etcd_prefix(seen)
     with (
         contextlib.closing(connect([visit.target for visit in visits], Claim(0))) as hosts,
         contextlib.ExitStack() as held,
@@ -95,13 +91,8 @@ def examine(draft: Draft, seen: Sequence[HostFacts], options: Options, tell: Tel
             stacked=plan.is_stacked,
             setup=setup_of(plan),
         )
-        tell("the places of the members' data")
-        answers = _ask(
-            hosts,
-            {n.name: _of_member(n, m, prefix) for n, m in zip(nodes, cluster.members, strict=True)},
-        )
         search = Search(draft.source, seen, hosts, visits, facts, held)
-        visit = Visit(plan, draft, seen, hosts, nodes, hosts_of, answers, prefix, options.since, tell, facts, search)
+        visit = Visit(plan, draft, seen, hosts, nodes, hosts_of, options.since, tell, facts, search)
         visit = replace(visit, deep=options.deep, monitor=options.monitor)
         try:
             cluster = with_disks(replace(cluster, voters=0), visit)
@@ -166,28 +157,18 @@ def _visit(plan: Plan, place: Node | Worker, seen: HostFacts) -> collecting.Visi
         answered = dict(seen.setup.answered)
         if is_serving_voter(seen) and seen.roster.members:
             known = replace(known, member=seen.member, roster=seen.roster, registered=seen.registered)
-    return collecting.Visit(n, seen.setup.config, Facts((known,)), answered)
+    gaps = tuple(replace(gap, host=place.name) for gap in dict.fromkeys(seen.unseen))
+    return collecting.Visit(n, seen.setup.config, Facts((known,), gaps), answered)
 
 
 def _collected(hosts: Hosts, visits: Sequence[collecting.Visit], tell: Tell) -> Facts:
     """Run all collectors, which begin with what each visit knows."""
     machine = replace(MACHINE, is_needed=lambda visit: not visit.own.machine)
     wanted = [machine, *(one for one in collectors() if one is not MACHINE), LATE_ROSTER]
-    return collecting.collect(hosts, visits, wanted, tell, Facts(tuple(visit.own for visit in visits)))
+    gaps = tuple(gap for visit in visits for gap in visit.known.not_checked)
+    return collecting.collect(hosts, visits, wanted, tell, Facts(tuple(visit.own for visit in visits), gaps))
 
 
 def _has_database(host: HostFacts | None) -> bool:
     """Return False for a missing or empty file. If the look has failed, a member is taken to have one."""
     return bool(host and host.setup.member and (host.disks is None or host.disks.database))
-
-
-def _ask(hosts: Hosts, asked: Mapping[str, Mapping[str, Command]]) -> dict[str, Answers]:
-    got = hosts.ask({name: list(commands.values()) for name, commands in asked.items()})
-    return {name: dict(zip(asked[name], results, strict=True)) for name, results in got.items()}
-
-
-def _of_member(n: Target, m: Member, prefix: str) -> dict[str, Command]:
-    asked = {"location": data_location.question(n.node)}
-    if m.answers:
-        asked["config"] = etcdctl(n, *setup_of(n.plan).question(prefix), timeout=PATIENT, form="simple")
-    return asked

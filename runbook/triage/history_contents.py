@@ -7,17 +7,16 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.etcd_files.format.object_names import RESTLESS, ROUTINE, kind_of
 from runbook.etcd_files.format.protobuf import origin
 from runbook.hosts.upload import SourceTrouble
+from runbook.members.recovery import as_copy
 from runbook.members.recovery.account import names
 from runbook.members.recovery.disks import Disk
 from runbook.members.recovery.keyspace import Keyspace
 from runbook.members.recovery.moment import lease_time, rfc3339
-from runbook.members.recovery.rebuild import LogToApply, opened, readable, replay
 from runbook.members.remote_reader import Unreadable
 from runbook.survey.facts.etcd import Cluster, History, Objects
 from runbook.triage import young_log
@@ -58,11 +57,7 @@ def _read(disks: Sequence[Disk], damaged: set[str], prefix: str) -> _Read:
             faults.append(f"{disk.name} has no usable database")
             continue
         try:
-            with scratch.room(0) as copy, scratch.room(0) as spool, readable():
-                disk.copy_database(copy)
-                keyspace = Keyspace(opened(copy), spool)
-                if disk.log:
-                    replay(keyspace, LogToApply(disk.entries, 0))
+            with as_copy.replayed(disk, disk) as keyspace:
                 longer = tuple(other.name for other in disks if other.candidate().end > disk.candidate().end)
                 found = replace(history, read_from=disk.name, longer_logs=longer)
                 return _of_keyspace(replace(found, log_lacks_writes=young_log.lacks_writes(disk)), keyspace, prefix)

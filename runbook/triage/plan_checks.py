@@ -9,8 +9,11 @@ from pathlib import Path
 
 from runbook.base.clock import RealClock
 from runbook.checks.preflight.disk_space import DiskSpace
+from runbook.checks.preflight.encryption import Encryption
 from runbook.checks.preflight.etcd_tools import EtcdVersion
 from runbook.checks.preflight.members import ControlPlaneNodes
+from runbook.checks.preflight.unlisted_api_servers import ApiServersListed
+from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.repair.hosts import RepairRoom
 from runbook.checks.runner import inspect
 from runbook.guidance.findings import decisive
@@ -28,6 +31,8 @@ from runbook.survey.facts.refusals import Blocker
 
 _BRIEF = (DiskSpace, RepairRoom, EtcdVersion, ControlPlaneNodes)
 """For a plan that the verdict does not show. They are quick, and no problem of the cluster tells their answer."""
+_ALSO_OF_HOSTS = (Peers, ApiServersListed, Encryption)
+"""These read the snapshot, but can block without it."""
 
 
 @dataclass(frozen=True)
@@ -46,11 +51,12 @@ class PlanChecks:
         Only hosts that have answered triage are asked: the run does without the others, and their login needs consent.
         """
         plan, _ = planfile.read(text.encode(), file, repairs=True)
-        checks = for_plan(plan).first_checks.only(lambda check: self._runs(check, plan))
+        is_remote = isinstance(plan, RestorePlan) and bool(plan.snapshot.node or plan.snapshot.supplied)
+        checks = for_plan(plan).first_checks.only(lambda check: self._runs(check, plan, is_remote=is_remote))
         heard = {host.place.host for host in self.facts.hosts}
         absent = tuple(node.name for node in plan.nodes if node.host not in heard)
         size = snapshot_size or self.facts.largest_database
-        bound = replace(planned_binding(plan), absent=absent, expected_size=size)
+        bound = replace(planned_binding(plan), absent=absent, expected_size=size, without_snapshot=is_remote)
         targets = [Target(plan, bound, node) for node in plan.nodes if node.host in heard]
         if not (targets and checks.checks):
             return []
@@ -61,9 +67,9 @@ class PlanChecks:
         self.found.extend(blocking)
         return blocking
 
-    def _runs(self, check: Check, plan: Plan) -> bool:
-        is_remote = isinstance(plan, RestorePlan) and (plan.snapshot.node or plan.snapshot.supplied)
-        if check.severity is Severity.WARNS or check.downloads or (check.fetches and is_remote):
+    def _runs(self, check: Check, plan: Plan, *, is_remote: bool) -> bool:
+        needs_snapshot = check.fetches and not isinstance(check, _ALSO_OF_HOSTS)
+        if check.severity is Severity.WARNS or check.downloads or (needs_snapshot and is_remote):
             return False
         return check.applies(plan) and (type(check) in _BRIEF or not self.is_brief)
 

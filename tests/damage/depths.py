@@ -83,7 +83,6 @@ def triaged(disks: Mapping[str, Path], *, deep: bool) -> Cluster:
     visit = SimpleNamespace(
         nodes=[target(disks[m.name], m.name) for m in members],
         places=dict.fromkeys(disks, SimpleNamespace(running_on="")),
-        answers={name: {} for name in disks},
         facts=facts_of(c),
         search=SimpleNamespace(with_members=member_data.judge),
         tell=lambda _: None,

@@ -2,44 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from runbook.base.untrusted import ParseError
 from runbook.checks.surveyed import Fact, on_api_hosts, on_members
 from runbook.cluster import clients, etcd, kubernetes
 from runbook.cluster.etcd import statuses
-from runbook.cluster.member_questions import all_statuses, listed_members, members_listing, own_status
+from runbook.cluster.member_questions import all_statuses, members_listing, own_status
 from runbook.model.check import Answers
 from runbook.model.plan import Node
 from runbook.model.step import Command, Result, Target
 from runbook.model.timeouts import longer
 from runbook.survey.collecting import Collecting, Cost, Visit
+from runbook.survey.facts.discovered import Registered, Roster
+from runbook.survey.facts.member import MemberState
+from runbook.survey.requests import roster_in, state_in
 
 LISTING = 10.0
 """Seconds to list nodes in a large cluster."""
 CONTROL_PLANES = "/api/v1/nodes?labelSelector=node-role.kubernetes.io/control-plane"
-
-
-@dataclass(frozen=True)
-class Reply:
-    """A member's status; None if it gave none, and the ``answer`` then says why."""
-
-    status: etcd.EndpointStatus | None
-    answer: Result
-
-    @property
-    def has_leader(self) -> bool:
-        """Whether it knows a leader, in whatever cluster."""
-        return bool(self.status and self.status.leader)
-
-
-@dataclass(frozen=True)
-class Listing:
-    """etcd's member list; empty without a quorum."""
-
-    members: tuple[etcd.Member, ...]
-    answer: Result
 
 
 @dataclass(frozen=True)
@@ -57,23 +38,9 @@ class ClusterView:
         return bool(self.own and self.own.leader and not self.own.is_learner)
 
 
-@dataclass(frozen=True)
-class ControlPlanes:
-    """The control planes' Nodes, or the ``error``."""
-
-    answer: Result
-    nodes: Sequence[kubernetes.KubeNode] = ()
-    error: str = ""
-
-
 def answering(answers: Answers) -> dict[Node, etcd.EndpointStatus]:
     """Return the status of each member that has given one."""
     return {node: reply.status for node, reply in STATUS.of(answers).items() if reply.status}
-
-
-def members_in(listing: Result) -> tuple[etcd.Member, ...]:
-    """Return the members in an answer to ``members_listing``; none if it has no list."""
-    return seen.members if (seen := listed_members(listing)) else ()
 
 
 def view_questions(n: Target) -> list[Command]:
@@ -83,20 +50,20 @@ def view_questions(n: Target) -> list[Command]:
 
 def view_of(own: etcd.EndpointStatus | None, listing: Result, everyone: Result) -> ClusterView:
     """Parse the member list and all statuses."""
-    members = members_in(listing)
+    members = roster_in(listing).members
     return ClusterView(own, members, statuses(everyone), "" if members else listing.tail(1))
 
 
-def _status(visit: Visit) -> Collecting[Reply]:
+def _status(visit: Visit) -> Collecting[MemberState]:
     if visit.own.member and visit.own.member.status:
-        return Reply(visit.own.member.status, Result(0))
-    answer = (yield {"status": own_status(visit.target)})["status"]
-    return Reply(next(iter(statuses(answer)), None), answer)
+        return visit.own.member
+    return state_in((yield {"status": own_status(visit.target)})["status"])
 
 
-def _member_list(visit: Visit) -> Collecting[Listing]:
-    answer = (yield {"list": members_listing(visit.target)})["list"]
-    return Listing(members_in(answer), answer)
+def _member_list(visit: Visit) -> Collecting[Roster]:
+    if visit.own.roster.members:
+        return visit.own.roster
+    return roster_in((yield {"list": members_listing(visit.target)})["list"])
 
 
 def _view(visit: Visit) -> Collecting[ClusterView]:
@@ -107,14 +74,14 @@ def _view(visit: Visit) -> Collecting[ClusterView]:
     return view_of(reply.status, **(yield {"listing": listing, "everyone": everyone}))
 
 
-def _control_planes(visit: Visit) -> Collecting[ControlPlanes]:
+def _control_planes(visit: Visit) -> Collecting[Registered]:
     answer = (yield {"nodes": replace(clients.early_nodes(visit.target, CONTROL_PLANES, LISTING), large=True)})["nodes"]
     if not answer.ok:
-        return ControlPlanes(answer, error=answer.tail(1))
+        return Registered(answer=answer, said=answer.tail(1))
     try:
-        return ControlPlanes(answer, kubernetes.nodes(answer.out))
+        return Registered(kubernetes.nodes(answer.out))
     except ParseError as error:
-        return ControlPlanes(answer, error=str(error))
+        return Registered(answer=answer, said=str(error))
 
 
 STATUS = Fact("status", "etcd's status", Cost.REQUEST, _status, on_members)

@@ -53,7 +53,8 @@ def of_changed_config(check: Check, n: Target, answer: Result) -> Iterator[Findi
 
 
 def _config(visit: Visit) -> Collecting[Configuration]:
-    return configuration(visit.target, (yield {"config": supervisor(visit.target).read_config()})["config"])
+    asked = supervisor(visit.target).read_config()
+    return configuration(visit.target, visit.own.setup.answered.get(asked) or (yield {"config": asked})["config"])
 
 
 def _certificates(visit: Visit) -> Collecting[Certificates]:

@@ -32,7 +32,7 @@ class BundleFits(Check, id="BundleFits"):
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The comparison with the snapshot, and its Nodes."""
-        source, (content, *_) = plan.restore.snapshot, snapshot_content.look(plan)
+        source, (content, *_) = plan.restore.snapshot, snapshot_content.look(plan, bound)
         if not (source.bundle and content.ok):
             return [Result(1, err=content.err or "the bundle was not fetched")]
         found = fit.judge(source.bundle, source.path, Content.from_json(content.out))

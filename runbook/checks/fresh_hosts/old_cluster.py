@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from runbook.base.text import listed
-from runbook.base.untrusted import ParseError
 from runbook.checks.host_configs import plane_of
 from runbook.checks.scripts import shell
-from runbook.cluster import certificates
 from runbook.hosts.commands import script
 from runbook.model.check import Answers, Check, heard, places
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.step import Command, RunInputs, Target
+from runbook.survey.collectors.certificates import is_issued
 
 SERVED = shell("served_certificate", "fresh.SERVED")
 
@@ -44,7 +42,7 @@ class OldClusterGone(Check, id="OldClusterGone"):
         asked = (
             pair for _, results in heard(answers, places(plan)) for pair in zip(_doors(plan), results, strict=True)
         )
-        if alive := list(dict.fromkeys(door for door, result in asked if _is_of(ca, result))):
+        if alive := list(dict.fromkeys(door for door, result in asked if is_issued(result.out, ca))):
             do = "type `runbook triage` with the old hosts, which may have newer data; or turn all of them off for good"
             yield self.blocks("", f"an API server of this cluster still answers at {listed(alive)}", do)
         elif not any(results[0].ok for _, results in heard(answers, places(plan))):
@@ -52,9 +50,3 @@ class OldClusterGone(Check, id="OldClusterGone"):
             yield self.warns("", "no host could ask whether the old API servers still answer", do)
         else:
             yield self.ok("", f"no API server of this cluster answers at {listed(_doors(plan))}")
-
-
-def _is_of(ca: str, served: Result) -> bool:
-    with contextlib.suppress(ParseError):
-        return certificates.issued(served.out, ca)
-    return False

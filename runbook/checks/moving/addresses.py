@@ -21,7 +21,6 @@ from runbook.model.network_address import host_and_port, host_key, is_own, url_a
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.kubeadm import addresses
-from runbook.survey.facts.machine import Machine
 
 NAMING_FILES = load(__file__, "naming_files", "moving.NAMING_FILES")
 ELSEWHERE = (
@@ -29,11 +28,6 @@ ELSEWHERE = (
     *("/etc/haproxy", "/etc/keepalived", "/etc/nginx"),
 )
 """Where an address often is, apart from the files that a run edits."""
-
-
-def own_addresses(machine: Machine) -> list[str]:
-    """Return a host's addresses, without those that every host has."""
-    return [host_key(word) for word in machine.addresses if url_address(word) and not is_own(word)]
 
 
 def _old(plan: Plan, node: Node, config: HostConfig) -> str:
@@ -87,7 +81,7 @@ class NewAddresses(Surveyed, id="NewAddresses"):
         for node, own in MACHINE.of(answers).items():
             if not plan.move_of(node.name):
                 continue
-            n, old, has = Target(plan, bound, node), _old(plan, node, configs[node]), own_addresses(own)
+            n, old, has = Target(plan, bound, node), _old(plan, node, configs[node]), own.own_addresses
             if faults := list(_faults(n, configs[node], old, has)):
                 yield from (self.blocks(node.name, saw, do) for saw, do in faults)
             elif (served := _served_at(plan, answers, old)) and old not in (*has, *(one.address for one in plan.nodes)):

@@ -7,15 +7,12 @@ from dataclasses import replace
 from urllib.parse import quote
 
 from runbook.base.text import listed, plural
-from runbook.base.untrusted import ParseError
 from runbook.checks.facts.host import MACHINE
-from runbook.checks.moving.addresses import own_addresses
 from runbook.checks.preflight.node_names import kube_name, workers_of
 from runbook.checks.preflight.snapshot_content import names as some
-from runbook.checks.preflight.workers import now_and_later, renewed
+from runbook.checks.preflight.workers import nodes_of, now_and_later, renewed
 from runbook.checks.verify.workloads import CHECK_API_SERVERS, GRACE, LISTING, OnCluster
 from runbook.cluster import clients, node_listing
-from runbook.cluster.kubernetes import KubeNode
 from runbook.model.check import Answers, heard
 from runbook.model.finding import LATER, Finding
 from runbook.model.network_address import host_key, host_of, is_own, url_address
@@ -29,13 +26,6 @@ _PINNED = (
     'jsonpath={range .items[*]}{.kind}/{.metadata.namespace}/{.metadata.name}{" "}'
     '{.spec.template.spec..env[?(@.name=="' + _VARIABLE + '")].value}{"\\n"}{end}'
 )
-
-
-def _nodes(listing: Result) -> Sequence[KubeNode]:
-    try:
-        return node_listing.nodes(listing.out)
-    except ParseError:
-        return ()
 
 
 def _askers(n: Target) -> list[str]:
@@ -87,7 +77,7 @@ class Moved(OnCluster, id="Moved"):
         """A request to the kubelet, on the way that `kubectl logs` takes, and the workloads' API servers."""
         if n.name not in answers:
             return ()
-        return [_to_kubelet(n, quote(kube_name(n.node, _nodes(answers[n.name][0])), "")), *_pinned(n)]
+        return [_to_kubelet(n, quote(kube_name(n.node, nodes_of(answers[n.name][0])), "")), *_pinned(n)]
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """The same, for the preview."""
@@ -114,7 +104,7 @@ class Moved(OnCluster, id="Moved"):
     def _of_host(
         self, node: Node, own: Machine, listing: Result, endpoint: Result, service: Result, kubelet: Result
     ) -> Iterator[Finding]:
-        nodes, has = _nodes(listing), own_addresses(own)
+        nodes, has = nodes_of(listing), own.own_addresses
         if not listing.ok:
             yield self.blocks(node.name, f"cannot list the nodes: {listing.tail(1)}", CHECK_API_SERVERS)
             return
@@ -149,7 +139,7 @@ class WorkersFollow(OnCluster, id="WorkersFollow"):
 
     def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
         """One heartbeat, if there are workers: a Node that has lost the API stays Ready for a while."""
-        return self.may_follow(n) if any(not one.control_plane for one in _nodes(answers[n.name][0])) else ()
+        return self.may_follow(n) if any(not one.control_plane for one in nodes_of(answers[n.name][0])) else ()
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """The Leases, now and one heartbeat later."""
@@ -158,7 +148,7 @@ class WorkersFollow(OnCluster, id="WorkersFollow"):
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The run answers only for the workers that it could log in to. The other check reports a missing list."""
         for _, (listing, *leases) in heard(answers, plan.api_hosts):
-            workers, alive = [one for one in _nodes(listing) if not one.control_plane], renewed(leases)
+            workers, alive = [one for one in nodes_of(listing) if not one.control_plane], renewed(leases)
             told = [name for name, host in workers_of(plan, workers).items() if host not in bound.workers.unfit]
             if silent := [name for name in told if name not in alive]:
                 yield self.blocks(

@@ -6,9 +6,9 @@ import contextlib
 from collections.abc import Collection, Iterator, Sequence
 from itertools import groupby
 
-from runbook.base.text import listed
+from runbook.base.text import listed, some
 from runbook.base.untrusted import ParseError
-from runbook.checks.preflight.snapshot_content import OfContent, names
+from runbook.checks.preflight.snapshot_content import OfContent
 from runbook.cluster import admission
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.objects.kept import kept_objects
@@ -51,7 +51,7 @@ class AdmissionWebhooks(OfContent, id="AdmissionWebhooks"):
 
     def _warning(self, plan: Plan, hooks: Sequence[admission.Webhook], why: str) -> Finding:
         node, configuration, called = plan.api_hosts[0], hooks[0].configuration, [hook.name for hook in hooks]
-        resources = names(list(dict.fromkeys(resource for hook in hooks for resource in hook.resources)), 5)
+        resources = some(list(dict.fromkeys(resource for hook in hooks for resource in hook.resources)), 5)
         saw = f"the admission webhook {listed(called)} {why}; until it answers, it refuses changes to {resources}"
         command = admission.suspend_command(node.paths.kubeconfig, configuration, called)
         do = f"once the API servers run, suspend it on {node.name}: {command}; {UNTIL}"

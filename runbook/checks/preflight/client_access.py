@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
-from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATUS, Reply
+from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATUS
 from runbook.checks.facts.host import CERTIFICATES, CONFIG, member_configs
 from runbook.checks.preflight.certificates import OnFiles, all_read
 from runbook.checks.scripts import shell
@@ -23,6 +23,8 @@ from runbook.model.step import SECOND_CHANCE, Command, Result, RunInputs, Target
 from runbook.model.timeouts import timed_out
 from runbook.survey.collecting import Collecting, Cost, Visit
 from runbook.survey.facts.certificates import Credential
+from runbook.survey.facts.member import MemberState
+from runbook.survey.requests import NOT_INSTALLED
 
 HANDSHAKE = 4.0
 """Seconds for one TLS handshake on the host itself."""
@@ -184,11 +186,11 @@ class StepCommands(Surveyed, id="StepCommands"):
                 yield self.ok(node.name, works if node.services != COMPONENTS else "etcdctl and kubectl work")
 
 
-def _etcdctl(own: Reply, members: Result, *, lives: bool) -> Iterator[tuple[str, str]]:
+def _etcdctl(own: MemberState, members: Result, *, lives: bool) -> Iterator[tuple[str, str]]:
     if own.answer.ok and not own.status:
         yield "endpoint status", f"the output is not JSON: {own.answer.tail(1)[:200]}"
     for words, result in (("endpoint status", own.answer), ("member list", members)):
-        if result.ok or result.code in (126, 127) or timed_out(result):
+        if result.ok or result.code in NOT_INSTALLED or timed_out(result):
             continue  # another check reports a missing tool
         broken = _BROKEN.search(result.err) or not _SERVER.search(result.err)
         if broken or (lives and words == "endpoint status" and not _REFUSED.search(result.err)):
@@ -196,7 +198,7 @@ def _etcdctl(own: Reply, members: Result, *, lives: bool) -> Iterator[tuple[str,
 
 
 def _kubectl(listing: Result) -> Iterator[str]:
-    if not listing.ok and listing.code not in (126, 127) and _BROKEN.search(listing.err):
+    if not listing.ok and listing.code not in NOT_INSTALLED and _BROKEN.search(listing.err):
         yield _error(listing)
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ipaddress
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from urllib.parse import urlsplit
@@ -18,6 +17,7 @@ from runbook.hosts.commands import ask, is_member, script, ssh_command
 from runbook.model import repair_order
 from runbook.model.check import Answers, Check, heard, places
 from runbook.model.finding import DEAD_WORKER, Finding, Severity, TriageAdvice
+from runbook.model.network_address import url_address
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.trouble import Cause, Trouble, sudo_remedy
@@ -77,7 +77,7 @@ def _quorum_lost(check: Check, plan: Plan, silent: Sequence[str], absent: Sequen
     return replace(check.blocks("", saw, do), code=Cause.QUORUM_LOST)
 
 
-def _reached(check: Check, plan: Plan, answers: Answers, absent: Sequence[str] = ()) -> Iterator[Finding]:
+def _reached(check: Check, plan: Plan, answers: Answers, absent: Sequence[str]) -> Iterator[Finding]:
     silent, most = _silent(plan, answers), (len(plan.members) - 1) // 2
     if isinstance(check, StillReachable) or plan.repair or plan.fresh_hosts:
         silent = []
@@ -135,10 +135,6 @@ class StillReachable(Reachable, id="StillReachable"):
     def within(self, plan: Plan) -> float:
         """A host may be busy for a moment."""
         return plan.timeouts.command
-
-    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """As before the restore."""
-        return _reached(self, plan, answers)
 
 
 class Clocks(Surveyed, id="Clocks"):
@@ -198,12 +194,4 @@ class PeerNames(Check, id="PeerNames"):
 def _names(plan: Plan) -> list[str]:
     last = repair_order.members_before(plan, len(plan.repair))
     hosts = dict.fromkeys(urlsplit(url).hostname or "" for n in last for url in n.peer_urls)
-    return [h for h in hosts if not _is_address(h)]
-
-
-def _is_address(text: str) -> bool:
-    try:
-        ipaddress.ip_address(text)
-    except ValueError:
-        return False
-    return True
+    return [h for h in hosts if not url_address(h)]

@@ -8,14 +8,15 @@ from collections.abc import Iterator, Sequence
 from typing import Any, ClassVar
 
 from runbook.base.text import listed, plural, size
+from runbook.base.untrusted import whole
 from runbook.checks.facts.disks import DISKS
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Fact, Surveyed
+from runbook.cluster import clients
 from runbook.hosts.commands import ask, is_member, script, ssh_command
 from runbook.model import data_places
 from runbook.model.check import Answers
 from runbook.model.finding import Finding
-from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.facts.machine import INODES, Disk, reserve, room_for_member
@@ -41,8 +42,7 @@ class DiskSpace(Surveyed, id="DiskSpace"):
         source = n.plan.restore.snapshot
         there = [ask("stat", "-L", "-c", "%s", "--", str(source.path))] if source.node == n.name else []
         if n.name == _discards(n.plan, n.bound):
-            address = host_and_port(next(iter(n.node.client_urls), ""), 2379)
-            port = str(address[1] if address else 2379)
+            port = str(clients.client_port(n.node))
             there.append(script(DISCARDED, f"{data_places.before_swap(n)}/member/snap/db", port))
         return there
 
@@ -64,7 +64,7 @@ class DiskSpace(Surveyed, id="DiskSpace"):
             kept = answers[node.name][-1].out.strip() if node.name == _discards(plan, bound) else ""
             staged = bound.back.number and plan.restore.snapshot.node == node.name  # a rollback has created it there
             needs = _needs(Target(plan, bound, node), octets)
-            needs[0] = (needs[0][0], (0 if staged else octets) + (int(kept) if _whole([kept]) else 0))
+            needs[0] = (needs[0][0], (0 if staged else octets) + (whole(kept) or 0))
             yield from self._node(node, needs, [found[path] for path, _ in needs])
 
     def _node(self, node: Node, needs: list[tuple[str, int]], found: Sequence[Disk]) -> Iterator[Finding]:
@@ -115,9 +115,4 @@ def snapshot_size(plan: Plan, answers: Answers) -> int | None:
     else:
         mine = answers.get(plan.restore.snapshot.node, ())
         result = mine[0] if mine else Result(None)
-    text = result.out.strip()
-    return int(text) if result.ok and _whole([text]) else None
-
-
-def _whole(words: Sequence[str]) -> bool:
-    return all(w.isascii() and w.isdigit() and len(w) < 25 for w in words)
+    return whole(result.out.strip()) if result.ok else None

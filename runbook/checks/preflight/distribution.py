@@ -19,6 +19,7 @@ from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
+from runbook.supervisors.observing import rows
 
 LOOK = k3s_server.before(shell("signs_of_distributions", "distribution.LOOK"))
 
@@ -66,8 +67,7 @@ def _own_etcd(api: ApiServerConfig | None, members: Collection[str]) -> bool:
 
 
 def _k3s_server(text: str) -> k3s_server.Server | None:
-    lines = (line.partition(" ") for line in text.splitlines())
-    return k3s_server.parsed(value for word, _, value in lines if word == k3s_server.WORD)
+    return k3s_server.parsed(rows(text).get(k3s_server.WORD, ()))
 
 
 class Distribution(Surveyed, id="Distribution"):

@@ -262,9 +262,9 @@ class EtcdVersion(Surveyed, id="EtcdVersion"):
         guessed: dict[str, Version] = {}
         for node, reply in STATUS.of(answers).items():
             programs, server = PROGRAMS.of(answers)[node], _etcd_version(answers, node)
-            asked = reply.status and _version(reply.status.version)
+            asked = reply.status and version_of(reply.status.version)
             own = (it.version for name, it in programs.of_etcd.items() if name in tools.of_hosts(plan, bound))
-            used = [v for v in (*brought, *map(_version, own)) if v]
+            used = [v for v in (*brought, *map(version_of, own)) if v]
             if server is None and plan.runs_as.etcd_unit:
                 continue  # the check of the units reports that etcd's program is not there
             if server is None:
@@ -311,11 +311,12 @@ def _tool_version(text: str) -> Version | None:
         return None
 
 
-def _version(number: str) -> Version | None:
+def version_of(number: str) -> Version | None:
+    """Parse a version of etcd; None if it is none."""
     return _tool_version(f"etcd version: {number}")
 
 
 def _etcd_version(answers: Answers, node: Node) -> Version | None:
     """Return the version that the member reports, or else that in its image's tag: ``3.5.16-0`` is etcd 3.5.16."""
     sources = (answering(answers).get(node), member_configs(answers).get(node))
-    return next((version for one in sources if one and (version := _version(one.version))), None)
+    return next((version for one in sources if one and (version := version_of(one.version))), None)

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from shlex import quote
 
 from runbook.base.text import listed, plural
-from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATUS, answering, members_in, view_questions
+from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATUS, answering, view_questions
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd
 from runbook.cluster.etcd import statuses
@@ -22,6 +22,7 @@ from runbook.model.finding import SETTLED, Finding, TriageAdvice
 from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.model.timeouts import longer
+from runbook.survey.requests import roster_in
 
 DOWN = (
     "connection refused",
@@ -80,7 +81,7 @@ class Members(Surveyed, id="Members"):
         in_lists = {m.id: m for listing in MEMBER_LIST.of(answers).values() for m in listing.members}
         for _, (*listings, everyone) in heard(answers, plan.members):
             said += statuses(everyone)
-            in_lists |= {m.id: m for listing in listings for m in members_in(listing)}
+            in_lists |= {m.id: m for listing in listings for m in roster_in(listing).members}
         living, clusters = {one.member_id for one in said}, {one.cluster_id for one in said}
         if all(own.answer.code in (126, 127) for own in answered.values()):
             if answered:
@@ -160,7 +161,7 @@ class ControlPlaneNodes(Surveyed, id="ControlPlaneNodes"):
         """Match nodes by name (kubeadm gives node and member the same name) or by address."""
         listings = CONTROL_PLANE_NODES.of(answers)
         known = {n.name: n for listing in listings.values() for n in listing.nodes}
-        odd = {node.name: one.error for node, one in listings.items() if one.error and not is_down(one.error)}
+        odd = {node.name: one.said for node, one in listings.items() if one.said and not is_down(one.said)}
         if not known:
             if odd:
                 saw = f"cannot list the Kubernetes nodes: {'; '.join(f'{host}: {said}' for host, said in odd.items())}"

@@ -47,7 +47,7 @@ class RestoreNeeded(Surveyed, id="RestoreNeeded"):
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The snapshot's content, read once for all checks."""
-        return snapshot_content.look(plan)
+        return snapshot_content.look(plan, bound)
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Warn if the cluster is healthy, and if it is not the snapshot's cluster. Never block.

@@ -12,6 +12,7 @@ from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
+from runbook.supervisors.observing import rows
 
 LOOK = shell("running_etcd_jobs", "jobs.LOOK")
 
@@ -35,10 +36,7 @@ class OtherJobs(Check, id="OtherJobs"):
                 do = f"check manually that no backup and no restore is running: {ssh_command(node, 'ps', '-ef')}"
                 yield self.warns(node.name, f"cannot list the running processes: {result.tail() or 'no answer'}", do)
                 continue
-            found: dict[str, list[str]] = {}
-            for line in result.out.splitlines():
-                kind, _, pid = line.partition(" ")
-                found.setdefault(kind, []).append(pid)
+            found = {kind: pids for kind, pids in rows(result.out).items() if kind}
             for kind, pids in found.items():
                 look = ssh_command(node, "ps", "-fp", ",".join(pids))
                 if kind == "restore":

@@ -6,19 +6,19 @@ A snapshot on a node's disk is downloaded in parallel with the other checks, int
 
 from __future__ import annotations
 
-import re
 import subprocess
 import time
 from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Future
 
-from runbook.base.text import listed, plural
+from runbook.base.text import listed, plural, some
 from runbook.checks.facts.cluster import STATUS
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.host_configs import plane_of
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd_versions
+from runbook.cluster.tested_versions import series
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.address import Address
 from runbook.model.check import Answers
@@ -35,15 +35,13 @@ NOT_WHOLE, DAMAGED, UNREAD, RESTLESS, LATE = 2, 3, 4, 5, 6
 MOST = 10
 """Maximum number of kinds in a message, the most frequent first."""
 
-_RBAC = {"clusterrole": "clusterroles", "clusterrolebinding": "clusterrolebindings", "role": "roles"}
-
 
 def wanted(plan: Plan) -> Mapping[str, str]:
     """Return the Secrets, roles and bindings in the plan's verify section: name → key in etcd."""
     keys = {f"Secret {s}": f"/registry/secrets/{s}" for s in plan.verify.secrets}
     for text in plan.verify.rbac:
         kind, _, rest = text.partition("/")
-        keys[text] = f"/registry/{_RBAC.get(kind.lower(), f'{kind.lower()}s')}/{rest}"
+        keys[text] = f"/registry/{kind.lower()}s/{rest}"
     return keys
 
 
@@ -81,10 +79,11 @@ def _content(plan: Plan) -> Content:
     return open_snapshot(source, Use.IDENTIFY, wanted=tuple(wanted(plan).values())).content
 
 
-def look(plan: Plan) -> Sequence[Result]:
+def look(plan: Plan, bound: RunInputs) -> Sequence[Result]:
     """Return the snapshot's content, and the current time in seconds since 1970."""
     try:
-        return [Result(0, _content(plan).json()), Result(0, str(time.time()))]
+        content = Content(revision=0, compacted=0, keys=0, kinds={}) if bound.without_snapshot else _content(plan)
+        return [Result(0, content.json()), Result(0, str(time.time()))]
     except Flawed as error:
         code = {flaws.CHANGED: RESTLESS, flaws.BAD_PAGE: DAMAGED}.get(error.flaw.id, NOT_WHOLE)
         return [Result(code, error.flaw.do, f"{named(plan)}: {error.flaw.found}")]
@@ -101,9 +100,9 @@ def shown(kinds: Mapping[str, int], most: int = MOST) -> str:
     return listed([*counts, *([f"and {plural(len(ordered) - most, 'more kind')}"] if len(ordered) > most else [])])
 
 
-def names(them: Sequence[str], most: int = 20) -> str:
-    """List names, at most ``most`` of them."""
-    return listed([*them[:most], *([f"and {len(them) - most} more"] if len(them) > most else [])])
+def names(them: Sequence[str]) -> str:
+    """List the first twenty names."""
+    return some(them, 20)
 
 
 class OfContent(Surveyed):
@@ -115,7 +114,7 @@ class OfContent(Surveyed):
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The snapshot's content, read once for all checks. The copy of a node's snapshot leaves no trace."""
-        return look(plan)
+        return look(plan, bound)
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Skipped if the content cannot be read, which one check reports."""
@@ -180,12 +179,12 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
 
     def _versions(self, plan: Plan, content: Content, answers: Answers) -> Iterator[Finding]:
         """Block on a version that the host's etcd refuses, and warn about any other minor version."""
-        theirs = max(filter(None, map(_minor, (content.storage_version, content.cluster_version))), default=None)
+        theirs = max(filter(None, map(series, (content.storage_version, content.cluster_version))), default=None)
         plane = plane_of(plan) if plan.fresh_hosts else None
         for node, reply in STATUS.of(answers).items():
             member = plane.member if plane else CONFIG.of(answers)[node].member
-            running = _minor(reply.status.version) if reply.status else None
-            configured = _minor(member.version if member else "")
+            running = series(reply.status.version) if reply.status else None
+            configured = series(member.version if member else "")
             for own in dict.fromkeys(filter(None, (configured, running))):  # they differ during an upgrade
                 if not theirs or own == theirs:
                     continue
@@ -196,11 +195,6 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
                 elif own == (running or configured):
                     do = "restore with the snapshot's minor version of etcd, then upgrade etcd"
                     yield self.warns(node.name, saw, do)
-
-
-def _minor(text: str) -> tuple[int, int] | None:
-    found = re.match(r"(\d{1,4})\.(\d{1,4})\.\d+", text)
-    return (int(found[1]), int(found[2])) if found else None
 
 
 class KnownObjects(OfContent, id="KnownObjects"):

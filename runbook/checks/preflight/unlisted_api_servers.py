@@ -48,7 +48,7 @@ class ApiServersListed(Surveyed, id="ApiServersListed"):
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The snapshot's content, read once for all checks. A rollback does not need the file."""
-        return () if bound.back.number else snapshot_content.look(plan)
+        return () if bound.back.number else snapshot_content.look(plan, bound)
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Leases end only under a leader. Without one, and in the snapshot, an address may be history."""

@@ -69,7 +69,7 @@ class Peers(Surveyed, id="Peers"):
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The snapshot's content, read once for all checks. A rollback does not need the file."""
-        return () if bound.back.number else snapshot_content.look(plan)
+        return () if bound.back.number else snapshot_content.look(plan, bound)
 
     def follow_look(self, n: Target, answers: Answers) -> Sequence[Command]:
         """Query the unplanned members that this host's files or the snapshot name."""

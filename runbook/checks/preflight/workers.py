@@ -68,11 +68,16 @@ def now_and_later(now: Command) -> list[Command]:
     return [replace(command, large=True, parallel=True) for command in (now, later)]
 
 
-def _workers(plan: Plan, listing: Result) -> list[kubernetes.KubeNode]:
+def nodes_of(listing: Result) -> Sequence[kubernetes.KubeNode]:
+    """Return the Nodes in an answer; none if it has no list."""
     try:
-        nodes = node_listing.nodes(listing.out) if listing.ok else ()
+        return node_listing.nodes(listing.out) if listing.ok else ()
     except ParseError:
-        return []
+        return ()
+
+
+def _workers(plan: Plan, listing: Result) -> list[kubernetes.KubeNode]:
+    nodes = nodes_of(listing)
     planned = {kube_name(node, nodes) for node in plan.nodes}
     return [one for one in nodes if not one.control_plane and one.name not in planned]
 

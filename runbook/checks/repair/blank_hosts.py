@@ -152,17 +152,12 @@ def _of_newcomer(node: Node, kubeadm: Result, kubelet: Result, addresses: Result
         yield f"it does not have the address {wanted}", "correct peerURLs, or the host's network"
 
 
-def _minor(version: str) -> int | None:
-    major, minor = series(version) or (0, 0)
-    return minor if major == 1 else None
-
-
 def _of_versions(version: str, skew: Mapping[str, range], **programs: Result) -> Iterator[tuple[str, str]]:
     """A version that does not show is not judged: an image may have only a digest."""
-    cluster = _minor(version)
+    major, cluster = series(version) or (0, 0)
     for name, said in programs.items():
-        own = _minor(said.out)
-        if cluster is not None and own is not None and own - cluster not in skew[name]:
+        own_major, own = series(said.out) or (0, 0)
+        if major == own_major == 1 and own - cluster not in skew[name]:
             yield f"its {name} is 1.{own}, but the cluster has Kubernetes 1.{cluster}", f"install {name} 1.{cluster}"
 
 

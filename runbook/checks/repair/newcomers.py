@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 
 from runbook.base.text import size
@@ -10,16 +9,12 @@ from runbook.checks import concerns
 from runbook.checks.facts.cluster import STATUS, answering
 from runbook.checks.facts.host import CONFIG, member_configs
 from runbook.checks.surveyed import Surveyed
+from runbook.cluster.tested_versions import series
 from runbook.model import repair_order
 from runbook.model.check import Answers
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
-
-
-def _minor(version: str) -> int:
-    """Return etcd's minor version; 0 if it does not show."""
-    return int(found[1]) if (found := re.match(r"3\.(\d{1,3})\.", version)) else 0
 
 
 class NewcomerFits(Surveyed, id="NewcomerFits"):
@@ -37,15 +32,15 @@ class NewcomerFits(Surveyed, id="NewcomerFits"):
         configs = {node.name: member for node, member in member_configs(answers).items()}
         said = {node.name: one for node, one in answering(answers).items()}
         staying = {name: one for name, one in said.items() if not concerns.moves_data(plan, plan.node(name))}
-        minor = min((_minor(one.version) for one in staying.values()), default=0)
+        oldest = min((series(one.version) or (0, 0) for one in staying.values()), default=(0, 0))
         database = min((one.db_size for one in staying.values()), default=0)
         usual = {configs[name].quota for name in staying if name in configs}
         for name in (name for name in repair_order.newcomers(plan.repair) if name in configs):
             member = configs[name]
             version, quota = said[name].version if name in said else member.version, member.quota
-            if 0 < _minor(version) < minor:
-                saw = f"etcd {version} cannot join members that run etcd 3.{minor}"
-                yield self.blocks(name, saw, f"let {member.origin} start etcd 3.{minor}")
+            if (series(version) or oldest) < oldest:
+                saw = f"etcd {version} cannot join members that run etcd 3.{oldest[1]}"
+                yield self.blocks(name, saw, f"let {member.origin} start etcd 3.{oldest[1]}")
             elif quota and quota <= database and quota not in usual:
                 saw = (
                     f"etcd's quota is {size(quota)} here, and the database has {size(database)}: all writes would fail"

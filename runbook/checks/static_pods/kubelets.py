@@ -9,6 +9,7 @@ from runbook.base.text import listed, plural
 from runbook.checks.facts.cluster import CONTROL_PLANE_NODES
 from runbook.checks.facts.host import API_URLS, KUBELET_UNIT
 from runbook.checks.preflight.members import is_down
+from runbook.checks.preflight.node_names import places_of
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import tools
@@ -104,7 +105,7 @@ class KubeletObeys(Surveyed, id="KubeletObeys"):
             found = _containers(result)
             if found is None:
                 continue
-            down = is_down(CONTROL_PLANE_NODES.of(answers)[node].error)  # a crash-looping container may run just now
+            down = is_down(CONTROL_PLANE_NODES.of(answers)[node].said)  # a crash-looping container may run just now
             serving[node.name] = any(c.running and c.name == "kube-apiserver" for c in found) and not down
             through[node.name] = next(iter(API_URLS.of(answers)[node]), "")
         cut_off = [name for name in serving if not _reached(plan, through[name], name, serving)]
@@ -130,8 +131,7 @@ def _reached(plan: Plan, server: str, name: str, serving: Mapping[str, bool]) ->
     if loops_back(server) and host:
         return serving[name]
     for node in plan.api_hosts:
-        urls = (*node.peer_urls, *node.client_urls)
-        if host in {node.name, node.host.lower(), *(a[0] for url in urls if (a := host_and_port(url, 0)))}:
+        if host in {node.name, *places_of(node)}:
             return serving.get(node.name, False)
     return any(serving.values())
 

@@ -357,12 +357,6 @@ class Secrets(_Objects, id="Secrets"):
 
 
 _RBAC = "/apis/rbac.authorization.k8s.io/v1"
-_KINDS = {
-    "clusterrole": "clusterroles",
-    "clusterrolebinding": "clusterrolebindings",
-    "role": "roles",
-    "rolebinding": "rolebindings",
-}
 
 
 class Rbac(_Objects, id="Rbac"):
@@ -379,7 +373,7 @@ class Rbac(_Objects, id="Rbac"):
 def api_path(text: str) -> str:
     """Return the API path of one entry in ``spec.verify.rbac``."""
     kind, *rest = text.split("/")
-    plural = _KINDS[kind.lower()]
+    plural = f"{kind.lower()}s"
     if len(rest) == 1:
         return f"{_RBAC}/{plural}/{quote(rest[0], safe=':')}"
     namespace, name = rest[0], quote(rest[1], safe=":")

@@ -52,6 +52,7 @@ class Member:
     id: str
     name: str
     peer_urls: tuple[str, ...]
+    client_urls: tuple[str, ...] = field(default=(), compare=False)
 
 
 @dataclass(frozen=True)
@@ -107,7 +108,9 @@ class Content:
         """Parse the output of :meth:`json`."""
         value: dict[str, Any] = json.loads(text)
         value["encrypted"] = tuple(Encrypted(**e) for e in value["encrypted"])
-        value["members"] = tuple(Member(**m | {"peer_urls": tuple(m["peer_urls"])}) for m in value["members"])
+        value["members"] = tuple(
+            Member(m["id"], m["name"], tuple(m["peer_urls"]), tuple(m.get("client_urls", ()))) for m in value["members"]
+        )
         value["near"] = {key: tuple(names) for key, names in value["near"].items()}
         value["identity"] = Identity(**value["identity"])
         value["deleted"] = tuple(value.get("deleted", ()))
@@ -228,6 +231,7 @@ def _members(database: Database) -> Iterator[Member]:
     for key, head, _, _ in database.newest_first(b"members"):
         try:
             value = load(head)
-            yield Member(key.decode("ascii"), str(value.get("name", "")), tuple(map(str, value["peerURLs"])))
+            peers, clients = (tuple(map(str, urls)) for urls in (value["peerURLs"], value.get("clientURLs") or ()))
+            yield Member(key.decode("ascii"), str(value.get("name", "")), peers, clients)
         except (ValueError, KeyError, TypeError, AttributeError):
             continue

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Iterator
 from dataclasses import replace
 
 from runbook.base import scratch
@@ -59,16 +60,23 @@ def _last(disk: Disk) -> list[tuple[bytes, bytes]]:
     return found
 
 
+@contextlib.contextmanager
+def replayed(disk: Disk, log: Disk) -> Iterator[Keyspace]:
+    """Copy a database, and apply a log to it. Raises Refused, Unreadable, SourceTrouble and OSError."""
+    with scratch.room(0) as file, scratch.room(0) as spool, readable():
+        disk.copy_database(file)
+        keyspace = Keyspace(opened(file), spool)
+        if log.log:
+            replay(keyspace, LogToApply(log.entries, 0))
+        yield keyspace
+
+
 def with_writes(copy: Copy, disk: Disk, log: Disk, prefix: str) -> Copy:
     """Add the objects, if the database can be copied and the log applies to it. Raises OSError for this machine."""
     if disk.skimmed or log.skimmed:
         return copy
     try:
-        with scratch.room(0) as file, scratch.room(0) as spool, readable():
-            disk.copy_database(file)
-            keyspace = Keyspace(opened(file), spool)
-            if log.log:
-                replay(keyspace, LogToApply(log.entries, 0))
+        with replayed(disk, log) as keyspace:
             return of_keyspace(copy, keyspace, prefix)
     except (Refused, Unreadable, SourceTrouble):
         return copy

@@ -66,18 +66,24 @@ def _with_serving_ca(file: Credential, found: Certificates, there: HostCertifica
     """A server's certificate may be from another CA than its clients'. What counts is that each trusts the other."""
     serving, admin = found.of(roles.API_SERVING), found.of(ADMIN)
     if serving and file.kind is Kind.KUBECONFIG:
-        return replace(file, trusts_server=_issued(there.pem(serving.path), _trusted(file, there)))
+        return replace(file, trusts_server=is_issued(there.pem(serving.path), _trusted(file, there)))
     if file.signed is not False:
         return file
     if file.role == roles.API_SERVING and admin and admin.signed is not False:
-        return replace(file, signed=_issued(there.pem(file.path), _trusted(admin, there)))
+        return replace(file, signed=is_issued(there.pem(file.path), _trusted(admin, there)))
     etcd, of_clients = found.of(roles.ETCD_SERVER), found.of(roles.ETCD_CA)
-    if file.role == roles.API_ETCD_CLIENT and etcd and of_clients and _issued(there.pem(etcd.path), there.pem(file.ca)):
-        return replace(file, signed=_issued(there.pem(file.path), there.pem(of_clients.path)))
+    if (
+        file.role == roles.API_ETCD_CLIENT
+        and etcd
+        and of_clients
+        and is_issued(there.pem(etcd.path), there.pem(file.ca))
+    ):
+        return replace(file, signed=is_issued(there.pem(file.path), there.pem(of_clients.path)))
     return file
 
 
-def _issued(pem: str, by: str) -> bool:
+def is_issued(pem: str, by: str) -> bool:
+    """Return True if both are readable, and that CA has signed the certificate."""
     with contextlib.suppress(ParseError):
         return certificates.issued(pem, by)
     return False

@@ -9,7 +9,6 @@ import statistics
 from dataclasses import replace
 
 from runbook.base.shell import load
-from runbook.cluster import etcd
 from runbook.hosts.commands import ask, is_member, script
 from runbook.model.durations import parse_duration
 from runbook.model.network_address import host_and_port
@@ -18,7 +17,17 @@ from runbook.model.step import Command, Result
 from runbook.survey import peers
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.facts.member import MemberState, Metrics
-from runbook.survey.requests import PATIENT, QUICK, curl, error_of, etcdctl, may_run, quorum_is_possible, side_by_side
+from runbook.survey.requests import (
+    PATIENT,
+    QUICK,
+    curl,
+    error_of,
+    etcdctl,
+    may_run,
+    quorum_is_possible,
+    side_by_side,
+    state_in,
+)
 
 METRICS = load(__file__, "etcd_metrics", "survey.METRICS")
 SLOW_SYNCS = load(__file__, "slow_syncs", "survey.SLOW_SYNCS")
@@ -45,7 +54,7 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
     first = yield asked
 
     again = {}
-    status, before = known or _parsed(first["status"]), _numbers(first.get("metrics"))
+    status, before = known or state_in(first["status"]).status, _numbers(first.get("metrics"))
     if runs and not (status and status.leader) and quorum_is_possible(visit):
         again["status"] = etcdctl(n, "endpoint", "status", timeout=PATIENT)
     running = {host.name for host in visit.known.hosts if may_run(host, ETCD)}
@@ -64,7 +73,7 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
     logged_sync = None
     if runs and (not metrics or (metrics.syncs_over_512ms and metrics.recent_sync is None)):
         logged_sync = yield from _logged_sync(visit)
-    status = _parsed(last.get("status")) or status
+    status = state_in(last.get("status", Result(0))).status or status
     quota = int(before.get("etcd_server_quota_backend_bytes", 0))
     configured = visit.config.member.quota if visit.config.member else None
     return MemberState(
@@ -102,10 +111,6 @@ def _other_host_at_its_url(visit: Visit) -> str:
     asked = host_and_port("".join(visit.target.node.client_urls[:1]), 0)
     owners = [host.name for host in visit.known.hosts if asked and host.machine and asked[0] in host.machine.addresses]
     return owners[0] if owners and visit.own.machine and visit.target.name not in owners else ""
-
-
-def _parsed(answer: Result | None) -> etcd.EndpointStatus | None:
-    return next(iter(etcd.statuses(answer)), None) if answer else None
 
 
 def _metrics(visit: Visit) -> Command:

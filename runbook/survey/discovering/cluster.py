@@ -13,31 +13,11 @@ from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.discovered import Registered, Roster
 from runbook.survey.facts.member import MemberState
-from runbook.survey.requests import NOT_INSTALLED, PATIENT, QUICK, error_of, etcdctl
-
-NO_TOOL = "no usable etcdctl on the host or in its etcd container"
-"""Why a member could not be asked; it may still be running."""
-_SHORT = {
-    "connection refused": "connection refused",
-    "was refused": "connection refused",
-    "context deadline exceeded": "no answer in time",
-    "x509": "a certificate is not accepted (x509)",
-    "no leader": "no leader",
-}
-
-
-def _why(result: Result, without_tool: str = NO_TOOL) -> str:
-    """Return a short reason why a tool had no answer; its standard error is often a long line of JSON."""
-    if result.code in NOT_INSTALLED:
-        return without_tool
-    short = (short for long, short in _SHORT.items() if long in result.err.lower())
-    return next(short, "") or error_of(result)[:200] or "unexpected answer"
+from runbook.survey.requests import PATIENT, QUICK, etcdctl, reason_of, roster_in, state_in
 
 
 def _status(visit: Visit) -> Collecting[MemberState]:
-    answer = (yield {"status": etcdctl(visit.target, "endpoint", "status")})["status"]
-    found = etcd.statuses(answer)
-    return MemberState(found[0]) if found else MemberState(None, _why(answer))
+    return state_in((yield {"status": etcdctl(visit.target, "endpoint", "status")})["status"])
 
 
 def _roster(visit: Visit) -> Collecting[Roster]:
@@ -52,7 +32,7 @@ def _roster(visit: Visit) -> Collecting[Roster]:
     if own.statuses and (own.setup.etcd_only or own.setup.unit):
         asked["leases"] = api_leases.question(n)
     got = dict((yield asked))
-    found = _listed(got["members"]) if "members" in got else Roster()
+    found = roster_in(got["members"]) if "members" in got else Roster()
     heard = {one.member_id for host in visit.known.hosts for one in host.statuses}
     if "written" not in got and not (found.members and {one.id for one in found.members} <= heard):
         got |= yield {"everyone": everyone}
@@ -73,14 +53,7 @@ def is_serving_voter(host: HostFacts) -> bool:
 def _late_roster(visit: Visit) -> Collecting[Roster | None]:
     if visit.own.roster.members or not is_serving_voter(visit.own):
         return None
-    return _listed((yield {"members": etcdctl(visit.target, "member", "list", timeout=PATIENT)})["members"])
-
-
-def _listed(answer: Result) -> Roster:
-    try:
-        return Roster(etcd.member_list(answer.out).members) if answer.ok else Roster(said=_why(answer))
-    except ParseError as error:
-        return Roster(said=printable(error))
+    return roster_in((yield {"members": etcdctl(visit.target, "member", "list", timeout=PATIENT)})["members"])
 
 
 def _registered(visit: Visit) -> Collecting[Registered]:
@@ -88,7 +61,7 @@ def _registered(visit: Visit) -> Collecting[Registered]:
         return Registered(said="no kubeconfig on this host")
     answer = (yield {"nodes": node_listing.ask(visit.target, QUICK, early=True)})["nodes"]
     if not answer.ok:
-        return Registered(said=_why(answer, "kubectl is not on PATH"))
+        return Registered(said=reason_of(answer, "kubectl is not on PATH"))
     try:
         page = Untrusted(from_json(node_listing.first_page(answer.out), "NodeList"), "NodeList")
         return Registered(node_listing.nodes(answer.out), page.maybe("metadata").number("resourceVersion", 0))
@@ -118,6 +91,10 @@ def _kubeadm(visit: Visit) -> Collecting[dict[str, str] | None]:
         return None
     path = "/api/v1/namespaces/kube-system/configmaps/kubeadm-config"
     answer = (yield {"config": clients.kubectl(visit.target, "get", "--raw", path, timeout=QUICK)})["config"]
+    if "NotFound" in answer.err:  # another installer has made this cluster
+        return None
+    if not answer.ok:
+        raise ParseError(reason_of(answer))
     data = Untrusted(from_json(answer.out, "kubeadm-config"), "kubeadm-config").maybe("data")
     values = from_yaml(data.text("ClusterConfiguration", ""))
     return {str(key): one for key, one in values.items() if isinstance(one, str)} if isinstance(values, dict) else None

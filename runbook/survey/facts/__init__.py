@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from runbook.cluster.etcd import EndpointStatus
 from runbook.cluster.host_config import ETCD_PREFIX
-from runbook.model.network_address import host_key, host_of, is_loopback
+from runbook.model.network_address import host_key, host_of
 from runbook.model.plan import Node, Worker
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Result
@@ -65,6 +65,8 @@ class HostFacts:
     """The names of some Secrets, with the revisions that created them."""
     backups: Listing = field(default_factory=Listing, hash=False)
     inventory: tuple[Result, ...] = ()
+    unseen: tuple[NotChecked, ...] = ()
+    """Those of these looks that have failed."""
 
     @property
     def name(self) -> str:
@@ -96,7 +98,7 @@ class HostFacts:
     @property
     def addresses(self) -> tuple[str, ...]:
         """Those of its addresses that other hosts may reach."""
-        return tuple(one for one in self.machine.addresses if not is_loopback(one)) if self.machine else ()
+        return self.machine.own_addresses if self.machine else ()
 
     @property
     def called(self) -> frozenset[str]:

@@ -9,6 +9,7 @@ from runbook.cluster import etcd
 from runbook.cluster.kubernetes import KubeNode
 from runbook.cluster.member_database import Written
 from runbook.etcd_files.format.file_kind import Kind
+from runbook.model.step import Result
 
 
 @dataclass(frozen=True)
@@ -23,6 +24,7 @@ class Roster:
     """The members in its data, if it has no leader."""
     api_addresses: tuple[str, ...] = ()
     """The API servers that its data names. Only an external etcd is asked."""
+    answer: Result = field(default=Result(0), compare=False)
 
 
 @dataclass(frozen=True)
@@ -32,6 +34,7 @@ class Registered:
     nodes: tuple[KubeNode, ...] = ()
     revision: int = 0
     said: str = ""
+    answer: Result = field(default=Result(0), compare=False)
 
 
 @dataclass(frozen=True)

@@ -8,6 +8,7 @@ from enum import StrEnum
 
 from runbook.base.text import duration
 from runbook.cluster.certificates import BACKDATED
+from runbook.model.network_address import host_key, is_own, url_address
 
 WAL_FILE = 64_000_000
 """Bytes of one file of etcd's log. etcd stops if it cannot allocate the next one."""
@@ -133,6 +134,11 @@ class Machine:
     """The lines of /etc/fstab that turn swap on."""
     kernel_log: tuple[str, ...] | None = ()
     """The warnings and errors of the last ten minutes; None if the log cannot be read."""
+
+    @property
+    def own_addresses(self) -> tuple[str, ...]:
+        """Its addresses, without those that every host has."""
+        return tuple(host_key(one) for one in self.addresses if url_address(one) and not is_own(one))
 
     @property
     def may_sign(self) -> bool:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from runbook.base.text import listed, plural, size
 from runbook.cluster.etcd import EndpointStatus
+from runbook.model.step import Result
 
 
 @dataclass(frozen=True)
@@ -48,6 +49,8 @@ class MemberState:
     """In bytes; None if it is disabled or unknown."""
     logged_sync: float | None = None
     """The mean seconds of the slow syncs in its recent log, if the metrics could not tell, and they add up."""
+    answer: Result = field(default=Result(0), compare=False, repr=False)
+    """All that etcdctl has printed. It is not saved."""
 
     @property
     def recent_sync(self) -> float:

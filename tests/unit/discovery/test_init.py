@@ -413,10 +413,11 @@ def test_a_store_that_says_nothing_keeps_nobody_from_a_plan(desk: Desk, url: str
 
 
 def test_the_snapshot_tells_its_members(desk: Desk) -> None:
-    from runbook.discovery.snapshot_argument import members
+    from runbook.discovery.snapshot_argument import Named, source
 
-    assert [(w.name, w.peer_urls) for w in members(desk.home / "etcd.db")] != []
-    assert members(desk.home / "key") == ()
+    members = source(Named(str(desk.home / "etcd.db"))).members
+    assert members
+    assert all(w.name and w.peer_urls for w in members)
 
 
 def test_users_and_ports_of_single_hosts(desk: Desk) -> None:

@@ -7,10 +7,14 @@ import pytest
 
 from runbook.base.errors import Refused
 from runbook.checks.preflight import client_access, etcd_tools
+from runbook.checks.preflight.members import Members
+from runbook.checks.runner import inspect
+from runbook.checks.static_pods.manifests import Manifests
 from runbook.cluster import node_listing
 from runbook.discovery import init, surveying
+from runbook.model.check import CheckList
 from runbook.model.plan import Ssh
-from runbook.model.step import Result
+from runbook.model.step import Result, Target
 from runbook.sources.copies.search import SEARCH
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey import saved
@@ -18,7 +22,7 @@ from runbook.survey.discovering import data
 from runbook.survey.facts.snapshot import Source
 from runbook.triage import examine, membership
 from tests.support.discovered_hosts import IPS, Machine, Machines, cluster, edited, places
-from tests.support.healthy_cluster import plain
+from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, FakeHosts, bad, plain
 
 pytestmark = pytest.mark.slow
 ASKED = init.Request(tuple(IPS.values()), Ssh(), verb="triage")
@@ -83,3 +87,16 @@ def test_values_that_no_plan_may_have_are_refused(change):
     with pytest.raises(Refused) as refused:
         init.hosts_from(ASKED, seen, Source())
     assert refused.value.reference == "discovery-no-valid-plan"
+
+
+def test_an_early_look_that_fails_is_not_checked(monkeypatch):
+    facts, _ = triage(monkeypatch, m1={"kubeadm": "{not: yaml"})
+    assert [gap.host for gap in facts.not_checked if gap.id == "kubeadm"] == ["m1"]
+
+
+def test_the_checks_read_no_manifest_and_no_member_list_again(monkeypatch):
+    facts, _ = triage(monkeypatch)
+    plan = replace(PLAN, nodes=tuple(host.node for host in facts.hosts))
+    hosts, targets = FakeHosts(plan), [Target(plan, BOUND, node) for node in plan.nodes]
+    found = inspect(CheckList("", (Manifests(), Members())), plan, BOUND, hosts, targets, FakeClock(), known=facts)
+    assert (len(found), bad(found), hosts.asked) == (4, [], [])

@@ -6,11 +6,14 @@ from pathlib import Path
 import pytest
 
 from runbook.checks.repair.quorum import TRIAGE, Quorum
+from runbook.cluster.ports import REACH
 from runbook.model.finding import Finding, Severity
+from runbook.supervisors.static_pods import manifest_files
 from runbook.survey import saved
 from runbook.survey.facts import Facts, HostFacts
 from runbook.triage import plan_checks, run
-from tests.support.healthy_cluster import DB, PLAN, FakeClock, FakeHosts
+from tests.support.discovered_hosts import edited
+from tests.support.healthy_cluster import DB, PLAN, FakeClock, FakeHosts, framed, says, where
 from tests.unit.triage import sketches
 from tests.unit.triage.test_report import check_report
 from tests.unit.triage.test_screens import BACKUP, PLANS, live  # noqa: F401
@@ -20,9 +23,9 @@ REAL = plan_checks.PlanChecks.blockers
 NO_ROOM = Finding("DiskSpace", "m1", Severity.BLOCKS, "1 MiB is free", "free some space")
 
 
-def blockers(monkeypatch, source, size=1, planned=PLAN.nodes, heard=PLAN.nodes):
+def blockers(monkeypatch, source, size=1, planned=PLAN.nodes, heard=PLAN.nodes, changes=()):
     """Return what the real checks of a restore find on healthy hosts, and the hosts that they have asked."""
-    hosts = FakeHosts(PLAN)
+    hosts = FakeHosts(PLAN, changes)
     monkeypatch.setattr(plan_checks, "connect", lambda *_: hosts)
     monkeypatch.setattr(plan_checks, "RealClock", FakeClock)
     nodes = [{"name": n.name, "host": n.host, "peerURLs": list(n.peer_urls)} for n in planned]
@@ -45,6 +48,19 @@ def test_room_is_judged_by_the_expected_size(monkeypatch):
 def test_a_control_plane_outside_the_plan_is_to_be_named(monkeypatch):
     found, _ = blockers(monkeypatch, "member://freshest", planned=PLAN.nodes[:2])
     assert ["--host" in one.do for one in found if one.id == "control-plane-nodes"] == [True]
+
+
+def test_a_running_member_outside_the_plan_is_found_without_the_snapshot(monkeypatch):
+    listens = where(REACH, lambda _, said: replace(said, out=f"{said.out}0 10.0.1.12 2380\n"), on="")
+    found, _ = blockers(monkeypatch, "member://freshest", planned=PLAN.nodes[:2], changes=[listens])
+    assert "peers" in {one.id for one in found}
+
+
+def test_a_lost_encryption_configuration_is_found_without_the_snapshot(monkeypatch):
+    flag = "- --encryption-provider-config=/etc/kubernetes/pki/keys.yaml\n    - --secure-port"
+    files = edited("m2", "kube-apiserver.yaml", ("- --secure-port", flag))
+    found, _ = blockers(monkeypatch, "host://m1/etcd.db", changes=[where(manifest_files.READ, says(framed(files)))])
+    assert [(one.id, one.host) for one in found] == [("encryption", "m2")]
 
 
 @pytest.fixture
