@@ -12,7 +12,6 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, Target
 from runbook.survey.collecting import Collecting, Collector, Found, Visit
-from runbook.survey.facts import Facts, HostFacts
 
 
 class Seen(dict[str, tuple[Result, ...]]):
@@ -53,15 +52,6 @@ def on_members(visit: Visit) -> bool:
 def on_api_hosts(visit: Visit) -> bool:
     """For a fact of the API servers' hosts."""
     return is_api_host(visit.target)
-
-
-def facts_in(answers: Answers, collectors: Sequence[Fact[Any]]) -> Facts:
-    """Return what these collectors of the survey have found, for its analyzers."""
-    hosts: dict[Node, dict[str, Any]] = {}
-    for one in collectors:
-        for node, found in one.of(answers).items():
-            hosts.setdefault(node, {})[one.field] = found
-    return Facts(tuple(HostFacts(node, **found) for node, found in hosts.items()))
 
 
 class Surveyed(Check):

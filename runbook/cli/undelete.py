@@ -18,7 +18,7 @@ from runbook.cli.options import OUTPUT, YES, namespace_option
 from runbook.cli.output import show
 from runbook.cli.run import run_plan
 from runbook.cli.snapshot.options import ENDPOINT, REGION
-from runbook.discovery import output_file, undelete_plan
+from runbook.discovery import output_file, repair_writer
 from runbook.discovery.init import Request, login
 from runbook.etcd_files.format.reader import beside
 from runbook.model.login_options import LoginOptions
@@ -81,7 +81,9 @@ def undelete(
     output_file.may_write(out, force, again)
     process.hurry()
     with process.polite_end():
-        text = beside(lambda: undelete_plan.text(asked, entries)).result()  # from a lab's network, no store is reached
+        text = beside(
+            lambda: repair_writer.for_undelete(asked, entries)
+        ).result()  # from a lab's network, no store is reached
         file = out or _own_file()
         output_file.write(file, text, force, again)
         if not out:

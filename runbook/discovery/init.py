@@ -19,9 +19,8 @@ from runbook.base.errors import NextStep, Refused, RunbookError, UsageError, com
 from runbook.base.ip_versions import with_port
 from runbook.base.text import visible
 from runbook.cluster.tools import in_directory
-from runbook.discovery import backup_writer, fresh_hosts, plan_names, plan_writer, surveying, worker_logins
+from runbook.discovery import backup_writer, fresh_hosts, plan_writer, settings, surveying, worker_logins
 from runbook.discovery.draft import Draft, StoredNodes, preview_command, run_command
-from runbook.discovery.duplicate_hosts import refuse_twins, twice
 from runbook.discovery.named_hosts import addresses_of
 from runbook.discovery.output_file import NO_PLAN, NOTHING
 from runbook.discovery.plan_writer import render
@@ -29,7 +28,7 @@ from runbook.discovery.protection import Protection
 from runbook.discovery.snapshot_argument import Named, listing, named, settled, source, unusable
 from runbook.discovery.stored_nodes import NodeReader
 from runbook.discovery.surveying import missed_backups
-from runbook.discovery.validation import judge
+from runbook.discovery.validation import judge, refuse_twins, twice
 from runbook.etcd_files.format.reader import beside
 from runbook.hosts import new_keys
 from runbook.hosts.connecting import enter_lab
@@ -258,7 +257,7 @@ def hosts_from(asked: Request, seen: Sequence[HostFacts], found: Source) -> Draf
     """Return a draft that is good for looking at the hosts, and for repairs. Raises Refused and HostLocked."""
     again = partial(_with_hosts, asked, seen[0].place.ssh.user)
     draft = judge(seen, found, _resolved(seen), upload=asked.tools, again=again)
-    plan_names.of_restore(draft, asked.name)
+    settings.name_restore(draft, asked.name)
     if not planfile.has_valid_hosts(plan_writer.hosts(draft, ())):
         _read_back(draft, seen, asked)  # it says what is wrong
     return draft
@@ -282,9 +281,9 @@ def plan_from(asked: Request, seen: Sequence[HostFacts], found: Source) -> Made:
         draft.note("bump", f"{draft.bump} is doubled, so that this plan also works after another restore")
         draft.bump *= 2
     if asked.kind != "restore":
-        plan_names.of_backup(draft, asked.name, seen, asked.out)
+        settings.name_backup(draft, asked.name, seen, asked.out)
         return _backup(draft, seen, asked)
-    plan_names.of_restore(draft, asked.name)
+    settings.name_restore(draft, asked.name)
     _mind_snapshot(draft, found, seen)
     return _read_back(draft, seen, asked)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shlex
 from collections.abc import Callable
+from itertools import chain
 from pathlib import Path
 
 from runbook.base.errors import NextStep, UsageError
@@ -90,6 +91,6 @@ def _unwritable(out: Path, why: str, again: Again, true: str, means: str) -> Usa
 
 
 def free_name(out: Path) -> Path:
-    """Return a similar name that is free."""
+    """Return this name if it is free, and else a similar one that is."""
     names = (out.with_name(f"{out.stem}-{number}{out.suffix}") for number in range(2, 1000))
-    return next((name for name in names if not os.path.lexists(name)), Path("FILE"))
+    return next((name for name in chain([out], names) if not os.path.lexists(name)), Path("FILE"))

@@ -4,13 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
 from typing import Any
 
+from runbook import __version__
 from runbook.discovery import plan_writer
 from runbook.discovery.draft import Draft
+from runbook.discovery.init import Request, ask_hosts, plan_from
+from runbook.model.plan import Node
+from runbook.model.recovery_url import with_fixed_times
 from runbook.model.repair import Repair
+from runbook.model.repairs import Undelete
 from runbook.planfile.schema import REPAIR, path_of
 from runbook.planfile.writer import MODELINE, Noted, document
+from runbook.undelete.kept_copy import KeptCopy
 
 
 def render(repairs: Sequence[Repair], draft: Draft, comment: str, *, stacked: bool, nodes_down: str = "") -> str:
@@ -43,3 +51,23 @@ def render(repairs: Sequence[Repair], draft: Draft, comment: str, *, stacked: bo
 def _entry(repair: Repair) -> dict[str, Any]:
     values = {plan_writer.KEYS.get(field, field): value for field, value in vars(repair).items() if value}
     return {repair.verb: repair.target, **{key: value for key, value in values.items() if key in repair.options}}
+
+
+def for_undelete(asked: Request, entries: Sequence[Undelete]) -> str:
+    """Ask the hosts, and return a plan with those that answer. Raises UsageError, Refused and HostLocked."""
+    path, mark, query = asked.snapshot.partition("?")
+    of_plan = "://" not in path and path.endswith((".yaml", ".yml"))
+    if copy := KeptCopy.named_by(asked.snapshot):
+        path, mark, query = str(copy.path), "", ""
+    seen, found = ask_hosts(replace(asked, snapshot="") if of_plan or copy else asked)
+    source = with_fixed_times(f"{Path(path).absolute().as_uri()}{mark}{query}") if of_plan or copy else found.url
+    draft, answered = plan_from(asked, seen, found).draft, [one.place.host for one in seen if not one.silent]
+
+    def read(nodes: list[Node]) -> list[Node]:
+        return [node for host in dict.fromkeys(answered) for node in nodes if node.host == host] or nodes
+
+    draft = replace(draft, nodes=read(draft.nodes), api_hosts=read(draft.api_hosts), said={})
+    written = f"Written by `runbook undelete` {__version__}, {datetime.now(UTC):%Y-%m-%d %H:%M} UTC."
+    repairs = [replace(one, source=source if asked.snapshot else "") for one in entries]
+    stacked = not (draft.api_hosts or draft.runs_as.etcd_unit)
+    return render(repairs, draft, f"Creates deleted objects again. {written}", stacked=stacked)

@@ -1,11 +1,15 @@
-"""The plan's other settings, from the hosts' answers: owner, bump, tools, and checks of the restored cluster."""
+"""The plan's settings, from the hosts' answers: name, owner, bump, tools, and checks of the restored cluster."""
 
 from __future__ import annotations
 
+import contextlib
+import hashlib
+import re
 import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from runbook.base.errors import RunbookError
 from runbook.base.text import listed
 from runbook.checks.preflight.etcd_tools import lacks, version_of
 from runbook.checks.preflight.revision_bump import beyond, enough
@@ -13,6 +17,9 @@ from runbook.cluster import etcd_versions
 from runbook.cluster.tested_versions import older
 from runbook.cluster.tools import ETCD_TOOLS, found, in_directory
 from runbook.discovery.draft import Draft
+from runbook.discovery.surveying import fingerprints_of
+from runbook.planfile.load import load_backup
+from runbook.stores import cluster_names
 from runbook.survey.facts import HostFacts
 
 MARGIN = 500_000_000
@@ -148,3 +155,43 @@ def oldest_secret(revisions: Mapping[str, int]) -> str:
 
 def _fades(name: str) -> bool:
     return name == KUBEADM_CERTS or name.partition("/")[2].startswith(FADING)
+
+
+def name_restore(draft: Draft, given: str) -> None:
+    """In a store that clusters share, the plan's name selects the snapshots."""
+    stored = draft.source.cluster
+    if given:
+        _rename(draft, given, "from --name")
+    elif stored:
+        _rename(draft, stored, "the store has several clusters, and the snapshots of this name have the hosts' CAs")
+    if stored and draft.name != stored:
+        draft.warn("name", f"this name selects among the store's clusters, but the hosts' snapshots are named {stored}")
+
+
+def name_backup(draft: Draft, given: str, seen: Sequence[HostFacts], out: Path | None) -> None:
+    """Snapshots, units and metrics are named after the plan, so two clusters must not get the same name."""
+    if given:
+        _rename(draft, given, "from --name")
+    elif out and (former := _former(draft, out)):
+        _rename(draft, former, "from the plan that this one has replaced")
+    else:
+        peers = " ".join(sorted(url for node in draft.nodes for url in node.peer_urls))
+        mark = next(iter(fingerprints_of(seen).values()), hashlib.sha256(peers.encode()).hexdigest())
+        why = "the ending tells this cluster from others; snapshots, units and metrics are named after it"
+        _rename(draft, cluster_names.distinct(draft.name, mark), why)
+
+
+def _former(draft: Draft, file: Path) -> str:
+    """Return the name of these members' plan in a file that is overwritten; "" if it has none, or a generated one."""
+    with contextlib.suppress(RunbookError, OSError):
+        if file.is_file():
+            backup, _ = load_backup(file)
+            is_ours = {node.host for node in backup.hosts.nodes} & {node.host for node in draft.nodes}
+            return backup.name if is_ours and not re.fullmatch(rf"{draft.name}-[0-9a-f]{{6}}", backup.name) else ""
+    return ""
+
+
+def _rename(draft: Draft, name: str, why: str) -> None:
+    draft.name = name
+    draft.said.pop("name", None)
+    draft.note("name", why)

@@ -24,7 +24,7 @@ from runbook.planfile.sources import through_store, url_of
 from runbook.sources.opening.flaws import Use
 from runbook.sources.opening.opener import open_snapshot
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.discovered import Stat
+from runbook.survey.facts.setup import Stat
 from runbook.survey.facts.snapshot import Source
 
 

@@ -7,23 +7,32 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
 
+from runbook.base import untrusted
 from runbook.base.ip_versions import loopback_for, with_port
 from runbook.checks.preflight import etcd_tools
-from runbook.discovery.client_certificate import CLIENT_PAIR
+from runbook.checks.preflight.client_access import Tried, handshakes, objection, pairs, verdicts
+from runbook.cluster.host_config import MemberConfig
 from runbook.hosts.parallel import connect
-from runbook.model.network_address import is_loopback
 from runbook.model.plan import Node, Plan, Tools
 from runbook.model.services import CLIENTS, COMPONENTS, ETCD
 from runbook.model.step import Result, RunInputs, Target
 from runbook.model.transport import Claim, Hosts
 from runbook.survey import fitness
 from runbook.survey.cause import Problem
+from runbook.survey.causes.certificates import EXPIRES_SOON
+from runbook.survey.certificate_flaws import flaws
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit, collect
 from runbook.survey.collectors import certificates
+from runbook.survey.collectors.kubelet import KUBELET
 from runbook.survey.collectors.machine import MACHINE
+from runbook.survey.collectors.services import SERVICES
 from runbook.survey.discovering import cluster, data, setup
 from runbook.survey.facts import Facts, HostFacts
+from runbook.survey.facts.certificates import ETCD_CLIENT, Certificates, Credential
 from runbook.survey.facts.setup import HostSetup
+
+Pair = tuple[str, str]
+"""A certificate and its key, by their paths on the host."""
 
 
 def _inventory(visit: Visit) -> Collecting[tuple[Result, ...]]:
@@ -77,7 +86,7 @@ class ForPlans:
 def target(s: HostFacts, count: int = 1) -> Target:
     """Return the host as a target, with the paths and URLs of its own files; ``count`` hosts in all."""
     own = s.setup
-    address = next((one for one in (s.machine.addresses if s.machine else ()) if not is_loopback(one)), "")
+    address = next(iter(s.addresses), "")
     urls = own.client_urls or (f"https://{with_port(loopback_for(address), 2379)}",)
     services = (ETCD,) if own.etcd_only and own.unit else COMPONENTS
     node = replace(s.node, paths=own.paths, client_urls=urls, api_server=own.api_server, services=services)
@@ -101,8 +110,7 @@ def with_fitness(hosts: Hosts, seen: Sequence[HostFacts]) -> tuple[HostFacts, ..
         Visit(replace(target(s, len(seen)), place=node), s.setup.config, answered=dict(s.setup.answered))
         for s, node in _control_planes(seen)
     ]
-    wanted = [one for one in fitness.COLLECTORS if one is not MACHINE]
-    return collect(hosts, visits, wanted, known=Facts(tuple(seen))).hosts
+    return collect(hosts, visits, (KUBELET, SERVICES), known=Facts(tuple(seen))).hosts
 
 
 def lasting_problems(seen: Sequence[HostFacts]) -> list[Problem]:
@@ -131,3 +139,41 @@ def newest_backups(seen: Iterable[HostFacts]) -> tuple[str, ...]:
     """Return the URLs of the three newest files that the members' hosts have in the usual places."""
     found = ((one.at, f"host://{s.label}{one.path}") for s in seen if s.setup.member for one in s.backups.backups())
     return tuple(url for _, url in sorted(found, reverse=True)[:3])
+
+
+def _client_pair(visit: Visit) -> Collecting[HostSetup]:
+    """Choose by the handshakes of a running etcd; for a dead one, by its manifest and the certificates."""
+    own = visit.own.setup
+    tried = pairs(own.paths)
+    if own.api and all(of_api := (own.api.file("etcd-certfile"), own.api.file("etcd-keyfile"))):
+        tried = list(dict.fromkeys([*tried, of_api]))
+    files = [Credential(role=ETCD_CLIENT, path=path, key=key, ca=own.paths.etcd_ca, needed=True) for path, key in tried]
+    got = yield {"tls": handshakes(visit.target, tried), "files": certificates.question(files)}
+    objections = {}
+    with contextlib.suppress(untrusted.ParseError):
+        seen = certificates.read(files, got["files"])
+        objections = {pair: _why(pair, own.member, seen) for pair in tried}
+    answers = verdicts(got["tls"])
+    good = next((pair for pair in tried for t in answers if t == Tried("accepted", pair[0], t.why)), None)
+    refused = next((t.why for t in answers if t.verdict == "refused"), "")
+    if not (good or refused):
+        good = next((pair for pair, why in objections.items() if not why), None)
+    if good == tried[0]:
+        return own
+    if good:
+        own = replace(own, paths=replace(own.paths, etcd_cert=good[0], etcd_key=good[1]), has_other_pair=True)
+    return replace(own, rejection=objections.get(tried[0]) or refused)
+
+
+def _is_in_doubt(visit: Visit) -> bool:
+    return bool(visit.own.setup.member) and visit.target.node.has_tls and not visit.own.statuses
+
+
+def _why(pair: Pair, member: MemberConfig | None, seen: Certificates) -> str:
+    """Return the objection to a pair, judged by the files alone."""
+    file = next(one for one in seen.files if (one.path, one.key) == pair)
+    own = (str(flaw) for flaw in flaws(seen) if flaw.file == file and flaw.cause is not EXPIRES_SOON)
+    return next(own, "") or objection(file, member)
+
+
+CLIENT_PAIR = Collector("setup", "etcd's certificates", Cost.CLUSTER, _client_pair, _is_in_doubt)

@@ -1,20 +1,23 @@
-"""Refuse answers that make no plan, each with the evidence and the remedy; else return the draft."""
+"""Refuse answers that make no plan, each with the evidence and the remedy; else return the draft.
+
+A machine-id proves little: hosts cloned from one template often share it, and SSH host keys too. So member name, host
+name, addresses, SSH host keys and boot id are all compared. One difference is enough for two machines.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
-from itertools import chain
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from itertools import chain, combinations
 
-from runbook.base.errors import HostLocked, NextStep, Refused
+from runbook.base.errors import HostLocked, NextStep, Refused, UsageError
 from runbook.base.text import listed
 from runbook.checks import k3s_restore
 from runbook.cluster import distributions, k3s_server
 from runbook.discovery import api_hosts, failed_logins, settings
 from runbook.discovery import draft as drafting
 from runbook.discovery.draft import UNLISTED, Draft, StoredNodes, no_control_plane
-from runbook.discovery.duplicate_hosts import mind_clones
 from runbook.discovery.failed_logins import NEW_MACHINES
-from runbook.discovery.output_file import NO_PLAN
+from runbook.discovery.output_file import NO_PLAN, NOTHING
 from runbook.guidance.foreign_lock import MEANS
 from runbook.hosts.commands import ssh_command
 from runbook.model.command_lines import adoption
@@ -294,12 +297,9 @@ def _instead(s: HostFacts) -> str:
 
 def _clusters(made: Draft, seen: Sequence[HostFacts]) -> None:
     """Warn of members that are in different clusters: after a partial restore, or a member that started a new one."""
-    by_id: dict[int, list[str]] = {}
-    for s in seen:
-        for e in s.statuses:
-            by_id.setdefault(e.cluster_id, []).append(s.setup.name)
+    by_id = grouped((s.setup.name, f"{e.cluster_id:x}") for s in seen for e in s.statuses)
     if len(by_id) > 1:
-        groups = "; ".join(f"{listed(names)} in {cluster:x}" for cluster, names in by_id.items())
+        groups = "; ".join(f"{listed(names)} in {cluster}" for names, cluster in by_id)
         made.warn("nodes", f"the members are in different clusters: {groups}; find out why before you continue")
 
 
@@ -353,3 +353,62 @@ def _name(made: Draft, seen: Sequence[HostFacts]) -> None:
             made.note("name", f"from {where}; the run, its directories and its token are named after it")
             return
     made.note("name", "a default, because the cluster's name is unknown or not a DNS label")
+
+
+def one_machine(a: HostFacts, b: HostFacts) -> bool:
+    """Whether both hosts answered, and no answer distinguishes them."""
+    if a.silent or b.silent or (a.setup.name, a.hostname) != (b.setup.name, b.hostname):
+        return False
+    if a.setup.boot and b.setup.boot and a.setup.boot != b.setup.boot:
+        return False
+    pairs = (({*a.addresses}, {*b.addresses}), (a.setup.host_keys, b.setup.host_keys))
+    known = [(own, other) for own, other in pairs if own and other]
+    if any(not own & other for own, other in known):
+        return False
+    return bool(known) or bool(a.setup.boot and b.setup.boot)
+
+
+def refuse_twins(seen: Sequence[HostFacts], words: Mapping[str, str], again: Callable[[Sequence[str]], str]) -> None:
+    """Raises UsageError if two hosts on the command line are one machine: a plan never omits a host silently.
+
+    ``words``: the argument typed for each host, by the host's name; ``again`` returns the same command with other
+    hosts.
+    """
+    for a, b in combinations(seen, 2):
+        if one_machine(a, b):
+            why = f"the host name is {a.hostname} on both, and no boot ID, address or SSH host key tells them apart"
+            raise twice(words[a.name], words[b.name], why, list(words.values()), again)
+
+
+def twice(first: str, second: str, why: str, words: Sequence[str], again: Callable[[Sequence[str]], str]) -> UsageError:
+    """Return the error for two arguments that mean one machine; the next command has only the first of them."""
+    rest = list(words)
+    rest.reverse()
+    rest.remove(second)
+    rest.reverse()
+    return UsageError(
+        f"--host {first} and --host {second} are the same machine: {why}",
+        reference="host-given-twice",
+        true=NOTHING,
+        means="name each host once; if you meant another host, correct its --host",
+        next=(again(rest),),
+    )
+
+
+def mind_clones(draft: Draft, seen: Sequence[HostFacts]) -> None:
+    """Warn of machines that share an identifier that should be unique."""
+    heard = [s for s in seen if not s.silent]
+    for ids in _shared((s.name, [s.setup.machine_id]) for s in heard):
+        text = "these hosts have the same /etc/machine-id; kubeadm requires unique ones"
+        draft.warn("nodes", f"{listed(ids)}: {text}")
+    for ids in _shared((s.name, s.setup.host_keys) for s in heard):
+        text = (
+            "these hosts have the same SSH host key, so each can impersonate the other; create new keys (ssh-keygen -A)"
+        )
+        draft.warn("nodes", f"{listed(ids)}: {text}")
+
+
+def _shared(by_host: Iterable[tuple[str, Iterable[str]]]) -> list[tuple[str, ...]]:
+    """Return the groups of hosts that have a value in common, each group once."""
+    groups = grouped((word, value) for word, values in by_host for value in values if value)
+    return list(dict.fromkeys(tuple(words) for words, _ in groups if len(words) > 1))

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from runbook.checks.repair.alarms import noted
 from runbook.checks.repair.newer_data import NewerData
+from runbook.checks.repair.outcome import noted
 from runbook.checks.repair.quorum import Quorum
 from runbook.model.finding import NO_OLD_DATA, NO_WAY_BACK, Finding, Severity
 from runbook.runs.run_state import RunState

@@ -8,12 +8,7 @@ from runbook.survey.analyzing import analyze
 from runbook.survey.cause import Layer, Problem
 from runbook.survey.causes.exits import UNKNOWN
 from runbook.survey.causes.services import MANIFEST_COPY, NO_CONTAINER
-from runbook.survey.collectors.kubelet import KUBELET
-from runbook.survey.collectors.machine import MACHINE
-from runbook.survey.collectors.services import SERVICES
 from runbook.survey.facts import Facts
-
-COLLECTORS = (MACHINE, KUBELET, SERVICES)
 
 
 def lasting_problems(facts: Facts) -> list[Problem]:

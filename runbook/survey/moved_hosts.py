@@ -6,7 +6,7 @@ import ipaddress
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from runbook.model.network_address import host_and_port, host_key, is_own, url_address
+from runbook.model.network_address import host_key, host_of, is_own, url_address
 from runbook.model.plan import Node
 from runbook.model.services import ETCD
 from runbook.survey.causes.machine import ADDRESS_MISSING
@@ -44,10 +44,8 @@ def _of_host(facts: Facts, host: HostFacts) -> Iterator[MovedHost]:
     etcd = host.services.of(ETCD) if host.services else None
     if not (isinstance(node, Node) and etcd and url_address(node.address)) or is_own(node.address):
         return
-    urls = (
-        url for entry in (facts.etcd.roster if facts.etcd else ()) if entry.name == node.name for url in entry.peer_urls
-    )
-    listed = [at[0] for url in urls if (at := host_and_port(url, 0))]
+    roster = facts.etcd.roster if facts.etcd else ()
+    listed = [host_of(url) for entry in roster if entry.name == node.name for url in entry.peer_urls]
     if node.address in has:
         if listed and url_address(listed[0]) and not is_own(listed[0]) and set(listed).isdisjoint(has):
             yield MovedHost(node.name, listed[0], node.address, is_edited=True)

@@ -16,8 +16,8 @@ from runbook.model.timeouts import TIMED_OUT
 from runbook.survey.cause import Look
 from runbook.survey.collecting import Visit
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.discovered import Roster
 from runbook.survey.facts.member import MemberState
+from runbook.survey.facts.setup import Roster
 
 QUICK = 5.0
 """Seconds for the first try: a server that works answers at once."""

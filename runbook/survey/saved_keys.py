@@ -14,15 +14,12 @@ from runbook.survey.facts import (
     HostFacts,
     certificates,
     client,
-    copies,
     etcd,
     gaps,
     kubelet,
     machine,
-    manifests,
     member,
     nodes,
-    refusals,
     services,
     snapshot,
 )
@@ -46,8 +43,8 @@ FORMS: Forms = {
     client.Route: Form("role path server error service resolves_to proxy proxy_from"),
     client.Requests: Form("attempts fail_closed unavailable kubelet_error"),
     client.Webhook: Form("name configuration service lacks_pods"),
-    copies.FoundCopy: Form("source kind state reason revision last_write chosen count lacks snapshot unplanned_host"),
-    copies.Searched: Form("place saw limit"),
+    snapshot.FoundCopy: Form("source kind state reason revision last_write chosen count lacks snapshot unplanned_host"),
+    snapshot.Searched: Form("place saw limit"),
     etcd.Cluster: Form(
         "members voters snapshot survivor complete alarms compacted logged deletions found roster unconfigured "
         "began_empty log_lacks_writes setup dispute histories rivals compared set_aside kept other_source replay "
@@ -81,8 +78,8 @@ FORMS: Forms = {
     machine.Disks: Form("disks database former"),
     machine.Disk: Form("use directory mount size free inodes free_inodes read_only error device number"),
     machine.Database: Form("directory size ago"),
-    manifests.Former: Form("node chosen refused other_data"),
-    manifests.FormerManifest: Form("component path saved_ago version present_version is_on_host"),
+    services.Former: Form("node chosen refused other_data"),
+    services.FormerManifest: Form("component path saved_ago version present_version is_on_host"),
     member.MemberState: Form("status said peers metrics quota logged_sync", left_out="answer"),
     member.Connection: Form("member host port error refused"),
     member.Metrics: Form(
@@ -93,7 +90,7 @@ FORMS: Forms = {
     nodes.Nodes: Form("nodes leaders watched pods_error"),
     nodes.NodeState: Form("name host control_plane ready since why pressures lease addresses placeholder ignored_pod"),
     nodes.Leader: Form("service lease renewed"),
-    refusals.Blocker: Form("way id host saw do commands"),
+    gaps.Blocker: Form("way id host saw do commands"),
     services.Services: Form(
         "services runtime_error blank upgrade_backup upgrade_left fenced dangers forces_new_cluster config_file"
     ),

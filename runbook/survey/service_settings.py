@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import ipaddress
 import re
 from collections.abc import Iterator
 from dataclasses import replace
 
 from runbook.base.text import duration, listed
-from runbook.model.network_address import host_and_port
+from runbook.model.network_address import host_and_port, is_own, url_address
 from runbook.model.plan import Node
 from runbook.model.services import ETCD
 from runbook.supervisors.observation import HealthProbe, MissingFile
@@ -124,12 +123,9 @@ def _not_mounted(view: ServiceView, file: MissingFile) -> Problem:
 def _is_foreign(view: ServiceView, host: str) -> bool:
     """Return True for an IP address that the host is known not to have."""
     own = view.host.machine.addresses if view.host.machine else ()
-    try:
-        address = ipaddress.ip_address(host)
-        is_special = address.is_loopback or address.is_unspecified or address.is_link_local
-        return bool(own) and not is_special and address not in map(ipaddress.ip_address, own)
-    except ValueError:
+    if not (own and (address := url_address(host))):
         return False
+    return not (is_own(host) or address.is_link_local) and address not in map(url_address, own)
 
 
 def lost_addresses(view: ServiceView) -> list[str]:
@@ -141,7 +137,6 @@ def _addresses(view: ServiceView) -> Iterator[Problem]:
     own, host = view.service, view.host
     if not (lost := listed(lost_addresses(view))) or not host.machine:
         return
-    has = [one for one in host.machine.addresses if not ipaddress.ip_address(one).is_loopback]
     says = f"{own.name} on {host.name} listens on {lost}, but the host does not have that address"
     remedy = f"give {host.name} the address {lost} back; the certificates and the member list name it too"
     if own.name != ETCD or not any(one in url for one in lost_addresses(view) for url in _peer_urls(view)):
@@ -152,7 +147,7 @@ def _addresses(view: ServiceView) -> Iterator[Problem]:
         if not has_moved and other.machine and set(other.machine.addresses) & set(lost_addresses(view)):
             remedy = f"correct {own.origin} on {host.name}: it names another host's address, and may be a copy"
             follows.append("certificate-names")
-    found = view.at_next_start(ADDRESS_MISSING, f"{says}: it has {listed(has[:3]) or 'none'}", remedy)
+    found = view.at_next_start(ADDRESS_MISSING, f"{says}: it has {listed(host.addresses[:3]) or 'none'}", remedy)
     yield replace(
         found,
         prevents=frozenset({Need.START_ETCD if own.name == ETCD else Need.START_API}),

@@ -26,9 +26,8 @@ from runbook.sources.opening.stored import Backup
 from runbook.sources.selection import newest_good
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.sidecar import is_name
-from runbook.survey.facts.copies import Searched
-from runbook.survey.facts.snapshot import Source
-from runbook.triage.offer import UNPLANNED, Offer
+from runbook.survey.facts.snapshot import Searched, Source
+from runbook.triage.disk_copies import UNPLANNED, Offer
 from runbook.triage.own_snapshots import OwnStore
 
 NAMED = "you have named another snapshot"

@@ -21,8 +21,8 @@ from runbook.planfile import load as planfile
 from runbook.sources.copies.copy import Copy, Kind, State
 from runbook.sources.foreign.belonging import Wanted
 from runbook.survey.facts.etcd import Cluster, Data, Member, OtherSource, SetAside
+from runbook.survey.facts.snapshot import Source
 from runbook.triage.member_data import NO_LOG_LOSES, members_in
-from runbook.triage.offer import Offer
 
 VERIFIED = 9
 """The most directories that are copied and verified, those with the highest revisions."""
@@ -31,6 +31,7 @@ DISPUTED = "histories compete, so a person must choose"
 _ON_PURPOSE = "somebody has restored the members' data on purpose"
 _RUNS = 10
 """How many of this machine's newest runs are asked for their workspace."""
+UNPLANNED = "its host has no settings of etcd, so it must be fetched first"
 
 
 @dataclass(frozen=True)
@@ -179,3 +180,16 @@ def _elected(alike: dict[Aside, Offer], directory: str) -> dict[Aside, Offer]:
         elif chosen.standing[one.disk.name] is Standing.SAME:
             joined[one] = replace(offer, copy=replace(offer.copy, withheld=f"it is a part of {url}"))
     return joined
+
+
+@dataclass(frozen=True)
+class Offer:
+    """A usable backup has a ``snapshot``. A disk has ``other``, and so has a backup that a log continues."""
+
+    copy: Copy
+    snapshot: Source | None = None
+    other: OtherSource | None = None
+    disk: Disk | None = None
+    unplanned_host: str = ""
+    is_kept: bool = False
+    """Whether it is the snapshot of a run that is not finished."""

@@ -19,9 +19,9 @@ from runbook.model.transport import Hosts
 from runbook.survey import members as own_views
 from runbook.survey.cause import Cure
 from runbook.survey.discovering.cluster import is_serving_voter
-from runbook.survey.etcd_process import process_of
 from runbook.survey.facts import Facts, HostFacts, etcd_prefix
 from runbook.survey.facts.etcd import Advice, Cluster, Data, History, Listed, Member
+from runbook.survey.members import process_of
 from runbook.survey.requests import PATIENT, etcdctl
 from runbook.triage import (
     best_copy,

@@ -6,11 +6,10 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from runbook.base.errors import NextStep
 from runbook.base.layout import Screen
-from runbook.base.text import columns, listed, printable
+from runbook.base.text import columns, duration, listed, plural, printable
 from runbook.survey.analyzing import Analysis
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.etcd import COPIED, EMPTIED, Cluster, Member
-from runbook.triage import history_text
+from runbook.survey.facts.etcd import COPIED, EMPTIED, Cluster, History, Member, Objects
 from runbook.triage.choices import Choice
 from runbook.triage.decision import WAYS
 from runbook.triage.grouping import findings, grouped, merged
@@ -18,6 +17,8 @@ from runbook.triage.situation import Situation
 from runbook.triage.way import Way
 
 LABEL = 9
+_NAMED = 10
+_DAY = 24 * 3600
 
 
 def table(s: Situation) -> list[str]:
@@ -119,7 +120,7 @@ def _problems(analysis: Analysis, screen: Screen) -> Iterator[str]:
 def _history(c: Cluster, choice: Choice, screen: Screen) -> Iterator[str]:
     title = "restore it" if choice.way.source else "fence and replace the others" if choice.way.open else "no plan"
     yield from ("", *screen.wrapped(f"If the data of {printable(listed(choice.history.hosts))} is right: {title}"))
-    for label, text in history_text.details(c, choice.history).items():
+    for label, text in _history_lines(c, choice.history).items():
         yield from screen.labelled(f"  {label}", printable(text), LABEL + 2)
     yield from _of_way(choice.way, screen)
 
@@ -129,3 +130,47 @@ def _of_way(way: Way, screen: Screen) -> Iterator[str]:
     for name, text in facts.items():
         yield from screen.labelled(f"  {name}", printable(text), LABEL + 2)
     yield from commands(way.steps, screen, "    ")
+
+
+def serves(c: Cluster, history: History) -> bool:
+    """Return True if the history has a quorum."""
+    return any(m.serves and m.name in history.hosts for m in c.members)
+
+
+def _history_lines(c: Cluster, history: History) -> dict[str, str]:
+    """Return the lines about one history, by their labels."""
+    state = "it has a quorum, and serves" if serves(c, history) else "it does not serve"
+    if history.unread:
+        return {"State:": f"{state}; its objects are unknown: {history.unread}"}
+    lines = {"State:": f"{state}; revision {history.revision}", "Age:": _age(history)}
+    if history.last_write:
+        lines["Age:"] += f", at {history.last_write}"
+    if history.newest_object:
+        lines["Age:"] += f"; its newest object was created at {history.newest_object}"
+    if history.only:
+        lines["Only:"] = _some(history.only, "that no other side has")
+    if history.different and history.different.count:
+        lines["Differs:"] = _some(history.different, "with another content in the others")
+    if unread := [name for one in c.rivals if one.unread for name in one.hosts]:
+        lines["Unknown:"] = f"it was not compared with the data of {listed(unread)}"
+    return lines
+
+
+def summary(history: History) -> str:
+    """Return one line for the verdict."""
+    only = f"{plural(history.only.count, 'object')} only here" if history.only else "not compared"
+    return f"{listed(history.hosts)}: {_age(history)}; {only}"
+
+
+def _age(history: History) -> str:
+    if (seconds := history.age_seconds) is None:
+        return "its age is unknown"
+    return f"last written about {plural(seconds // _DAY, 'day') if seconds >= 2 * _DAY else duration(seconds)} ago"
+
+
+def _some(objects: Objects, which: str) -> str:
+    said = f"{plural(objects.count, 'object')} {which}"
+    if objects.count > _NAMED:
+        kinds = listed(f"{kind} {count}" for kind, count in objects.kinds[:_NAMED])
+        return f"{said} ({kinds}), such as {listed(objects.names[:_NAMED])}; --output json names more"
+    return f"{said}: {listed(objects.names)}" if objects.count else said

@@ -34,14 +34,13 @@ from runbook.supervisors.kubeadm.reverting import rules
 from runbook.supervisors.kubeadm.reverting.host import Copy, Host
 from runbook.supervisors.kubeadm.reverting.search import Search, config_after
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.manifests import Former, FormerManifest
-from runbook.survey.manifest_faults import blames_manifest
+from runbook.survey.facts.services import Former, FormerManifest
 from runbook.triage.disk_copies import workspaces
 from runbook.triage.examine import Tell
 from runbook.triage.repair_plans import Writer, own_directory, reason
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way, by_hand
-from runbook.triage.ways.revert_manifests import failing, to_revert, version_before_upgrade
+from runbook.triage.ways.revert_manifests import blames_manifest, failing, to_revert, version_before_upgrade
 
 _BUNDLES = 6
 """How many of a store's newest bundles are read. Each has one host's files, and the newest may have the fault."""

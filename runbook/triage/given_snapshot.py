@@ -29,7 +29,7 @@ from runbook.sources.opening.opener import Opened, open_snapshot
 from runbook.survey.facts.etcd import Cluster
 from runbook.survey.facts.snapshot import Source
 from runbook.triage.backups import Backups
-from runbook.triage.offer import Offer
+from runbook.triage.disk_copies import Offer
 
 
 def content(c: Cluster, disks: Sequence[Disk]) -> Content | None:

@@ -8,6 +8,8 @@ from dataclasses import replace
 
 from runbook.base.errors import Refused
 from runbook.base.text import printable
+from runbook.cluster import divergence
+from runbook.cluster.divergence import Point
 from runbook.cluster.identity import BY_WORKLOADS, Marks
 from runbook.cluster.member_database import Written
 from runbook.etcd_files.format.position import Position
@@ -16,10 +18,11 @@ from runbook.members.recovery.candidate import Candidate, voters_at_start
 from runbook.members.recovery.database_choice import Disputed, Shortlist
 from runbook.members.recovery.disks import Disk, State, Verdict, in_parallel
 from runbook.members.recovery.election import APART, Election, Standing, elect, field_of, undisputed
+from runbook.members.recovery.fingerprint import Fingerprint
 from runbook.model.recovery_url import FRESHEST
 from runbook.survey.facts.etcd import BY_REFUSAL, COPIED, EMPTIED, Cluster, Data, Listed, Member, OtherSource
-from runbook.triage import differences, young_log
-from runbook.triage.deletion_search import with_deletions
+from runbook.triage import hashes, young_log
+from runbook.triage.deletions import with_deletions
 
 NO_LOG_LOSES = "the writes after revision {}, which only the log had; a running etcd saves them within 0.1 s"
 
@@ -67,9 +70,7 @@ def judge(
     intact = {m.name for m in members if m.data is Data.INTACT}
     prints = {disk.name: one for disk in disks if disk.name in intact and (one := verdicts[disk].fingerprint)}
     same = [disk for disk in disks if chosen.standing[disk.name] is Standing.SAME]
-    compared = differences.compared(
-        replace(cluster, voters=len(chosen.voters), compacted=horizon), same, winner, prints
-    )
+    compared = _voted_on(replace(cluster, voters=len(chosen.voters), compacted=horizon), same, winner, prints)
     if compared.dispute:
         return compared
     outvoted = {m.name for m in compared.members if m.data is Data.CORRUPT}
@@ -238,3 +239,44 @@ def _roster(winner: Disk, disks: Sequence[Disk], chosen: Election) -> tuple[List
     if not called or not urls.keys() >= set(numbers):
         return ()
     return tuple(Listed(n, called.get(n, ""), tuple(sorted(urls[n])), n in chosen.learners) for n in numbers)
+
+
+def _voted_on(c: Cluster, disks: Sequence[Disk], winner: Disk, prints: Mapping[str, Fingerprint]) -> Cluster:
+    """Mark the members that are outvoted, or raise a dispute. Raises OSError for this machine's disk.
+
+    ``disks`` are proven to have the log of ``winner``. ``prints`` are those of all verified databases.
+    """
+    usable = {m.name for m in c.members if not (m.broken or m.silent)}
+    by_name = {disk.name: disk for disk in disks if disk.name in usable}
+    points = {name: dissent.point_of(disk) for name, disk in by_name.items()}
+    index, prints = max((one.applied for one in points.values()), default=0), dict(prints)
+    for name in _lagging(points, prints, c.compacted):
+        if later := dissent.fingerprint_at(by_name[name], winner.entries, index, c.compacted):
+            prints[name], points[name] = later, Point(later.applied, later.revision)
+    voted = hashes.of_revisions(c, points)
+    if voted.dispute:
+        return voted
+    outvoted = {m.name for m in voted.broken}
+    voted = hashes.of_disks(voted, {name: one for name, one in prints.items() if name not in outvoted})
+    return voted if any(disk.skimmed for disk in disks) else _weighed(c, voted, by_name, winner)
+
+
+def _lagging(points: Mapping[str, Point], prints: Mapping[str, Fingerprint], horizon: int) -> list[str]:
+    """Return the verified members that must catch up before they can be compared, or can take a side."""
+    apart = {name for side in divergence.sides(points) for name in side}
+    undecided = (name for name in points if name in prints and name not in apart)
+    return [name for name in undecided if apart or prints[name].revision < horizon]
+
+
+def _weighed(before: Cluster, voted: Cluster, disks: Mapping[str, Disk], winner: Disk) -> Cluster:
+    """Take the vote back if it would give up the better data."""
+    minority = [m.name for m in voted.members if m.data is Data.CORRUPT and m.name in disks]
+    majority = sorted((name for name in disks if name not in minority), key=lambda name: -disks[name].applied)
+    for name in minority if majority else ():
+        own, theirs = dissent.compared(disks[majority[0]], disks[name], winner.entries)
+        lacking = dissent.described(own, theirs)
+        if not own.outweighs(theirs):
+            return hashes.disputed(before, [*((one,) for one in minority), tuple(sorted(majority))], lacking)
+        members = tuple(replace(m, why=f"{m.why}; {lacking}") if m.name == name else m for m in voted.members)
+        voted = hashes.giving_up(replace(voted, members=members), name, own.lacks(theirs))
+    return voted

@@ -9,9 +9,9 @@ from runbook.discovery.draft import Draft, members_of
 from runbook.model.network_address import host_of, url_address
 from runbook.model.plan import Node, Plan, default_client_urls, usual_peer_url
 from runbook.planfile.locations import etcd_url
-from runbook.survey.etcd_process import process_of
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.etcd import NOT_NAMED, Cluster, Data, Listed, Member
+from runbook.survey.members import process_of
 
 
 def heard(plan: Plan, draft: Draft, seen: Sequence[HostFacts]) -> dict[Node, HostFacts]:

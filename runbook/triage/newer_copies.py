@@ -7,8 +7,8 @@ from dataclasses import dataclass, replace
 
 from runbook.sources.copies.copy import Kind
 from runbook.survey.cause import Cure
-from runbook.survey.facts.copies import FoundCopy
 from runbook.survey.facts.etcd import Cluster
+from runbook.survey.facts.snapshot import FoundCopy
 from runbook.triage.way import Rank, Way
 from runbook.triage.ways.restoring import after, ruled_out
 from runbook.triage.ways.snapshot import FromSnapshot

@@ -7,10 +7,16 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
-from runbook.base import age_keys
+from runbook.base import age_keys, scratch
+from runbook.base.errors import Refused
 from runbook.discovery import stored_snapshot
+from runbook.etcd_files.wal.entries import Entries
 from runbook.members.followed import restoring, segment
+from runbook.members.followed.restoring import Base, StoredLog
+from runbook.members.recovery import as_copy
+from runbook.members.recovery.keyspace import Keyspace
 from runbook.members.recovery.moment import rfc3339
+from runbook.members.recovery.rebuild import LogToApply, opened, readable, replay
 from runbook.model.snapshot_url import LATEST
 from runbook.sources import selection
 from runbook.sources.copies import in_store, lineage
@@ -18,6 +24,7 @@ from runbook.sources.copies.copy import Copy, State, of_sidecar, without_kubeadm
 from runbook.sources.copies.reading import Lead, Read, read
 from runbook.sources.foreign.belonging import Wanted
 from runbook.sources.opening import held_copy
+from runbook.sources.opening.opener import Opened
 from runbook.sources.opening.stored import Backup
 from runbook.stores import catalogue, cluster_names
 from runbook.stores.base import Entry, Store, StoreTrouble
@@ -25,8 +32,7 @@ from runbook.stores.sealing import Locked, Unsealable
 from runbook.stores.sidecar import Sidecar
 from runbook.survey.facts.etcd import OtherSource
 from runbook.survey.facts.snapshot import Source
-from runbook.triage import shipped_log
-from runbook.triage.offer import Offer
+from runbook.triage.disk_copies import Offer
 from runbook.triage.ways.restoring import with_option
 
 SMALL = 16 << 20
@@ -134,16 +140,16 @@ class OwnStore:
         what = f"the shipped log continues the snapshot up to revision {copy.revision}"
         yield Offer(copy, newest.snapshot, OtherSource(copy.source, copy.revision, what, loses))
 
-    def _end(self, base: restoring.Base, known: Sequence[Copy]) -> shipped_log.End:
+    def _end(self, base: restoring.Base, known: Sequence[Copy]) -> End:
         with contextlib.suppress(Unsealable, StoreTrouble):
             last = segment.newest_header(self.store, base.segments)
             if last and _is_overtaken(base.copy_at(last), known):
-                return shipped_log.End(base.copy_at(last), last.at)
+                return End(base.copy_at(last), last.at)
         found = self._read(base.sidecar)
         copy = of_sidecar(self._url(base.sidecar), base.sidecar)
         if found and found.copy.unusable:
-            return shipped_log.End(copy, copy.last_write, f"its snapshot is unusable: {found.copy.unusable}")
-        return shipped_log.end_of(base, copy, found.opened if found else None)
+            return End(copy, copy.last_write, f"its snapshot is unusable: {found.copy.unusable}")
+        return end_of(base, copy, found.opened if found else None)
 
     def _read(self, sidecar: Sidecar) -> Read | None:
         """Return None if this machine cannot fetch or decrypt it. A snapshot travels only once."""
@@ -154,3 +160,43 @@ class OwnStore:
 
 def _is_overtaken(copy: Copy, known: Sequence[Copy]) -> bool:
     return any(lineage.continues(one, copy) for one in known if not (one.unusable or one.withheld or one.restored))
+
+
+@dataclass(frozen=True)
+class End:
+    """The intact part of a log, which was shipped ``at`` that time. ``fault`` says why the rest is of no use."""
+
+    copy: Copy
+    at: int
+    fault: str = ""
+
+
+def end_of(base: Base, copy: Copy, snapshot: Opened | None) -> End:
+    """Follow the log from the ``copy`` of its base. Only with the open ``snapshot`` are the objects known."""
+    if snapshot:
+        with contextlib.suppress(Locked, Refused, StoreTrouble, OSError):
+            return _applied(base, copy, snapshot)
+    end = End(copy, copy.last_write)
+    try:
+        for found in base.read_segments():
+            end = End(base.copy_at(found.header), found.header.at)
+    except Unsealable as error:
+        return replace(end, fault=f"a segment of the shipped log {error}")
+    except StoreTrouble as error:
+        return replace(end, fault=error.what)
+    return end
+
+
+def _applied(base: Base, copy: Copy, snapshot: Opened) -> End:
+    log = StoredLog(base, age_keys.of_environment() if base.sidecar.stored.recipients else (), ())
+    with (
+        snapshot.path.open("rb") as file,
+        scratch.room(0) as spool,
+        contextlib.closing(Entries()) as entries,
+        readable(),
+    ):
+        keyspace = Keyspace(opened(file), spool)
+        fault = log.load(keyspace.applied, entries)
+        replay(keyspace, LogToApply(entries, entries.last))
+        copy = as_copy.of_keyspace(copy, keyspace, snapshot.content.prefix)
+    return End(replace(copy, last_write=copy.last_write or log.end, by_clock=not copy.last_write), log.end, fault)

@@ -1,18 +1,19 @@
-"""Run the checks of a plan before triage writes it."""
+"""Run the checks of a plan before triage writes it. A refusal leads to work by hand, or else to an investigation."""
 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from runbook.base.clock import RealClock
+from runbook.base.errors import NextStep
+from runbook.checks.preflight.api_servers import ApiServersListed
 from runbook.checks.preflight.disk_space import DiskSpace
 from runbook.checks.preflight.encryption import Encryption
 from runbook.checks.preflight.etcd_tools import EtcdVersion
 from runbook.checks.preflight.members import ControlPlaneNodes
-from runbook.checks.preflight.unlisted_api_servers import ApiServersListed
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.repair.hosts import RepairRoom
 from runbook.checks.runner import inspect
@@ -26,13 +27,23 @@ from runbook.model.transport import Claim
 from runbook.operate.binding import planned_binding
 from runbook.planfile import load as planfile
 from runbook.procedures.registry import for_plan
+from runbook.survey.cause import Cure
 from runbook.survey.facts import Facts
-from runbook.survey.facts.refusals import Blocker
+from runbook.survey.facts.gaps import Blocker
+from runbook.triage.decision import WAYS, with_fence_first
+from runbook.triage.grouping import merged
+from runbook.triage.situation import Situation
+from runbook.triage.way import Way, by_hand
+from runbook.triage.ways.investigate import Investigate
 
 _BRIEF = (DiskSpace, RepairRoom, EtcdVersion, ControlPlaneNodes)
 """For a plan that the verdict does not show. They are quick, and no problem of the cluster tells their answer."""
 _ALSO_OF_HOSTS = (Peers, ApiServersListed, Encryption)
 """These read the snapshot, but can block without it."""
+_IN_DOUBT = (
+    "replace and restore nothing until that is explained; if this triage lacked a control plane or --deep, add it; "
+    "otherwise compare etcd's log and `etcdctl endpoint status` on all members"
+)
 
 
 @dataclass(frozen=True)
@@ -76,3 +87,28 @@ class PlanChecks:
     def _blocker(self, found: Finding) -> Blocker:
         advice = found.for_triage or TriageAdvice(found.do, found.do)
         return Blocker(self.way, found.reference, found.host, found.saw, advice.instead, advice.commands)
+
+
+def with_blockers(way: Way, s: Situation, name: str) -> Way:
+    """Put the work that the checks ask for before the way's steps, or close it. ``name`` is that of its plan."""
+    found = tuple(dict.fromkeys(one for one in s.facts.blockers or () if one.way == name))
+    if doubts := merged((one.host, str(one)) for one in found if not one.do):
+        return Way(way.id, False, f"its checks refuse it: {'; '.join(doubts)}", blocked_by=found)
+    return replace(way, steps=(*_work(found), *way.steps), blocked_by=found)
+
+
+def _work(found: Sequence[Blocker]) -> list[NextStep]:
+    commands = dict.fromkeys(command for one in found for command in one.commands)
+    return [*map(by_hand, merged((one.host, f"{one}: {one.do}") for one in found)), *map(NextStep, commands)]
+
+
+def after_checks(ways: Sequence[Way], s: Situation) -> list[Way]:
+    """Return the ways in their final order. A refusal never promotes the next one, which may lose more."""
+    first, *others = (with_blockers(way, s, way.id) for way in ways)
+    ordered = [first, *others]
+    if not first.open:
+        why = f"the facts suggest to {WAYS[first.id].title}, but {first.why}"
+        instead = replace(Investigate().as_last_answer(s), why=why, why_not="", remark=why, steps=(by_hand(_IN_DOUBT),))
+        ordered = [instead, *(way for way in ordered if way.id is not Cure.INVESTIGATE)]
+    ordered.sort(key=lambda way: not way.open)
+    return with_fence_first(ordered) if first.blocked_by else ordered

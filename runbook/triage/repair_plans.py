@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import shlex
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
@@ -61,7 +60,7 @@ class Writer:
         repairs, now = keeping_history(self.situation, repairs), datetime.now(UTC)
         try:
             file = self.out / f"{name}.yaml" if self.out else own_directory() / f"{name}-{now:%Y%m%dt%H%M%S}z.yaml"
-            file = free_name(file) if os.path.lexists(file) else file
+            file = free_name(file)
             text = render(repairs, self.situation.cluster, self.draft, way.why, now, _keeps_nodes_down(self.situation))
             if self.checks and (found := self.checks.blockers(text, file)):
                 return _refused(replace(way, blocked_by=tuple(found)), text, file)
@@ -76,15 +75,14 @@ class Writer:
     def save_facts(self, *, keeps_older: bool) -> Path:
         """Write the facts beside the plans. Raises OSError and RunbookError."""
         file = (self.out or own_directory()) / saved.NAME
-        file = file.with_name(free_name(file).name) if keeps_older and os.path.lexists(file) else file
+        file = file.with_name(free_name(file).name) if keeps_older else file
         replace_file(file, saved.text_of(self.situation.facts).encode())
         return file
 
 
 def _refused(way: Way, text: str, file: Path) -> Way:
     """Keep the text under another name. A check may ask for a change in it, and no `init` writes a repair."""
-    file = file.with_suffix(".refused")
-    file = free_name(file) if os.path.lexists(file) else file
+    file = free_name(file.with_suffix(".refused"))
     write(file, text, False, str)
     return replace(way, steps=(*way.steps, by_hand(f"if the plan itself must change, edit and run {file}")))
 

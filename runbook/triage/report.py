@@ -15,12 +15,12 @@ from runbook.survey.analyzing import Analysis
 from runbook.survey.cause import Cure, Problem
 from runbook.survey.causes.services import NO_CONTAINER
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.copies import FoundCopy
 from runbook.survey.facts.etcd import Cluster, History, Member
 from runbook.survey.facts.services import Services
+from runbook.survey.facts.snapshot import FoundCopy
 from runbook.survey.service_settings import lost_addresses
 from runbook.survey.service_view import ServiceView
-from runbook.triage import history_text
+from runbook.triage import evidence
 from runbook.triage.choices import Choice
 from runbook.triage.decision import restore_is_no_cure
 from runbook.triage.newer_copies import Newer, way_of
@@ -119,7 +119,7 @@ def _way_document(way: Way) -> dict[str, Any]:
 
 def _history_document(c: Cluster, history: History) -> dict[str, Any]:
     keys = ("hosts", "revision", "last_write", "age_seconds", "newest_object", "unread")
-    document = {key: getattr(history, key) for key in keys} | {"quorum": history_text.serves(c, history)}
+    document = {key: getattr(history, key) for key in keys} | {"quorum": evidence.serves(c, history)}
     for key, objects in (("only", history.only), ("different", history.different)):
         document[key] = objects and asdict(objects) | {"kinds": dict(objects.kinds)}
     return document

@@ -1,9 +1,8 @@
-"""The plans and commands of the ways that restore."""
+"""The plans and commands of the ways that restore, and of ``readdress``, which may."""
 
 from __future__ import annotations
 
 import contextlib
-import os
 import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -19,19 +18,23 @@ from runbook.discovery.init import Request, plan_from
 from runbook.discovery.output_file import free_name, write
 from runbook.hosts.commands import ssh_command
 from runbook.members.recovery import early_copy
+from runbook.model.network_address import host_and_port, is_own, url_address
 from runbook.model.plan import BY_TRIAGE
 from runbook.sources.copies import search
 from runbook.stores.sidecar import is_name
 from runbook.survey.cause import Cure
-from runbook.survey.facts import HostFacts
+from runbook.survey.facts import Facts, HostFacts
+from runbook.survey.facts.certificates import ADMIN
 from runbook.survey.facts.etcd import Cluster, Data, names
 from runbook.survey.facts.snapshot import Source
+from runbook.survey.moved_hosts import MovedHost, moved_hosts
 from runbook.triage.deletions import to_undo
 from runbook.triage.newer_copies import Newer
-from runbook.triage.repair_plans import Writer, own_directory
+from runbook.triage.repair_plans import Writer, own_directory, reason
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way, Work, by_hand
 from runbook.triage.ways import restoring
+from runbook.triage.ways.readdress import once_moved
 
 
 def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts], stem: str = "") -> Way:
@@ -113,8 +116,7 @@ def _planned(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts]
         for word, s in kept.items()
         if s.setup.member or s.place.host in apis or not (s.setup.api or s.place.host in gone)
     }
-    file = (out or Path()) / f"{stem or way.id}.yaml"
-    file = free_name(file) if os.path.lexists(file) else file
+    file = free_name((out or Path()) / f"{stem or way.id}.yaml")
     init = replace(asked, verb="init", hosts=tuple(kept), snapshot=way.source, out=file, start_kubelet=starts)
     init = replace(init, after_a_restore=way.id is Cure.POINT and not cluster.serves_its_data)
     there = asked.for_plans.added_to(list(kept.values()))
@@ -199,3 +201,48 @@ def _shield_workers(s: Situation) -> Iterator[NextStep]:
             f"if the run must wait, take {hosts} out of the load balancer, or type `systemctl stop kubelet` on the "
             "workers, until it begins: an empty etcd may start, and kubelets would delete their pods"
         )
+
+
+def for_move(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts]) -> Way:
+    """Add the steps, and write the plan. No `runbook init` could write it, so it is written without ``-o`` too."""
+    facts = writer.situation.facts
+    moved = tuple(moved_hosts(facts))
+    asked = replace(asked, moved=moved)
+    try:
+        if way.source:
+            writer = replace(writer, situation=once_moved(writer.situation), out=writer.out or own_directory())
+            way = with_plan(way, writer, asked, seen)
+        else:
+            with_etcd = asked.for_plans.added_to([s for s in seen if s.setup.member or s.silent])
+            draft = plan_from(replace(asked, verb="init", plans=None), with_etcd, Source()).draft
+            # Workers that use a load balancer's address need no change, and so no login.
+            if all(url_address(host) for host in _endpoints(facts)) and _endpoints(facts).isdisjoint(
+                _old_and_new(moved)
+            ):
+                draft.workers = []
+            way = replace(writer, draft=replace(draft, source=writer.draft.source)).with_plan(way)
+    except (OSError, RunbookError) as error:  # the findings are worth showing without a plan
+        return replace(way, steps=(by_hand(f"no plan could be written: {reason(error)}"),))
+    return replace(way, steps=(*_before_move(facts, moved), *way.steps))
+
+
+def _endpoints(facts: Facts) -> set[str]:
+    """Return the hosts of the servers in the admins' kubeconfigs."""
+    files = (host.certificates.of(ADMIN) for host in facts.hosts if host.certificates)
+    return {at[0] for file in files if file and (at := host_and_port(file.server, 0)) and not is_own(at[0])} or {""}
+
+
+def _old_and_new(moved: Sequence[MovedHost]) -> set[str]:
+    """Return the old and the new addresses."""
+    return {one.old for one in moved} | {one.new for one in moved}
+
+
+def _before_move(facts: Facts, moved: Sequence[MovedHost]) -> Iterator[NextStep]:
+    yield by_hand(
+        f"make {listed(one.new for one in moved)} static, or reserve it in DHCP, so that it outlasts a reboot"
+    )
+    for one in (one for one in moved if one.others):
+        yield by_hand(f"{one.name} also has {listed(one.others[:4])}; if that is the right one, correct the plan")
+    direct = {"", *_old_and_new(moved), *(m.node.address for m in (facts.etcd.members if facts.etcd else ()))}
+    if fronts := sorted(_endpoints(facts) - direct):
+        yield by_hand(f"give the load balancer or the DNS name {listed(fronts)} the new addresses")

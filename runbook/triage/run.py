@@ -17,15 +17,14 @@ from runbook.survey.cause import Cure
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts.etcd import Cluster
 from runbook.survey.facts.snapshot import Source
-from runbook.triage import membership, moves, restores, unnamed_hosts
+from runbook.triage import membership, restores, unnamed_hosts
 from runbook.triage.choices import Choice, choices
 from runbook.triage.decision import RESTORES, WAYS, decide, with_fence_first
 from runbook.triage.examine import Options, Tell, examine, examine_without_plan, refuse_locked
 from runbook.triage.former_manifests import FormerManifests
 from runbook.triage.newer_copies import Newer, newer
 from runbook.triage.other_hosts import Finder
-from runbook.triage.plan_checks import PlanChecks
-from runbook.triage.refusals import after_checks, with_blockers
+from runbook.triage.plan_checks import PlanChecks, after_checks, with_blockers
 from runbook.triage.repair_plans import Digest, Writer, reason
 from runbook.triage.report import Report
 from runbook.triage.situation import Situation
@@ -70,7 +69,7 @@ def run(
         if way.id is Cure.REVERT:
             way = former.with_plan(way, own)
         elif way.id is Cure.READDRESS:
-            way = moves.with_plan(way, own, asked, seen)
+            way = restores.for_move(way, own, asked, seen)
         else:
             way = own.with_plan(way)
         return replace(way, steps=(*way.steps, again))

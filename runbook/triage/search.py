@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.base.errors import Refused
-from runbook.checks.preflight.backups_cluster import ca_question
+from runbook.checks.preflight.newest_data import ca_question
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.discovery import stored_snapshot
 from runbook.discovery.snapshot_argument import unusable

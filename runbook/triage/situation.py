@@ -12,12 +12,11 @@ from runbook.survey import exits
 from runbook.survey.analyzing import Analysis, analyze
 from runbook.survey.cause import TO_RUN_ETCD, Cure, Need, Problem
 from runbook.survey.causes.data import DIFFERS_FROM_PEERS
-from runbook.survey.etcd_process import Process, process_of
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.etcd import Cluster, Data, Member
 from runbook.survey.facts.machine import Disks
 from runbook.survey.logs import Match
-from runbook.survey.members import cluster_of
+from runbook.survey.members import Process, cluster_of, process_of
 from runbook.survey.service_view import services
 from runbook.survey.subjects import analyzers
 

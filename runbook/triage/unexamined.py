@@ -8,9 +8,9 @@ from dataclasses import replace
 
 from runbook.cluster.data_location import Location, OpenDatabase
 from runbook.hosts.commands import ssh_command
-from runbook.survey.etcd_process import Process, process_of
 from runbook.survey.facts import Facts
 from runbook.survey.facts.etcd import Advice, Cluster, Data, Member
+from runbook.survey.members import Process, process_of
 
 _OF_THE_SYSTEM = ("/var", "/var/lib")
 """Mount points that would also hide the files of the running kubelet and container runtime."""

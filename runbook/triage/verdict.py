@@ -16,7 +16,7 @@ from runbook.sources.copies.copy import Kind, State
 from runbook.survey.analyzers.api import REFUSED_WRITE
 from runbook.survey.cause import Cure, Layer, Look, Problem
 from runbook.survey.facts.etcd import NOT_NAMED, Cluster, Data
-from runbook.triage import evidence, history_text
+from runbook.triage import evidence
 from runbook.triage.choices import Choice
 from runbook.triage.decision import WAYS, restore_is_no_cure
 from runbook.triage.deletions import described, to_undo
@@ -237,7 +237,7 @@ class Answer:
         """Yield the options that only a person can choose."""
         for one in self.histories:
             label = "Either:" if one is self.histories[0] else "Or:"
-            yield from self._option(label, f"keep the data of {history_text.summary(one.history)}", one.way)
+            yield from self._option(label, f"keep the data of {evidence.summary(one.history)}", one.way)
         for way in offered(self.s, self.ways):
             yield from self._option("Or:", f"{WAYS[way.id].title} ({way.why_not})", way)
 

@@ -12,7 +12,7 @@ from runbook.base.errors import NextStep
 from runbook.model.repair import Repair
 from runbook.survey.cause import Cure, Need, Problem
 from runbook.survey.facts.etcd import Data, Member, names
-from runbook.survey.facts.refusals import Blocker
+from runbook.survey.facts.gaps import Blocker
 from runbook.triage.situation import Situation
 
 

@@ -36,10 +36,9 @@ from runbook.checks.preflight import (
     distribution,
     encryption,
     etcd_tools,
+    host_locks,
     newest_data,
-    ownership,
     rollback_requirements,
-    running_jobs,
     snapshot_content,
     snapshot_integrity,
     workers,
@@ -47,7 +46,7 @@ from runbook.checks.preflight import (
     workspace_programs,
 )
 from runbook.checks.runner import inspect
-from runbook.checks.static_pods import kubelets, listeners, manifest_links, new_directory
+from runbook.checks.static_pods import kubelets, listeners, manifests, new_directory
 from runbook.checks.verify import etcd, workloads
 from runbook.cluster import (
     add_ons,
@@ -325,14 +324,14 @@ def _script(n: Target, text: str) -> str:
             outside_members.LISTS,
             workspace_programs.NOEXEC,
             rollback_requirements.FAULT,
-            running_jobs.LOOK,
+            host_locks.JOBS,
             observer.SURROUNDINGS,
             probes.PROBE,
             observer.LAST_EXIT,
             kubelet.ERRORS,
             kubelet.SETTINGS,
             encryption.NAMES,
-            manifest_links.REPLACED,
+            manifests.REPLACED,
             newest_data.WRITTEN,
         ),
     )
@@ -355,7 +354,7 @@ def _script(n: Target, text: str) -> str:
         return f"https://{n.node.peer_urls[0].removeprefix('https://').removesuffix(':2380')}:6443\n" * 2
     if text == client_access.TRY:
         return f"accepted {n.node.paths.etcd_cert} \n"
-    if text == ownership.LOOK:
+    if text == data_directory.OWNER:
         return "owner 0 0 700\nmember 0 0 700\n"
     if text == workspace.LOOK:
         return f"0 0 700 {n.node.paths.workspace}\n0 0 755 /var/lib\n0 0 755 /var\n0 0 755 /\n"

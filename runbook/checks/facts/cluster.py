@@ -14,8 +14,8 @@ from runbook.model.plan import Node
 from runbook.model.step import Command, Result, Target
 from runbook.model.timeouts import longer
 from runbook.survey.collecting import Collecting, Cost, Visit
-from runbook.survey.facts.discovered import Registered, Roster
 from runbook.survey.facts.member import MemberState
+from runbook.survey.facts.setup import Registered, Roster
 from runbook.survey.requests import roster_in, state_in
 
 LISTING = 10.0
@@ -79,7 +79,7 @@ def _control_planes(visit: Visit) -> Collecting[Registered]:
     if not answer.ok:
         return Registered(answer=answer, said=answer.tail(1))
     try:
-        return Registered(kubernetes.nodes(answer.out))
+        return Registered(kubernetes.nodes(answer.out), answer=answer)
     except ParseError as error:
         return Registered(answer=answer, said=str(error))
 

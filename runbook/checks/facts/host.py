@@ -1,4 +1,4 @@
-"""A host's own files and state."""
+"""A host's own files and state, and the configuration that a new machine will get."""
 
 from __future__ import annotations
 
@@ -6,23 +6,29 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from runbook.base.shell import Script
+from runbook.base.untrusted import ParseError
+from runbook.checks import concerns
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Fact, Seen, Surveyed, on_api_hosts, on_nodes
+from runbook.cluster import repair_files
 from runbook.cluster.certificate_files import READ
 from runbook.cluster.host_config import HostConfig, MemberConfig
 from runbook.cluster.kubeadm_certificates import KUBECONFIG
-from runbook.hosts.commands import script
+from runbook.hosts.commands import is_member, script
+from runbook.model import data_places, repair_order
 from runbook.model.check import Answers, Check
 from runbook.model.finding import Finding
-from runbook.model.plan import Node
+from runbook.model.plan import Node, Plan
 from runbook.model.step import Command, Result, Target
+from runbook.supervisors.kubeadm import control_plane
+from runbook.supervisors.kubeadm.control_plane import ControlPlane
 from runbook.supervisors.registry import supervisor
 from runbook.supervisors.systemd import state
 from runbook.survey import credentials
 from runbook.survey.collecting import Collecting, Cost, Visit
-from runbook.survey.collectors import certificates, kubelet, machine, services
+from runbook.survey.collectors import certificates, disks, kubelet, machine, services
 from runbook.survey.facts.certificates import Certificates
-from runbook.survey.facts.machine import Machine
+from runbook.survey.facts.machine import Disk, Machine, Use
 
 SERVER = Script("neighbours.SERVER", KUBECONFIG + shell("api_urls", ""))
 
@@ -94,3 +100,41 @@ KUBELET: Fact[object] = Fact(**vars(kubelet.KUBELET) | {"is_needed": kubelet.is_
 KUBELET_UNIT = Fact("kubelet_unit", "the kubelet", Cost.LOCAL, _kubelet_unit, KUBELET.is_needed)
 """systemd's word for its state. That is known even if its settings or its log cannot be read."""
 SERVICES = Fact("services", "the services", Cost.LOCAL, _services, on_nodes, _of_services)
+
+
+def written(n: Target) -> disks.Places:
+    """Return the directories that the run, or the etcd that it starts, must write to."""
+    plan, node = n.plan, n.node
+    found = [(Use.WORKSPACE, node.paths.workspace)]
+    if concerns.needs_etcd(plan, node) or concerns.moves_data(plan, node):
+        found += [(Use.DATA, path) for path in (node.paths.data_dir, node.paths.wal_dir) if path]
+    if concerns.stopped(plan, node) & {*plan.pods(node)}:
+        found.append((Use.CONFIG, node.paths.manifests))
+    if concerns.is_renewed(plan, node) or concerns.is_reissued(plan, node):
+        found += [(Use.CONFIG, path) for path in repair_files.renewal_places(n) if path]
+    return found
+
+
+def _disks(visit: Visit) -> Collecting[dict[str, Disk]]:
+    """A disk that the plan leaves alone may hang, so that one is not looked at."""
+    n, uses = visit.target, {path: use for use, path in written(visit.target)}
+    if is_member(n) and not n.plan.repair:
+        uses[data_places.hidden(n)] = Use.DATA
+    elif is_member(n) and repair_order.witnesses(n.plan):
+        uses[n.node.paths.data_dir] = Use.DATA
+    found = {disk.directory: disk for disk in visit.own.disks.disks} if visit.own.disks else {}
+    if places := [(use, path) for path, use in uses.items() if path not in found]:
+        answer = (yield {"disks": disks.question(places)})["disks"]
+        found |= {disk.directory: disk for disk in disks.answered(places, answer)}
+    return found
+
+
+DISKS = Fact("directories", "the disks", Cost.LOCAL, _disks, on_nodes)
+
+
+def plane_of(plan: Plan) -> ControlPlane | None:
+    """Return what the bundle says; None if it was not fetched or is unusable, which other findings report."""
+    try:
+        return control_plane.of(bundle) if (bundle := plan.restore.snapshot.bundle) else None
+    except ParseError:
+        return None

@@ -9,7 +9,7 @@ from dataclasses import asdict
 
 from runbook.base.errors import Refused
 from runbook.base.text import listed, printable
-from runbook.checks.host_configs import plane_of
+from runbook.checks.facts.host import plane_of
 from runbook.checks.preflight import snapshot_content
 from runbook.etcd_files.format.content import Content
 from runbook.members.nodes import nodes_in

@@ -7,9 +7,9 @@ from collections.abc import Iterator, Sequence
 
 from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError, Untrusted, from_json
-from runbook.checks.host_configs import plane_of
+from runbook.checks.facts.host import plane_of
 from runbook.checks.preflight import etcd_tools
-from runbook.checks.repair import blank_hosts
+from runbook.checks.repair import newcomers
 from runbook.checks.scripts import shell
 from runbook.cluster import ports, tools
 from runbook.hosts.commands import ask, is_node, script
@@ -68,7 +68,7 @@ class MachinePrograms(Check, id="MachinePrograms"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The programs of any restore, and those of a newcomer. A run takes etcd's own from its image."""
-        own = [*blank_hosts.PROGRAMS, ask("systemctl", "is-enabled", "kubelet"), new_machine.images()]
+        own = [*newcomers.PROGRAMS, ask("systemctl", "is-enabled", "kubelet"), new_machine.images()]
         return [*etcd_tools.inventory(n)[:2], *(own if is_node(n) else ())]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -80,7 +80,7 @@ class MachinePrograms(Check, id="MachinePrograms"):
                 found.append(self.blocks(place.name, f"missing on the host: {listed(lack.programs)}", lack.do))
             if isinstance(place, Node) and plane:
                 *programs, enabled, images = own
-                faults = blank_hosts.unfit(place, programs, plane.api.version, plane.bundle)
+                faults = newcomers.unfit(place, programs, plane.api.version, plane.bundle)
                 found += [self.blocks(place.name, *fault) for fault in faults]
                 if enabled.out.strip() == "disabled":
                     do = "type `systemctl enable kubelet` there"

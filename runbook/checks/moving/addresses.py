@@ -1,4 +1,4 @@
-"""Check that each host has its new address, and that its member is not still running at the old one."""
+"""Check that each host has its new address, can sign for it, and has no twin at the old one."""
 
 from __future__ import annotations
 
@@ -7,7 +7,9 @@ from dataclasses import replace
 
 from runbook.base.shell import load
 from runbook.base.text import listed
+from runbook.checks import concerns
 from runbook.checks.facts.host import CONFIG, MACHINE
+from runbook.checks.repair.hosts import SET_THE_CLOCK
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import clients
 from runbook.cluster.address_edits import Change
@@ -17,8 +19,8 @@ from runbook.cluster.ports import CONNECT_TIMEOUT, REACH
 from runbook.hosts.commands import ask, is_node, script
 from runbook.model.check import Answers, heard
 from runbook.model.finding import LATER, Finding
-from runbook.model.network_address import host_and_port, host_key, is_own, url_address
-from runbook.model.plan import Node, Plan
+from runbook.model.network_address import host_and_port, host_key, host_of, is_own, url_address
+from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.kubeadm import addresses
 
@@ -137,14 +139,45 @@ def _faults(n: Target, config: HostConfig, old: str, has: Sequence[str]) -> Iter
         yield f"{old} and {new} are of different IP versions", "choose an address of the version that the Services have"
     if owner := next((one for one in n.plan.nodes if one.address == old and not n.plan.move_of(one.name)), None):
         yield f"{old} is the address of {owner.name}, which does not move", "correct the host's settings, or the plan"
-    listens = (
-        at[0]
-        for side in ("peer", "client")
-        for url in config.member.urls(f"listen-{side}-urls")
-        if (at := host_and_port(url, 0))
-    )
+    listens = (host_of(url) for side in ("peer", "client") for url in config.member.urls(f"listen-{side}-urls"))
     if lost := sorted({one for one in listens if url_address(one) and not is_own(one)} - {old, new, *has}):
         yield f"etcd also listens on {listed(lost)}, which the host lacks", "correct that by hand: one address moves"
     used = (config.member.file("cert-file"), config.member.file("peer-cert-file"), config.api.file("tls-cert-file"))
     if foreign := [path for path in used if path and path not in addresses.new_names(n)]:
         yield f"runbook signs only kubeadm's certificates, not {listed(foreign)}", "use the cluster's installer"
+
+
+class Signing(Surveyed, id="Signing"):
+    """The hosts can sign for their new names, and their clocks are right."""
+
+    advice = "Correct the clock, or have the owner of the CA add the names to the certificates."
+    round = 1
+    collectors = (MACHINE,)
+
+    def applies(self, plan: Plan) -> bool:
+        """Only if the plan changes what certificates say."""
+        return bool(plan.readdress) or any(repair.reissues for repair in plan.repair)
+
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """The hosts that sign."""
+        return isinstance(place, Node) and bool(
+            concerns.is_reissued(plan, place) or addresses.new_names(Target(plan, RunInputs(), place))
+        )
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """A trial in memory. Certificates that the plan issues anew cannot be tried."""
+        if not self.concerns(n.plan, n.place):
+            return ()
+        return [ask("openssl", "version") if concerns.is_reissued(n.plan, n.node) else addresses.add_names(n)]
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """A certificate that has the names already needs no CA."""
+        for node, machine in MACHINE.of(answers).items():
+            (trial,) = answers[node.name]
+            if not machine.may_sign:
+                yield self.blocks(node.name, f"the host's clock is {machine.clock_differs}", SET_THE_CLOCK)
+            elif not trial.ok:
+                do = "give the host openssl and the CAs with their keys, or certificates that have the new names"
+                yield self.blocks(node.name, f"the host cannot sign its certificates: {trial.tail(1)}", do)
+            else:
+                yield self.ok(node.name, "the host can sign its certificates")

@@ -105,18 +105,14 @@ def objection(certificate: Credential, member: MemberConfig | None) -> str:
         return ""
     if not certificate.for_clients:
         return SERVER_ONLY
-    names = _list(member.flag("client-cert-allowed-cn"))
+    names = member.urls("client-cert-allowed-cn")
     if names and certificate.subject not in names:
         allowed = f"--client-cert-allowed-cn allows only {', '.join(names)}"
         return f"the certificate's common name is {certificate.subject}, but {allowed}"
-    hosts = _list(member.flag("client-cert-allowed-hostname"))
+    hosts = member.urls("client-cert-allowed-hostname")
     if hosts and not any(covers(certificate.names, host) for host in hosts):
         return f"the certificate has none of the names in --client-cert-allowed-hostname: {', '.join(hosts)}"
     return ""
-
-
-def _list(flag: str) -> list[str]:
-    return [word.strip() for word in flag.split(",") if word.strip()]
 
 
 class ClientCertificate(OnFiles, id="ClientCertificate"):

@@ -55,7 +55,7 @@ class ClusterApiRestore(ClusterApi, id="ClusterApiRestore"):
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The snapshot's content, read once for all checks."""
-        return snapshot_content.look(plan)
+        return snapshot_content.look(plan, bound)
 
 
 def pausing(cluster: Cluster, *, restores: bool) -> str:

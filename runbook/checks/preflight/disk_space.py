@@ -1,4 +1,4 @@
-"""Check disk space for the snapshot, the restored data and its WAL, with the old data still in place."""
+"""Check that the snapshot fits: on the disks, beside the old data, and in etcd's quota, above which writes fail."""
 
 from __future__ import annotations
 
@@ -9,10 +9,11 @@ from typing import Any, ClassVar
 
 from runbook.base.text import listed, plural, size
 from runbook.base.untrusted import whole
-from runbook.checks.facts.disks import DISKS
+from runbook.checks.facts.host import CONFIG, DISKS, member_configs, plane_of
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Fact, Surveyed
 from runbook.cluster import clients
+from runbook.cluster.host_config import DEFAULT_QUOTA
 from runbook.hosts.commands import ask, is_member, script, ssh_command
 from runbook.model import data_places
 from runbook.model.check import Answers
@@ -116,3 +117,44 @@ def snapshot_size(plan: Plan, answers: Answers) -> int | None:
         mine = answers.get(plan.restore.snapshot.node, ())
         result = mine[0] if mine else Result(None)
     return whole(result.out.strip()) if result.ok else None
+
+
+class Quota(DiskSpace, id="Quota"):
+    """The snapshot is below etcd's quota on every host."""
+
+    advice = "Raise `--quota-backend-bytes` in `etcd.yaml`."
+    collectors = (CONFIG,)
+    judges_accepted = False
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """Check this early: etcd raises its alarm only at the first write, when a rollback already loses data."""
+        octets = snapshot_size(plan, answers)
+        if octets is None:
+            return  # reported by the snapshot's own check
+        configs = member_configs(answers)
+        if plan.fresh_hosts and (plane := plane_of(plan)):
+            configs = dict.fromkeys(CONFIG.of(answers), plane.member)
+        for node, member in configs.items():
+            edit = ssh_command(node, "vi", member.origin)
+            setting = member.settings.get("quota-backend-bytes")
+            given = member.quota_setting
+            if given is None:
+                saw = f"--quota-backend-bytes is {setting.value if setting else ''}, which is not a number"
+                do = f"correct the flag in {member.file_name}: {edit}"
+                yield self.warns(node.name, saw, do)
+                continue
+            if given < 0:
+                yield self.ok(node.name, "etcd's quota is disabled")
+                continue
+            quota = given or DEFAULT_QUOTA
+            saw = f"the snapshot is {size(octets)}, etcd's quota (--quota-backend-bytes) is {size(quota)}"
+            do = f"raise --quota-backend-bytes in {member.file_name} (8 GiB at most): {edit}"
+            if plan.fresh_hosts and octets > quota * 9 // 10:  # nobody can edit the bundle's manifest beforehand
+                yield self.warns(node.name, f"{saw}: etcd may reject writes", f"once the host has the file, {do}")
+            elif octets >= quota:
+                yield self.blocks(node.name, f"{saw}: the restored cluster would reject every write", do)
+            elif octets > quota * 9 // 10:
+                less = f"{saw}: the restored cluster would have less than 10 % left"
+                yield self.warns(node.name, less, f"defragment etcd after the restore, or {do}")
+            else:
+                yield self.ok(node.name, saw)

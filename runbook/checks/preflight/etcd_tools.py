@@ -8,18 +8,19 @@ from dataclasses import dataclass
 
 from runbook.base import untrusted
 from runbook.base.text import listed, printable
-from runbook.checks import old_etcd
 from runbook.checks.facts.cluster import STATUS, answering
-from runbook.checks.facts.host import CONFIG, member_configs
+from runbook.checks.facts.host import CONFIG, member_configs, plane_of
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Fact, Surveyed, on_members
 from runbook.cluster import clients, tools
 from runbook.cluster import etcd as parse
 from runbook.cluster.etcd_versions import BUMP_SINCE, OLDEST, Version, better, dots, faults, release, too_old
+from runbook.cluster.host_config import MemberConfig
+from runbook.cluster.tested_versions import older, untested
 from runbook.hosts.commands import ask, has_pods, is_api_host, is_member, is_node, script, ssh_command
 from runbook.model.check import Answers, heard, places
-from runbook.model.finding import LATER, Finding, TriageAdvice
-from runbook.model.plan import Node, Plan
+from runbook.model.finding import LATER, Finding, Severity, TriageAdvice
+from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.collecting import Collecting, Cost, Visit
 
@@ -50,6 +51,9 @@ NODES = {
 MISSING = shell("missing_tools", "tools.MISSING")
 
 OPTIONS = shell("missing_options", "tools.OPTIONS")
+_IMAGE_TAG = "3.5.21-0"
+"""One that kubeadm uses, so its registry has it."""
+_REPLACE = '[ -e "$0.old" ] || cp -a "$0" "$0.old" && tar -xo -C "${0%/*}" && systemctl try-restart --no-block "$1"'
 
 
 def inventory(n: Target) -> list[Command]:
@@ -275,7 +279,7 @@ class EtcdVersion(Surveyed, id="EtcdVersion"):
                 yield self.warns(node.name, saw, do)
                 continue
             if server < OLDEST and (member := member_configs(answers).get(node)) and not plan.repair:
-                steps = old_etcd.upgrade(node, member, programs.machine)
+                steps = upgrade(node, member, programs.machine)
                 do = "upgrade etcd, one member at a time"
                 do = TriageAdvice(f"{do}: {' && '.join(steps)}", do, steps)
                 yield self.blocks(node.name, too_old(dots(server)), do)
@@ -320,3 +324,44 @@ def _etcd_version(answers: Answers, node: Node) -> Version | None:
     """Return the version that the member reports, or else that in its image's tag: ``3.5.16-0`` is etcd 3.5.16."""
     sources = (answering(answers).get(node), member_configs(answers).get(node))
     return next((version for one in sources if one and (version := version_of(one.version))), None)
+
+
+def upgrade(node: Node, member: MemberConfig, machine: str) -> tuple[str, ...]:
+    """Return the commands that give a member etcd 3.5. ``machine`` is as ``uname -m`` prints it."""
+    if not member.unit:
+        retag = f"s|(image: .*etcd[^:]*):v?3[.][0-9.-]+|\\1:{_IMAGE_TAG}|"
+        return (ssh_command(node, "sed", "-E", "-i", "--follow-symlinks", retag, member.origin),)
+    download, directory = release(OLDEST, machine)
+    receive = ssh_command(node, "sh", "-c", _REPLACE, member.program, member.unit)
+    send = f"tar -c -C {directory or 'DIRECTORY_OF_ETCD_3.5'} etcd etcdctl etcdutl | {receive}"
+    return (download, send) if download else (send,)
+
+
+class NewerVersions(Surveyed, id="NewerVersions"):
+    """Kubernetes and etcd are no newer than the tested versions."""
+
+    advice = "Go on, and upgrade runbook when there is time."
+    severity = Severity.WARNS
+    collectors = (CONFIG, STATUS)
+
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """New machines get the bundle's images."""
+        return not plan.fresh_hosts
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """One line for the whole cluster."""
+        kubernetes, etcd = [], []
+        if plan.fresh_hosts and (plane := plane_of(plan)):
+            kubernetes, etcd = [plane.api.version], [plane.member.version]
+        for config in CONFIG.of(answers).values():
+            if config.api:
+                kubernetes.append(config.api.version)
+            if config.member:
+                etcd.append(config.member.version)
+        etcd += [status.version for status in answering(answers).values()]
+        if older(etcd) and not plan.repair:
+            return  # the check of etcd's version refuses the restore
+        if saw := untested(kubernetes=kubernetes, etcd=etcd):
+            yield self.warns("", saw, f"go on, and upgrade {'etcd' if older(etcd) else 'runbook'} when there is time")
+        else:
+            yield self.ok("", "no host shows a version that is newer than the tested ones")

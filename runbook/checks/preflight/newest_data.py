@@ -1,21 +1,27 @@
-"""Check that what a store's URL selects is the newest data there is."""
+"""Check that what a store's URL selects is of this cluster, and the newest data there is."""
 
 from __future__ import annotations
 
 import json
+import posixpath
 from collections.abc import Iterator, Sequence
 from datetime import datetime
 
 from runbook.base.text import duration, utc
 from runbook.base.untrusted import whole
 from runbook.checks.facts.cluster import STATUS, answering
+from runbook.checks.preflight.restore_needed import identity_questions
+from runbook.checks.preflight.snapshot_content import OfContent
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Surveyed
-from runbook.hosts.commands import is_member, script
+from runbook.etcd_files.format import identity_keys
+from runbook.etcd_files.format.content import Content
+from runbook.hosts.commands import ask, is_member, is_node, script
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
+from runbook.sources.foreign.belonging import UNPROVEN, is_certain, objection
 
 WRITTEN = shell("log_written", "newest_data.WRITTEN")
 BEHIND = 60
@@ -84,3 +90,42 @@ class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
         if plan.restore.compared_with_disks:
             do = "find out why the log ends early; if another disk can be brought back, it may have the later writes"
         yield self.warns("", saw, do, {"end": ends[0], "hosts": list(later)})
+
+
+class BackupsCluster(OfContent, id="BackupsCluster"):
+    """The newest backup in the directory is of this cluster."""
+
+    advice = "Name one file in `spec.snapshot.from`. `runbook triage` finds the newest backup of this cluster."
+
+    def applies(self, plan: Plan) -> bool:
+        """A file that a person has named may be of another cluster on purpose, so other checks only warn of it."""
+        return bool(plan.restore.snapshot.by_date)
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The cluster's CA, and which cluster a running etcd holds."""
+        if not is_node(n):
+            return ()
+        return [ca_question(n), *(identity_questions(n) if is_member(n) else ())]
+
+    def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
+        """An etcd without kubeadm's ConfigMap may have started empty, so its UID does not count."""
+        cas, uids = [], set()
+        for _, (ca, *of_etcd) in heard(answers, plan.nodes):
+            cas.append(ca.out)
+            if (held := identity_keys.answered(of_etcd)) and held.kubeadm_config and held.uid:
+                uids.add(held.uid)
+        source = plan.restore.snapshot
+        if why := objection(content, plan.members, cas, uids):
+            do = "name one file in spec.snapshot.from: a backup of this cluster, or this one if you do mean it"
+            yield self.blocks("", f"the newest good backup is {source.by_date}, but {why}", do)
+        elif not is_certain(content, cas, uids):
+            saw = f"nothing proves that {source.by_date} is of this cluster: {UNPROVEN}"
+            yield self.warns("", saw, "make sure that no other cluster writes its backups there")
+        else:
+            yield self.ok("", f"nothing shows that {source.by_date} is of another cluster")
+
+
+def ca_question(n: Target) -> Command:
+    """Return the question for the certificates in Kubernetes' ca.crt. A host without that file prints none."""
+    path = f"{posixpath.dirname(n.node.paths.kubeconfig)}/pki/ca.crt"
+    return ask("sed", "-n", "/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/p", path)

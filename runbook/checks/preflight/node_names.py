@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from runbook.base import untrusted
 from runbook.cluster import kubernetes
 from runbook.cluster.host_config import ApiServerConfig
-from runbook.model.network_address import host_and_port, host_key
+from runbook.model.network_address import host_key, host_of
 from runbook.model.plan import Node, Plan
 from runbook.model.services import KUBE_SYSTEM
 from runbook.model.step import Result
@@ -20,8 +20,7 @@ from runbook.supervisors.static_pods import crictl
 
 def places_of(node: Node) -> set[str]:
     """Return every host name and address of a node in the plan, normalized for comparison."""
-    urls = (host_and_port(url, 0) for url in (*node.peer_urls, *node.client_urls))
-    return {host_key(host) for host in (node.host, *(a[0] for a in urls if a)) if host}
+    return {host_key(node.host), *map(host_of, (*node.peer_urls, *node.client_urls))} - {""}
 
 
 def api_places(plan: Plan, apis: Iterable[ApiServerConfig | None]) -> set[str]:

@@ -3,6 +3,8 @@
 This rollback replays the old data with an etcd server of the same minor version, on the host with the newest WAL
 (``runbook.engine.generations``). The server is copied during preparation: from the running etcd, from its image,
 or from the path in the plan.
+
+``WayBack`` only finds possible sources. ``KeptServer`` confirms, before anything is stopped, that a server was kept.
 """
 
 from __future__ import annotations
@@ -13,15 +15,16 @@ from dataclasses import replace
 from runbook.base.shell import Script
 from runbook.base.text import listed, size
 from runbook.base.untrusted import whole
-from runbook.checks.facts.disks import DISKS
+from runbook.checks.facts.host import DISKS
 from runbook.checks.preflight.disk_space import WAL, DiskSpace, snapshot_size
-from runbook.checks.preflight.workspace_programs import move_or_remount, noexec, noexec_mount
+from runbook.checks.preflight.workspace_programs import move_or_remount, noexec, noexec_mount, remount
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import tools
+from runbook.cluster.kept_server import ask_server, kept_version
 from runbook.hosts.commands import is_member, script, ssh_command
 from runbook.model import data_places
-from runbook.model.check import Answers, heard
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import NO_WAY_BACK, SETTLED, Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -126,3 +129,34 @@ def _short(n: Target, room: Mapping[str, Disk] | None, snapshot: int, database: 
     return listed(
         f"{size(wanted[d])} may be needed, {size(max(0, free[d]))} free" for d in wanted if free[d] < wanted[d]
     )
+
+
+class KeptServer(Check, id="KeptServer"):
+    """Each host keeps an etcd server for a rollback."""
+
+    advice = "Install an etcd server of the same version, or set `spec.tools.etcd`."
+    severity = Severity.WARNS
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The version of the kept server, and the mount on which it must run."""
+        return [ask_server(n), noexec_mount(n)] if is_member(n) else []
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """A missing server is only a warning: another host's log may be used, and a server may be installed later."""
+        versions = {node.name: kept_version(result) for node, (result, *_) in heard(answers, plan.members)}
+        kept = [name for name, version in versions.items() if version]
+        for node, (_, mount) in heard(answers, plan.members):
+            name = node.name
+            if version := versions[name]:
+                yield self.ok(name, f"etcd {'.'.join(map(str, version))} is kept for a rollback")
+            elif why := noexec(node, mount):
+                saw = f"this host keeps no copy of the etcd program, because {why}"
+                yield self.warns(name, saw, f"before a rollback, {remount(node, mount)}")
+            elif kept:
+                saw = "this host has no copy of the etcd program; a rollback may need it once API servers have started"
+                do = "install the `etcd` program, in the version of the cluster's etcd, on this host's PATH"
+                yield self.warns(name, saw, do)
+            else:
+                saw = "no host has a copy of the etcd program: a rollback needs one once API servers have started"
+                do = "before a rollback, install `etcd` in the cluster's version on the PATH of each host"
+                yield self.warns(name, saw, do)

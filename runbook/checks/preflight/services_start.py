@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Any
 
 from runbook.checks import concerns
 from runbook.checks.facts import host as host_facts
-from runbook.checks.surveyed import Surveyed, facts_in
+from runbook.checks.surveyed import Surveyed
 from runbook.model.check import Answers
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan, Worker
@@ -61,7 +62,11 @@ class ServicesStart(Surveyed, id="ServicesStart"):
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Let triage's analyzers judge."""
-        return self.findings(plan, bound, facts_in(answers, self.collectors))
+        hosts: dict[Node, dict[str, Any]] = {}
+        for one in self.collectors:
+            for node, found in one.of(answers).items():
+                hosts.setdefault(node, {})[one.field] = found
+        return self.findings(plan, bound, Facts(tuple(HostFacts(node, **found) for node, found in hosts.items())))
 
     def findings(self, plan: Plan, bound: RunInputs, facts: Facts) -> Iterator[Finding]:
         """What may have been corrected since only warns. So does everything before a rollback, the last way out."""

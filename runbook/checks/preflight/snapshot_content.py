@@ -14,8 +14,7 @@ from concurrent.futures import Future
 
 from runbook.base.text import listed, plural, some
 from runbook.checks.facts.cluster import STATUS
-from runbook.checks.facts.host import CONFIG
-from runbook.checks.host_configs import plane_of
+from runbook.checks.facts.host import CONFIG, plane_of
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd_versions
 from runbook.cluster.tested_versions import series
@@ -100,9 +99,9 @@ def shown(kinds: Mapping[str, int], most: int = MOST) -> str:
     return listed([*counts, *([f"and {plural(len(ordered) - most, 'more kind')}"] if len(ordered) > most else [])])
 
 
-def names(them: Sequence[str]) -> str:
-    """List the first twenty names."""
-    return some(them, 20)
+def names(them: Sequence[str], most: int = 20) -> str:
+    """List names, at most ``most`` of them."""
+    return some(them, most)
 
 
 class OfContent(Surveyed):

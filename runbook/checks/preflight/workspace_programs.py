@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from runbook.base.text import listed, printable
-from runbook.checks.host_configs import plane_of
+from runbook.checks.facts.host import plane_of
 from runbook.checks.scripts import shell
 from runbook.cluster import tools
 from runbook.hosts.commands import is_node, script, ssh_command

@@ -10,8 +10,7 @@ from runbook.base.text import listed, size
 from runbook.base.untrusted import ParseError
 from runbook.checks import concerns
 from runbook.checks.facts.cluster import STATUS, answering
-from runbook.checks.facts.disks import DISKS
-from runbook.checks.facts.host import CONFIG, MACHINE
+from runbook.checks.facts.host import CONFIG, DISKS, MACHINE
 from runbook.checks.repair.walk import CHOOSE_A_TIME, EDITED_FLAGS, last_api_server, removes_force
 from runbook.checks.scripts import shell
 from runbook.checks.static_pods import manifests

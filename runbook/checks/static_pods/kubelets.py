@@ -16,7 +16,7 @@ from runbook.cluster import tools
 from runbook.hosts.commands import ask, has_pods, is_api_host, is_member, script, ssh_command
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import NO_ACTION, Finding, Severity
-from runbook.model.network_address import host_and_port, loops_back
+from runbook.model.network_address import host_of, loops_back
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.supervisors.static_pods import crictl
@@ -126,8 +126,7 @@ def _reached(plan: Plan, server: str, name: str, serving: Mapping[str, bool]) ->
 
     An address outside the plan is a load balancer or a virtual IP, which leads to any working API server.
     """
-    address = host_and_port(server, 0)
-    host = address[0] if address else ""
+    host = host_of(server)
     if loops_back(server) and host:
         return serving[name]
     for node in plan.api_hosts:

@@ -14,9 +14,11 @@ from runbook.base.shell import load
 from runbook.base.text import listed, printable
 from runbook.checks import concerns
 from runbook.checks.facts.host import CONFIG, member_configs
+from runbook.checks.static_pods.kubelets import Runtime
 from runbook.checks.surveyed import Surveyed
+from runbook.cluster import tools
 from runbook.hosts.commands import has_pods, script, ssh_command
-from runbook.model.check import Answers, heard
+from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.network_address import host_and_port
 from runbook.model.plan import Node, Plan, Worker
@@ -207,3 +209,33 @@ def _strange(found: ListeningSockets, socket: Socket, name: str, unit: str) -> b
     if not socket.processes:
         return name not in found.containers
     return not any(found.is_container(pid, name) for _, pid in socket.processes)
+
+
+class RuntimeAfterUpload(Runtime, id="RuntimeAfterUpload"):
+    """The container runtime answers the uploaded crictl."""
+
+    after_upload = True
+
+    def applies(self, plan: Plan) -> bool:
+        """Only a plan that uploads tools. It runs after all preparations, before anything is stopped."""
+        return bool(plan.tools.upload)
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The same questions, if crictl is among the uploads."""
+        return _again(Runtime(), n)
+
+
+class ListenersAfterUpload(Listeners, id="ListenersAfterUpload"):
+    """The uploaded crictl shows only kubeadm's containers on the ports."""
+
+    def applies(self, plan: Plan) -> bool:
+        """Only a plan that uploads tools."""
+        return bool(plan.tools.upload)
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The same questions, if crictl is among the uploads."""
+        return _again(Listeners(), n)
+
+
+def _again(check: Check, n: Target) -> Sequence[Command]:
+    return [tools.with_crictl(n, c) for c in check.asks(n)] if "crictl" in tools.uploaded(n.plan, n.bound) else ()

@@ -1,24 +1,32 @@
-"""Check that each host has its static pod manifests, and that they agree with the plan."""
+"""Check each host's static pod manifests: that they exist, agree with the plan, and do not harm restored data.
+
+The steps stop a component by removing its manifest, then wait until the runtime has no container and no pod of that
+name. They would not see a pod with another name, and not wait for it.
+"""
 
 from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 
+from runbook.base.shell import load
 from runbook.base.text import listed
 from runbook.checks import concerns, member_settings
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.surveyed import Surveyed
-from runbook.hosts.commands import ssh_command
-from runbook.model.check import Answers
-from runbook.model.finding import Finding
+from runbook.hosts.commands import has_pods, script, ssh_command
+from runbook.model.check import Answers, Check, heard
+from runbook.model.finding import LATER, Finding, Severity
 from runbook.model.plan import Node, Plan, Worker
-from runbook.model.services import ETCD
-from runbook.model.step import RunInputs
+from runbook.model.services import ETCD, KUBE_SYSTEM
+from runbook.model.step import Command, RunInputs, Target
 from runbook.supervisors.kubeadm import addresses
 from runbook.supervisors.mixed import of_pods
-from runbook.supervisors.static_pods import host_config, pod_manifest
+from runbook.supervisors.static_pods import etcd_pod, host_config, pod_manifest
 from runbook.supervisors.static_pods.manifest_files import FOUR, File, copies, not_running, of_node, readable
+from runbook.supervisors.static_pods.pod_manifest import StaticPod
+
+REPLACED = load(__file__, "replaced_links", "manifest_links.REPLACED")
 
 
 class OnManifests(Surveyed):
@@ -151,3 +159,97 @@ def differences(node: Node, pod: pod_manifest.StaticPod, members: Sequence[Node]
     """Yield what etcd's pod says otherwise than the plan. ``members`` are all of the plan's."""
     member = host_config.member(pod, node.paths.manifests)
     return member_settings.differences(node, member, members, volume_at=pod.volume_at)
+
+
+class EtcdFlags(OnManifests, id="EtcdFlags"):
+    """Etcd's settings are clear, and none endangers the data."""
+
+    advice = "Correct the setting in `etcd.yaml`, or in etcd's configuration file."
+
+    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
+        """Check flags, ETCD_… variables and the configuration file. A setting that cannot be read blocks."""
+        file = found.get("etcd.yaml")
+        if file is None or file.pod is None or file.pod.main.program != "etcd":
+            return  # reported by the check of the four manifests
+        edit = ssh_command(node, "vi", file.pod.config_file or f"{node.paths.manifests}/etcd.yaml")
+        place = file.pod.config_file or "etcd.yaml"
+        destroys, unknown = list(etcd_pod.destroys(file.pod)), list(etcd_pod.unknown(file.pod))
+        weakens = list(etcd_pod.weakens(file.pod))
+        if destroys:
+            yield self.blocks(node.name, "; ".join(destroys), f"remove this setting from {place}: {edit}")
+        if unknown:
+            do = f"in {place}, give every setting once, with a plain value: {edit}"
+            yield self.blocks(node.name, f"etcd.yaml: {'; '.join(unknown)}", do)
+        if weakens:
+            yield self.warns(
+                node.name, "; ".join(weakens), f"remove this setting from {place} unless you need it: {edit}"
+            )
+        if not destroys and not unknown and not weakens:
+            yield self.ok(node.name, f"etcd's settings in {place} are clear, and none endangers the data")
+
+
+class PodNames(OnManifests, id="PodNames"):
+    """The static pods have kubeadm's names, namespace and labels."""
+
+    advice = "Use kubeadm's names in the manifest."
+
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """The hosts whose pods are stopped."""
+        return (
+            isinstance(place, Node)
+            and bool(plan.pods(place) and concerns.stopped(plan, place))
+            and not concerns.is_only_fenced(plan, place)
+        )
+
+    def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
+        """Require kubeadm's names in the manifests of those pods."""
+        differ = []
+        for name, program in FOUR.items():
+            file = found.get(name) if program in concerns.stopped(plan, node) else None
+            if file is not None and file.pod is not None and file.pod.main.program == program:
+                odd = list(_odd_names(file.pod, program))
+                differ += [f"{name}: {', '.join(odd)}"] if odd else []
+        if differ:
+            edit = ssh_command(node, "vi", f"{node.paths.manifests}/{differ[0].partition(':')[0]}")
+            yield self.blocks(node.name, "; ".join(differ), f"use kubeadm's names in the manifest: {edit}")
+        else:
+            yield self.ok(node.name, "the static pods have kubeadm's names, namespace and labels")
+
+
+def _odd_names(pod: StaticPod, component: str) -> Iterator[str]:
+    """Yield each name that differs from kubeadm's: the name found, and the one that the steps look for."""
+    wanted = (
+        ("the pod's name", pod.name, component),
+        ("the namespace", pod.namespace, KUBE_SYSTEM),
+        ("the container's name", pod.container, component),
+        ("the label `component`", pod.labels.get("component", ""), component),
+        ("the label `tier`", pod.labels.get("tier", ""), "control-plane"),
+    )
+    for what, is_, looked_for in wanted:
+        if is_ != looked_for:
+            yield f"{what} is {is_ or 'missing'}, but must be {looked_for}"
+
+
+class ManifestLinks(Check, id="ManifestLinks"):
+    """No manifest that was a link has become a plain file."""
+
+    advice = "Make the target of the link equal to the manifest, then create the link again."
+    severity = Severity.WARNS
+
+    def asks(self, n: Target) -> Sequence[Command]:
+        """The links that the run has saved and not put back."""
+        return [script(REPLACED, n.node.paths.manifests, f"{n.run_dir}/manifests", *FOUR)] if has_pods(n) else ()
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """A link returns only if its target has the saved content; otherwise the saved content returns as a file."""
+        for node, (result,) in heard(answers, plan.nodes):
+            rows = (line.partition(" ") for line in result.out.splitlines())
+            replaced = {name: target for name, _, target in rows if name in FOUR}
+            for name, target in replaced.items():
+                path = f"{node.paths.manifests}/{name}"
+                saw = f"{path} was a link to {target}, and is a plain file now, because their contents differ"
+                link = ssh_command(node, "ln", "-sf", "--", target, path)
+                do = f"make {target} equal to {path}, then create the link again: {link}"
+                yield self.warns(node.name, saw, do, LATER)
+            if result.ok and not replaced:
+                yield self.ok(node.name, "no link was replaced by a file")

@@ -2,57 +2,56 @@
 
 from __future__ import annotations
 
-from runbook.checks.moving.addresses import NewAddresses
+from runbook.checks.moving.addresses import NewAddresses, Signing
 from runbook.checks.moving.outcome import Moved
-from runbook.checks.moving.signing import Signing
-from runbook.checks.newer_versions import NewerVersions
 from runbook.checks.preflight.admission_webhooks import AdmissionWebhooks
-from runbook.checks.preflight.api_servers import ApiServerManifest
-from runbook.checks.preflight.backups_cluster import BackupsCluster
-from runbook.checks.preflight.certificate_chain import Chain, SnapshotsCluster
-from runbook.checks.preflight.certificates import Certificates, NamedCertificates, SameCertificates
+from runbook.checks.preflight.api_servers import ApiServerManifest, ApiServersListed
+from runbook.checks.preflight.certificates import (
+    Certificates,
+    Chain,
+    NamedCertificates,
+    SameCertificates,
+    SnapshotsCluster,
+)
 from runbook.checks.preflight.client_access import ClientCertificate, StepCommands
 from runbook.checks.preflight.cluster_api import ClusterApiRestore
 from runbook.checks.preflight.cluster_token import Token
 from runbook.checks.preflight.connectivity import Clocks, PeerNames, Reachable, StillReachable
-from runbook.checks.preflight.data_directory import DataDirectory
-from runbook.checks.preflight.data_disk import DataDisk
+from runbook.checks.preflight.data_directory import DataDirectory, Ownership
+from runbook.checks.preflight.data_disk import DataDisk, DisksWork
 from runbook.checks.preflight.data_loss import WhatIsLost
-from runbook.checks.preflight.disk_faults import DisksWork
-from runbook.checks.preflight.disk_space import DiskSpace
+from runbook.checks.preflight.disk_space import DiskSpace, Quota
 from runbook.checks.preflight.distribution import Distribution
 from runbook.checks.preflight.encryption import Encryption
-from runbook.checks.preflight.etcd_quota import Quota
-from runbook.checks.preflight.etcd_tools import EtcdTools, EtcdVersion, Tools
-from runbook.checks.preflight.host_locks import Locks
-from runbook.checks.preflight.kept_server import KeptServer
+from runbook.checks.preflight.etcd_tools import EtcdTools, EtcdVersion, NewerVersions, Tools
+from runbook.checks.preflight.host_locks import Locks, OtherJobs
 from runbook.checks.preflight.members import ControlPlaneNodes, Members
-from runbook.checks.preflight.newest_data import FollowedLogEnd, SnapshotChoice
-from runbook.checks.preflight.ownership import Ownership
+from runbook.checks.preflight.newest_data import BackupsCluster, FollowedLogEnd, SnapshotChoice
 from runbook.checks.preflight.peer_network import ApiAddress, PeerPorts
 from runbook.checks.preflight.restore_needed import RestoreNeeded
 from runbook.checks.preflight.revision_bump import Bump
-from runbook.checks.preflight.rollback_requirements import WayBack
-from runbook.checks.preflight.running_jobs import OtherJobs
+from runbook.checks.preflight.rollback_requirements import KeptServer, WayBack
 from runbook.checks.preflight.services_start import ServicesStart
 from runbook.checks.preflight.snapshot_content import KnownObjects, SnapshotContent
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
 from runbook.checks.preflight.sudo_records import SudoRecords
 from runbook.checks.preflight.tool_architecture import ToolArchitecture
-from runbook.checks.preflight.unlisted_api_servers import ApiServersListed
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workers import Workers
 from runbook.checks.preflight.workspace import WorkspaceOwner
 from runbook.checks.preflight.workspace_programs import WorkspacePrograms
-from runbook.checks.static_pods.etcd_flags import EtcdFlags
 from runbook.checks.static_pods.kubelets import KubeletActive, KubeletObeys, OwnerExists, Runtime
-from runbook.checks.static_pods.listeners import Listeners
-from runbook.checks.static_pods.manifest_links import ManifestLinks
-from runbook.checks.static_pods.manifests import EtcdManifest, Manifests, OtherManifests
+from runbook.checks.static_pods.listeners import Listeners, ListenersAfterUpload, RuntimeAfterUpload
+from runbook.checks.static_pods.manifests import (
+    EtcdFlags,
+    EtcdManifest,
+    ManifestLinks,
+    Manifests,
+    OtherManifests,
+    PodNames,
+)
 from runbook.checks.static_pods.new_directory import HostPath, OldDirectory
-from runbook.checks.static_pods.pod_names import PodNames
-from runbook.checks.static_pods.uploaded_crictl import ListenersAfterUpload, RuntimeAfterUpload
 from runbook.checks.systemd.units import EtcdUnit, UnitsUsable
 from runbook.checks.verify.endpoint import EndpointAnswers
 from runbook.checks.verify.etcd import EtcdHealthy

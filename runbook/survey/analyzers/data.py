@@ -1,23 +1,28 @@
-"""What the members' disks, their hashes and their logs show."""
+"""What the members' disks, their hashes, their logs and the store of backups show."""
 
 from __future__ import annotations
 
 import shlex
 from collections.abc import Iterator
+from dataclasses import replace
+from datetime import timedelta
 from itertools import permutations
 
 from runbook.base.errors import NextStep
-from runbook.base.text import listed
+from runbook.base.text import duration, listed, size, utc
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.hosts.commands import ssh_command
 from runbook.model.services import ETCD
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import Cause, Problem
+from runbook.survey.cause import Cause, Cure, Problem, Severity
 from runbook.survey.causes import data as causes
-from runbook.survey.etcd_process import Process, process_of
-from runbook.survey.facts import Facts
+from runbook.survey.causes.data import BACKUP_FAILED, BACKUP_OLD, REPLACE_IT
+from runbook.survey.causes.services import DATA_DIRECTORY_CHANGED
+from runbook.survey.facts import Facts, NotChecked
 from runbook.survey.facts.etcd import COPIED, EMPTIED, Cluster, Data, Member
 from runbook.survey.facts.kubelet import KUBELET
+from runbook.survey.members import Process, process_of
+from runbook.survey.service_view import services
 
 _STATES = {
     Data.MISSING: (causes.MISSING, "has lost its data"),
@@ -26,6 +31,9 @@ _STATES = {
     Data.FOREIGN: (causes.FOREIGN, "has the data of another cluster"),
     Data.REMOVED: (causes.FORMER, "was removed from the cluster"),
 }
+_DAY = 86_400
+OLD = timedelta(days=2)
+"""A nightly backup has then failed at least once, whatever the time zone of the date in its name."""
 
 
 @Analyzer
@@ -141,3 +149,62 @@ def needed_objects(facts: Facts) -> Iterator[Problem]:
             what = "the ConfigMap kubeadm-config" if one.key else f"the namespace {one.namespace}"
             when = one.time or f"revision {one.revision}"
             yield causes.NEEDED_OBJECT_DELETED.seen("", f"{what} was deleted at about {when}")
+
+
+def _is_left_over(cluster: Cluster, rested: float) -> bool:
+    """Return True if a database that has rested for so many seconds is probably from before a restore.
+
+    An outage can last for days. So during the first month, newer data must be known.
+    """
+    store = cluster.snapshot.store
+    has_later_backup = bool(store and store.newest and (store.listed - store.newest).total_seconds() < rested)
+    has_data = not cluster.began_empty and any(m.data is Data.INTACT for m in cluster.members)
+    return rested > (_DAY if has_later_backup or has_data else 30 * _DAY)
+
+
+@Analyzer
+def data_directory(facts: Facts) -> Iterator[Problem]:
+    """Yield the members without the cluster's data, whose former directory still has a database."""
+    if not (cluster := facts.etcd):
+        return
+    lacking = {
+        m.name: m.node.paths.data_dir
+        for m in cluster.members
+        if not m.unexamined and (m.data in (Data.MISSING, Data.EMPTY) or cluster.began_empty)
+    }
+    for view in services(facts):
+        own, host = view.service, view.host
+        if own.name != ETCD or host.name not in lacking or not (host.disks and (former := host.disks.former)):
+            continue
+        setting = "the data directory" if own.is_unit else "the hostPath of etcd's data"
+        says = (
+            f"{setting} in {own.origin} on {host.name} is {lacking[host.name]}, which lacks the cluster's data; "
+            f"{former.directory} has a database of {size(former.size)}, last written {duration(former.ago)} ago"
+        )
+        remedy = (
+            f"set {setting} in {own.origin} on {host.name} back to {former.directory}, and then restart the API "
+            "server; if that data is outdated, rename its directory instead"
+        )
+        found = replace(view.fault(DATA_DIRECTORY_CHANGED, says, remedy), steps=())
+        if len([m for m in cluster.sound if m.name not in lacking]) >= cluster.majority:
+            if not any(m.name == host.name and m.id and m.started for m in cluster.members):
+                continue  # that database is of a member that was removed
+            found = replace(found, cured_by=(Cure.REPLACE,), prevents=frozenset(), remedy=REPLACE_IT)
+        if _is_left_over(cluster, former.ago):
+            found = replace(found, severity=Severity.RISK, prevents=frozenset(), cured_by=())
+        yield found
+
+
+@Analyzer
+def newest_backup(facts: Facts) -> Iterator[Problem | NotChecked]:
+    """Report a backup that is unusable, old or missing. A store that does not answer may still have one."""
+    if not (facts.etcd and (store := facts.etcd.snapshot.store)):
+        return
+    if store.failed:
+        yield BACKUP_FAILED.seen("", f"the newest backup in {store.url} cannot be used: {store.failed}")
+    if store.trouble:
+        yield NotChecked("backups", "", store.trouble)
+    elif store.newest is None:
+        yield BACKUP_OLD.seen("", f"{store.url} has no usable backup")
+    elif (age := store.listed - store.newest) > OLD:
+        yield BACKUP_OLD.seen("", f"the newest backup in {store.url} is {age.days} days old, from {utc(store.newest)}")

@@ -13,9 +13,9 @@ from runbook.survey import logs
 from runbook.survey.analyzing import Analyzer
 from runbook.survey.cause import Look, Problem, Severity
 from runbook.survey.causes import quorum as causes
-from runbook.survey.etcd_process import process_of
 from runbook.survey.facts import Facts, NotChecked
 from runbook.survey.facts.etcd import NOT_NAMED, Cluster, Member, names
+from runbook.survey.members import process_of
 
 
 @Analyzer

@@ -1,4 +1,4 @@
-"""The causes in etcd's data."""
+"""The causes in etcd's data, and in its backups."""
 
 from __future__ import annotations
 
@@ -12,6 +12,20 @@ DIFFERS_FROM_PEERS = "differs-from-peers"
 REPLACE_IT = "replace that member while the others serve"
 NEW_DATA = (Cure.REPLACE, Cure.SURVIVOR, Cure.SNAPSHOT)
 _WITHOUT_OBJECTS = (*WITHOUT_ETCD, "admin-forbidden", "node-missing")
+BACKUP_OLD = Cause(
+    id="backup-old",
+    layer=Layer.ETCD,
+    severity=Severity.RISK,
+    title="The store has no recent backup.",
+    remedy="take a snapshot, and find out why the schedule stores none; `runbook init --kind backup` sets one up",
+)
+BACKUP_FAILED = Cause(
+    id="backup-failed",
+    layer=Layer.ETCD,
+    severity=Severity.RISK,
+    title="The newest backup cannot be used.",
+    remedy="read the log of the job that wrote it, correct the cause, and take a snapshot",
+)
 
 
 def hides_data(problem: Problem) -> bool:

@@ -1,4 +1,4 @@
-"""Ask each etcd member for its status and its metrics, and try its connections to the others."""
+"""Ask each etcd member for its status, its metrics and what fills it, and try its connections to the others."""
 
 from __future__ import annotations
 
@@ -9,6 +9,9 @@ import statistics
 from dataclasses import replace
 
 from runbook.base.shell import load
+from runbook.base.text import printable
+from runbook.base.untrusted import ParseError, brief, whole
+from runbook.cluster import clients
 from runbook.hosts.commands import ask, is_member, script
 from runbook.model.durations import parse_duration
 from runbook.model.network_address import host_and_port
@@ -16,7 +19,7 @@ from runbook.model.services import ETCD
 from runbook.model.step import Command, Result
 from runbook.survey import peers
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
-from runbook.survey.facts.member import MemberState, Metrics
+from runbook.survey.facts.member import KindUsage, MemberState, Metrics, Usage
 from runbook.survey.requests import (
     PATIENT,
     QUICK,
@@ -38,6 +41,9 @@ _LOST_IN_SYNCS = 5
 _ONE_STALL = 15
 """Seconds from which one sync counts alone: a second one like it would not fit into the recent log."""
 _SYNC = "etcd_disk_wal_fsync_duration_seconds"
+KINDS = load(__file__, "kinds_in_etcd", "survey.KINDS")
+PATIENCE = 20
+"""Seconds after which no further page is read."""
 
 
 def _collect(visit: Visit) -> Collecting[MemberState]:
@@ -149,3 +155,43 @@ def _counted(numbers: dict[str, float]) -> Metrics | None:
 
 
 MEMBER = Collector("member", "etcd's status", Cost.REQUEST, _collect, lambda visit: is_member(visit.target))
+
+
+def _is_first_full(visit: Visit) -> bool:
+    full = (host.name for host in visit.known.hosts if host.member and host.member.lacks_space)
+    return next(full, "") == visit.target.name
+
+
+def _usage(visit: Visit) -> Collecting[Usage]:
+    etcdctl = clients.etcdctl(visit.target, timeout=PATIENT, early=True).words()
+    answers = yield {"kinds": script(KINDS, str(PATIENCE), *etcdctl, timeout=PATIENCE + 2 * PATIENT)}
+    return usage(answers["kinds"].out)
+
+
+def usage(text: str) -> Usage:
+    """Parse the output of :data:`KINDS`. Raises ParseError."""
+    kinds: dict[str, KindUsage] = {}
+    last, left = None, 0
+    for line in text.splitlines():
+        word, *values = line.split(" ", 4)
+        numbers = [whole(value) or 0 for value in values[:3]]
+        if word == "page" and numbers:
+            if last and last.keys and left > numbers[0]:
+                kinds[last.prefix] = _scaled(last, last.keys + left - numbers[0])
+            left = numbers[0]
+        elif word == "kind" and len(values) == 4:
+            (keys, size, written), prefix = numbers, brief(printable(values[3]), 80)
+            old = kinds.get(prefix, KindUsage(prefix, 0, 0, 0))
+            last = kinds[prefix] = KindUsage(prefix, old.keys + keys, old.size + size, old.written + written)
+            left -= keys
+    if not kinds:
+        raise ParseError("etcd did not list its keys")
+    return Usage(tuple(sorted(kinds.values(), key=lambda one: -one.size)[:200]), "end" in text.splitlines())
+
+
+def _scaled(sample: KindUsage, keys: int) -> KindUsage:
+    size, written = sample.size * keys // sample.keys, sample.written * keys // sample.keys
+    return replace(sample, keys=keys, size=size, written=written)
+
+
+USAGE = Collector("usage", "what fills etcd's database", Cost.EXPENSIVE, _usage, _is_first_full)

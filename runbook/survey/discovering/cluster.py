@@ -11,8 +11,8 @@ from runbook.hosts.commands import script
 from runbook.model.step import Result
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.facts import Facts, HostFacts
-from runbook.survey.facts.discovered import Registered, Roster
 from runbook.survey.facts.member import MemberState
+from runbook.survey.facts.setup import Registered, Roster
 from runbook.survey.requests import PATIENT, QUICK, etcdctl, reason_of, roster_in, state_in
 
 

@@ -17,7 +17,7 @@ from runbook.survey.collectors import certificates
 from runbook.survey.discovering.cluster import has_member
 from runbook.survey.facts import etcd_prefix
 from runbook.survey.facts.certificates import Certificates
-from runbook.survey.facts.discovered import OnDisk, Stat
+from runbook.survey.facts.setup import OnDisk, Stat
 from runbook.survey.requests import FINDING, QUICK, etcdctl
 
 STAT = load(__file__, "file_facts", "survey.STAT")

@@ -14,17 +14,14 @@ from runbook.model.step import Result
 from runbook.sources.copies.search import Listing
 from runbook.survey.facts.certificates import ADMIN, Certificates
 from runbook.survey.facts.client import ApiState, Requests, Routes
-from runbook.survey.facts.discovered import OnDisk, Registered, Roster
 from runbook.survey.facts.etcd import Cluster
-from runbook.survey.facts.gaps import NotChecked
+from runbook.survey.facts.gaps import Blocker, NotChecked
 from runbook.survey.facts.kubelet import Kubelet
 from runbook.survey.facts.machine import Disks, Machine
-from runbook.survey.facts.manifests import Former
 from runbook.survey.facts.member import MemberState, Usage
 from runbook.survey.facts.nodes import Nodes, Pulse
-from runbook.survey.facts.refusals import Blocker
-from runbook.survey.facts.services import Logged, Services
-from runbook.survey.facts.setup import HostSetup
+from runbook.survey.facts.services import Former, Logged, Services
+from runbook.survey.facts.setup import HostSetup, OnDisk, Registered, Roster
 
 __all__ = ["Facts", "HostFacts", "NotChecked"]
 

@@ -11,9 +11,8 @@ from runbook.cluster.identity import BY_KUBEADM, Setup
 from runbook.cluster.member_database import Written
 from runbook.members.recovery.account import PassedOver
 from runbook.model.plan import Node
-from runbook.survey.facts.copies import FoundCopy, Searched
 from runbook.survey.facts.gaps import NotChecked
-from runbook.survey.facts.snapshot import Source
+from runbook.survey.facts.snapshot import FoundCopy, Searched, Source
 
 NOT_NAMED = "not given with --host"
 """Why a member's data is unknown."""

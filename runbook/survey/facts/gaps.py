@@ -1,4 +1,4 @@
-"""What the survey has left out."""
+"""What the survey has left out, and what the checks had against the plans of a triage."""
 
 from __future__ import annotations
 
@@ -12,3 +12,19 @@ class NotChecked:
     id: str
     host: str
     why: str
+
+
+@dataclass(frozen=True)
+class Blocker:
+    """A blocking finding of the check ``id``. Without ``do``, it doubts triage's own judgement."""
+
+    way: str
+    """The name of the way's plan."""
+    id: str
+    host: str
+    saw: str
+    do: str
+    commands: tuple[str, ...] = ()
+
+    def __str__(self) -> str:
+        return f"on {self.host}, {self.saw} [{self.id}]" if self.host else f"{self.saw} [{self.id}]"

@@ -1,4 +1,4 @@
-"""What is known of a snapshot."""
+"""What is known of a snapshot, and of the other copies of the data that triage has found."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from datetime import UTC, datetime
 
 from runbook.cluster.member_database import Written
 from runbook.model.plan import NewerCopy
+from runbook.sources.copies.copy import Kind, State, described
 
 
 @dataclass(frozen=True)
@@ -58,3 +59,35 @@ class Source:
     """The hosts' name in a store that several clusters share. A plan must have that name to find the snapshot."""
     shared: bool = False
     """Whether several clusters share its store, and nothing has shown yet which of them is meant."""
+
+
+@dataclass(frozen=True)
+class FoundCopy:
+    """One entry of the ranking. ``last_write`` is in seconds since 1970; it and ``revision`` are 0 if unknown."""
+
+    source: str
+    kind: Kind
+    state: State
+    reason: str
+    revision: int = 0
+    last_write: int = 0
+    chosen: bool = False
+    count: int = 1
+    lacks: tuple[str, ...] = ()
+    """The sources of the usable copies with writes that this one may lack. Only known for those that get a plan."""
+    snapshot: Source | None = None
+    """What a plan says of it; None if it is unusable."""
+    unplanned_host: str = ""
+    """The address of its host, if no plan can have that."""
+
+    def __str__(self) -> str:
+        return described(self.source, self.revision, self.last_write)
+
+
+@dataclass(frozen=True)
+class Searched:
+    """A place with what it has, or a ``limit`` that the search has reached there."""
+
+    place: str
+    saw: str = ""
+    limit: str = ""

@@ -15,10 +15,9 @@ from runbook.checks.preflight.cluster_api import clusters_in
 from runbook.checks.preflight.connectivity import Reachable
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.etcd_tools import EtcdTools
-from runbook.checks.preflight.kept_server import KeptServer
 from runbook.checks.preflight.members import Members
 from runbook.checks.preflight.restore_needed import RestoreNeeded
-from runbook.checks.preflight.rollback_requirements import WayBack
+from runbook.checks.preflight.rollback_requirements import KeptServer, WayBack
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.static_pods.kubelets import KubeletObeys, Runtime
 from runbook.checks.verify.work_by_hand import WorkByHand

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from runbook.checks.repair.alarms import AlarmsBefore, NoNewAlarm, noted
+from runbook.checks.repair.outcome import AlarmsBefore, NoNewAlarm, noted
 from runbook.checks.runner import inspect
 from runbook.checks.verify.etcd import EtcdHealthy
 from runbook.model.check import CheckList

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.checks.preflight.backups_cluster import BackupsCluster
+from runbook.checks.preflight.newest_data import BackupsCluster
 from runbook.cluster.identity import PUBLISHED
 from runbook.etcd_files.format import content
 from runbook.etcd_files.format.content import Member

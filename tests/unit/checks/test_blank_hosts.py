@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from runbook.checks.repair.blank_hosts import BlankHosts
+from runbook.checks.repair.newcomers import BlankHosts
 from runbook.lab.manifests import KUBERNETES
 from runbook.model.bundle import Bundle
 from runbook.model.finding import LATER, Finding, Severity

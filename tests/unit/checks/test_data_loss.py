@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from runbook.checks.facts.disks import DISKS
+from runbook.checks.facts.host import DISKS
 from runbook.checks.preflight import running_keys
 from runbook.checks.runner import run_here
 from runbook.cluster import key_listing

@@ -8,9 +8,8 @@ from pathlib import Path
 import pytest
 
 from runbook.checks.facts.host import MACHINE
-from runbook.checks.moving.addresses import NewAddresses
+from runbook.checks.moving.addresses import NewAddresses, Signing
 from runbook.checks.moving.outcome import Moved, WorkersFollow
-from runbook.checks.moving.signing import Signing
 from runbook.checks.repair.walk import Walk
 from runbook.cluster.etcd import Member
 from runbook.model.step import Result, RunInputs, Target

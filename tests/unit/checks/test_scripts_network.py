@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from runbook.checks.facts.host import SERVER
-from runbook.checks.preflight import client_access, distribution, ownership, running_jobs
+from runbook.checks.preflight import client_access, data_directory, distribution, host_locks
 from runbook.cluster.ports import REACH
 from runbook.model.plan import Node
 from runbook.model.step import Result
@@ -104,7 +104,7 @@ def test_programs_that_work_on_the_data_are_seen_without_their_words(words: tupl
     argv = [f"/usr/bin/{program}", "-c", "import time; time.sleep(30)", *words, "--password=s3cret *"]
     process = subprocess.Popen(argv, executable=sys.executable, stdin=subprocess.DEVNULL)
     try:
-        result = sh(running_jobs.LOOK)
+        result = sh(host_locks.JOBS)
     finally:
         process.kill()
         process.wait()
@@ -119,7 +119,7 @@ def test_another_program_that_names_them_is_none_of_them() -> None:
     argv = [sys.executable, "-c", "import time; time.sleep(30)", "etcdctl", "snapshot", "save"]
     process = subprocess.Popen(argv, stdin=subprocess.DEVNULL)
     try:
-        assert f" {process.pid}" not in sh(running_jobs.LOOK).out
+        assert f" {process.pid}" not in sh(host_locks.JOBS).out
     finally:
         process.kill()
         process.wait()
@@ -141,18 +141,18 @@ def test_the_signs_of_a_distribution(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_owner_mode_and_label(tmp_path: Path) -> None:
     data = tmp_path / "etcd"
-    assert sh(ownership.LOOK, data).out == ""
+    assert sh(data_directory.OWNER, data).out == ""
     (data / "member").mkdir(parents=True)
     data.chmod(0o750)
     (data / "member").chmod(0o700)
     os.chown(data / "member", 2379, 2380)
-    lines = sh(ownership.LOOK, data).out.splitlines()
+    lines = sh(data_directory.OWNER, data).out.splitlines()
     assert lines[:2] == ["owner 0 0 750", "member 2379 2380 700"]
     tools = tmp_path / "bin"
     tools.mkdir()
     (tools / "selinuxenabled").write_text("#!/bin/sh\nexit 0\n")
     (tools / "selinuxenabled").chmod(0o755)
-    assert any(line.startswith("label ") for line in sh(ownership.LOOK, data, path=str(tools)).out.splitlines())
+    assert any(line.startswith("label ") for line in sh(data_directory.OWNER, data, path=str(tools)).out.splitlines())
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ import pytest
 
 from runbook.checks.facts.cluster import STATUS
 from runbook.checks.facts.host import CONFIG
-from runbook.checks.preflight.unlisted_api_servers import STOP, ApiServersListed
+from runbook.checks.preflight.api_servers import STOP, ApiServersListed
 from runbook.cluster.api_leases import PREFIX
 from runbook.etcd_files.format.content import Content
 from runbook.model.generation import OLD, Generation

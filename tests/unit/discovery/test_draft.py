@@ -17,8 +17,7 @@ from runbook.base.errors import HostLocked, Refused
 from runbook.cluster.etcd import member_ids
 from runbook.cluster.member_database import Written
 from runbook.discovery.draft import PUT_BACK
-from runbook.discovery.duplicate_hosts import one_machine
-from runbook.discovery.validation import judge
+from runbook.discovery.validation import judge, one_machine
 from runbook.model.plan import ApiServer
 from runbook.model.step import Command, Result
 from runbook.planfile.load import PlanErrors

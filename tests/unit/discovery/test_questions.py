@@ -16,8 +16,7 @@ from runbook.model.step import Result
 from runbook.sources.copies.search import SEARCH, Hit, Listing
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey.discovering import data, setup
-from runbook.survey.facts.discovered import Stat
-from runbook.survey.facts.setup import HostSetup
+from runbook.survey.facts.setup import HostSetup, Stat
 from tests.support.discovered_hosts import Machine, seen_of, setup_of
 from tests.support.golden import golden
 from tests.support.healthy_cluster import DB, NODES, four

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from runbook.checks.static_pods.manifest_links import REPLACED
+from runbook.checks.static_pods.manifests import REPLACED
 from runbook.supervisors.static_pods import manifest_files
 from runbook.supervisors.static_pods import scripts as pod_scripts
 

@@ -12,8 +12,8 @@ from runbook.survey.causes.client import SECRETS_UNREADABLE
 from runbook.survey.certificate_flaws import flaws
 from runbook.survey.collectors import certificates
 from runbook.survey.collectors.api import READ_SECRETS
+from runbook.survey.collectors.member import usage
 from runbook.survey.collectors.routes import THROUGH_PROXY
-from runbook.survey.collectors.usage import usage
 from runbook.survey.facts.certificates import ADMIN, API_SERVING, KUBELET_CLIENT, KUBELET_CONFIG, Credential, Kind
 from runbook.survey.facts.certificates import CA as CLIENT_CA
 from tests.support.kubeconfigs import kubeconfig

@@ -9,7 +9,7 @@ from runbook.survey import subjects
 from runbook.survey.cause import Log
 from runbook.survey.causes.exits import FLAG_INVALID
 from runbook.survey.collecting import Visit
-from runbook.survey.collectors import running
+from runbook.survey.collectors import services
 from runbook.survey.facts.services import Logged
 from tests.support.healthy_cluster import BOUND, PLAN
 from tests.support.survey_cases import facts_of
@@ -30,8 +30,8 @@ def visit(log, api_age=900):
 def test_only_a_known_error_is_watched(tmp_path, monkeypatch, readings, goes_on):
     row = replace(FLAG_INVALID, pattern="no moon", found_in=(Log.RUNNING,))
     monkeypatch.setattr(subjects, "catalogue", lambda: {row.id: row})
-    monkeypatch.setattr(running, "WATCHED", 0)
-    collecting, answers = running.RUNNING.collect(visit(tmp_path / "log")), None
+    monkeypatch.setattr(services, "WATCHED", 0)
+    collecting, answers = services.RUNNING.collect(visit(tmp_path / "log")), None
     for text in readings:
         (tmp_path / "log").write_text(text)
         answers = {name: run(*one.words()) for name, one in collecting.send(answers).items()}
@@ -41,5 +41,5 @@ def test_only_a_known_error_is_watched(tmp_path, monkeypatch, readings, goes_on)
 
 
 def test_the_refusals_of_an_api_server_that_starts_are_not_read():
-    assert running.RUNNING.is_needed(visit("log"))
-    assert not running.RUNNING.is_needed(visit("log", api_age=20))
+    assert services.RUNNING.is_needed(visit("log"))
+    assert not services.RUNNING.is_needed(visit("log", api_age=20))

@@ -21,9 +21,9 @@ from runbook.survey.cause import Cure
 from runbook.survey.exits import cause_of
 from runbook.survey.facts.etcd import COPIED, EMPTIED, Cluster, Data
 from runbook.survey.facts.snapshot import Source
-from runbook.triage import log_replay
+from runbook.triage import best_copy
+from runbook.triage.disk_copies import Offer
 from runbook.triage.member_data import judge
-from runbook.triage.offer import Offer
 from runbook.triage.report import Report
 from runbook.triage.ways.replace_member import to_replace
 from tests.lab.conftest import eventually
@@ -258,7 +258,7 @@ def test_a_snapshot_is_continued_to_the_end_of_the_newest_log(place: str, tmp_pa
         with real.disks_of(members) as disks:
             for disk in disks:
                 disk.read_log()
-            (found,) = log_replay.offers(cluster("wiped wiped wiped"), Offer(Copy(source.url), source), disks)
+            (found,) = best_copy._continued_by_log(cluster("wiped wiped wiped"), Offer(Copy(source.url), source), disks)
             assert found.copy.revision == last
 
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from runbook.survey.cause import Cure
-from runbook.survey.facts.manifests import Former, FormerManifest
+from runbook.survey.facts.services import Former, FormerManifest
 from runbook.triage.decision import WAYS, decide
 from runbook.triage.report import Report
 from runbook.triage.situation import Situation

@@ -18,9 +18,9 @@ from runbook.model.plan import Plan
 from runbook.model.step import Result
 from runbook.survey.cause import Cure
 from runbook.survey.facts import HostFacts
-from runbook.survey.facts.discovered import Registered
 from runbook.survey.facts.etcd import Data, Listed
 from runbook.survey.facts.member import MemberState
+from runbook.survey.facts.setup import Registered
 from runbook.triage import hashes, membership
 from runbook.triage.disk_reading import _with_etcds_view
 from tests.support.local_copies import listing

@@ -13,7 +13,7 @@ from runbook.members.recovery.disks import CopiedDisk, State, Verdict
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import Data
 from runbook.survey.facts.snapshot import Source
-from runbook.triage import deletion_search, member_data
+from runbook.triage import deletions, member_data
 from runbook.triage.way import Way
 from tests.unit.members.recovery import test_election
 from tests.unit.members.recovery.test_election import Kept, member, wiped
@@ -23,7 +23,7 @@ from tests.unit.triage.sketches import cluster, decide, work_of
 @pytest.fixture(autouse=True)
 def deployments(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(test_election, "CONFIG", "/registry/deployments/kube-system/coredns")
-    monkeypatch.setattr(deletion_search, "events", lambda _disk: [])
+    monkeypatch.setattr(deletions, "events", lambda _disk: [])
 
 
 class Read(CopiedDisk):

@@ -30,7 +30,7 @@ def without_a_run(world, monkeypatch):
     def text(_, entries):
         return repair_plans.text("; ".join(f"undelete: {one.target}" for one in entries))
 
-    monkeypatch.setattr("runbook.discovery.undelete_plan.text", text)
+    monkeypatch.setattr("runbook.discovery.repair_writer.for_undelete", text)
     monkeypatch.setattr("runbook.operate.run.checked", checked)
     monkeypatch.setattr("runbook.operate.run.without_silent", lambda _, bound: bound)
     monkeypatch.setattr("runbook.operate.run._begin", lambda *_: pytest.fail("a run was started"))

@@ -3,25 +3,20 @@
 from __future__ import annotations
 
 from runbook.checks.fresh_hosts.bundle import BundleFits
-from runbook.checks.fresh_hosts.endpoint import EndpointServed
+from runbook.checks.fresh_hosts.endpoint import EndpointServed, OldClusterGone
 from runbook.checks.fresh_hosts.machines import MachinePrograms, NewMachines
-from runbook.checks.fresh_hosts.old_cluster import OldClusterGone
-from runbook.checks.newer_versions import NewerVersions
 from runbook.checks.preflight.admission_webhooks import AdmissionWebhooks
 from runbook.checks.preflight.cluster_api import ClusterApiRestore
 from runbook.checks.preflight.cluster_token import Token
 from runbook.checks.preflight.connectivity import Clocks, Reachable
-from runbook.checks.preflight.data_disk import DataDisk
+from runbook.checks.preflight.data_disk import DataDisk, DisksWork
 from runbook.checks.preflight.data_loss import WhatIsLost
-from runbook.checks.preflight.disk_faults import DisksWork
-from runbook.checks.preflight.disk_space import DiskSpace
-from runbook.checks.preflight.etcd_quota import Quota
-from runbook.checks.preflight.etcd_tools import EtcdTools
-from runbook.checks.preflight.host_locks import Locks
+from runbook.checks.preflight.disk_space import DiskSpace, Quota
+from runbook.checks.preflight.etcd_tools import EtcdTools, NewerVersions
+from runbook.checks.preflight.host_locks import Locks, OtherJobs
 from runbook.checks.preflight.newest_data import FollowedLogEnd, SnapshotChoice
 from runbook.checks.preflight.peer_network import PeerPorts
 from runbook.checks.preflight.revision_bump import Bump
-from runbook.checks.preflight.running_jobs import OtherJobs
 from runbook.checks.preflight.snapshot_content import KnownObjects, SnapshotContent
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
 from runbook.checks.preflight.sudo_records import SudoRecords

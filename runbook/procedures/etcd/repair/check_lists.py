@@ -2,42 +2,34 @@
 
 from __future__ import annotations
 
-from runbook.checks.moving.addresses import NewAddresses
-from runbook.checks.moving.alone import MovesAlone
+from runbook.checks.moving.addresses import NewAddresses, Signing
 from runbook.checks.moving.outcome import Moved, WorkersFollow
-from runbook.checks.moving.signing import Signing
-from runbook.checks.newer_versions import NewerVersions
 from runbook.checks.preflight.cluster_api import ClusterApi
 from runbook.checks.preflight.connectivity import Clocks, PeerNames, Reachable, StillReachable
 from runbook.checks.preflight.data_directory import DataDirectory
-from runbook.checks.preflight.data_disk import DataDisk
-from runbook.checks.preflight.disk_faults import DisksWork
-from runbook.checks.preflight.host_locks import Locks
+from runbook.checks.preflight.data_disk import DataDisk, DisksWork
+from runbook.checks.preflight.etcd_tools import NewerVersions
+from runbook.checks.preflight.host_locks import Locks, OtherJobs
 from runbook.checks.preflight.peer_network import PeerPorts
-from runbook.checks.preflight.running_jobs import OtherJobs
 from runbook.checks.preflight.services_start import ServicesStart
 from runbook.checks.preflight.sudo_records import SudoRecords
 from runbook.checks.preflight.tool_architecture import ToolArchitecture
+from runbook.checks.preflight.unlisted_members import MovesAlone
 from runbook.checks.preflight.webhooks import Webhooks
 from runbook.checks.preflight.workspace import WorkspaceOwner
 from runbook.checks.preflight.workspace_programs import WorkspacePrograms
-from runbook.checks.repair.alarms import AlarmsBefore, NoNewAlarm
-from runbook.checks.repair.blank_hosts import BlankHosts
-from runbook.checks.repair.certificates import MemberCertificates
+from runbook.checks.repair.certificates import MemberCertificates, Reissuable
 from runbook.checks.repair.fences import FencedAddress, FenceSafe, StaysFenced
 from runbook.checks.repair.former_manifests import FormerManifests
 from runbook.checks.repair.hosts import Renewal, RepairFiles, RepairRoom, RepairSettings
-from runbook.checks.repair.newcomers import NewcomerFits
+from runbook.checks.repair.newcomers import BlankHosts, NewcomerFits
 from runbook.checks.repair.newer_data import NewerData
-from runbook.checks.repair.outcome import Repaired
-from runbook.checks.repair.own_data import OwnData
+from runbook.checks.repair.outcome import AlarmsBefore, NoNewAlarm, Repaired
+from runbook.checks.repair.own_data import OwnData, WholeLog
 from runbook.checks.repair.quorum import Quorum, SameData
-from runbook.checks.repair.reissue import Reissuable
-from runbook.checks.repair.whole_log import WholeLog
 from runbook.checks.static_pods.listeners import Listeners
-from runbook.checks.static_pods.manifests import OtherManifests
-from runbook.checks.static_pods.pod_names import PodNames
-from runbook.checks.systemd.repair import RepairUnit
+from runbook.checks.static_pods.manifests import OtherManifests, PodNames
+from runbook.checks.systemd.units import RepairUnit
 from runbook.checks.undelete.afterwards import Undeleted, UndeletedWork
 from runbook.checks.undelete.beforehand import Undeletable
 from runbook.checks.verify.workloads import HeldBack, OwnChecks, Rbac, Secrets

@@ -20,7 +20,7 @@ from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.base.waits import WAITS
 from runbook.checks.facts.cluster import STATUS
-from runbook.checks.repair.whole_log import WholeLog
+from runbook.checks.repair.own_data import WholeLog
 from runbook.etcd_files.wal import log_end
 from runbook.etcd_files.wal.entries import Entries
 from runbook.etcd_files.wal.summary import Tail
@@ -37,8 +37,7 @@ from runbook.operate import rollback_source
 from runbook.procedures import kept_data
 from runbook.stores.copying import shared_copy
 from runbook.survey.facts.etcd import Cluster
-from runbook.triage.deletion_search import with_deletions
-from runbook.triage.deletions import deletions
+from runbook.triage.deletions import deletions, with_deletions
 from tests.support import wal
 from tests.support.check_facts import surveyed
 from tests.support.members import b64, cluster, disks_of, recover
