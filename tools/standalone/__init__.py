@@ -33,6 +33,7 @@ NOT_NEEDED = (
     *("lib/libatomic*", "lib/libitm*", "lib/libquadmath*", "lib/libpython*", "**/__pycache__"),
     *(f"{LIBRARY}/{name}" for name in ("config-*", "ensurepip", "idlelib", "test", "tkinter", "turtledemo")),
     *(f"{LIBRARY}/lib-dynload/{name}*" for name in ("_curses", "_tkinter", "readline", "_test")),
+    *("sbin", "lib/icu", "lib/libicuio*", "lib/libicut*"),
     # conda-pack leaves a temporary file, and micromamba adds a pip that is not pinned.
     *("tmp*", "licenses/pip", "lib/*/site-packages/pip", "lib/*/site-packages/pip-*"),
     # These have the paths of the build.

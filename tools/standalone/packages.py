@@ -28,8 +28,9 @@ _FOR_ARM64 = (
     Package("libgcc", "16.2.0", "h205dda4_7", "eae7a3449d5a3b5351c5427137c076cc3fc826645c7bfc42dc10772b783826f1"),
     Package("liblzma", "5.8.3", "he30d5cf_1", "f760669fd1cea27f689f411c0d5488e26ce50e382c9b63e4ad348f959850124a"),
     Package("libmpdec", "4.0.0", "he30d5cf_2", "5d6621a2229777824386164b40c67ff804fe98dd4165354cf73ee73e282a2adf"),
-    # A build without ICU.
-    Package("libsqlite", "3.51.2", "h022381a_0", "22d51ca175abb6792bb31a67c8d13d55de04a1140500fb82629f6fb77e1d28df"),
+    Package("libsqlite", "3.53.4", "h399dd60_1", "fae75e68e9dbc3c90dcf93d4bae6315f1330c95aaf1404a721e8468266c23475"),
+    # This build of SQLite needs ICU.
+    Package("icu", "78.3", "py311h3512406_2", "54d921defd947adb58a90e10203d3bfe6c1f209f5f1a1ad2c6a9f7617f2fb59e"),
     Package("libstdcxx", "16.2.0", "hef695bb_7", "b241a3acfa9cdb1359112864a1241225533c92642de3000d52ae65ef5d3a9786"),
     Package("libuuid", "2.42.4", "hd6fdeab_0", "4d94770cc7c47eb4a0d7b92f16d7a450506d1a82406d63c987d6208ab2fb8a16"),
     Package("libzlib", "1.3.2", "hdc9db2a_3", "76efa6cc9d7e6f5ee3bbca0939f64054af2bdfb3c3632531f8e633cf6c2ea41e"),
