@@ -63,8 +63,7 @@ def ssh_command(place: Node | Worker, *words: str) -> str:
         "-o": known_hosts_option(ssh.known_hosts_file) if own_file else "",
         "-J": ssh.jump or "",
     }
-    if ssh.user != "root" and ssh.sudo != "never":
-        words = _with_sudo(words)
+    words = as_root(ssh, words)
     there = shlex.join(words)
     # ssh joins its arguments with spaces for the remote shell, so anything quoted there must be quoted here again.
     command = there if there == " ".join(words) else shlex.quote(there)
@@ -74,6 +73,11 @@ def ssh_command(place: Node | Worker, *words: str) -> str:
     if wants_password(ssh.user, place.host):
         given.append("-t")
     return f"{shlex.join(['ssh', *given, f'{ssh.user}@{place.host}'])} {command}"
+
+
+def as_root(ssh: Ssh, words: tuple[str, ...]) -> tuple[str, ...]:
+    """Return a command as this login types it on its host."""
+    return words if ssh.user == "root" or ssh.sudo == "never" else _with_sudo(words)
 
 
 def _with_sudo(words: tuple[str, ...]) -> tuple[str, ...]:

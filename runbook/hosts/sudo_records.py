@@ -35,5 +35,6 @@ def remedy(user: str) -> str:
     """Return the exemption. It must come last, because sudo takes the last setting that matches."""
     return (
         f"on each control plane, add `Defaults:{user} !log_input, !log_output` as the last line in `visudo`, "
+        "remove any LOG_INPUT and LOG_OUTPUT from that user's rules, "
         "and protect the existing records (usually in /var/log/sudo-io) like a snapshot"
     )

@@ -108,7 +108,9 @@ def carry_out(on: EngineSession, work: Callable[[Engine, Journal], None]) -> Run
     if failure:
         failure.told = True
         with contextlib.suppress(Exception):  # a bug in a text must not change the exit code
-            if isinstance(failure, Unverified):
+            if past.refused:
+                failure.aftercare = aftercare.text(past, on.plan) if aftercare.to_do(past, on.plan) else ()
+            elif isinstance(failure, Unverified):
                 failure.aftercare = aftercare.text(past, on.plan)
                 failure.essentials, failure.above = aftercare.essentials(past, on.plan), aftercare.above(past, on.plan)
         raise failure

@@ -192,3 +192,10 @@ def test_a_file_that_the_disk_refuses_hides_no_other(tmp_path, look):
         (tmp_path / name).symlink_to("/proc/self/mem")
     argv = ["sh", "-c", "".join(map(loaded, look.files.split())), "runbook", *look.words.split()]
     assert look.says in subprocess.check_output(argv, cwd=tmp_path, text=True)
+
+
+@pytest.mark.parametrize(("error", "code"), [("Stale file handle", 1), ("No such file or directory", 0)])
+def test_a_failing_disk_does_not_shorten_the_list_of_backups(tmp_path, error, code):
+    text = f"find() {{ echo '1 1 old.db'; echo 'find: ./new: {error}' >&2; return 1; }}\n{loaded('list_tree')}"
+    done = subprocess.run(["sh", "-c", text, "runbook", tmp_path, "3"], capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stdout) == (code, "1 1 old.db\n")

@@ -61,7 +61,8 @@ class ClusterApiRestore(ClusterApi, id="ClusterApiRestore"):
 def pausing(cluster: Cluster, *, restores: bool) -> str:
     """Return the advice. A cluster that manages itself has the pause in the data that a restore replaces."""
     again = " (if that is this cluster, again as soon as the API is back)" if restores else ""
-    return f"first pause the Cluster on {WHERE}{again}: {cluster.command(paused=True)}"
+    undo = "and resume it even if no run follows"
+    return f"first pause the Cluster on {WHERE}{again}, {undo}: {cluster.command(paused=True)}"
 
 
 def clusters_in(findings: Iterable[Finding]) -> Iterator[Cluster]:

@@ -76,7 +76,7 @@ class UnitsUsable(OnUnits, id="Units"):
         elif facts.get("NeedDaemonReload") == "yes":
             do = f"let systemd read them: {reload}"
             yield self.blocks(node.name, f"systemd may not have read the present files of {name}", do)
-        elif not unit.version and (path := next(iter(unit.of_kind("program")), "")).endswith("/etcd"):
+        elif (path := next((one for one, said in unit.of_kind("program").items() if not said), "")).endswith("/etcd"):
             do = f"install an etcd for the host's architecture; to try it: {ssh_command(node, path, '--version')}"
             yield self.blocks(node.name, f"{name} starts {path}, which does not print its version", do)
         if facts.get("UnitFileState") == "disabled":

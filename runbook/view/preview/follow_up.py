@@ -8,6 +8,7 @@ from runbook.base.text import listed
 from runbook.checks.verify.work_by_hand import CNI, GITOPS, KUBE_PROXY, OLD_ADDRESSES, list_addresses
 from runbook.cluster import add_ons, api_leases
 from runbook.cluster.clients import etcdctl
+from runbook.hosts.commands import as_root
 from runbook.model import data_places
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
@@ -42,7 +43,7 @@ def sentence(todo: Mapping[str, str]) -> str:
 
 
 def _kubectl(n: Target, *words: str) -> str:
-    return " ".join(map(quote, ("kubectl", "--kubeconfig", n.node.paths.kubeconfig, *words)))
+    return " ".join(map(quote, as_root(n.node.ssh, ("kubectl", "--kubeconfig", n.node.paths.kubeconfig, *words))))
 
 
 def _typed(command: Command) -> str:

@@ -70,7 +70,8 @@ def to_do(past: RunState, plan: Plan | None) -> list[dict[str, str]]:
 
 def _unpause(past: RunState) -> Iterator[dict[str, str]]:
     """A halted run still needs the pause. Cluster API may remove a member for which it has no Machine."""
-    if past.state in ("complete", "unverified", "rolled-back") and not past.closed:
+    closed_itself = past.state == "rolled-back" and not past.began(Effect.BEGINS_OUTAGE)
+    if closed_itself or (past.state in ("complete", "unverified", "rolled-back") and not past.closed):
         for cluster in clusters_in(past.findings):
             yield {
                 "id": "resume-cluster-api",

@@ -265,3 +265,9 @@ def test_a_doubtful_way_back_is_not_promised(desk: Desk, questions: list[str]) -
         desk.findings["preflight"] = [Finding("WayBack", "m1", severity, "seen")]
         desk.type("run", str(desk.plan_path), code=2)
     assert [DOUBTFUL in question for question in questions] == [False, True]
+
+
+def test_a_run_that_is_refused_under_the_lock_says_to_resume_cluster_api(desk: Desk) -> None:
+    cluster = {"cluster_api": {"namespace": "eu", "name": "prod"}}
+    under_the_lock(desk, Finding("ClusterApiRestore", "", Severity.WARNS, "managed", "pause it", data=cluster), FULL)
+    assert '"paused":false' in desk.type("run", str(desk.plan_path), code=3).err

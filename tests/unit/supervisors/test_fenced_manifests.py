@@ -35,3 +35,11 @@ def test_a_missing_crictl_is_not_taken_for_a_stopped_runtime(tmp_path: Path) -> 
     done = subprocess.run(words, env={"PATH": str(tmp_path)}, capture_output=True, text=True, check=False)
     assert (done.returncode, done.stdout) == (1, "")
     assert "crictl" in done.stderr
+
+
+def test_an_empty_copy_is_not_put_in_place(tmp_path: Path) -> None:
+    (live := tmp_path / "live").mkdir()
+    (tmp_path / "etcd.yaml").touch()
+    words = ["/bin/sh", "-c", scripts.START, "runbook", live, tmp_path, "run", "", "lift", "etcd"]
+    assert subprocess.run(words, capture_output=True, check=False).returncode == 1
+    assert not list(live.iterdir())

@@ -24,6 +24,10 @@ for name in "$@"; do
   for marker in "${saved%/*}/$name".stopping.*; do
     if [ -e "$marker" ]; then rm -f -- "$marker"; fi
   done
+  if [ -n "$lift" ] && [ ! -e "$from/$name.yaml" ] && [ ! -s "$saved/$name.yaml" ]; then
+    echo "the saved manifest $saved/$name.yaml is empty or missing: put its text there, then type runbook resume" >&2
+    exit 1
+  fi
   if [ -n "$lift" ] && [ -e "$from/.$name.yaml.fenced" ]; then rm -f -- "$from/.$name.yaml.fenced"; fi
   if [ ! -e "$from/$name.yaml" ]; then
     new=$from/.$name.yaml.$run

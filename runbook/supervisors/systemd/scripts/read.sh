@@ -24,8 +24,8 @@ read_unit() {
     if [ "$(head -c 2 -- "$path" | tr -d '\0')" = '#!' ]; then
       head -c 16384 -- "$path" | say script "$path"
     else
-      case ${path##*/} in etcd | kube-apiserver) env -i timeout 5 "$path" --version < /dev/null ;; esac 2> /dev/null |
-        say program "$path"
+      case ${path##*/} in etcd | kube-apiserver) env -i timeout 5 "$path" --version < /dev/null || [ $? != 124 ] || echo late ;;
+      esac 2> /dev/null | say program "$path"
     fi
   fi
   user=$(fact User) group=$(fact Group)
