@@ -1,18 +1,25 @@
-"""The plan's other settings, from the hosts' answers: owner, bump, tools, and checks of the restored cluster."""
+"""The plan's settings, from the hosts' answers: name, owner, bump, tools, and checks of the restored cluster."""
 
 from __future__ import annotations
 
+import contextlib
+import hashlib
+import re
 import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from runbook.base.errors import RunbookError
 from runbook.base.text import listed
-from runbook.base.untrusted import ParseError
-from runbook.checks.preflight.etcd_tools import lacks
+from runbook.checks.preflight.etcd_tools import lacks, version_of
 from runbook.checks.preflight.revision_bump import beyond, enough
-from runbook.cluster import etcd, etcd_versions
+from runbook.cluster import etcd_versions
+from runbook.cluster.tested_versions import older
 from runbook.cluster.tools import ETCD_TOOLS, found, in_directory
 from runbook.discovery.draft import Draft
+from runbook.discovery.surveying import fingerprints_of
+from runbook.planfile.load import load_backup
+from runbook.stores import cluster_names
 from runbook.survey.facts import HostFacts
 
 MARGIN = 500_000_000
@@ -84,11 +91,11 @@ def tools(draft: Draft, seen: Sequence[HostFacts]) -> None:
             )
     uploads = in_directory(Path(draft.upload)) if draft.upload else ()
     for s in (s for s in heard if s.inventory):
-        machine = s.setup.architecture
-        if is_too_old(s):
+        machine, version = s.setup.architecture, version_of(etcd_version(s))
+        if older([etcd_version(s)]):
             draft.warn("tools", etcd_versions.too_old(etcd_version(s)), s.setup.name)
             continue
-        if lack := lacks(s.inventory, uploads, _version(s), machine, has_image=not draft.runs_as.etcd_unit):
+        if lack := lacks(s.inventory, uploads, version, machine, has_image=not draft.runs_as.etcd_unit):
             draft.warn("upload", str(lack), s.setup.name)
         etcdutl, server = found(s.inventory[-1]).get("etcdutl"), etcd_version(s)
         if etcdutl and etcdutl.version and "etcdutl" not in uploads:
@@ -100,18 +107,6 @@ def tools(draft: Draft, seen: Sequence[HostFacts]) -> None:
                     "/" in s.setup.tools.get("etcdutl", "")
                 )
                 draft.warn("tools", f"etcdutl is {etcdutl.version}, but etcd is {server}: {do}", s.setup.name)
-
-
-def is_too_old(s: HostFacts) -> bool:
-    """Return True if the host's etcd must be upgraded before a restore."""
-    return bool((version := _version(s)) and version < etcd_versions.OLDEST)
-
-
-def _version(s: HostFacts) -> etcd_versions.Version | None:
-    try:
-        return etcd.version(f"etcd version: {etcd_version(s)}")
-    except ParseError:
-        return None
 
 
 def etcd_version(s: HostFacts) -> str:
@@ -160,3 +155,43 @@ def oldest_secret(revisions: Mapping[str, int]) -> str:
 
 def _fades(name: str) -> bool:
     return name == KUBEADM_CERTS or name.partition("/")[2].startswith(FADING)
+
+
+def name_restore(draft: Draft, given: str) -> None:
+    """In a store that clusters share, the plan's name selects the snapshots."""
+    stored = draft.source.cluster
+    if given:
+        _rename(draft, given, "from --name")
+    elif stored:
+        _rename(draft, stored, "the store has several clusters, and the snapshots of this name have the hosts' CAs")
+    if stored and draft.name != stored:
+        draft.warn("name", f"this name selects among the store's clusters, but the hosts' snapshots are named {stored}")
+
+
+def name_backup(draft: Draft, given: str, seen: Sequence[HostFacts], out: Path | None) -> None:
+    """Snapshots, units and metrics are named after the plan, so two clusters must not get the same name."""
+    if given:
+        _rename(draft, given, "from --name")
+    elif out and (former := _former(draft, out)):
+        _rename(draft, former, "from the plan that this one has replaced")
+    else:
+        peers = " ".join(sorted(url for node in draft.nodes for url in node.peer_urls))
+        mark = next(iter(fingerprints_of(seen).values()), hashlib.sha256(peers.encode()).hexdigest())
+        why = "the ending tells this cluster from others; snapshots, units and metrics are named after it"
+        _rename(draft, cluster_names.distinct(draft.name, mark), why)
+
+
+def _former(draft: Draft, file: Path) -> str:
+    """Return the name of these members' plan in a file that is overwritten; "" if it has none, or a generated one."""
+    with contextlib.suppress(RunbookError, OSError):
+        if file.is_file():
+            backup, _ = load_backup(file)
+            is_ours = {node.host for node in backup.hosts.nodes} & {node.host for node in draft.nodes}
+            return backup.name if is_ours and not re.fullmatch(rf"{draft.name}-[0-9a-f]{{6}}", backup.name) else ""
+    return ""
+
+
+def _rename(draft: Draft, name: str, why: str) -> None:
+    draft.name = name
+    draft.said.pop("name", None)
+    draft.note("name", why)

@@ -6,7 +6,7 @@ import ipaddress
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from runbook.model.network_address import host_and_port, host_key, is_own, url_address
+from runbook.model.network_address import host_key, host_of, is_own, url_address
 from runbook.model.plan import Node
 from runbook.model.services import ETCD
 from runbook.survey.causes.machine import ADDRESS_MISSING
@@ -35,24 +35,17 @@ def moved_hosts(facts: Facts) -> list[MovedHost]:
     staying = (
         host for host in facts.hosts if isinstance(host.place, Node) and all(host.name != one.name for one in found)
     )
-    taken = {address for host in staying for address in _addresses(host)}
+    taken = {address for host in staying for address in host.addresses}
     return [one for one in found if one.old not in taken]
 
 
-def _addresses(host: HostFacts) -> list[str]:
-    own = host.machine.addresses if host.machine else ()
-    return [host_key(one) for one in own if url_address(one) and not is_own(one)]
-
-
 def _of_host(facts: Facts, host: HostFacts) -> Iterator[MovedHost]:
-    node, has = host.place, _addresses(host)
+    node, has = host.place, host.addresses
     etcd = host.services.of(ETCD) if host.services else None
     if not (isinstance(node, Node) and etcd and url_address(node.address)) or is_own(node.address):
         return
-    urls = (
-        url for entry in (facts.etcd.roster if facts.etcd else ()) if entry.name == node.name for url in entry.peer_urls
-    )
-    listed = [at[0] for url in urls if (at := host_and_port(url, 0))]
+    roster = facts.etcd.roster if facts.etcd else ()
+    listed = [host_of(url) for entry in roster if entry.name == node.name for url in entry.peer_urls]
     if node.address in has:
         if listed and url_address(listed[0]) and not is_own(listed[0]) and set(listed).isdisjoint(has):
             yield MovedHost(node.name, listed[0], node.address, is_edited=True)

@@ -9,7 +9,7 @@ from dataclasses import asdict
 
 from runbook.base.errors import Refused
 from runbook.base.text import listed, printable
-from runbook.checks.host_configs import plane_of
+from runbook.checks.facts.host import plane_of
 from runbook.checks.preflight import snapshot_content
 from runbook.etcd_files.format.content import Content
 from runbook.members.nodes import nodes_in
@@ -32,7 +32,7 @@ class BundleFits(Check, id="BundleFits"):
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The comparison with the snapshot, and its Nodes."""
-        source, (content, *_) = plan.restore.snapshot, snapshot_content.look(plan)
+        source, (content, *_) = plan.restore.snapshot, snapshot_content.look(plan, bound)
         if not (source.bundle and content.ok):
             return [Result(1, err=content.err or "the bundle was not fetched")]
         found = fit.judge(source.bundle, source.path, Content.from_json(content.out))

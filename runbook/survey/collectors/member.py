@@ -1,4 +1,4 @@
-"""Ask each etcd member for its status and its metrics, and try its connections to the others."""
+"""Ask each etcd member for its status, its metrics and what fills it, and try its connections to the others."""
 
 from __future__ import annotations
 
@@ -9,7 +9,9 @@ import statistics
 from dataclasses import replace
 
 from runbook.base.shell import load
-from runbook.cluster import etcd
+from runbook.base.text import printable
+from runbook.base.untrusted import ParseError, brief, whole
+from runbook.cluster import clients
 from runbook.hosts.commands import ask, is_member, script
 from runbook.model.durations import parse_duration
 from runbook.model.network_address import host_and_port
@@ -17,8 +19,18 @@ from runbook.model.services import ETCD
 from runbook.model.step import Command, Result
 from runbook.survey import peers
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
-from runbook.survey.facts.member import MemberState, Metrics
-from runbook.survey.requests import PATIENT, QUICK, curl, error_of, etcdctl, may_run, quorum_is_possible, side_by_side
+from runbook.survey.facts.member import KindUsage, MemberState, Metrics, Usage
+from runbook.survey.requests import (
+    PATIENT,
+    QUICK,
+    curl,
+    error_of,
+    etcdctl,
+    may_run,
+    quorum_is_possible,
+    side_by_side,
+    state_in,
+)
 
 METRICS = load(__file__, "etcd_metrics", "survey.METRICS")
 SLOW_SYNCS = load(__file__, "slow_syncs", "survey.SLOW_SYNCS")
@@ -29,6 +41,9 @@ _LOST_IN_SYNCS = 5
 _ONE_STALL = 15
 """Seconds from which one sync counts alone: a second one like it would not fit into the recent log."""
 _SYNC = "etcd_disk_wal_fsync_duration_seconds"
+KINDS = load(__file__, "kinds_in_etcd", "survey.KINDS")
+PATIENCE = 20
+"""Seconds after which no further page is read."""
 
 
 def _collect(visit: Visit) -> Collecting[MemberState]:
@@ -45,7 +60,7 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
     first = yield asked
 
     again = {}
-    status, before = known or _parsed(first["status"]), _numbers(first.get("metrics"))
+    status, before = known or state_in(first["status"]).status, _numbers(first.get("metrics"))
     if runs and not (status and status.leader) and quorum_is_possible(visit):
         again["status"] = etcdctl(n, "endpoint", "status", timeout=PATIENT)
     running = {host.name for host in visit.known.hosts if may_run(host, ETCD)}
@@ -64,7 +79,7 @@ def _collect(visit: Visit) -> Collecting[MemberState]:
     logged_sync = None
     if runs and (not metrics or (metrics.syncs_over_512ms and metrics.recent_sync is None)):
         logged_sync = yield from _logged_sync(visit)
-    status = _parsed(last.get("status")) or status
+    status = state_in(last.get("status", Result(0))).status or status
     quota = int(before.get("etcd_server_quota_backend_bytes", 0))
     configured = visit.config.member.quota if visit.config.member else None
     return MemberState(
@@ -104,10 +119,6 @@ def _other_host_at_its_url(visit: Visit) -> str:
     return owners[0] if owners and visit.own.machine and visit.target.name not in owners else ""
 
 
-def _parsed(answer: Result | None) -> etcd.EndpointStatus | None:
-    return next(iter(etcd.statuses(answer)), None) if answer else None
-
-
 def _metrics(visit: Visit) -> Command:
     """Return the question. Without a port of their own, the metrics are on the clients' port."""
     node, config = visit.target.node, visit.config.member
@@ -144,3 +155,43 @@ def _counted(numbers: dict[str, float]) -> Metrics | None:
 
 
 MEMBER = Collector("member", "etcd's status", Cost.REQUEST, _collect, lambda visit: is_member(visit.target))
+
+
+def _is_first_full(visit: Visit) -> bool:
+    full = (host.name for host in visit.known.hosts if host.member and host.member.lacks_space)
+    return next(full, "") == visit.target.name
+
+
+def _usage(visit: Visit) -> Collecting[Usage]:
+    etcdctl = clients.etcdctl(visit.target, timeout=PATIENT, early=True).words()
+    answers = yield {"kinds": script(KINDS, str(PATIENCE), *etcdctl, timeout=PATIENCE + 2 * PATIENT)}
+    return usage(answers["kinds"].out)
+
+
+def usage(text: str) -> Usage:
+    """Parse the output of :data:`KINDS`. Raises ParseError."""
+    kinds: dict[str, KindUsage] = {}
+    last, left = None, 0
+    for line in text.splitlines():
+        word, *values = line.split(" ", 4)
+        numbers = [whole(value) or 0 for value in values[:3]]
+        if word == "page" and numbers:
+            if last and last.keys and left > numbers[0]:
+                kinds[last.prefix] = _scaled(last, last.keys + left - numbers[0])
+            left = numbers[0]
+        elif word == "kind" and len(values) == 4:
+            (keys, size, written), prefix = numbers, brief(printable(values[3]), 80)
+            old = kinds.get(prefix, KindUsage(prefix, 0, 0, 0))
+            last = kinds[prefix] = KindUsage(prefix, old.keys + keys, old.size + size, old.written + written)
+            left -= keys
+    if not kinds:
+        raise ParseError("etcd did not list its keys")
+    return Usage(tuple(sorted(kinds.values(), key=lambda one: -one.size)[:200]), "end" in text.splitlines())
+
+
+def _scaled(sample: KindUsage, keys: int) -> KindUsage:
+    size, written = sample.size * keys // sample.keys, sample.written * keys // sample.keys
+    return replace(sample, keys=keys, size=size, written=written)
+
+
+USAGE = Collector("usage", "what fills etcd's database", Cost.EXPENSIVE, _usage, _is_first_full)

@@ -7,24 +7,21 @@ from dataclasses import dataclass, field
 
 from runbook.cluster.etcd import EndpointStatus
 from runbook.cluster.host_config import ETCD_PREFIX
-from runbook.model.network_address import host_key, host_of, is_loopback
+from runbook.model.network_address import host_key, host_of
 from runbook.model.plan import Node, Worker
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Result
 from runbook.sources.copies.search import Listing
 from runbook.survey.facts.certificates import ADMIN, Certificates
 from runbook.survey.facts.client import ApiState, Requests, Routes
-from runbook.survey.facts.discovered import OnDisk, Registered, Roster
 from runbook.survey.facts.etcd import Cluster
-from runbook.survey.facts.gaps import NotChecked
+from runbook.survey.facts.gaps import Blocker, NotChecked
 from runbook.survey.facts.kubelet import Kubelet
 from runbook.survey.facts.machine import Disks, Machine
-from runbook.survey.facts.manifests import Former
 from runbook.survey.facts.member import MemberState, Usage
 from runbook.survey.facts.nodes import Nodes, Pulse
-from runbook.survey.facts.refusals import Blocker
-from runbook.survey.facts.services import Logged, Services
-from runbook.survey.facts.setup import HostSetup
+from runbook.survey.facts.services import Former, Logged, Services
+from runbook.survey.facts.setup import HostSetup, OnDisk, Registered, Roster
 
 __all__ = ["Facts", "HostFacts", "NotChecked"]
 
@@ -65,6 +62,8 @@ class HostFacts:
     """The names of some Secrets, with the revisions that created them."""
     backups: Listing = field(default_factory=Listing, hash=False)
     inventory: tuple[Result, ...] = ()
+    unseen: tuple[NotChecked, ...] = ()
+    """Those of these looks that have failed."""
 
     @property
     def name(self) -> str:
@@ -96,7 +95,7 @@ class HostFacts:
     @property
     def addresses(self) -> tuple[str, ...]:
         """Those of its addresses that other hosts may reach."""
-        return tuple(one for one in self.machine.addresses if not is_loopback(one)) if self.machine else ()
+        return self.machine.own_addresses if self.machine else ()
 
     @property
     def called(self) -> frozenset[str]:

@@ -15,10 +15,9 @@ from runbook.checks.preflight.cluster_api import clusters_in
 from runbook.checks.preflight.connectivity import Reachable
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.etcd_tools import EtcdTools
-from runbook.checks.preflight.kept_server import KeptServer
 from runbook.checks.preflight.members import Members
 from runbook.checks.preflight.restore_needed import RestoreNeeded
-from runbook.checks.preflight.rollback_requirements import WayBack
+from runbook.checks.preflight.rollback_requirements import KeptServer, WayBack
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.static_pods.kubelets import KubeletObeys, Runtime
 from runbook.checks.undelete.afterwards import NOT_BACK
@@ -71,7 +70,8 @@ def to_do(past: RunState, plan: Plan | None) -> list[dict[str, str]]:
 
 def _unpause(past: RunState) -> Iterator[dict[str, str]]:
     """A halted run still needs the pause. Cluster API may remove a member for which it has no Machine."""
-    if past.state in ("complete", "unverified", "rolled-back") and not past.closed:
+    closed_itself = past.state == "rolled-back" and not past.began(Effect.BEGINS_OUTAGE)
+    if closed_itself or (past.state in ("complete", "unverified", "rolled-back") and not past.closed):
         for cluster in clusters_in(past.findings):
             yield {
                 "id": "resume-cluster-api",
