@@ -21,7 +21,7 @@ from runbook.cluster import clients as kube
 from runbook.cluster import etcd, kubeadm_certificates, tools
 from runbook.cluster.etcd import EndpointStatus
 from runbook.cluster.host_config import ETCD_PREFIX, ApiServerConfig
-from runbook.hosts.commands import script, ssh_command
+from runbook.hosts.commands import runtime_command, script, ssh_command
 from runbook.model import host_lock
 from runbook.model.backup_plan import Backup
 from runbook.model.plan import Node
@@ -267,7 +267,7 @@ def _renewal(n: Target, path: str) -> str:
 
 
 def _etcd(found: _Heard, status: Result, health: Result, tried: Sequence[client_access.Tried]) -> None:
-    look = ssh_command(found.target.node, "crictl", "ps", "-a", "--name", "etcd")
+    look = runtime_command(found.target.node, "crictl", "ps", "-a", "--name", "etcd")
     if unit := found.target.plan.runs_as.etcd_unit:
         look = ssh_command(found.target.node, "systemctl", "status", unit)
     try:

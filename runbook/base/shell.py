@@ -64,3 +64,6 @@ def load_folder(module: str, prefix: str = "", functions: str = "") -> Callable[
         return scripts[name]
 
     return named
+
+
+SETTING = load(__file__, "setting")

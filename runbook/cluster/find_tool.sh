@@ -10,7 +10,10 @@
 # shellcheck disable=SC2154,SC2086,SC2034 # it also reads `tool`, `origin` and `version`; $labels has several words
 
 labels='--label io.kubernetes.pod.namespace=kube-system --label io.kubernetes.container.name=etcd'
-containerd() { ctr --connect-timeout 3s -n k8s.io "$@" 2> /dev/null; }
+# A new machine's kubelet names no runtime yet. Since version 29, Docker keeps its images in containerd.
+may_be() { [ "${KUBELET_RUNTIME:-$1}" = "$1" ]; }
+case ${KUBELET_RUNTIME-} in crio) space= ;; cri-docker) space=moby ;; *) space=k8s.io ;; esac
+containerd() { [ -n "$space" ] && ctr --connect-timeout 3s -n "$space" "$@" 2> /dev/null; }
 # The host of an external etcd may have no kubectl. There, the image is that of the newest container.
 images() {
   for manifest in "$manifests/etcd.yaml" "$manifests/.etcd.yaml.fenced"; do
@@ -30,6 +33,7 @@ read_image() {
 any_image() { if [ -n "$manifests" ]; then image='' series=3 searched=''; else read_image; fi; }
 in_layers() { while read -r layer; do printf '%s\n' "$layer/usr/local/bin" "$layer/opt/bitnami/etcd/bin"; done; }
 of_containerd() {
+  may_be containerd || return 0
   filter='labels."io.kubernetes.pod.namespace"==kube-system,labels."io.kubernetes.container.name"==etcd'
   rows=$(containerd containers list "$filter"',labels."io.kubernetes.pod.uid"~="^[0-9a-f]{32}$"' | tail -n +2)
   # The manifest's image first: a container from before an upgrade may still exist.
@@ -50,23 +54,38 @@ of_running() {
     exe=$(readlink "/proc/$pid/exe") && printf '%s\n' "/proc/$pid/root${exe%/*}"
   done
 }
-# CRI-O's file ``lower`` lists a container's layers, relative to the directory of all layers.
+# Argument: a layer of CRI-O. Its file ``lower`` lists those below it, relative to the directory of all layers.
+below() { [ -f "$1/lower" ] && for link in $(tr : ' ' < "$1/lower"); do printf '%s\n' "${1%/*}/$link"; done | in_layers; }
 of_crio() {
   for id in $(crictl ps -a -q $labels 2> /dev/null); do
     is_static "$id" || continue
     root=$(crictl inspect -o go-template --template '{{.info.runtimeSpec.root.path}}' "$id" 2> /dev/null)
     case $root in /*/merged) ;; *) continue ;; esac
-    lower=$(cat "${root%/*}/lower" 2> /dev/null) || continue
-    printf '%s\n' "$lower" | tr : '\n' | while read -r link; do printf '%s\n' "${root%/*/*}/$link"; done | in_layers
-    return
+    below "${root%/*}" && return
   done
+}
+# CRI-O removes all containers after a reboot. Its list of images names the top layer of each.
+of_crio_image() {
+  may_be crio && store_of crio && [ -f "$value/overlay-images/images.json" ] || return 0
+  named=${image:-$(images | grep -m 1 etcd)}
+  [ -n "$named" ] || return 0
+  id=$(crictl inspecti -o go-template --template '{{.status.id}}' "$named" 2> /dev/null)
+  top=$(sed 's/"names-history":[^]]*]//g; s/{"id":/\n/g' "$value/overlay-images/images.json" | grep -F -m 1 "\"${id:-$named}\"" |
+    sed -n 's/.*"layer":"\([0-9a-f]*\)".*/\1/p')
+  [ -z "$top" ] || { printf '%s\n' "$value/overlay/$top/diff" | in_layers; below "$value/overlay/$top"; }
+}
+of_docker_image() {
+  [ "$space" = moby ] || { may_be cri-docker && [ -S /run/cri-dockerd.sock ]; } || return 0
+  timeout 10 docker -H unix:///var/run/docker.sock image inspect -f '{{.GraphDriver.Data.UpperDir}}:{{index .GraphDriver.Data "LowerDir"}}' \
+    -- "${image:-$(images | grep -m 1 etcd)}" 2> /dev/null | tr : '\n' | grep '^/' | in_layers
 }
 search_image() {
   [ -z "$searched" ] || return 0
   searched=yes
-  directories=$(of_containerd)
-  [ -n "$directories" ] || directories=$(of_running)
-  [ -n "$directories" ] || directories=$(of_crio)
+  for search in of_containerd of_running of_crio_image of_docker_image of_crio; do
+    directories=$($search)
+    [ -z "$directories" ] || break
+  done
 }
 # Arguments: name, path. Succeeds if the program runs on this host.
 runs() {

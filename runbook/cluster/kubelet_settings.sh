@@ -27,7 +27,7 @@ expanded() {
       print command
     }'
 }
-known='--(config|config-dir|fail-swap-on|hostname-override|cloud-provider|pod-manifest-path|container-runtime-endpoint)'
+known='--(config|config-dir|fail-swap-on|hostname-override|cloud-provider|pod-manifest-path)'
 # The flags of its next start.
 read_unit() {
   facts=$(timeout 10 systemctl show -p ExecStart -p Environment -p EnvironmentFiles kubelet.service 2> /dev/null)

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from runbook.base.shell import Script, load
+from runbook.base.shell import SETTING, Script, load
 from runbook.cluster.host_yaml import IN_YAML
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Located, Result, RunInputs, Target
@@ -18,7 +18,8 @@ from runbook.model.step import Command, Located, Result, RunInputs, Target
 ETCD_TOOLS = ("etcdctl", "etcdutl")
 UPLOADABLE = (*ETCD_TOOLS, "crictl")
 
-FIND = IN_YAML + load(__file__, "find_tool")
+STORE_OF = SETTING + load(__file__, "runtime_store")
+FIND = IN_YAML + STORE_OF + load(__file__, "find_tool")
 RUN = Script("tools.RUN", FIND + load(__file__, "run_tool"))
 WHERE = Script("tools.WHERE", FIND + load(__file__, "where_tools"))
 GATHER = Script("GATHER_TOOLS", FIND + load(__file__, "gather_tools"))

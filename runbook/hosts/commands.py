@@ -7,6 +7,7 @@ import re
 import shlex
 
 from runbook.base import invocation
+from runbook.hosts import runtime
 from runbook.hosts.known_hosts import known_hosts_option
 from runbook.hosts.sudo import wants_password
 from runbook.model.plan import Node, Ssh, Worker
@@ -48,6 +49,11 @@ def is_member(n: Target) -> bool:
 def is_api_host(n: Target) -> bool:
     """Return True for a host with an API server."""
     return n.runs(API_SERVER)
+
+
+def runtime_command(place: Node | Worker, *words: str) -> str:
+    """Return :func:`ssh_command` for words that must reach the kubelet's runtime."""
+    return ssh_command(place, *runtime.typed(place, words))
 
 
 def ssh_command(place: Node | Worker, *words: str) -> str:

@@ -11,7 +11,7 @@ from types import TracebackType
 from typing import Self
 
 from runbook.base.text import duration
-from runbook.hosts import sudo_records
+from runbook.hosts import remote_script, runtime, sudo_records
 from runbook.hosts.channel import Channel
 from runbook.hosts.connection import Link
 from runbook.hosts.framing import Frames
@@ -102,7 +102,8 @@ class Session:
 
     def send(self, script: bytes) -> None:
         """Send the script. The input stays open, because the shell then waits for another script."""
-        self.push(script, 30)
+        is_new_shell = not self._used and self._command == remote_script.shell(self._link.address.elevates)
+        self.push(runtime.FIND.encode() + script if is_new_shell else script, 30)
 
     def push(self, data: bytes, patience: float) -> bool:
         """Send all data. Return False if the program has ended; :meth:`next` then has the reason."""
@@ -150,7 +151,9 @@ class Session:
                 raise (Lost if used else Silent)(f"no answer for {duration(patience)}")
             if self._link.pulse_lost():
                 raise Lost("the host stopped answering")
-        if frame.code == sudo_records.RECORDED:
+        streams, _, endpoint = frame.code.partition(" ")
+        runtime.note(self._link.address, endpoint)
+        if streams == sudo_records.RECORDED:
             sudo_records.note(self._link.address)
         return frame
 

@@ -93,6 +93,8 @@ class Service:
     """The command that prints what it has logged in the last half minute. Of the units, only etcd has one."""
     halt: tuple[str, ...] = ()
     """For etcd, the lines for a root shell that stop it until a repair starts it."""
+    before_crictl: str = ""
+    """The line for a root shell without which crictl would ask another runtime."""
 
     # Its configuration.
     configured: bool = True
@@ -131,6 +133,8 @@ class Service:
     """Whether somebody has stopped the unit, so that systemd does not try it again."""
     has_container: bool = True
     """False if the runtime has none for it, neither running nor ended."""
+    uncontained: int = 0
+    """The ID of its process, if that runs although the runtime lists no running container."""
     has_image: bool = True
     node_name: str = ""
     """The Node for which its container was started."""

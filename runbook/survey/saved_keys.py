@@ -116,7 +116,7 @@ FORMS: Forms = {
     observation.Service: Form(
         "name origin is_unit show_log recent_log halt configured moved_to lookalikes invalid copies changed_ago image "
         "version memory_limit has_host_network listens advertises etcd_urls missing probes at_boot running frozen age "
-        "restarts switched_off has_container has_image node_name differences exit log"
+        "restarts switched_off has_container has_image node_name differences exit log uncontained before_crictl"
     ),
     observation.MissingFile: Form("path named_by is_mounted is_volume is_tls wanted found"),
     observation.HealthProbe: Form("kind url kills_after is_served status listens_by"),

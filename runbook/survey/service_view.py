@@ -12,10 +12,12 @@ from runbook.supervisors.observation import Service
 from runbook.supervisors.systemd.state import show_log
 from runbook.survey.cause import Cause, Look, Need, Problem, Severity
 from runbook.survey.causes.consequences import OF_SERVICE
+from runbook.survey.causes.services import IMAGE_MISSING, MANIFEST_NOT_APPLIED
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.kubelet import KUBELET
 from runbook.survey.facts.services import Services
 
+_WITH_CRICTL = (IMAGE_MISSING, MANIFEST_NOT_APPLIED)
 _NEEDS = {ETCD: frozenset(Need) - {Need.START_API}, API_SERVER: frozenset({Need.START_API, Need.STOP_SERVICES})}
 """What a problem of this service can prevent."""
 
@@ -71,11 +73,12 @@ class ServiceView:
         own, host = self.service, self.host
         log = Look(ssh_command(host.place, *own.show_log), f"shows the log of {own.name} on {host.name}")
         settings = self.all.config_file if own.name == ETCD and self.all.config_file else own.origin
+        first = f"; before crictl, type `{own.before_crictl}`" if own.before_crictl and cause in _WITH_CRICTL else ""
         found = cause.seen(
             host.name,
             evidence,
             service=own.name,
-            remedy=remedy or f"on {host.name}, {cause.remedy} (see {settings})",
+            remedy=remedy or f"on {host.name}, {cause.remedy} (see {settings}){first}",
             severity=Severity.FAULT,
             prevents=cause.prevents & _NEEDS.get(own.name, {Need.STOP_SERVICES}),
             steps=(log_of_unit(host, KUBELET) if in_kubelet_log and not own.is_unit else log,),

@@ -234,6 +234,7 @@ class FakeHost(Files):
             scripts.SNAPSHOT_REVISION: self._at_revision,
             scripts.REVISION_NOW: self._now,
             READ_LOCK: self._who_holds_it,
+            pod_scripts.UNCONTAINED: self._uncontained,
             pod_scripts.LAST_WORDS: self._last_words,
             scripts.TAKE_SOURCE: self._take_source,
             scripts.UNTAKE: self._untake,
@@ -264,6 +265,11 @@ class FakeHost(Files):
         lock = self.read(args[0])
         if lock is not None:
             out.append(f"now 1775743260\nlife 1775743200.5\nlock {lock}")
+        return 0
+
+    def _uncontained(self, args: list[str], out: list[str], err: list[str]) -> Step:
+        """Here, every process has its container."""
+        yield from ()
         return 0
 
     def _last_words(self, args: list[str], out: list[str], err: list[str]) -> Step:

@@ -45,12 +45,17 @@ def _rust(layer: Path) -> None:
             (own / name).hardlink_to(own / "coreutils")
 
 
+def _skopeo(layer: Path) -> None:
+    with programs.locked(cache := programs.cache_dir() / "systems"):
+        _copy_programs(toolchain.unpacked(cache, "skopeo", ["skopeo"], purpose="CRI-O's store"), layer)
+
+
 SYSTEMS = {"gnu": _gnu, "rust": _rust, "debian": None}
 
 
 def layer(name: str) -> str:
     """Return the directory to lay over a host; "" for this machine's own programs. Raises Missing."""
-    make = SYSTEMS[name]
+    make = {**SYSTEMS, "skopeo": _skopeo}[name]
     return str(building.made(f"layer-{name}", inspect.getsource(make).encode(), make)) if make else ""
 
 

@@ -43,6 +43,7 @@ DRAWS = {
         Draw("lab/test_fresh_hosts", ("empty_hosts_are_built",)),
         Draw("lab/test_external_etcd", ("another_machine",)),
         Draw("lab/test_layouts", ("a_reboot_starts_nothing*[etcd-unit",)),
+        Draw("lab/test_crio"),
         Draw("lab/test_new_directory", ("restore_and_finish",)),
         Draw("lab/test_undelete", ("one_command",)),
         Draw("lab/test_repair", ("a_member_is_replaced_while",)),

@@ -285,7 +285,7 @@ def certificates_text(node: Node, changes: Mapping[str, str] | None = None) -> s
 
 def disk_line(figures: str = "66305 4096 2621440 2000000 655360 600000") -> str:
     """One line of ``disks.LOOK``: device, block size, blocks, free blocks, inodes and free inodes."""
-    return "\t".join([*figures.split(), "rw", "", "/", "/dev/sda1"]) + "\n"
+    return "\t".join([*figures.split(), "rw", "", "/", "/dev/sda1", ""]) + "\n"
 
 
 def _running_pods(n: Target) -> str:
@@ -326,6 +326,7 @@ def _script(n: Target, text: str) -> str:
             rollback_requirements.FAULT,
             host_locks.JOBS,
             observer.SURROUNDINGS,
+            observer.scripts.UNCONTAINED,
             probes.PROBE,
             observer.LAST_EXIT,
             kubelet.ERRORS,

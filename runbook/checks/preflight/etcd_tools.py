@@ -17,7 +17,7 @@ from runbook.cluster import etcd as parse
 from runbook.cluster.etcd_versions import BUMP_SINCE, OLDEST, Version, better, dots, faults, release, too_old
 from runbook.cluster.host_config import MemberConfig
 from runbook.cluster.tested_versions import older, untested
-from runbook.hosts.commands import ask, has_pods, is_api_host, is_member, is_node, script, ssh_command
+from runbook.hosts.commands import ask, has_pods, is_api_host, is_member, is_node, runtime_command, script, ssh_command
 from runbook.model.check import Answers, heard, places
 from runbook.model.finding import LATER, Finding, Severity, TriageAdvice
 from runbook.model.plan import Node, Plan, Worker
@@ -273,7 +273,7 @@ class EtcdVersion(Surveyed, id="EtcdVersion"):
                 continue  # the check of the units reports that etcd's program is not there
             if server is None:
                 look = ssh_command(node, plan.tools.etcdutl, "version")
-                look = f"{ssh_command(node, 'crictl', 'ps', '--name', 'etcd')}, and {look}"
+                look = f"{runtime_command(node, 'crictl', 'ps', '--name', 'etcd')}, and {look}"
                 do = f"compare the version in the etcd container's image with that of etcdutl: {look}"
                 saw = "etcd's version is unknown: neither the image in etcd.yaml nor the etcd member shows it"
                 yield self.warns(node.name, saw, do)

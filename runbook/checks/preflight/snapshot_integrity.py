@@ -17,7 +17,7 @@ from runbook.checks.scripts import shell
 from runbook.cluster import clients, etcd, tools
 from runbook.etcd_files.format import file_kind
 from runbook.etcd_files.format.trailer import TRAILER, SnapshotFacts
-from runbook.hosts.commands import script, ssh_command
+from runbook.hosts.commands import runtime_command, script, ssh_command
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
@@ -60,7 +60,7 @@ def save_there(n: Target) -> list[str]:
     """Return the commands to type that save a snapshot of this host's member, which needs no quorum."""
     _, *words = clients.etcdctl(n, "snapshot", "save", NEWEST, timeout=600).words()
     if not (n.plan.tools.upload and "etcdctl" in tools.in_directory(n.plan.tools.upload)):
-        return [ssh_command(n.node, "sh", "-c", OR_CONTAINERS, n.plan.tools.etcdctl, *words)]
+        return [runtime_command(n.node, "sh", "-c", OR_CONTAINERS, n.plan.tools.etcdctl, *words)]
     receive = ssh_command(n.node, "dd", f"of={BROUGHT}", "status=none")
     copy = f"{receive} < {shlex.quote(str(n.plan.tools.upload / 'etcdctl'))}"
     return [

@@ -6,9 +6,8 @@ set -u
 pods='--label io.kubernetes.pod.namespace=kube-system --label io.kubernetes.container.name=etcd'
 running=$(crictl ps -q --state Running $pods 2>/dev/null) || echo unknown
 if [ -n "$running" ]; then echo server running; fi
-if command -v ctr > /dev/null && [ -n "$(crictl ps -a -q $pods 2>/dev/null)" ]; then echo server image; fi
 manifests=$4
-if [ -z "$running" ] && read_image && unopened; then echo server image; fi
+if [ -z "$running" ] && read_image && { in_image etcd || unopened; }; then echo server image; fi
 for name in etcd ${3:+"$3"}; do
   if command -v -- "$name" > /dev/null; then echo server path; fi
 done

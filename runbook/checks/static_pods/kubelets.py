@@ -13,7 +13,7 @@ from runbook.checks.preflight.node_names import places_of
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import tools
-from runbook.hosts.commands import ask, has_pods, is_api_host, is_member, script, ssh_command
+from runbook.hosts.commands import ask, has_pods, is_api_host, is_member, runtime_command, script, ssh_command
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import NO_ACTION, Finding, Severity
 from runbook.model.network_address import host_of, loops_back
@@ -56,7 +56,7 @@ class KubeletActive(Surveyed, id="KubeletActive"):
 class Runtime(Check, id="Runtime"):
     """The container runtime answers on every control-plane host."""
 
-    advice = "Start the container runtime, or set its endpoint in `/etc/crictl.yaml`."
+    advice = "Start the container runtime, or correct its endpoint in the kubelet's settings."
     after_upload = False
 
     def asks(self, n: Target) -> Sequence[Command]:
@@ -74,8 +74,8 @@ class Runtime(Check, id="Runtime"):
             elif found is None:
                 saw = f"`crictl ps` fails: {result.tail()}"
                 do = (
-                    "start the container runtime, or set its endpoint in /etc/crictl.yaml (runbook ignores "
-                    f"CONTAINER_RUNTIME_ENDPOINT from the login); to test it: {ssh_command(node, 'crictl', 'info')}"
+                    "start the container runtime, or correct its endpoint in the kubelet's settings (if they name "
+                    f"none, in /etc/crictl.yaml); to test it: {runtime_command(node, 'crictl', 'info')}"
                 )
                 yield self.blocks(node.name, saw, do)
             else:

@@ -189,7 +189,7 @@ class Listeners(Surveyed, id="Listeners"):
         units = list(dict.fromkeys(u for _, pid in processes if (u := found.unit(pid))))
         pids = ",".join(dict.fromkeys(str(pid) for _, pid in processes))
         look = ssh_command(node, "ps", "-fp", pids) if pids else ssh_command(node, "ss", "-ltnp")
-        do = f"stop the other process, or set its container runtime in /etc/crictl.yaml; to see the process: {look}"
+        do = f"stop the other process, or name its runtime in the kubelet's settings; to see the process: {look}"
         if plan.units(node):
             do = f"correct spec.etcd and spec.controlPlane in the plan, or stop the other process: {look}"
         elif units:

@@ -17,7 +17,7 @@ from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd, kubernetes, node_listing
 from runbook.cluster.clients import kubectl, kubectl_words
 from runbook.cluster.tools import with_crictl
-from runbook.hosts.commands import ask, is_api_host, is_member, script, ssh_command
+from runbook.hosts.commands import ask, is_api_host, is_member, runtime_command, script, ssh_command
 from runbook.model import repair_order
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import LATER, Finding, Severity
@@ -235,7 +235,7 @@ class Pods(OnCluster, id="Pods"):
                 elif pod.phase != "Running" or not (pod.ready or pod in proven) or pod.waiting:
                     bad.append(f"the pod {pod.name} is {pod.waiting or pod.phase or 'not started'}, not ready")
             if bad:
-                do = f"check the containers on this host: {ssh_command(node, 'crictl', 'ps', '-a')}"
+                do = f"check the containers on this host: {runtime_command(node, 'crictl', 'ps', '-a')}"
                 yield self.blocks(node.name, "; ".join(bad), do)
             else:
                 yield self.ok(node.name, "the control-plane pods on this host are ready")

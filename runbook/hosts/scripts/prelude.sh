@@ -1,4 +1,4 @@
-# Runs first in every script: sets PATH, locale and umask, and defines `frame`.
+# Runs first in every script: sets PATH, locale and umask, and defines `frame`. Only runtime.sh comes before it.
 
 # Only absolute directories of the login's PATH count.
 absolute=
@@ -27,4 +27,4 @@ if [ -n "${LOGIN_UID:-}" ] && read -r parent 2>/dev/null <"/proc/$PPID/comm" && 
     [ ! -e "/proc/$PPID/fd/$stream" ] || [ "/proc/$PPID/fd/$stream" -ef "/proc/$$/fd/$stream" ] || streams=recorded
   done
 fi
-frame start "$streams"
+frame start "$streams${news:+ $news}"

@@ -1,4 +1,9 @@
-"""A stand-in for crictl: ps, pods, images, exec, stop, rm, stopp, rmp, logs, inspect, version; with the real JSON."""
+"""A stand-in for crictl: ps, pods, images, exec, stop, rm, stopp, rmp, logs, inspect, version; with the real JSON.
+
+A host with /etc/crio has CRI-O beside an idle containerd, which crictl asks unless it is given an endpoint
+(cri-tools, `main_unix.go`). CRI-O's images are those of its store (`server/image_status.go`), and no container outlives
+a reboot (`wipeIfAppropriate` in `server/server.go`).
+"""
 
 from __future__ import annotations
 
@@ -11,11 +16,13 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from runbook.lab.guest.wire import EXITED, PROGRAMS, READY, RUNNING, STATE, ask
+from runbook.lab.guest.wire import EXITED, PROGRAMS, READY, ROOT, RUNNING, STATE, ask
 
 Json = dict[str, Any]
 PATH = f"{PROGRAMS}:/usr/bin:/bin"
 SHOWN = ("id", "podSandboxId", "metadata", "image", "imageRef", "state", "createdAt", "labels", "annotations")
+HAS_CRIO = os.path.isdir(f"{ROOT}/etc/crio")
+ENDPOINT = "CONTAINER_RUNTIME_ENDPOINT"
 SHORT = "aqlo:r:i:t:p:f"
 LONG = [
     "all", "quiet", "latest", "no-trunc", "force", "output=", "name=", "state=", "label=", "pod=", "id=", "namespace=",
@@ -32,8 +39,25 @@ def fail(text: str) -> int:
     return 1
 
 
+def asks_crio() -> bool:
+    """Return True if the endpoint is CRI-O's."""
+    return os.environ.get(ENDPOINT, "").endswith("/crio.sock")
+
+
+def stored_image(options: dict[str, str], name: str) -> int:
+    """Show an image of CRI-O's store."""
+    with open(f"{ROOT}/var/lib/containers/storage/overlay-images/images.json") as file:
+        found = [image for image in json.load(file) if name in image.get("names", ())]
+    if not (found and asks_crio()):
+        return fail(f'no such image "{name}" present')
+    whole = {"status": {"id": found[0]["id"], "repoTags": found[0]["names"]}}
+    return show_part(whole, options["template"]) if "template" in options else show(whole)
+
+
 def containers(kind: str = "containers") -> list[Json]:
     """Return all containers, newest first; or all ``sandboxes``."""
+    if HAS_CRIO and not asks_crio():
+        return []
     with open(f"{STATE}/all.json") as file:
         found: list[Json] = json.load(file)[kind]
     return found
@@ -225,8 +249,10 @@ def execute(arguments: list[str]) -> int:
     return fail(f'rpc error: code = NotFound desc = an error occurred when try to find container "{arguments[0]}"')
 
 
-def inspect_image(_: dict[str, str], names: list[str]) -> int:
+def inspect_image(options: dict[str, str], names: list[str]) -> int:
     """Show images. A host has every release in the lab's own repository, and whatever a container names."""
+    if HAS_CRIO:
+        return max(stored_image(options, name) for name in names)
     named = {c["imageRef"] for c in containers()}
     for name in names:
         if name not in named and not re.fullmatch(r"images\.lab\.invalid/[a-z-]+:v?[1-9]\.\d+\.\d+(-\d+)?", name):
@@ -277,6 +303,9 @@ def main(argv: list[str]) -> int:
     for flag, value in [*before, *pairs]:
         name = names.get(flag, flag.removeprefix("--"))
         options[name] = f"{options[name]},{value}" if name == "label" and name in options else value
+    os.environ[ENDPOINT] = options.get("runtime-endpoint", os.environ.get(ENDPOINT, ""))
+    if HAS_CRIO and asks_crio() and not os.path.exists("/run/crio/crio.sock"):
+        return fail("validate service connection: dial unix /var/run/crio/crio.sock: no such file or directory")
     try:
         if verb in ("stopp", "rmp"):
             return each_sandbox(arguments, verb)

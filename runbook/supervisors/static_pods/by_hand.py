@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 
+from runbook.hosts import runtime
 from runbook.model import data_places
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Target
@@ -19,6 +20,7 @@ def stop(n: Target) -> Sequence[str]:
         f"if ls {saved}; then mkdir -p {run_dir}/by-hand",
         f"  mv {in_place} {run_dir}/by-hand/   # missing files are fine",
         "else echo 'the saved manifests are missing: STOP, and change nothing on this host'; fi",
+        *runtime.exports(n.node),
         "crictl ps --name '^(etcd|kube-apiserver)$'   # must list nothing; else: crictl stop ID",
         "crictl pods --state ready --name '^(etcd|kube-apiserver)-'   # must list nothing; else: crictl stopp ID",
     ]

@@ -13,6 +13,7 @@ from runbook.cluster.commands import guarded, in_run, look, script, silent, yes
 from runbook.cluster.file_edits import edit_and_check, edit_file
 from runbook.cluster.host_config import HostConfig
 from runbook.cluster.tools import with_crictl
+from runbook.hosts import runtime
 from runbook.model import data_places
 from runbook.model.services import CLIENTS, COMPONENTS, ETCD, KUBE_SYSTEM
 from runbook.model.step import NOTHING, Action, Command, Probe, Result, Target, probe
@@ -71,7 +72,7 @@ class StaticPods(Mover):
 
     def show_log(self, name: str) -> tuple[str, ...]:
         """That of its newest container."""
-        return container_logs.show(name)
+        return runtime.typed(self.n.node, container_logs.show(name))
 
     def config_files(self, *services: str) -> tuple[str, ...]:
         """Each manifest is named after its component."""
@@ -153,7 +154,7 @@ class StaticPods(Mover):
         return look(says, scripts.MANIFESTS_PRESENT, *self._places, *self.config_files(), timeout=wait)
 
     def stopped(self, *services: str) -> Probe:
-        """The manifests are parked, no container runs, and the kubelet does not want the pods any more."""
+        """The manifests are parked, no container or process runs, and the kubelet no longer wants the pods."""
 
         def judge(result: Result) -> str:
             if result.code == 1:
@@ -170,7 +171,10 @@ class StaticPods(Mover):
             return NOTHING
         says = f"{', '.join(services)} stopped: manifest removed, no container, no pod"
         ask = script(scripts.STOPPED, *self._places, *services, timeout=self._wait)
-        return probe(says, with_crictl(self.n, ask), judge)
+        processes = observer.uncontained(self.n, self._places[1], *services)
+        return probe(says, with_crictl(self.n, ask), judge) & probe(
+            "no process", with_crictl(self.n, processes), _contradiction
+        )
 
     def running(self, *services: str) -> Probe:
         """A container of each component runs. After a boot, this waits until the kubelet starts static pods."""
@@ -354,6 +358,16 @@ class StaticPods(Mover):
     def undo_wake(self) -> list[Command]:
         """Stop the kubelet if :meth:`wake` has found it stopped."""
         return [script(repair_scripts.STOP_KUBELET, repair_files.kubelet_started(self.n), timeout=self._wait)]
+
+
+def _contradiction(result: Result) -> str:
+    """Judge the output of uncontained.sh."""
+    if not result.ok:
+        return f"cannot list the processes: {result.tail()}"
+    return "; ".join(
+        f"{name} still runs as process {pid}, although the runtime lists no container for it: end that process"
+        for name, _, pid in (row.partition(" ") for row in result.out.splitlines())
+    )
 
 
 def _unmended(manifest: str, config: str, result: Result) -> str:

@@ -7,11 +7,12 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from runbook.base.text import duration, listed, plural
+from runbook.hosts.commands import ssh_command
 from runbook.model.network_address import host_and_port, loops_back
 from runbook.model.services import API_SERVER, CONTROLLERS, ETCD
 from runbook.survey import exits, logs, service_settings
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import Cure, Layer, Log, Problem, Severity
+from runbook.survey.cause import Cure, Layer, Log, Look, Problem, Severity
 from runbook.survey.causes import exits as of_exits
 from runbook.survey.causes import machine as of_machine
 from runbook.survey.causes import services as causes
@@ -37,7 +38,7 @@ _LOOPS_WITHIN = 600
 def failing_services(facts: Facts) -> Iterator[Problem]:
     """Yield what is wrong with each service's settings, and with its process unless the settings say it better."""
     for view in services(facts):
-        of_settings = list(service_settings.problems(view))
+        of_settings = [*service_settings.problems(view), *_uncontained(view)]
         yield from of_settings
         if not (found := _running(view) if view.service.running else _stopped(view)):
             continue
@@ -59,6 +60,15 @@ def running_services(facts: Facts) -> Iterator[Problem]:
                     severity=Severity.FAULT if one.goes_on else Severity.RISK,
                     steps=log_of(host, one.service),
                 ).quoting(found.line)
+
+
+def _uncontained(view: ServiceView) -> Iterator[Problem]:
+    own, host = view.service, view.host
+    if pid := own.uncontained:
+        says = f"{own.name} runs on {host.name} as process {pid}, but the kubelet's runtime lists no container for it"
+        look = Look(ssh_command(host.place, "cat", f"/proc/{pid}/cgroup"), "shows what has started it")
+        found = view.fault(causes.PROCESS_WITHOUT_CONTAINER, says)
+        yield replace(found, steps=(look,), remedy=f"on {host.name}, {found.cause.remedy}")
 
 
 def _stopped(view: ServiceView) -> Problem | None:

@@ -40,6 +40,13 @@ MANIFEST_NOT_APPLIED = Cause(
     "with `crictl stopp`",
     severity=Severity.RISK,
 )
+PROCESS_WITHOUT_CONTAINER = Cause(
+    id="process-without-container",
+    layer=Layer.PODS,
+    title="A service runs, but the kubelet's runtime has no container for it",
+    remedy="if the kubelet's settings name the wrong runtime, correct them; otherwise end that process",
+    prevents=TO_START | {Need.STOP_SERVICES},
+)
 VOLUME_MISSING = Cause(
     id="volume-missing",
     layer=Layer.PODS,

@@ -5,16 +5,17 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Iterator, Sequence
 
-from runbook.base.shell import load
+from runbook.base.shell import Script, load
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, whole
+from runbook.cluster.tools import STORE_OF
 from runbook.hosts.commands import has_pods, is_member, is_node, script
 from runbook.model.plan import Paths
 from runbook.model.step import Command, Result, Target
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.facts.machine import Database, Disk, Disks, Use
 
-LOOK = load(__file__, "disks", "survey.DISKS")
+LOOK = Script("survey.DISKS", STORE_OF + load(__file__, "disks"))
 DATABASES = load(__file__, "databases", "survey.DATABASES")
 _OF_PODS = ("/var/lib/kubelet", "/var/lib/containerd", "/var/log/pods")
 Places = Sequence[tuple[Use, str]]
@@ -28,17 +29,17 @@ def question(places: Places) -> Command:
 def answered(places: Places, result: Result) -> tuple[Disk, ...]:
     """Parse the answer to :func:`question`. Raises ParseError."""
     lines = [[printable(word) for word in line.split("\t")] for line in result.out.splitlines()]
-    if [len(words) for words in lines] != [10] * len(places):
+    if [len(words) for words in lines] != [11] * len(places):
         raise ParseError(result.tail(1) or "no answer in time")
     found = []
-    for (use, directory), (*figures, mode, error, mount, device) in zip(places, lines, strict=True):
+    for (use, directory), (*figures, mode, error, mount, device, instead) in zip(places, lines, strict=True):
         number, block, blocks, free, inodes, free_inodes = (whole(figure, 20) or 0 for figure in figures)
         if not (block or error):
             raise ParseError(f"cannot read the free space of {directory}")
         found.append(
             Disk(
                 use,
-                directory,
+                instead or directory,
                 mount,
                 size=block * blocks,
                 free=block * free,

@@ -1,14 +1,17 @@
 # Arguments: pairs of a use and a directory, of which the nearest existing parent counts. Read-only. Prints a line for
 # each pair, with tabs between: device number, block size, blocks, free blocks, inodes, free inodes, `ro` or `rw`, the
-# error of a listing, the mount point and the device.
+# error of a listing, the mount point, the device, and the store of the kubelet's runtime if that counts in place of containerd's.
 #
 # After an error, ext4 may refuse writes although it is mounted read-write. The pods' directories are too large to list.
 # shellcheck disable=SC2016 # the fields are awk's
 
 export LC_ALL=C
 while [ $# -gt 1 ]; do
-  there=$2 mode=rw deep=R
+  value=$2
+  [ "$1 $2" != "pods /var/lib/containerd" ] || store_of "${KUBELET_RUNTIME-}"
+  there=$value mode=rw deep=R
   while [ ! -e "$there" ]; do there=${there%/*}; [ -n "$there" ] || there=/; done
+  if [ "$value" = "$2" ]; then instead=; else instead=$value; fi
   mount=$(findmnt -n -r -o TARGET,SOURCE,OPTIONS -T "$there" ||
     must awk -v at="$(must stat -L -c %m -- "$there")" '$2 == at { print $2, $1, $4 }' /proc/self/mounts)
   mount=${mount##*[[:cntrl:]]}
@@ -16,12 +19,12 @@ while [ $# -gt 1 ]; do
   case ,$options, in *,emergency_ro,* | *,shutdown,*) mode=ro ;; esac
   [ -w "$there" ] || mode=ro
   [ "$1" != pods ] || deep=
-  case $(ls "-l$deep" -- "$2/" 2>&1 > /dev/null || [ $? -le 2 ] || no_answer ls) in
+  case $(ls "-l$deep" -- "$value/" 2>&1 > /dev/null || [ $? -le 2 ] || no_answer ls) in
     *"Input/output error"*) error="Input/output error" ;;
     *"Structure needs cleaning"*) error="Structure needs cleaning" ;;
     *) error= ;;
   esac
-  printf '%s\t%s\t%s\t%s\t%s\t%s\n' "$(stat -L -c %d -- "$there")" \
-    "$(stat -f --printf '%S\t%b\t%a\t%c\t%d' -- "$there" || printf '\t\t\t\t')" "$mode" "$error" "${point:-$there}" "$device"
+  printf '%s\t%s\t%s\t%s\t%s\t%s\t%s\n' "$(stat -L -c %d -- "$there")" \
+    "$(stat -f --printf '%S\t%b\t%a\t%c\t%d' -- "$there" || printf '\t\t\t\t')" "$mode" "$error" "${point:-$there}" "$device" "$instead"
   shift 2
 done 2> /dev/null

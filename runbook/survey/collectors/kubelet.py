@@ -50,14 +50,14 @@ def _collect(visit: Visit) -> Collecting[Kubelet | None]:
     if not answers["settings"].ok:
         raise ParseError(error_of(answers["settings"]))
     kubelet = Kubelet(daemon, complaints=tuple(complaints(answers["errors"].out)))
-    kubelet, endpoint = _with_settings(kubelet, {kind: lines[-1] for kind, lines in found.items()})
+    kubelet = _with_settings(kubelet, {kind: lines[-1] for kind, lines in found.items()})
     if is_optional:  # a package enables its kubelet before anybody has configured it
         return None if kubelet.config_error and not daemon.is_active else kubelet
     path, manifests = kubelet.static_pod_path, visit.target.place.paths.manifests
     if path and path != manifests and (yield {"link": _is_same(path, manifests)})["link"].ok:
         kubelet = replace(kubelet, static_pod_path=manifests)
     units = found.get("runtime", [])
-    if units := [unit for unit in units if unit.removesuffix(".service") in endpoint] or units:
+    if units := [unit for unit in units if unit in found.get("named", ())] or units:
         answers = yield {unit: state.question(unit) for unit in units}
         runtimes = (daemon_of(unit, answers[unit]) for unit in units)
         kubelet = replace(kubelet, runtime=max(runtimes, key=lambda one: (one.is_active, one.at_boot == "enabled")))
@@ -80,9 +80,8 @@ def daemon_of(unit: str, answer: Result) -> Daemon:
     return replace(daemon, failure=ended.reason or ended.status, last_words=(*earlier, *last))
 
 
-def _with_settings(kubelet: Kubelet, said: Mapping[str, str]) -> tuple[Kubelet, str]:
-    """Return the kubelet with its settings, and its runtime's endpoint. A flag overrides the file."""
-    endpoint = said.get("--container-runtime-endpoint", "")
+def _with_settings(kubelet: Kubelet, said: Mapping[str, str]) -> Kubelet:
+    """Return the kubelet with its settings. A flag overrides the file."""
     kubelet = replace(
         kubelet,
         version=printable(said.get("version", "").rpartition(" v")[2]),
@@ -91,18 +90,17 @@ def _with_settings(kubelet: Kubelet, said: Mapping[str, str]) -> tuple[Kubelet, 
     )
     text = base64.b64decode(said.get("text", "")).decode(errors="replace")
     if said.get("--config", "").startswith("/") and not text.strip():
-        return replace(kubelet, config_error="it is empty" if "text" in said else "it is missing"), endpoint
+        return replace(kubelet, config_error="it is empty" if "text" in said else "it is missing")
     try:
         config = Untrusted(from_yaml(text) or {}, "KubeletConfiguration")
         path = said.get("--pod-manifest-path") or config.text("staticPodPath", "")
         refuses_swap = is_true(said.get("--fail-swap-on") or config.text("failSwapOn", "true"))
         kubelet = replace(kubelet, drivers_differ="cgroupfs" in said and config.text("cgroupDriver", "") == "systemd")
-        endpoint = endpoint or config.text("containerRuntimeEndpoint", "")
     except ParseError:
-        return replace(kubelet, config_error=syntax_error(text)), endpoint
+        return replace(kubelet, config_error=syntax_error(text))
     if "--config-dir" in said:  # its files may override both
-        return kubelet, endpoint
-    return replace(kubelet, static_pod_path=printable(path) if text else None, refuses_swap=refuses_swap), endpoint
+        return kubelet
+    return replace(kubelet, static_pod_path=printable(path) if text else None, refuses_swap=refuses_swap)
 
 
 def complaints(said: str) -> Iterator[Complaint]:

@@ -1,5 +1,5 @@
 # Read-only. Prints the kubelet's version, some flags of its next start, its configuration file in base64, and the
-# units of the container runtimes that are installed.
+# units of the container runtimes that are installed, and the one that it names.
 # shellcheck disable=SC2154,SC2016 # cluster/kubelet_settings.sh sets the variables; awk expands its own $
 
 read_unit
@@ -14,6 +14,7 @@ echo "file $config"
 systemctl show -p Id -p LoadState crio.service cri-docker.service containerd.service 2> /dev/null |
   must awk -F = '$1 == "Id" { id = $2 } $1 == "LoadState" { state = $2 }
     id && state { if (state != "not-found") print "runtime", id; id = state = "" }'
+echo "named ${KUBELET_RUNTIME-}.service"
 ! read_process || echo process
 # From containerd 2 on, the kubelet takes the runtime's cgroup driver. With cgroup v1, two drivers get along.
 if [ -e /sys/fs/cgroup/cgroup.controllers ] && timeout 5 containerd --version 2> /dev/null | grep -q -E ' v?1\.'; then

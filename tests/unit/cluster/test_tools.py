@@ -39,6 +39,7 @@ esac""".replace("IMAGE", IMAGE)
 @dataclass
 class Host:
     root: Path
+    runtime: str = ""
 
     def program(self, path: str, text: str) -> None:
         file = self.root / path
@@ -64,7 +65,7 @@ class Host:
         return Target(PLAN, RunInputs(run="run", gathers_tools=True), node)
 
     def ask(self, command: Command) -> Result:
-        env = {"PATH": str(self.root / "bin"), "HOME": str(self.root)}
+        env = {"PATH": str(self.root / "bin"), "HOME": str(self.root), "KUBELET_RUNTIME": self.runtime}
         done = subprocess.run(command.words(), env=env, capture_output=True, text=True, timeout=60, check=False)
         return Result(done.returncode, done.stdout, done.stderr)
 
@@ -201,6 +202,25 @@ def test_the_layers_of_an_exited_container_of_crio(host: Host) -> None:
     (host.root / "overlay/own").mkdir()
     (host.root / "overlay/own/lower").write_text("l/TOP:l/LOW")
     assert host.found() == both("image", "3.5.24")
+
+
+@pytest.mark.parametrize("store", ["overlay2", "containerd", "none"])
+def test_dockers_image_gives_tools_and_server_without_a_container(host: Host, store: str) -> None:
+    host.runtime = "cri-docker"
+    host.program("bin/crictl", "")
+    host.program("bin/docker", 'echo "$HOME/top:$HOME/packed"' if store == "overlay2" else "exit 1")
+    host.program("bin/ctr", f'case "$*" in *"-n moby"*) {CTR} ;; esac' if store == "containerd" else "")
+    host.etcd_tools("packed/usr/local/bin", "3.5.24")
+    host.program("packed/usr/local/bin/etcd", "echo etcd Version: 3.5.24")
+    promised = "server image" in host.ask(WayBack().asks(host.target)[0]).out
+    kept = host.ask(supervisor(host.target).keep_etcd_server(str(host.root / "kept"), "")).ok
+    assert [host.gather().ok, promised, kept] == [store != "none"] * 3
+
+
+def test_a_former_runtime_gives_no_programs(host: Host) -> None:
+    host.container("dead", "3.5.24")
+    host.runtime = "crio"
+    assert host.found() == {}
 
 
 def test_a_pod_from_the_api_gives_no_programs(host: Host) -> None:

@@ -23,7 +23,7 @@ PODS = (Path(__file__).parents[2] / "support/samples/crictl-pods.json").read_tex
 
 
 def said(probe: Probe, result: Result) -> str:
-    (question,) = probe.questions
+    question = probe.questions[0]
     return str(question.judge(result))
 
 
@@ -75,6 +75,13 @@ def box(name: str, *, pod: str = "", state: str = "SANDBOX_READY", tier: str = "
 )
 def test_when_a_component_is_stopped(result: Result, fact: str) -> None:
     objects(said(StaticPods(NODE).stopped("etcd"), result), fact)
+
+
+def test_a_process_without_a_container_refutes_a_stop() -> None:
+    _, processes = StaticPods(NODE).stopped("kube-scheduler").questions
+    assert not processes.judge(Result(0))
+    assert "4711" in processes.judge(Result(0, "kube-scheduler 4711\n"))
+    assert processes.judge(Result(70))
 
 
 def test_every_component_named_must_be_stopped() -> None:

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base.text import listed, size
 from runbook.cluster.tested_versions import Series, series
-from runbook.hosts.commands import ssh_command
+from runbook.hosts.commands import runtime_command
 from runbook.model.network_address import host_and_port
 from runbook.model.services import API_SERVER, CLIENTS, CONTROLLERS, ETCD, KUBE_SYSTEM
 from runbook.supervisors.kubeadm.reverting.change import Change, Manifest, Objection
@@ -156,7 +156,7 @@ def _of_other_host(host: Host, change: Change, pod: StaticPod) -> str:
 
 def _starts(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
     for image in dict.fromkeys(one.image for one in (*pod.containers, *pod.before)):
-        do = f"load it, or pull it: {ssh_command(host.n.node, 'crictl', 'pull', image)}"
+        do = f"load it, or pull it: {runtime_command(host.n.node, 'crictl', 'pull', image)}"
         if (there := host.has_image(image)) is None:
             saw = f"the container runtime does not say whether the host has the image {image}"
             yield Objection(NO_IMAGE, saw, f"if it does not, {do}", blocks=False)

@@ -12,12 +12,13 @@ from runbook.base.shell import Script, load
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, whole
 from runbook.cluster.host_config import HostConfig
+from runbook.hosts import runtime
 from runbook.hosts.commands import ask, script
 from runbook.model.services import ETCD, KUBE_SYSTEM
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors import log_lines, observing
 from runbook.supervisors.observation import Exit, MissingFile, Observation, Observing, Service
-from runbook.supervisors.static_pods import blank_host, container_logs, crictl, host_config, manifest_files
+from runbook.supervisors.static_pods import blank_host, container_logs, crictl, host_config, manifest_files, scripts
 from runbook.supervisors.static_pods.observer import manifests, probes
 
 SURROUNDINGS = load(__file__, "surroundings", "observe.SURROUNDINGS")
@@ -48,6 +49,7 @@ def further_questions(n: Target) -> list[Command]:
         script(LAST_EXIT, "$CONTAINER"),
         script(probes.PROBE, "$ADDRESS", "$URL"),
         image_question("$IMAGE"),
+        uncontained(n, n.node.paths.manifests, "$COMPONENT"),
         *_is_blank(n).values(),
         _PAUSE,
     ]
@@ -56,6 +58,11 @@ def further_questions(n: Target) -> list[Command]:
 def image_question(image: str) -> Command:
     """Return the question whether the host has an image."""
     return ask("crictl", "inspecti", "-q", printable(image))
+
+
+def uncontained(n: Target, directory: str, *names: str) -> Command:
+    """Return the question for the processes of these pods that have no container. ``directory`` has their manifests."""
+    return script(scripts.UNCONTAINED, directory, n.node.paths.data_dir, *names)
 
 
 def lacks_image(answer: Result) -> bool:
@@ -69,6 +76,8 @@ def _is_blank(n: Target) -> dict[str, Command]:
 
 def _is_unsettled(service: Service) -> bool:
     ended = service.exit
+    if service.uncontained:
+        return True
     if service.running or service.invalid or (ended and not ended.is_from_outside):
         return False
     return any(ago is not None and ago < _SETTLES for ago in (service.changed_ago, ended.ago if ended else None))
@@ -111,7 +120,7 @@ def _look(n: Target, config: HostConfig, failing: Collection[str]) -> Observing[
         "surroundings": script(SURROUNDINGS, directory, *names),
     }
     host = _host(answers)
-    pods = [_Pod(name, directory, host, config) for name in names]
+    pods = [_Pod(name, n, host, config) for name in names]
     asked = {f"{pod.name} {key}": one for pod in pods for key, one in pod.questions(pod.name in failing)}
     files = list(dict.fromkeys(file for pod in pods for file in pod.files))
     sent = [probe for pod in pods for probe in pod.probes]
@@ -135,11 +144,18 @@ def _look(n: Target, config: HostConfig, failing: Collection[str]) -> Observing[
 class _Pod:
     """One static pod, between the first answers and the second."""
 
-    def __init__(self, name: str, directory: str, host: _Host, config: HostConfig) -> None:
-        self.name, self._host = name, host
+    def __init__(self, name: str, n: Target, host: _Host, config: HostConfig) -> None:
+        self.name, self._n, self._host = name, n, host
+        directory, exports = n.node.paths.manifests, runtime.exports(n.node)
         file = host.files.get(f"{name}.yaml")
         self._pod = pod = file.pod if file else None
         service = manifests.described(name, directory, host.files)
+        service = replace(
+            service,
+            before_crictl="".join(exports),
+            show_log=runtime.typed(n.node, service.show_log),
+            halt=(*exports, *service.halt) if service.halt else (),
+        )
         settings = host_config.of_pod(pod, directory, name) if pod else None
         if name == ETCD and not file:
             service, settings = replace(service, moved_to=config.moved_to), config.member
@@ -185,6 +201,8 @@ class _Pod:
             yield "log", script(ERRORS, self._running.id)
         if self._host.containers is not None and not seen.running and seen.image[:1].isalnum():
             yield "image", image_question(seen.image)
+        if not seen.running and self._host.about("process", self.name):
+            yield "process", uncontained(self._n, self._n.node.paths.manifests, self.name)
 
     def service(self, answers: Mapping[str, Result], kinds: Mapping[str, str], statuses: Mapping[str, int]) -> Service:
         seen = replace(self._seen, missing=tuple(observing.missing(self.files, kinds)))
@@ -196,6 +214,8 @@ class _Pod:
             seen = replace(seen, log=observing.sentences(_own_lines(said.out)))
         if said := answers.get(f"{self.name} image"):
             seen = replace(seen, has_image=not lacks_image(said))
+        if (said := answers.get(f"{self.name} process")) and (pid := whole(said.out.strip().rpartition(" ")[2])):
+            seen = replace(seen, uncontained=pid, running=not seen.has_container)
         return seen
 
 

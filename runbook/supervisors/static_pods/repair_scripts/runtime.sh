@@ -1,4 +1,4 @@
-# Starts the container runtime if it does not answer, also when asked again. The kubelet is stopped first: it would start
+# Starts the kubelet's runtime if it does not answer, also when asked again. The kubelet is stopped first: it would start
 # an etcd at once, with settings or data that this run is about to change.
 
 answers() {
@@ -9,18 +9,20 @@ answers() {
 }
 command -v crictl > /dev/null || { echo "the program crictl is missing: install it on this host" >&2; exit 1; }
 answers 1 2 3
-# Docker brings a containerd along, which runs while Docker and cri-dockerd are stopped.
-if systemctl show -p UnitFileState cri-docker.socket cri-docker.service | grep -qx UnitFileState=enabled; then
-  if ! systemctl is-active --quiet docker || ! systemctl is-active --quiet cri-docker; then
-    systemctl stop kubelet
-    systemctl start docker cri-docker
-    answers 1 2 3 4 5 6 7 8 9 10
-  fi
+# A host that was reset has no settings for its kubelet. Docker brings a containerd along, so that comes last.
+is_enabled() { systemctl show -p UnitFileState "$@" | grep -qx UnitFileState=enabled; }
+if [ -n "${KUBELET_RUNTIME-}" ]; then set -- "$KUBELET_RUNTIME"
+elif is_enabled cri-docker.socket cri-docker.service; then set -- cri-docker
+elif is_enabled crio.service; then set -- crio
+else set -- containerd
 fi
-if ! systemctl is-active --quiet containerd crio; then
+[ "$1" != cri-docker ] || set -- docker cri-docker
+for unit; do
+  ! systemctl is-active --quiet "$unit" || continue
   systemctl stop kubelet
-  systemctl start containerd 2> /dev/null || systemctl start crio 2> /dev/null
+  systemctl start "$@"
   answers 1 2 3 4 5 6 7 8 9 10
-fi
+  break
+done
 echo "the container runtime does not answer" >&2
 exit 1

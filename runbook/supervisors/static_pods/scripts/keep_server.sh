@@ -4,7 +4,7 @@
 # last, so it marks a complete copy.
 #
 # The last argument is the kubelet's directory, for find_tool.sh: on a fenced host, only the manifest names the image.
-# shellcheck disable=SC2034 # find_tool.sh reads `manifests`
+# shellcheck disable=SC2034,SC2154 # find_tool.sh reads `manifests`, and sets `space` and `tool`
 
 set -u
 to=$1
@@ -20,7 +20,7 @@ if [ -e "$to.version" ] && fits "$to.version"; then exit 0; fi
 unmount() {
   for old in "$to".image*; do
     [ -d "$old" ] || continue
-    ctr -n k8s.io images unmount --rm "$old" > /dev/null 2>&1
+    ctr -n "$space" images unmount --rm "$old" > /dev/null 2>&1
     rmdir -- "$old"
   done
 }
@@ -44,11 +44,12 @@ keep() {
   exit 0
 }
 from_image() {
+  [ -n "$space" ] && command -v ctr > /dev/null || return 0
   # containerd 2.3 refuses a target that it has used before.
   target=$to.image.$(cut -c 1-8 /proc/sys/kernel/random/uuid)
   mkdir -p -m 700 -- "$target"
   found=
-  if ctr -n k8s.io images mount "$1" "$target" > /dev/null; then
+  if ctr -n "$space" images mount "$1" "$target" > /dev/null; then
     if cp -- "$target/usr/local/bin/etcd" "$to.part"; then found=yes; fi
   fi
   unmount
@@ -68,13 +69,15 @@ if [ -z "$own" ] || [ -n "$series" ]; then
     pid=$(crictl inspect --output go-template --template '{{.info.pid}}' "$id")
     if cp -L -- "/proc/$pid/exe" "$to.part"; then keep "the running etcd"; fi
   done
+  if path=$(read_image && in_image etcd && echo "$tool") && cp -- "$path" "$to.part"; then keep "etcd's image"; fi
   image=
   for id in $(crictl ps -a -q --label io.kubernetes.pod.namespace=kube-system \
     --label io.kubernetes.container.name=etcd); do
     image=$(crictl inspect --output go-template --template '{{.status.image.image}}' "$id")
     from_image "$image"
   done
-  if [ -z "$image" ] && image=$(read_image && unopened && echo "$image"); then from_image "$image"; fi
+  tried=$image
+  if image=$(read_image && unopened && echo "$image") && [ "$image" != "$tried" ]; then from_image "$image"; fi
   path=$(command -v etcd)
   if [ -n "$path" ] && cp -L -- "$path" "$to.part"; then keep "$path"; fi
 fi

@@ -1,0 +1,18 @@
+# Defines `setting KEY FILE…`, which sets `value` to the last path or URL that files of YAML, JSON or TOML give to a key
+# on the key's own line. Otherwise `value` stays. Read-only. It starts no program, and needs no parser on the host.
+# shellcheck disable=SC2034
+
+setting() {
+  key=$1
+  shift
+  for file; do
+    if [ ! -f "$file" ] || [ ! -r "$file" ]; then continue; fi
+    while read -r line || [ -n "$line" ]; do
+      line=" ${line%%#*}"
+      case $line in *[\ \"\'\{,]"$key"[\ \"\':=]*) line=${line#*[\ \"\'\{,]"$key"} ;; *) continue ;; esac
+      line=${line#"${line%%[!\ \"\':=]*}"}
+      line=${line%%[!A-Za-z0-9_./:@+-]*}
+      case $line in */*) value=$line ;; esac
+    done < "$file"
+  done
+}

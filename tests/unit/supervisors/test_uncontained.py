@@ -1,0 +1,36 @@
+"""Which processes contradict a runtime that lists no container. They are real ones, with the services' names."""
+
+import subprocess
+
+import pytest
+
+from runbook.supervisors.static_pods import scripts
+
+
+@pytest.mark.parametrize(
+    ("name", "opens", "port", "listed", "contradicts"),
+    [
+        ("etcd", "member/snap/db", 0, "", True),
+        ("etcd", "member/snap/db", 0, "abc", False),
+        ("etcd", "another.db", 0, "", False),
+        ("kube-controller-manager", "log", 10257, "", True),
+        ("kube-controller-manager", "log", 1025, "", False),
+    ],
+)
+def test_only_our_own_process_counts(tmp_path, name, opens, port, listed, contradicts):
+    (tmp_path / "member/snap").mkdir(parents=True)
+    (tmp_path / "member/snap/db").touch()
+    (tmp_path / name).symlink_to("/bin/sh")
+    (tmp_path / f"{name}.yaml").write_text(f"- --kubeconfig={tmp_path}\n- --secure-port=10257\n")
+    argv = [
+        tmp_path / name,
+        "-c",
+        f"exec 3> {opens}; echo; read _",
+        f"--kubeconfig={tmp_path}",
+        f"--secure-port={port}",
+    ]
+    with subprocess.Popen(argv, cwd=tmp_path, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+        process.stdout.readline()
+        look = f"crictl() {{ echo {listed}; }}; {scripts.UNCONTAINED}"
+        said = subprocess.check_output(["sh", "-c", look, "runbook", tmp_path, tmp_path, name], text=True)
+    assert said == (f"{name} {process.pid}\n" if contradicts else "")
