@@ -39,4 +39,5 @@ def test_it_refuses_this_machine_and_prints_the_same_on_its_own(tmp_path):
     for words in COMMANDS:
         expected = dist.run(sys.executable, "-m", "runbook", *words, env=env)
         assert expected
-        assert dist.run("sh", "-c", script, program, *words, env=env) == expected
+        printed = dist.run("sh", "-c", script, program, *words, env=env)
+        assert printed.replace(str(program), "runbook") == expected  # advice names the file as it was started
