@@ -1,5 +1,6 @@
 # Defines `setting KEY FILE…`, which sets `value` to the last path or URL that files of YAML, JSON or TOML give to a key
 # on the key's own line. Otherwise `value` stays. Read-only. It starts no program, and needs no parser on the host.
+# Of a file named *.toml, only the top level counts.
 # shellcheck disable=SC2034
 
 setting() {
@@ -8,6 +9,7 @@ setting() {
   for file; do
     if [ ! -f "$file" ] || [ ! -r "$file" ]; then continue; fi
     while read -r line || [ -n "$line" ]; do
+      case $file:$line in *.toml:\[*) break ;; esac
       line=" ${line%%#*}"
       case $line in *[\ \"\'\{,]"$key"[\ \"\':=]*) line=${line#*[\ \"\'\{,]"$key"} ;; *) continue ;; esac
       line=${line#"${line%%[!\ \"\':=]*}"}

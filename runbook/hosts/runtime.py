@@ -14,7 +14,7 @@ FIND = f"{{ {SETTING}{RUNTIME}}} </dev/null\n"
 """The first text for a new shell. All its scripts inherit the variables."""
 _ENDPOINT = re.compile(r"unix://[\w./@+-]+", re.ASCII)
 _UNUSUAL: dict[tuple[str, int, str | None], str] = {}
-"""By host, port and jump host: the kubelet's endpoint, unless it is containerd's usual one."""
+"""By host, port and jump host: the kubelet's endpoint, unless crictl takes that one anyway."""
 
 
 def note(address: Address, news: str) -> None:

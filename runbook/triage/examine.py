@@ -165,8 +165,11 @@ def _collected(hosts: Hosts, visits: Sequence[collecting.Visit], tell: Tell) -> 
     """Run all collectors, which begin with what each visit knows."""
     machine = replace(MACHINE, is_needed=lambda visit: not visit.own.machine)
     wanted = [machine, *(one for one in collectors() if one is not MACHINE), LATE_ROSTER]
-    gaps = tuple(gap for visit in visits for gap in visit.known.not_checked)
-    return collecting.collect(hosts, visits, wanted, tell, Facts(tuple(visit.own for visit in visits), gaps))
+    facts = collecting.collect(hosts, visits, wanted, tell, Facts(tuple(visit.own for visit in visits)))
+    again = {one.field for one in wanted}
+    early = (gap for visit in visits for gap in visit.known.not_checked)
+    still = (gap for gap in early if gap.id not in again or not getattr(facts.host(gap.host), gap.id))
+    return replace(facts, not_checked=(*still, *facts.not_checked))
 
 
 def _has_database(host: HostFacts | None) -> bool:

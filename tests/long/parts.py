@@ -58,6 +58,7 @@ DRAWS = {
         Draw("lab/test_refusals", ("another_run_holds", "a_terminal_is_asked", "nobody_to")),
         Draw("lab/test_snapshot_save", ("it_is_taken", "a_restore_that_is_under")),
         Draw("lab/test_snapshot_schedule", ("by_hand_from_etcd",)),
+        Draw("lab/test_sites"),
         Draw("lab/test_source"),
         Draw("lab/test_ssh_configurations", most=6),
         Draw("lab/test_ssh_transports", most=30),

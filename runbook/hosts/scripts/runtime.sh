@@ -3,7 +3,8 @@
 # that one first. Read-only. It follows setting.sh, runs in each new shell, and so starts no program.
 #
 # A flag overrides the drop-ins of --config-dir, which override --config. kubeadm copies instance-config.yaml into that file.
-# shellcheck disable=SC2162,SC2086,SC2016,SC2034 # `read` joins continued lines; words are split on purpose
+# systemd reads a unit's drop-ins in the order of their names, and of equal names only that in the first directory.
+# shellcheck disable=SC3012,SC2162,SC2086,SC2016,SC2034 # `read` joins continued lines; words are split on purpose
 
 assign() {
   for word; do
@@ -24,6 +25,19 @@ read_kubelet_files() {
     done < "$file"
   done
 }
+read_unit_files() {
+  read_kubelet_files /usr/lib/systemd/system/kubelet.service /etc/systemd/system/kubelet.service
+  last=
+  for _; do
+    next=
+    for entry; do
+      if [ "${entry##*/}" \> "$last" ] && { [ -z "$next" ] || [ "${next##*/}" \> "${entry##*/}" ]; }; then next=$entry; fi
+    done
+    [ -n "$next" ] || break
+    read_kubelet_files "$next"
+    last=${next##*/}
+  done
+}
 drop_ins() {
   for entry in "$1"/*; do
     case $entry in *.conf) setting containerRuntimeEndpoint "$entry" ;; *) [ -L "$entry" ] || [ ! -d "$entry" ] || drop_ins "$entry" ;; esac
@@ -31,11 +45,11 @@ drop_ins() {
 }
 start='$KUBELET_KUBEADM_ARGS $KUBELET_EXTRA_ARGS' files=/var/lib/kubelet/kubeadm-flags.env config=/var/lib/kubelet/config.yaml
 variables='' flags='' flag='' more='' value='' news='' IFS=" 	\"'{}"
-read_kubelet_files /usr/lib/systemd/system/kubelet.service /etc/systemd/system/kubelet.service \
-  /usr/lib/systemd/system/kubelet.service.d/*.conf /run/systemd/system/kubelet.service.d/*.conf /etc/systemd/system/kubelet.service.d/*.conf
+read_unit_files /etc/systemd/system/kubelet.service.d/*.conf /run/systemd/system/kubelet.service.d/*.conf \
+  /usr/lib/systemd/system/kubelet.service.d/*.conf
 read_kubelet_files $files
 for word in $start; do
-  word=${word#\$}
+  word=${word#\$} word=${word%\$}
   case $variables in *";$word="*) word=${variables##*";$word="} ;; esac
   flags="$flags ${word%%;*}"
 done
@@ -59,5 +73,8 @@ case $socket in /*)
     *docker*) export KUBELET_RUNTIME=cri-docker ;;
     *containerd*) export KUBELET_RUNTIME=containerd CONTAINERD_ADDRESS="$socket" ;;
   esac
-  [ "${socket#/var}" = /run/containerd/containerd.sock ] || [ ${#socket} -gt 108 ] || news=unix://$socket
+  value=/run/containerd/containerd.sock
+  setting runtime-endpoint /etc/crictl.yaml
+  value=${value#unix://}
+  [ "${socket#/var}" = "${value#/var}" ] || [ ${#socket} -gt 108 ] || news=unix://$socket
 esac

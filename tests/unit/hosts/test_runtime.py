@@ -41,6 +41,11 @@ NAMED = {
         "/etc/k/2/a.conf": f"{KEY}: {CRIO}",
         "/etc/k/3.bak": f"{KEY}: {OTHER}",
     },
+    "order of drop-ins": {
+        FLAGS: f"KUBELET_KUBEADM_ARGS={FLAG}={CRIO}",
+        OWN.replace("20-", "0-"): f"ExecStart=/usr/bin/kubelet {FLAG}={OTHER}",
+    },
+    "variable": {OWN: f"Environment=EP={CRIO}\nExecStart=/usr/bin/kubelet {FLAG}=${{EP}}"},
     "own command": {
         FLAGS: f"KUBELET_KUBEADM_ARGS={FLAG}={OTHER}",
         OWN: "Environment=OWN=/etc/own\nExecStart=\nExecStart=/usr/bin/kubelet \\\n\t--config ${OWN}",
@@ -73,6 +78,7 @@ def test_the_endpoint_is_the_one_that_the_kubelet_would_take(run, where):
 def test_people_need_the_endpoint_only_where_crictl_would_ask_another(run):
     assert run(FIND, {}) == ",,"
     assert run(FIND, KUBEADM) == f"{OTHER},containerd,"
+    assert run(FIND, {"/etc/crictl.yaml": f"runtime-endpoint: {CRIO}"}) == f"{OTHER},containerd,{OTHER}"
 
 
 @pytest.mark.parametrize(
@@ -81,7 +87,7 @@ def test_people_need_the_endpoint_only_where_crictl_would_ask_another(run):
         ("crio", "/etc/containers/storage.conf", 'graphroot = "/data"\nrunroot = "/run/a"'),
         ("crio", "/etc/crio/crio.conf.d/10.conf", 'root="/data"\nruntime_root = "/run/crun"'),
         ("cri-docker", "/etc/docker/daemon.json", '{"data-root": "/data"}'),
-        ("containerd", "/etc/containerd/config.toml", "root = '/data'\n  root_path = '/a'"),
+        ("containerd", "/etc/containerd/config.toml", "root = '/data'\n  root_path = '/a'\n[plugins.a]\nroot = '/b'"),
     ],
 )
 def test_a_store_may_have_moved(run, name, file, text):

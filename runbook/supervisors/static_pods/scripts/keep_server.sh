@@ -66,6 +66,7 @@ fi
 if [ -z "$own" ] || [ -n "$series" ]; then
   for id in $(crictl ps -q --state Running --label io.kubernetes.pod.namespace=kube-system \
     --label io.kubernetes.container.name=etcd); do
+    is_static "$id" || continue
     pid=$(crictl inspect --output go-template --template '{{.info.pid}}' "$id")
     if cp -L -- "/proc/$pid/exe" "$to.part"; then keep "the running etcd"; fi
   done
@@ -73,6 +74,7 @@ if [ -z "$own" ] || [ -n "$series" ]; then
   image=
   for id in $(crictl ps -a -q --label io.kubernetes.pod.namespace=kube-system \
     --label io.kubernetes.container.name=etcd); do
+    is_static "$id" || continue
     image=$(crictl inspect --output go-template --template '{{.status.image.image}}' "$id")
     from_image "$image"
   done

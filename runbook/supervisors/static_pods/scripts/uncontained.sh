@@ -2,7 +2,7 @@
 # of theirs that runs although the runtime lists no running container.
 #
 # A host may have other programs of the same name. Our etcd has our database open. The others are in the host's network,
-# and their manifest has their address, port and credentials.
+# and their manifest has their port and credentials. A controller's address is often edited, so only the API server's counts.
 # shellcheck disable=SC3013 # dash, bash and BusyBox have -ef
 
 set -u
@@ -14,7 +14,9 @@ is_ours() {
     return 1
   fi
   [ "$process/ns/net" -ef /proc/self/ns/net ] && [ -f "$manifests/$name.yaml" ] || return 1
-  flags=$(grep -zsE '^--(kubeconfig|config|tls-cert-file|secure-port|bind-address)=' "$process/cmdline" | must tr '\0' '\n')
+  telling='kubeconfig|config|tls-cert-file|secure-port'
+  [ "$name" != kube-apiserver ] || telling="$telling|bind-address"
+  flags=$(grep -zsE "^--($telling)=" "$process/cmdline" | must tr '\0' '\n')
   for flag in $flags; do must grep -qwF -e "$flag" "$manifests/$name.yaml" || return 1; done
   [ -n "$flags" ]
 }
@@ -22,6 +24,6 @@ for process in /proc/[0-9]*; do
   { read -r name < "$process/comm"; } 2> /dev/null || continue
   [ "$name" != kube-controller ] || name=kube-controller-manager
   case " $* " in *" $name "*) is_ours || continue ;; *) continue ;; esac
-  listed=$(crictl ps -q --label io.kubernetes.pod.namespace=kube-system --label "io.kubernetes.container.name=$name")
+  listed=$(must crictl ps -q --label io.kubernetes.pod.namespace=kube-system --label "io.kubernetes.container.name=$name")
   if [ -z "$listed" ] && [ -e "$process/exe" ]; then echo "$name ${process##*/}"; fi
 done
