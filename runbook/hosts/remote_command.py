@@ -33,6 +33,9 @@ LOGGED = 20
 """Lines of a failed command's output in the log."""
 LOST = "the command was killed, or the host restarted, before the exit code was recorded"
 
+_LAST_SEEN: dict[tuple[str, Command], str] = {}
+"""Where an earlier connection to a host has found a program. A new search looks there first."""
+
 Streaming = Callable[[Session, str], None]
 """Sends the data that a script has asked for, with these words."""
 
@@ -45,10 +48,13 @@ def nonce() -> str:
 def ask(link: Link, commands: Sequence[Command]) -> tuple[Result, ...]:
     """Run read-only commands in one exec, and log them."""
     for search in {word.by for one in commands for word in one.argv if isinstance(word, Located)} - set(link.located):
-        (found,) = ask(link, [search])
+        *start, name = search.argv
+        last_seen = _LAST_SEEN.get((link.address.host, search), "")
+        (found,) = ask(link, [replace(search, argv=(*start, f"{name}\n{last_seen}"))])
         if found.trouble:
             return (found,) * len(commands)
         link.located[search] = found.out if found.ok and found.out.isprintable() else ""
+        _LAST_SEEN[link.address.host, search] = link.located[search]
     order = sorted(range(len(commands)), key=lambda n: commands[n].parallel)
     answers = dict(zip(order, _asked(link, [commands[n] for n in order]), strict=True))
     results = tuple(answers[n] for n in range(len(commands)))
