@@ -79,7 +79,7 @@ def environment(
     with tempfile.TemporaryDirectory(dir=folder) as scratch:
         prefix = Path(scratch, "environment")
         argv = [str(micromamba), "create", "--yes", "--quiet", "--no-deps", "--override-channels", "-c", "conda-forge"]
-        argv += ["--root-prefix", f"{scratch}/root", "--prefix", str(prefix), "--platform", subdir, "--no-pyc"]
+        argv += ["--root-prefix", f"{scratch}/root", "--platform", subdir, "--no-pyc", "--prefix", str(prefix)]
         _run([*argv, *(f"{one.name}={one.version}={one.build}" for one in packages)])
         for one in packages:
             record = json.loads((prefix / f"conda-meta/{one.name}-{one.version}-{one.build}.json").read_text())

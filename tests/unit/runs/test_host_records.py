@@ -59,7 +59,7 @@ def cut(life: Life, step: str, to: str = "DONE") -> None:
 
 
 class Marks(Fuse):
-    """Notes the moment at which each step's first command was announced."""
+    """Notes the moment at which each step's first command was announced on m2: one host's word alone is doubted."""
 
     def __init__(self, life: Life) -> None:
         super().__init__()
@@ -68,7 +68,7 @@ class Marks(Fuse):
 
     def burn(self, host: FakeHost | None = None) -> bool:
         line = self.life.lines[-1]
-        if line["event"] == "begin":
+        if line["event"] == "begin" and line["host"] == "m2":
             self.at_step.setdefault(line["step"], self.count)
         return super().burn(host)
 

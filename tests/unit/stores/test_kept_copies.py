@@ -213,7 +213,7 @@ def test_a_rollback_gets_the_key_again_after_a_logout(bastion, monkeypatch):
     read = []
     engine = Mock(plan=bastion.plan, back_to=lambda *_: read.extend(shared_copy.whole("cluster", "7")))
     for name in ("replay", "_check_source", "changed_manifests", "EngineSession"):
-        monkeypatch.setattr(rollback, name, Mock())
+        monkeypatch.setattr(rollback, name, MagicMock())
     monkeypatch.setattr(rollback.preconditions, "rollback", Mock(return_value=""))
     monkeypatch.setattr(rollback, "bound_plan", lambda *_: (bastion.plan, None))
     monkeypatch.setattr(rollback, "carry_out", lambda _, work: work(engine, Mock()))

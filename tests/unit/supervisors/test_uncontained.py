@@ -6,6 +6,8 @@ import pytest
 
 from runbook.supervisors.static_pods import scripts
 
+pytestmark = pytest.mark.usefixtures("kubectl")
+
 
 @pytest.mark.parametrize(
     ("name", "opens", "port", "listed", "contradicts"),
@@ -21,7 +23,9 @@ def test_only_our_own_process_counts(tmp_path, name, opens, port, listed, contra
     (tmp_path / "member/snap").mkdir(parents=True)
     (tmp_path / "member/snap/db").touch()
     (tmp_path / name).symlink_to("/bin/sh")
-    (tmp_path / f"{name}.yaml").write_text(f"- --kubeconfig={tmp_path}\n- --secure-port=10257\n")
+    container = f"{{command: [{name}, --kubeconfig={tmp_path}], args: ['--secure-port=10257']}}"
+    pod = f"apiVersion: v1\nkind: Pod\nmetadata: {{name: a}}\nspec: {{containers: [{container}]}} # --secure-port=1025 "
+    (tmp_path / f"{name}.yaml").write_text(pod)
     argv = [
         tmp_path / name,
         "-c",

@@ -61,7 +61,7 @@ def serving(rows, revision, uid="ours"):
 
 
 def checked(plan, m1=CLOSED, m2=CLOSED):
-    return list(WhatIsLost().judge(plan, BOUND, {"": look(plan), "m1": m1, "m2": m2, "m3": CLOSED}))
+    return list(WhatIsLost().judge(plan, BOUND, {"": look(plan, BOUND), "m1": m1, "m2": m2, "m3": CLOSED}))
 
 
 def run(found, final, state="complete"):

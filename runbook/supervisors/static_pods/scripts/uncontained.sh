@@ -3,6 +3,7 @@
 #
 # A host may have other programs of the same name. Our etcd has our database open. The others are in the host's network,
 # and their manifest has their port and credentials. A controller's address is often edited, so only the API server's counts.
+# If the manifest cannot be parsed, the process counts as ours.
 # shellcheck disable=SC3013 # dash, bash and BusyBox have -ef
 
 set -u
@@ -17,13 +18,14 @@ is_ours() {
   telling='kubeconfig|config|tls-cert-file|secure-port'
   [ "$name" != kube-apiserver ] || telling="$telling|bind-address"
   flags=$(grep -zsE "^--($telling)=" "$process/cmdline" | must tr '\0' '\n')
-  for flag in $flags; do must grep -qwF -e "$flag" "$manifests/$name.yaml" || return 1; done
-  [ -n "$flags" ]
+  [ -n "$flags" ] || return 1
+  words=$(in_yaml "$manifests/$name.yaml" '{{range .spec.containers}}{{.command}} {{.args}} {{end}}') || return 0
+  for flag in $flags; do case $words in *"$flag"[!A-Za-z0-9]*) ;; *) return 1 ;; esac; done
 }
 for process in /proc/[0-9]*; do
   { read -r name < "$process/comm"; } 2> /dev/null || continue
   [ "$name" != kube-controller ] || name=kube-controller-manager
-  case " $* " in *" $name "*) is_ours || continue ;; *) continue ;; esac
+  case " $* " in *" $name "*) ;; *) continue ;; esac
   listed=$(must crictl ps -q --label io.kubernetes.pod.namespace=kube-system --label "io.kubernetes.container.name=$name")
-  if [ -z "$listed" ] && [ -e "$process/exe" ]; then echo "$name ${process##*/}"; fi
+  if [ -z "$listed" ] && is_ours && [ -e "$process/exe" ]; then echo "$name ${process##*/}"; fi
 done
