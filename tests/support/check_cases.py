@@ -1,7 +1,7 @@
 """Read a case of a check: hosts that are healthy but for the answers in a YAML file, and the findings to expect.
 
 ``CONTRIBUTING.md`` describes the files. A command is named as it is typed, but without options like ``--name=value``; a
-script by its name, or by its name and its last argument.
+script by its name, or by its name and its first or last argument.
 """
 
 from __future__ import annotations
@@ -102,7 +102,7 @@ def command_names(command: Command) -> set[str]:
     words = plain(command)
     if words[:2] == ("sh", "-c"):
         name = words[2].name if isinstance(words[2], Script) else "script"
-        return {name, f"{name} {words[-1]}"}
+        return {name, *(f"{name} {word}" for word in (*words[4:5], words[-1]))}
     options = words.index("get") if words[0].endswith("kubectl") else 1  # kubectl's are words of their own
     typed = " ".join([words[0], *(w for w in words[options:] if not (w.startswith("--") and "=" in w))])
     return {typed, typed.partition("?labelSelector")[0]}

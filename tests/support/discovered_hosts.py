@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import json
-import time
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from types import SimpleNamespace
@@ -24,34 +23,34 @@ from runbook.supervisors.static_pods import manifest_files
 from runbook.survey.collecting import Visit, collect
 from runbook.survey.collectors import machine
 from runbook.survey.discovering import data, setup
-from runbook.survey.discovering.setup import READ_LOCK
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.setup import HostSetup
 from runbook.survey.facts.snapshot import Source
 from tests.support.healthy_cluster import (
     BOUND,
+    LIVING,
     NODES,
     PLAN,
-    TOOLS_FOUND,
-    certificate,
+    SNAPSHOT_FIGURES,
     certificates_text,
     four,
     framed,
     healthy,
+    kubeadm_json,
     member_json,
     nodes_json,
     plain,
     status_json,
 )
 
-IPS = {n.name: n.peer_urls[0].removeprefix("https://").removesuffix(":2380") for n in NODES}
+IPS = {n.name: n.address for n in NODES}
 AT = datetime(2026, 4, 9, 14, 0, tzinfo=UTC)
 REFUSED = Result(1, err='{"level":"warn","error":"dial tcp 127.0.0.1:2379: connect: connection refused"}')
 
 
 @dataclass
 class Machine:
-    """One host; ``files`` are its manifests, ``plan`` the cluster that its member knows."""
+    """A variation of a healthy host; ``files`` are its manifests, ``plan`` the cluster that its member knows."""
 
     name: str
     plan: Plan = PLAN
@@ -62,12 +61,12 @@ class Machine:
     files: dict[str, str | None] = field(default_factory=dict)
     words: dict[str, str] = field(default_factory=dict)
     more: list[str] = field(default_factory=list)
-    stat: str = "0 0 700 root root 60 directory"
+    stat: str = ""
     db: bool = True
     dead: int | None = None
     written: str = ""
     living: Sequence[str] = tuple(IPS)
-    revision: int = 4711
+    revision: int = LIVING
     nodes: str = field(
         default_factory=lambda: nodes_json().replace('"resourceVersion": "1000000412"', '"resourceVersion": "4700"')
     )
@@ -76,7 +75,7 @@ class Machine:
     backups: str = ""
     lies: Mapping[str, str] = field(default_factory=dict)
     """By path, what ``stat`` says of a file that is not of etcd's own data."""
-    kind: str = "magic edda0ced"
+    kind: str = ""
     """What it says of the file that is named as the snapshot."""
     extra: Sequence[Mapping[str, object]] = ()
     lock: str = ""
@@ -97,7 +96,7 @@ class Machine:
 
     def __post_init__(self) -> None:
         if not self.files and self.name in IPS:
-            self.files = four(next(n for n in NODES if n.name == self.name))
+            self.files = four(self.node)
 
     @property
     def ip(self) -> str:
@@ -107,24 +106,9 @@ class Machine:
     def _toolless(self) -> bool:
         return "no tools" in self.more and "no container" in self.more
 
-    def look(self) -> str:
-        words = {
-            "uid": "0",
-            "machine-id": f"id-{self.name}",
-            "boot": f"boot-{self.name}",
-            "hostname": self.name,
-            "machine": "x86_64",
-            "address": self.ip,
-            "host-key": f"ssh-ed25519 key-{self.name}",
-            "config": "/var/lib/kubelet/config.yaml",
-            "manifests": "/etc/kubernetes/manifests",
-            "kubeconfig": "/etc/kubernetes/admin.conf",
-            "cluster": "kubernetes",
-        }
-        lines = [f"{word} {value}" for word, value in (words | self.words).items() if value != "-"]
-        if "no tools" not in self.more:
-            lines += [f"tool {t} {t}" for t in tools.ETCD_TOOLS]
-        return "\n".join([*lines, *self.more, "end\n"])
+    @property
+    def node(self) -> Node:
+        return Node(self.name, self.ip, (f"https://{self.ip}:2380",), (f"https://{self.ip}:2379",))
 
     def answer(self, command: Command) -> Result:
         words = plain(command)
@@ -132,45 +116,43 @@ class Machine:
             return Result(None, err="no answer within 10 s; check that the host is up")
         if self.says is not None:
             return Result(0, self.says)
-        if words[:3] == ("sh", "-c", machine.LOOK) and machine.LOOK.name not in self.surveyed:
-            return Result(0, f"now {int(time.time())}\n{self.look()}")
-        if words[0] == "sh" and (said := self.surveyed.get(getattr(words[2], "name", ""))):
-            return Result(0, said)
-        if words[:3] == ("sh", "-c", manifest_files.READ):
-            return Result(0, framed(self.files))
+        if words[0].endswith(("etcdctl", "etcdutl")):
+            return self._etcd(words)
+        usual = healthy(Target(PLAN, BOUND, self.node), command)
         if words[0] == "sh":
-            own = next((n for n in NODES if n.name == self.name), NODES[0])
-            return self._script(words[2], words[4:]) or healthy(Target(PLAN, BOUND, own), command)
-        if "kubectl" in words[0]:
-            return self._kubectl(words[-1])
-        return self._etcd(words)
+            said = self.surveyed.get(getattr(words[2], "name", ""))
+            return Result(0, said) if said else replace(usual, out=self._script(words[2], words[4:], usual.out))
+        return self._kubectl(words[-1], usual) if "kubectl" in words[0] else usual
 
-    def _script(self, text: str, words: Sequence[str]) -> Result | None:
-        if text == setup.LOOK:
-            return Result(0, self.look())
-        if text == READ_LOCK:
-            return Result(0, self.lock)
+    def _script(self, text: str, words: Sequence[str], usual: str) -> str:
+        if text in (setup.LOOK, machine.LOOK):
+            changed = self.words | ({"tool": "-"} if "no tools" in self.more else {})
+            lines = [line for line in usual.splitlines() if line.partition(" ")[0] not in changed]
+            lines += [f"{word} {value}" for word, value in changed.items() if value != "-"]
+            return "\n".join([*lines, *self.more, ""])
+        if text == manifest_files.READ:
+            return framed(self.files)
         if text == data.STAT:
-            db = [p.endswith("/snap/db") for p in words]
-            told = ["-" if is_db and not self.db else self.stat for is_db in db]
-            return Result(0, "".join(f"{self.lies.get(p, line)}\n" for p, line in zip(words, told, strict=True)))
-        if text == data.KIND:
-            return Result(0, f"{self.kind}\n")
-        if text == etcd_tools.MISSING:
-            return Result(0, self.missing)
+            told = {path: "-" for path in words if path.endswith("/snap/db") and not self.db} | dict(self.lies)
+            lines = zip(words, usual.splitlines(), strict=True)
+            return "".join(f"{told.get(path, self.stat or line)}\n" for path, line in lines)
         if text == tools.WHERE:
             origin = "image" if "no tools" in self.more else "host"
-            return Result(0, "" if self._toolless else TOOLS_FOUND.replace("host 3.5.24", f"{origin} {self.version}"))
+            return "" if self._toolless else usual.replace("host 3.5.24", f"{origin} {self.version}")
         if text == client_access.TRY:
-            return Result(0, self._handshakes(words[3::2]))
+            return self._handshakes(words[3::2])
         if text == certificate_files.READ:
-            return Result(0, self._files())
-        if text == data.SECRET_NAMES:
-            lines = [f"key /registry/secrets/{n}\nmade {r}\n" for n, r in self.secrets.items()]
-            return Result(0, "".join(lines)) if self.etcd else Result(0)
-        if text == member_database.NAMED:
-            return Result(0, self.written)
-        return Result(0, self.backups) if text == SEARCH else None
+            return certificates_text(self.node, self.pki)
+        if text == data.SECRET_NAMES and self.etcd:
+            return "".join(f"key /registry/secrets/{name}\nmade {at}\n" for name, at in self.secrets.items())
+        told = {
+            setup.READ_LOCK: self.lock,
+            data.KIND: self.kind,
+            etcd_tools.MISSING: self.missing,
+            member_database.NAMED: self.written,
+            SEARCH: self.backups,
+        }
+        return told.get(text) or usual
 
     def _handshakes(self, tried: Sequence[str]) -> str:
         if not self.etcd:
@@ -181,25 +163,18 @@ class Machine:
         good = [n for n, line in enumerate(answers, 1) if line.startswith("accepted")]
         return "".join(answers[: good[0]] if good else answers)
 
-    def _files(self) -> str:
-        own = next((n for n in NODES if n.name == self.name), NODES[0])
-        client, key = certificate("DNS:client", usage="client"), "sum 1\n"
-        names = {"etcd/server.key": key, "etcd/healthcheck-client.crt": client, "etcd/healthcheck-client.key": key}
-        more = "".join(f"== /etc/kubernetes/pki/{name}\n{self.pki.get(name, text)}" for name, text in names.items())
-        return certificates_text(own, self.pki) + more
-
-    def _kubectl(self, path: str) -> Result:
+    def _kubectl(self, path: str, usual: Result) -> Result:
         if not self.api:
             return Result(1, err="The connection to the server 127.0.0.1:6443 was refused - did you specify the right")
         if path.endswith("kubeadm-config"):
-            return Result(0, json.dumps({"kind": "ConfigMap", "data": {"ClusterConfiguration": self.kubeadm}}))
-        return Result(0, self.nodes)
+            return Result(0, kubeadm_json(self.kubeadm))
+        return Result(0, self.nodes) if usual.out == nodes_json() else usual
 
     def _etcd(self, words: Sequence[str]) -> Result:
         if self._toolless:
             return Result(127, err="not found")
         if words[0].endswith("etcdutl"):
-            told = {"hash": 1, "revision": self.dead, "totalKey": 9, "totalSize": 9}
+            told = json.loads(SNAPSHOT_FIGURES) | {"revision": self.dead}
             return Result(0, json.dumps(told)) if self.dead is not None else Result(1, err="no such file")
         if not self.etcd:
             return REFUSED
@@ -272,7 +247,7 @@ def written(machines: Sequence[Machine], source: Source | None = None) -> tuple[
 
 def edited(name: str, file: str, *changes: tuple[str, str]) -> dict[str, str | None]:
     """A machine's manifests with one of them changed."""
-    found = four(next(n for n in NODES if n.name == name))
+    found = four(PLAN.node(name))
     text = found[file] or ""
     for old, new in changes:
         assert old in text, old

@@ -1,4 +1,4 @@
-"""Hosts that answer every check's questions as healthy ones do, until a test changes one answer.
+"""Hosts that answer discovery, the survey and the checks as healthy ones do, until a test changes one answer.
 
 The answers are cut from the samples beside this file, so the checks judge what the tools really print.
 """
@@ -68,9 +68,12 @@ from runbook.etcd_files.format.integrity import inspect_file
 from runbook.hosts.address import Address
 from runbook.model.check import places
 from runbook.model.finding import Finding, Severity
+from runbook.model.network_address import url_address
 from runbook.model.plan import Cluster, Node, Plan, RestorePlan, Snapshot, Ssh, Timeouts, Verify, Worker
+from runbook.model.services import CONTROLLERS
 from runbook.model.step import Action, Command, Result, RunInputs, Target
 from runbook.model.transport import Witness
+from runbook.sources.copies.search import SEARCH
 from runbook.sources.opening.on_node import Fetched, There
 from runbook.supervisors import observing
 from runbook.supervisors.static_pods import manifest_files, observer
@@ -78,8 +81,8 @@ from runbook.supervisors.static_pods.blank_host import IS_BLANK
 from runbook.supervisors.static_pods.observer import probes
 from runbook.supervisors.systemd.scripts import STATE
 from runbook.survey import credentials
-from runbook.survey.collectors import disks, kubelet, machine
-from runbook.survey.discovering.setup import READ_LOCK
+from runbook.survey.collectors import api, disks, kubelet, machine, member, routes, services, writes
+from runbook.survey.discovering import data, setup
 from tests.support.check_lists import LISTS
 
 SAMPLES = Path(__file__).parent / "samples"
@@ -101,6 +104,11 @@ PLAN = RestorePlan(
 )
 BOUND = RunInputs(run=RUN, sha256="$SHA256")
 LIVING = 4711
+NOW = 1_800_000_000
+"""The host's time in those answers that are not compared with the responder's clock."""
+ENDPOINT = "https://10.0.1.2:6443"
+WORKERS = ("w1", "w2", "w3")
+KUBELET_CONFIG = "/var/lib/kubelet/config.yaml"
 TOOLS_FOUND = "".join(f"{name} host 3.5.24 /usr/bin/{name}\n" for name in tools.ETCD_TOOLS)
 
 
@@ -132,16 +140,15 @@ def listing(edit: Callable[[list[str]], object] | None = None, revision: int = 4
 def manifest(node: Node, name: str) -> str:
     """A manifest as kubeadm wrote it on that node."""
     text = sample(f"kubeadm-1.30-{name}-m1.yaml").replace("3.5.15-0", "3.5.24-0")
-    own = node.peer_urls[0].removeprefix("https://").removesuffix(":2380")
-    return text.replace("10.0.1.10", own).replace("--name=m1", f"--name={node.name}")
+    return text.replace("10.0.1.10", node.address).replace("--name=m1", f"--name={node.name}")
+
+
+def b64(text: str) -> str:
+    return base64.b64encode(text.encode()).decode()
 
 
 def framed(files: Mapping[str, str | None]) -> str:
     """What ``manifest_files.READ`` prints; None is a directory."""
-
-    def b64(text: str) -> str:
-        return base64.b64encode(text.encode()).decode()
-
     return "".join(
         f"directory {b64(n)} \n" if text is None else f"file {b64(n)} {b64(text)}\n" for n, text in files.items()
     )
@@ -239,15 +246,24 @@ def _key(of: str) -> ec.EllipticCurvePrivateKey:
 
 
 @functools.cache
-def certificate(names: str = "", days: float = 300, started: float = 1, by: str = "ca", usage: str = "") -> str:
+def certificate(
+    names: str = "",
+    days: float = 300,
+    started: float = 1,
+    by: str = "ca",
+    usage: str = "",
+    *,
+    subject: str = "m1",
+    at: int = 0,
+) -> str:
     """A certificate, as PEM, that has so many days left; ``names`` as openssl shows SANs. The same each time.
 
     Without names it is the CA's own, else the CA ``by`` has signed it. ``usage``: ``server`` or ``client`` only.
     """
     key = _key(names or by)
-    name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "m1" if names else by)])
+    name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, subject if names else by)])
     issuer = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, by)])
-    now = datetime.now(UTC)
+    now = datetime.fromtimestamp(at or time.time(), UTC)
     builder = x509.CertificateBuilder().subject_name(name).issuer_name(issuer).public_key(key.public_key())
     builder = builder.not_valid_before(now - timedelta(days=started)).not_valid_after(now + timedelta(days=days))
     pairs = [n.split(":", 1) for n in names.split(", ") if n]
@@ -261,25 +277,35 @@ def certificate(names: str = "", days: float = 300, started: float = 1, by: str 
     return signed.public_bytes(serialization.Encoding.PEM).decode()
 
 
-def certificates_text(node: Node, changes: Mapping[str, str] | None = None) -> str:
-    """What ``certificates.READ`` prints; ``changes`` by the path's end replaces one file's text."""
-    host = node.peer_urls[0].removeprefix("https://").removesuffix(":2380")
-    text = f"now {int(time.time())}\n"
-    files = credentials.expected(PLAN, node, HostConfig())
-    for path in dict.fromkeys(path for file in files for path in (file.path, file.key) if path):
-        own = f"DNS:localhost, DNS:{node.name}, IP Address:{host}, IP Address:127.0.0.1"
-        if path.endswith(".key"):
-            body = f"sum {'0' * 63}1\n"
-        elif path.endswith(".pub"):
-            body = certificate(by="tokens")
-        elif path.endswith(".conf"):
-            body = base64.b64encode(certificate(own).encode()).decode() + "\n"
-        else:
-            body = certificate("" if path.endswith("ca.crt") else own)
-        for end, new in (changes or {}).items():
-            if path.endswith(end):
-                body = new
-        text += f"== {path}\n{body}"
+def _credential(node: Node, path: str, at: int) -> str:
+    """One file, as a host without openssl shows it. Undated files share one CA, so :func:`certificate` fits all."""
+    authority = next((name for name in ("etcd", "front-proxy") if name in path), "ca")
+    issue = functools.partial(certificate, at=at, started=60, by=authority) if at else certificate
+    kind = "IP Address" if url_address(node.address) else "DNS"
+    names = f"DNS:localhost, DNS:{node.name}, {kind}:{node.address}, IP Address:127.0.0.1"
+    if path.endswith(".key"):
+        return f"sum {'0' * 63}1\n"
+    if path.endswith(".pub"):
+        return issue(by="tokens")
+    if path.endswith("ca.crt"):
+        return issue("")
+    if path == credentials.ROTATED:
+        return issue(names, subject=f"system:node:{node.name}")
+    if not path.endswith(certificate_files.KUBECONFIGS):
+        return issue(names, usage="client") if path.endswith("-client.crt") else issue(names)
+    server = ENDPOINT if path.endswith(("admin.conf", "config")) else f"https://{node.address}:6443"
+    embedded, named = ("", credentials.ROTATED) if path.endswith("kubelet.conf") else (b64(issue(names)), "")
+    return f"{embedded}\nserver {server}\ntrusts {b64(issue(''))}\nnames {named}\n"
+
+
+def certificates_text(node: Node, changes: Mapping[str, str] | None = None, at: int = 0) -> str:
+    """What ``certificates.READ`` prints, now or ``at`` a time; ``changes`` by the path's end replaces a file's text."""
+    text = f"now {at or int(time.time())}\n"
+    files = (*credentials.expected(PLAN, node, HostConfig()), *credentials.personal(node, ""))
+    paths = [path for file in files for path in (file.path, file.key) if path]
+    for path in dict.fromkeys([*paths, "/etc/kubernetes/pki/etcd/healthcheck-client.key"]):
+        changed = [new for end, new in (changes or {}).items() if path.endswith(end)]
+        text += f"== {path}\n{changed[-1] if changed else _credential(node, path, at)}"
     return text
 
 
@@ -288,32 +314,29 @@ def disk_line(figures: str = "66305 4096 2621440 2000000 655360 600000") -> str:
     return "\t".join([*figures.split(), "rw", "", "/", "/dev/sda1", ""]) + "\n"
 
 
-def _running_pods(n: Target) -> str:
-    labels = {"io.kubernetes.pod.namespace": "kube-system"}
-    running = {"id": "f" * 64, "state": "CONTAINER_RUNNING", "labels": labels}
-    return json.dumps({"containers": [running | {"metadata": {"name": name}} for name in n.plan.pods(n.node)]})
+def _container(n: Target, name: str) -> dict[str, object]:
+    labels = {"io.kubernetes.pod.namespace": "kube-system", "io.kubernetes.pod.name": f"{name}-{kube_name(n)}"}
+    since = {"id": "f" * 64, "createdAt": (NOW - 9000) * 10**9}
+    return since | {"state": "CONTAINER_RUNNING", "metadata": {"name": name}, "labels": labels}
 
 
 def healthy(n: Target, command: Command) -> Result:
-    """What a healthy host says to any check's question."""
+    """What a healthy host says to any question."""
     words = plain(command)
-    if words[:3] == ("sh", "-c", disks.LOOK):
-        return Result(0, disk_line() * len(words[4::2]))
     if words[:3] == ("sh", "-c", IS_BLANK):
         return Result(1)
-    if words[:3] == ("sh", "-c", observing.FILE_KINDS):
-        return Result(0, "file\n" * len(words[4:]))
     if words[:2] == ("sh", "-c"):
-        return Result(0, _script(n, words[2]))
+        return Result(0, _script(n, words[2], words[4:]))
     said = _program(n, words)
     if said is None:
         raise AssertionError(unanswered(shlex.join(map(str, words)), "_program"))
     return Result(0, said)
 
 
-def _script(n: Target, text: str) -> str:
+def _script(n: Target, text: str, arguments: Sequence[str]) -> str:
     silent = (
-        *(etcd_tools.MISSING, etcd_tools.OPTIONS, READ_LOCK, kubelets.OWNER, new_directory.CONTENT),
+        *(etcd_tools.MISSING, etcd_tools.OPTIONS, setup.READ_LOCK, kubelets.OWNER, new_directory.CONTENT),
+        *(api.READ_SECRETS, routes.THROUGH_PROXY, services.RECENT_ERRORS, writes.DRY_RUN, data.SECRET_NAMES, SEARCH),
         *(
             api_servers.ADDRESSES,
             below_prefix.GET,
@@ -325,12 +348,9 @@ def _script(n: Target, text: str) -> str:
             workspace_programs.NOEXEC,
             rollback_requirements.FAULT,
             host_locks.JOBS,
-            observer.SURROUNDINGS,
             observer.scripts.UNCONTAINED,
-            probes.PROBE,
             observer.LAST_EXIT,
             kubelet.ERRORS,
-            kubelet.SETTINGS,
             encryption.NAMES,
             manifests.REPLACED,
             newest_data.WRITTEN,
@@ -338,6 +358,36 @@ def _script(n: Target, text: str) -> str:
     )
     if text in silent:
         return ""
+    for_each_path = {
+        observing.FILE_KINDS: "file\n",
+        disks.DATABASES: f"66305:12 {20 << 20} 0\n",
+        data.STAT: "0 0 700 root root 60 directory\n",
+    }
+    if text in for_each_path:
+        return for_each_path[text] * len(arguments)
+    if text == disks.LOOK:
+        return disk_line() * len(arguments[::2])
+    if text == probes.PROBE:
+        return "200\n" * len(arguments[::2])
+    if text == setup.LOOK:
+        found = "".join(f"tool {name} {name}\n" for name in tools.ETCD_TOOLS)
+        return (
+            f"uid 0\nmachine-id id-{n.name}\nboot boot-{n.name}\nmachine x86_64\nhost-key ssh-ed25519 key-{n.name}\n"
+            f"config {KUBELET_CONFIG}\nmanifests {n.node.paths.manifests}\nkubeconfig {n.node.paths.kubeconfig}\n"
+            f"cluster kubernetes\n{found}end\n"
+        )
+    if text == kubelet.SETTINGS:
+        config = b64(f"staticPodPath: {n.place.paths.manifests}")
+        return f"version Kubernetes v1.30.14\nfile {KUBELET_CONFIG}\ntext {config}\nruntime containerd.service\n"
+    if text == observer.SURROUNDINGS:
+        return "".join(f"changed {name} {NOW - 90_000}\n" for name in arguments[1:])
+    if text == member.METRICS:
+        return (
+            f"now {NOW}\nprocess_start_time_seconds {NOW - 86_400}\netcd_server_leader_changes_seen_total 1\n"
+            "etcd_disk_wal_fsync_duration_seconds_count 100000\netcd_disk_wal_fsync_duration_seconds_sum 200\n"
+        )
+    if text == data.KIND:
+        return "magic edda0ced\n"
     if text == tools.WHERE:
         return TOOLS_FOUND
     if text == manifest_files.READ:
@@ -349,10 +399,10 @@ def _script(n: Target, text: str) -> str:
     if text == distribution.LOOK:
         return "pod etcd\npod kube-apiserver\n"
     if text == REACH:
-        everyone = [o.peer_urls[0].removeprefix("https://").split(":") for o in n.plan.nodes]
-        return "".join(f"0 {host} {port} \n" for host, port in everyone)
+        everyone = [urlsplit(o.peer_urls[0]) for o in n.plan.nodes]
+        return "".join(f"0 {url.hostname} {url.port} \n" for url in everyone)
     if text == SERVER:
-        return f"https://{n.node.peer_urls[0].removeprefix('https://').removesuffix(':2380')}:6443\n" * 2
+        return f"https://{n.node.address}:6443\n" * 2
     if text == client_access.TRY:
         return f"accepted {n.node.paths.etcd_cert} \n"
     if text == data_directory.OWNER:
@@ -363,11 +413,12 @@ def _script(n: Target, text: str) -> str:
         return "server running\nbytes 20480\nbytes 64000000\n"
     if text == machine.LOOK:
         address = f"address {n.node.address}\n" if isinstance(n.place, Node) else ""
-        return f"now {time.time()}\nhostname {n.name}\n{address}"
+        memory = f"MemTotal: {8 << 20}\nMemAvailable: {4 << 20}\n"
+        return f"now {time.time()}\nhostname {n.name}\naddress 127.0.0.1\n{address}{memory}"
     if text == STATE:
-        return "LoadState=loaded\nActiveState=active\nProcess=9000 S\n----\n"
+        return "LoadState=loaded\nActiveState=active\nUnitFileState=enabled\nProcess=9000 S\n----\n"
     if text == observer.CONTAINERS:
-        return f"9000\n{_running_pods(n)}"
+        return f"{NOW}\n" + json.dumps({"containers": [_container(n, name) for name in n.plan.pods(n.node)]})
     if text == disk_space.DISCARDED:
         return "20480\n"
     if text == data_directory.LOOK:
@@ -392,14 +443,13 @@ def _script(n: Target, text: str) -> str:
 
 
 def unanswered(question: str, function: str) -> str:
-    """What to do about a question that no check has asked before."""
+    """What to do about a question that nothing has asked before."""
     return f"healthy hosts have no answer to {question}; add one to {function}() in tests/support/healthy_cluster.py"
 
 
 def listening(node: Node) -> str:
     """What ``listeners.LOOK`` prints where etcd and the API server run as kubeadm makes them."""
-    host = node.peer_urls[0].removeprefix("https://").removesuffix(":2380")
-    at = (f"{host}:2380", f"{host}:2379", "127.0.0.1:2379")
+    at = (f"{node.address}:2380", f"{node.address}:2379", "127.0.0.1:2379")
     sockets = [f'listen LISTEN 0 4096 {a} 0.0.0.0:* users:(("etcd",pid=100,fd=7))' for a in at]
     sockets.append('listen LISTEN 0 4096 *:6443 *:* users:(("kube-apiserver",pid=200,fd=3))')
     etcd, api = "e" * 64, "a" * 64
@@ -425,6 +475,7 @@ def _program(n: Target, words: tuple[str, ...]) -> str | None:
     fixed = {
         ("id", "-u"): "0\n",
         ("kubeadm", "version"): "kubeadm version: v1.30.0\n",
+        ("date", "+%s"): f"{NOW}\n",
         ("uname", "-m"): "x86_64\n",
     }
     if words in fixed:
@@ -437,14 +488,30 @@ def _program(n: Target, words: tuple[str, ...]) -> str | None:
         return SNAPSHOT_FIGURES
     if words[0] == "stat":
         return "24608\n"
-    if words[0].endswith("kubectl"):
-        if words[-1] in (add_ons.DAEMON_SETS, add_ons.GITOPS_DEPLOYMENTS):
-            kind = "DaemonSetList" if words[-1] == add_ons.DAEMON_SETS else "DeploymentList"
-            return json.dumps({"kind": kind, "items": []})
-        if words[-1].partition("?")[0].endswith("/leases"):
-            return leases_json()
-        return pods_json() if "/pods?" in words[-1] else nodes_json()
-    return _etcd(n, words)
+    if words[0] in ("pgrep", "sleep"):
+        return ""
+    return _kubectl(n, words) if words[0].endswith("kubectl") else _etcd(n, words)
+
+
+def _kubectl(n: Target, words: tuple[str, ...]) -> str:
+    if "leases" in words:
+        leases = [f"kube-node-lease/{name}" for name in (*(node.name for node in n.plan.nodes), *WORKERS)]
+        leases += [f"kube-system/{name}" for name in CONTROLLERS]
+        return "".join(f"{name} {datetime.fromtimestamp(NOW, UTC):%FT%TZ}\n" for name in leases)
+    if words[-1].startswith("--output=go-template"):
+        return ""  # no webhook, no unavailable API, and no pending pod
+    if words[-1] in (add_ons.DAEMON_SETS, add_ons.GITOPS_DEPLOYMENTS):
+        kind = "DaemonSetList" if words[-1] == add_ons.DAEMON_SETS else "DeploymentList"
+        return json.dumps({"kind": kind, "items": []})
+    if words[-1].endswith("kubeadm-config"):
+        return kubeadm_json()
+    if words[-1].partition("?")[0].endswith("/leases"):
+        return leases_json()
+    return pods_json() if "/pods?" in words[-1] else nodes_json()
+
+
+def kubeadm_json(configuration: str = "") -> str:
+    return json.dumps({"kind": "ConfigMap", "data": {"ClusterConfiguration": configuration}})
 
 
 def _etcd(n: Target, words: tuple[str, ...]) -> str | None:
@@ -467,7 +534,7 @@ def _etcd(n: Target, words: tuple[str, ...]) -> str | None:
         case ["get", "/registry/masterleases/"]:
             return "".join(f"/registry/masterleases/{urlsplit(o.peer_urls[0]).hostname}\n\n" for o in n.plan.nodes)
         case ["get", key, "-w", "json"] if key.endswith((identity.KUBE_SYSTEM, identity.KUBEADM_CONFIG)):
-            return json.dumps({"header": {}, "kvs": [{"key": base64.b64encode(key.encode()).decode()}]})
+            return json.dumps({"header": {}, "kvs": [{"key": b64(key)}]})
         case ["alarm", "list", *_]:
             return sample("etcd-3.5.16-alarm-empty.json")
     return None

@@ -10,7 +10,7 @@ from runbook.model.services import CONTROLLERS
 from runbook.model.step import Result, RunInputs, Target
 from runbook.survey.collecting import Visit
 from runbook.survey.collectors.nodes import NODES
-from tests.support.healthy_requests import NOW
+from tests.support.healthy_cluster import NOW
 from tests.support.survey_cases import facts_of
 
 

@@ -120,7 +120,7 @@ def changed(c, at=0, **values):
 
 
 def _service(m, one):
-    one = replace(one, listens=(), configured=one.name not in m.no_manifest)
+    one = replace(one, listens=(), advertises="", configured=one.name not in m.no_manifest)
     if one.name in (*m.stopped, *m.no_manifest):
         one = replace(one, running=False, age=None, exit=Exit(0, ago=5))
     if one.name != ETCD:
@@ -146,13 +146,19 @@ def _daemon(m, name, one):
     return replace(one, state="inactive", age=None, failure=failure) if name in m.stopped else one
 
 
+def _member(m, alone):
+    """Each host was collected as a cluster of its own, so it needs the IDs that all share."""
+    leader = int(m.serves or m.has_own_cluster)
+    status = replace(alone.status, cluster_id=7, member_id=1, revision=900, leader=leader, is_learner=m.learner)
+    return replace(alone, status=status)
+
+
 @functools.cache
 def _host(m):
-    h = healthy_facts.host(m.node, [m.node])
+    h = healthy_facts.collected(m.node).hosts[0]
     flawed = (*m.expired, *m.premature, *m.lost_files)
     files = (one for one in h.certificates.files if one.path.endswith(flawed) or one.key.endswith(flawed))
     disks = tuple(replace(one, free=5 << 20) if m.full else one for one in h.disks.disks)
-    status = replace(h.member.status, leader=int(m.serves or m.has_own_cluster), is_learner=m.learner)
     return replace(
         h,
         machine=replace(h.machine, addresses=("10.0.1.10",), clock=m.clock),
@@ -167,7 +173,7 @@ def _host(m):
             **{key: getattr(m, key) for key in ("blank", "fenced", "forces_new_cluster", "dangers")},
         ),
         certificates=replace(h.certificates, files=tuple(_credential(m, one, h.certificates.now) for one in files)),
-        member=replace(h.member, status=status, peers=()) if m.answers else MemberState(),
+        member=_member(m, h.member) if m.answers else MemberState(),
         api=h.api if m.api_ready else ApiState(said="no answer in time"),
         requests=h.requests if m.api_ready else None,
         routes=None,

@@ -98,12 +98,9 @@ def test_the_address_is_neither_a_bridges_nor_a_translated_one() -> None:
 
 
 SIGNS = {
-    role: {
-        "public_keys": [f"/etc/kubernetes/pki/{name}.crt"],
-        "own_key": f"/etc/kubernetes/pki/{name}.crt",
-        "key_fits": True,
-    }
-    for role, name in {"etcd-ca": "etcd/ca", "ca": "ca", "front-proxy-ca": "front-proxy-ca"}.items()
+    file.role: {"own_key": file.public_keys[0], "key_fits": True}
+    for file in facts_of({}).hosts[0].certificates.files
+    if file.role in ("etcd-ca", "ca", "front-proxy-ca")
 }
 OTHER = {"public_keys": ["new"], "own_key": "new"}
 

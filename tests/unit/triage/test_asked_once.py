@@ -14,33 +14,23 @@ from runbook.cluster import node_listing
 from runbook.discovery import init, surveying
 from runbook.model.check import CheckList
 from runbook.model.plan import Ssh
-from runbook.model.step import Result, Target
+from runbook.model.step import Target
 from runbook.sources.copies.search import SEARCH
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey import saved
 from runbook.survey.discovering import data
 from runbook.survey.facts.snapshot import Source
 from runbook.triage import examine, membership
-from tests.support.discovered_hosts import IPS, Machine, Machines, cluster, edited, places
+from tests.support.discovered_hosts import IPS, Machines, cluster, edited, places
 from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, FakeHosts, bad, plain
 
 pytestmark = pytest.mark.slow
 ASKED = init.Request(tuple(IPS.values()), Ssh(), verb="triage")
 
 
-class Terse(Machine):
-    """It prints nothing where the healthy hosts have no answer."""
-
-    def answer(self, command):
-        try:
-            return super().answer(command)
-        except AssertionError:
-            return Result(0)
-
-
 def triage(monkeypatch, waited=0, **changes):
     """Return the facts, and how often the hosts got each question."""
-    machines = [Terse(name, **changes.get(name, {})) for name in IPS]
+    machines = cluster(**changes)
     hosts = Machines({key: m for m in machines for key in (m.ip, m.name)})
     monkeypatch.setattr(init, "connect", lambda *_: hosts)
     monkeypatch.setattr(init, "render", None)

@@ -1,7 +1,7 @@
 hosts:
   m2:
     answers:
-      units.STATE: {replace: {State=active: State=inactive}}
+      units.STATE kubelet.service: {replace: {State=active: State=inactive}}
 finds:
 - host: m2
   severity: blocks

@@ -2,10 +2,10 @@ plan: {start_kubelet: true}
 hosts:
   m1:
     answers:
-      units.STATE: {replace: {State=active: State=inactive}}
+      units.STATE kubelet.service: {replace: {State=active: State=inactive}}
   m2:
     answers:
-      units.STATE: {replace: {State=active: State=activating}}
+      units.STATE kubelet.service: {replace: {State=active: State=activating}}
 finds:
 - host: m2
   severity: blocks

@@ -3,8 +3,8 @@ hosts:
     answers:
       observe.CONTAINERS:
         replace:
-          'RUNNING", "labels": {"io.kubernetes.pod.namespace": "kube-system"}, "metadata": {"name": "etcd"': >-
-            EXITED", "labels": {"io.kubernetes.pod.namespace": "kube-system"}, "metadata": {"name": "etcd"
+          'RUNNING", "metadata": {"name": "etcd"': >-
+            EXITED", "metadata": {"name": "etcd"
       observe.LAST_EXIT: |
         {"status": {"exitCode": 1}}
         ----

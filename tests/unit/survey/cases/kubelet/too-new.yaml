@@ -1,6 +1,6 @@
 hosts:
   m2:
-    kubelet: {version: 1.35.1}
+    kubelet: {version: 1.31.1}
 problems:
-- {id: kubelet-skew, evidence: 1.35.1, severity: risk}
+- {id: kubelet-skew, evidence: 1.31.1, severity: risk}
 way: nothing

@@ -2,7 +2,7 @@ hosts:
   m2:
     disks:
       disks:
-        data: {mount: /var/lib/etcd, free_inodes: 0}
+        data: {mount: /var/lib/etcd, number: 2, free_inodes: 0}
     services:
       services:
         etcd:

@@ -2,7 +2,7 @@ hosts:
   m2:
     disks:
       disks:
-        data: {mount: /var/lib/etcd, read_only: true}
+        data: {mount: /var/lib/etcd, number: 2, read_only: true}
     services:
       services:
         etcd:
