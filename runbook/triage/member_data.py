@@ -47,6 +47,8 @@ def judge(
     everyone = _candidates(cluster, disks, configured)
     chosen, field = _elected(everyone, snapshot), field_of(everyone, snapshot)
     empty = set(field.emptied)
+    if not chosen:  # a database that cannot be read may be older than its log, and the last copy
+        empty -= {disk.name for disk in disks if verdicts[disk].state is State.DAMAGED and not disk.applied}
     if any(one.marks and one.marks.set_up for one in everyone):
         empty |= {disk.name for disk in disks if disk.detached and configured.get(disk.name) is False}
     members = []

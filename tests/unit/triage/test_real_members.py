@@ -313,6 +313,9 @@ def test_a_database_beside_a_new_log_is_not_empty() -> None:
         stop(m)
         c = judged([m], "killed")
         assert (c.members[0].data, decide(c)[0].id) == (Data.INTACT, Cure.RESTART)
+        with (m.data / "member/snap/db").open("r+b") as database:
+            database.write(bytes(8192))
+        assert judged([m], "killed").members[0].data is Data.DAMAGED
 
 
 @pytest.mark.parametrize("series", EVERY)
