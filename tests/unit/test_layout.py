@@ -59,7 +59,7 @@ def test_only_their_supervisor_has_commands_for_static_pods() -> None:
         found |= {name for text in texts if POD_COMMAND.search(text)}
     for path in PACKAGE.rglob("*.sh"):
         code = "\n".join(line for line in path.read_text().splitlines() if not line.lstrip().startswith("#"))
-        if re.search(r"crictl|[/$]etcd\.yaml|\.yaml\"? \]", code):
+        if re.search(r"crictl(?!\.yaml)|[/$]etcd\.yaml|\.yaml\"? \]", code):
             found.add(path.relative_to(PACKAGE).as_posix())
     assert "supervisors/static_pods/scripts/await_stopped.sh" in found
     assert sorted(name for name in found if not name.startswith(KNOW_STATIC_PODS)) == []
