@@ -7,9 +7,11 @@ import json
 import os
 import shutil
 import stat
+import sys
 import tarfile
 import threading
 import time
+import traceback
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -49,7 +51,7 @@ class Hosts:
         self.closed = False
 
     def ask(self, asks: Mapping[str, Sequence[Command]]) -> dict[str, tuple[Result, ...]]:
-        if threading.current_thread().name == "survey":
+        if any(frame.f_code is collect._facts.__code__ for frame, _ in traceback.walk_stack(sys._getframe())):
             return {name: (Result(127, err="not found"),) * len(commands) for name, commands in asks.items()}
         assert len(asks) == 1, "each host is asked by itself"
         return {name: tuple(self._one(name, c) for c in commands) for name, commands in asks.items()}
