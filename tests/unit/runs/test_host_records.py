@@ -59,32 +59,32 @@ def cut(life: Life, step: str, to: str = "DONE") -> None:
 
 
 class Marks(Fuse):
-    """Notes the moment at which each step's first command was announced on m2: one host's word alone is doubted."""
+    """Notes the moment at which each step's first command was announced, on this host or on any."""
 
-    def __init__(self, life: Life) -> None:
+    def __init__(self, life: Life, host: str = "") -> None:
         super().__init__()
-        self.life = life
+        self.life, self.on_host = life, host
         self.at_step: dict[str, int] = {}
 
     def burn(self, host: FakeHost | None = None) -> bool:
         line = self.life.lines[-1]
-        if line["event"] == "begin" and line["host"] == "m2":
+        if line["event"] == "begin" and self.on_host in ("", line["host"]):
             self.at_step.setdefault(line["step"], self.count)
         return super().burn(host)
 
 
 @cache
-def moments() -> dict[str, int]:
+def moments(host: str = "") -> dict[str, int]:
     """By step, of an undisturbed run."""
     life = Life(plan())
-    marks = Marks(life)
+    marks = Marks(life, host)
     life.session("forward", marks)
     return marks.at_step
 
 
 def crashed(at: str) -> Life:
     """A run whose engine dies soon after that step was begun; what it left running on the hosts has ended since."""
-    fuse = Fuse(moments()[at] + 12)
+    fuse = Fuse(moments("m2")[at] + 12)  # one host's word alone is doubted
     life = Life(plan())
     assert life.session("forward", fuse) == "killed"
     for job in life.world.jobs.values():
