@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
+import os
 import time
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from pathlib import Path
 
 from runbook.base import untrusted
 from runbook.base.text import listed
@@ -14,6 +16,7 @@ from runbook.checks.preflight.snapshot_content import fetched
 from runbook.checks.preflight.snapshot_integrity import status_there
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd
+from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.hosts.commands import is_member
 from runbook.members.recovery.account import BUILT_EARLIER
 from runbook.model.check import Answers, heard
@@ -21,8 +24,7 @@ from runbook.model.finding import NO_ACTION, Finding
 from runbook.model.generation import HIGHEST
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
-from runbook.sources.opening.flaws import Flawed, Use
-from runbook.sources.opening.opener import open_snapshot
+from runbook.sources.opening.flaws import Flawed
 
 UNREAD = "snapshot-revision-unknown"
 """The code of the finding that the snapshot's revision could not be read."""
@@ -49,6 +51,21 @@ def beyond(now: float) -> int:
     return int(now) * 1_000_000
 
 
+def local_revision(path: Path) -> Result:
+    """Return the last revision of a snapshot on the responder's machine, as a result."""
+    try:
+        fd = os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK)
+    except OSError as error:
+        return Result(1, err=f"{path}: {error.strerror}")
+    try:
+        octets = os.fstat(fd).st_size
+        return Result(0, str(Database(fd, octets - octets % 512).last_revision()))
+    except (NotBolt, OSError) as error:
+        return Result(1, err=f"{path}: the file {error}")
+    finally:
+        os.close(fd)
+
+
 class Bump(Surveyed, id="Bump"):
     """The restored revision is above the cluster's current one."""
 
@@ -63,10 +80,11 @@ class Bump(Surveyed, id="Bump"):
 
     def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
         """The snapshot's revision; for a snapshot on a node, that of the downloaded copy."""
-        now, source = Result(0, str(beyond(time.time()))), plan.restore.snapshot
+        now = Result(0, str(beyond(time.time())))
+        if not plan.restore.snapshot.node:
+            return [local_revision(plan.restore.snapshot.path), now]
         try:
-            opened = fetched(plan).result() if source.node else open_snapshot(source, Use.IDENTIFY)
-            return [Result(0, str(opened.facts.revision)), now]
+            return [Result(0, str(fetched(plan).result().facts.revision)), now]
         except (Flawed, ValueError, OSError) as error:
             return [Result(1, err=str(error)), now]
 
