@@ -74,8 +74,13 @@ class Desk:
         for module in ("operate.session", "operate.preflight"):
             everywhere(self.patch, f"runbook.{module}.hosts_of", self._hosts_of)
         everywhere(self.patch, "runbook.operate.binding.dial_ahead", lambda _: None)
+
+        def inspect(group, *_, **__):
+            return list(self.findings.get(group.name, []))
+
+        # `no_checks` may have parted the two. With one function in both, a test's own patch reaches every user.
         for module in ("runbook.operate.checking", "runbook.checks.runner"):
-            everywhere(self.patch, f"{module}.inspect", lambda group, *_, **__: list(self.findings.get(group.name, [])))
+            everywhere(self.patch, f"{module}.inspect", inspect)
         everywhere(self.patch, "runbook.base.clock.RealClock", lambda: self.world)
         known = (RunInputs(sha256=SHA256), "a small snapshot")
         for name in (
