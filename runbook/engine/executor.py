@@ -24,6 +24,7 @@ from runbook.model.plan import Plan
 from runbook.model.reason import Reason
 from runbook.model.states import READY, StepState, Verdict, View, Views, cause, failure, output
 from runbook.model.step import (
+    NOTHING,
     Action,
     Command,
     Probe,
@@ -68,6 +69,8 @@ class Executor:
         """The workers that cannot begin the current step. Each further question would wait for them again."""
         self._cleared = ""
         """The step to which nothing has just objected."""
+        self._unconfirmed: dict[str, Sequence[str]] = {}
+        """By step, the hosts that have begun it, but are too few to get it into the journal."""
 
     def bind(self, bound: RunInputs) -> None:
         """Use this binding for all further steps."""
@@ -128,6 +131,8 @@ class Executor:
 
     def _may_start(self, step: Step, targets: Sequence[Target]) -> Views:
         ready = {n.name: self.recent_answers.rest(n.name, step.ready(n)) for n in targets}
+        # A host that has begun the step is past its precondition. The barrier before the step has just held.
+        ready |= dict.fromkeys(self._unconfirmed.pop(step.id(), ()), NOTHING)
         views, may = ask_before(self.hosts, {n.name: step.done(n) for n in targets}, ready)
         open_ = [h for h, view in views.items() if view.verdict is Verdict.NO]
         self.known_not_done.keep(step, [h for h in open_ if h in self.idle_hosts])
@@ -264,6 +269,7 @@ class Executor:
         """
         past = self.context.past
         found = host_records.gather(commands, past, self.steps, self.nodes)
+        self._unconfirmed |= found.doubtful
         unknown = host_records.lines(found, past, self.steps)
         for line in unknown:
             self.journal.append(line.event, line.fields, step=line.step)

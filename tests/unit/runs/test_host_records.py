@@ -82,9 +82,9 @@ def moments(host: str = "") -> dict[str, int]:
     return marks.at_step
 
 
-def crashed(at: str) -> Life:
+def crashed(at: str, host: str = "m2") -> Life:
     """A run whose engine dies soon after that step was begun; what it left running on the hosts has ended since."""
-    fuse = Fuse(moments("m2")[at] + 12)  # one host's word alone is doubted
+    fuse = Fuse(moments(host)[at] + 12)
     life = Life(plan())
     assert life.session("forward", fuse) == "killed"
     for job in life.world.jobs.values():
@@ -104,6 +104,17 @@ def test_a_run_whose_journal_lost_its_end(known: str, lost: str, then: str) -> N
     newest = max(recorded, key=ORDER.index)
     assert past.begun(newest)
     assert past.served == ("StartApiServers" in recorded)
+    assert life.session(then) == ("complete" if then == "forward" else "rolled-back")
+    assert life.faults(restored=then == "forward") == []
+
+
+@pytest.mark.parametrize("then", ["forward", "backward"])
+@pytest.mark.parametrize("known", KNOWN)
+def test_a_lost_end_in_which_only_one_host_has_started_etcd(known: str, then: str) -> None:
+    life = crashed("StartEtcd", "m1")
+    assert [host for host, begun in keys(life.lines).items() if any("StartEtcd" in key for key in begun)] == ["m1"]
+    cut(life, known)
+    assert not replay(life.lines).begun("StartEtcd"), "one host's word does not prove the barrier before it"
     assert life.session(then) == ("complete" if then == "forward" else "rolled-back")
     assert life.faults(restored=then == "forward") == []
 
