@@ -117,7 +117,7 @@ class SwapData(Step, id="SwapData"):
     """Swap the data on every host by renaming directories.
 
     The old data is set aside, the restored data takes its place, and a sync follows. The script recognises three
-    states: old data in place, in between, new data in place. The complete old data is kept until `finish`. Undo: rename
+    states: old data in place, in between, new data in place. The old data is kept until `finish`. Undo: rename
     the data in place to `discarded`, and never remove it. If a person or a tool has put the manifest of etcd or the API
     server back, it is parked again first: data never moves while either may run.
 

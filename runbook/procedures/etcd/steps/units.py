@@ -41,7 +41,7 @@ class StopEtcd(outage.StopEtcd, id="StopEtcd"):
 class SwapData(outage.SwapData, id="SwapData"):
     """Swap the data on every host by renaming directories.
 
-    The old data is set aside, the restored data takes its place, and a sync follows. The complete old data is kept
+    The old data is set aside, the restored data takes its place, and a sync follows. The old data is kept
     until `finish`. Undo: rename the data in place to `discarded`, and never remove it. Data never moves while etcd or
     the API server may run.
     """
