@@ -16,6 +16,7 @@ from runbook.backup.inspection import Inspection
 from runbook.backup.member_choice import Chosen, choose, targets
 from runbook.backup.suspicion import Baseline
 from runbook.base import untrusted
+from runbook.base.background import beside
 from runbook.base.errors import NextStep, Refused
 from runbook.base.sshsig import load_key
 from runbook.base.text import size
@@ -24,7 +25,6 @@ from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import Identity
 from runbook.etcd_files.format import identity_keys
 from runbook.etcd_files.format.content import named
-from runbook.etcd_files.format.reader import beside
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address
 from runbook.hosts.commands import script

@@ -10,7 +10,8 @@ import contextlib
 import queue
 import threading
 from collections.abc import Callable, Iterable, Iterator
-from typing import Generic, TypeVar
+from concurrent.futures import Future, wait
+from typing import TypeVar
 
 T = TypeVar("T")
 Look = Callable[[], None]
@@ -23,33 +24,30 @@ def _nothing() -> None:
     """Do nothing."""
 
 
-class Beside(Generic[T]):
-    """One call in a daemon thread, started at once. The thread never keeps the program from exiting."""
+def beside(work: Callable[[], T]) -> Future[T]:
+    """Start ``work`` in a thread that does not keep the program from exiting."""
+    future: Future[T] = Future()
 
-    def __init__(self, work: Callable[[], T]) -> None:
-        self._ended, self._value, self._wrong = threading.Event(), list[T](), list[BaseException]()
+    def run() -> None:
+        try:
+            future.set_result(work())
+        except BaseException as error:  # raised where the result is used
+            future.set_exception(error)
 
-        def run() -> None:
-            try:
-                self._value.append(work())
-            except BaseException as error:
-                self._wrong.append(error)
-            finally:
-                self._ended.set()
+    threading.Thread(target=run, daemon=True).start()
+    return future
 
-        threading.Thread(target=run, daemon=True).start()
 
-    def ended(self, within: float = 0.0) -> bool:
-        """Return True if the call ends within this many seconds, whether it succeeds or fails."""
-        return self._ended.wait(within)
+def ends(call: Future[T], within: float) -> bool:
+    """Return True if the call ends within this many seconds, whether it succeeds or fails."""
+    return bool(wait([call], within).done)
 
-    def result(self, look: Look = _nothing) -> T:
-        """Wait for the call to end. Return its result or raise its error."""
-        while not self._ended.wait(_LOOK):
-            look()
-        if self._wrong:
-            raise self._wrong[0]
-        return self._value[0]
+
+def awaited(call: Future[T], look: Look = _nothing) -> T:
+    """Wait for the call to end. Return its result or raise its error."""
+    while not ends(call, _LOOK):
+        look()
+    return call.result()
 
 
 class GivenUp(Exception):
@@ -62,9 +60,9 @@ class Feed:
     def __init__(self, depth: int) -> None:
         self._queue: queue.Queue[bytes | GivenUp | None] = queue.Queue(depth)
 
-    def give(self, piece: bytes | None, taker: Beside[T], look: Look = _nothing) -> bool:
+    def give(self, piece: bytes | None, taker: Future[T], look: Look = _nothing) -> bool:
         """Queue a piece, or None for the end. Return False if the receiver has ended."""
-        while not taker.ended():
+        while not taker.done():
             with contextlib.suppress(queue.Full):
                 self._queue.put(piece, timeout=_LOOK)
                 return True
@@ -116,7 +114,7 @@ def ahead(source: Iterable[bytes], depth: int, look: Look = _nothing) -> Iterato
                 return waiting.get(timeout=_LOOK)
             look()
 
-    reader = Beside(read)
+    reader = beside(read)
     try:
         while (piece := coming()) is not None:
             yield piece

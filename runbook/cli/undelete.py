@@ -11,6 +11,7 @@ from pathlib import Path
 import click
 
 from runbook.base import process
+from runbook.base.background import beside
 from runbook.base.errors import NextStep, NotFound, closing
 from runbook.cli.log_options import logged
 from runbook.cli.login_options import names_hosts
@@ -19,7 +20,6 @@ from runbook.cli.output import show
 from runbook.cli.run import run_plan
 from runbook.discovery import output_file, repair_writer
 from runbook.discovery.init import Request, login
-from runbook.etcd_files.format.reader import beside
 from runbook.model.login_options import LoginOptions
 from runbook.model.object_name import parse_objects
 from runbook.model.repairs import Undelete

@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from runbook.base.background import Beside
+from runbook.base.background import beside, ends
 from runbook.base.errors import NextStep, Refused, RunbookError
 from runbook.base.redaction import masked
 from runbook.base.text import duration, plural
@@ -200,9 +200,9 @@ def surveyed(hosts: Hosts, targets: Sequence[Target], silent: Mapping[str, str])
     """Return the facts of a plan's hosts, or why the archive lacks them. ``silent``: why hosts are not asked."""
     if all(n.name in silent for n in targets if is_node(n)):
         return Piece(saved.NAME, _ABOUT, None, "no control plane has answered every question")
-    survey = Beside(lambda: facts_piece(_facts(hosts, targets, silent)))
+    survey = beside(lambda: facts_piece(_facts(hosts, targets, silent)))
     limit = 2 * WAITS.diagnosis  # it asks twice whatever does not answer
-    if not survey.ended(limit):
+    if not ends(survey, limit):
         return Piece(saved.NAME, _ABOUT, None, f"no answer within {duration(limit)}")
     try:
         return survey.result()

@@ -15,6 +15,7 @@ from typing import Any
 import yaml
 
 from runbook import __version__
+from runbook.base.background import beside
 from runbook.base.errors import NextStep, Refused, RunbookError, UsageError, command
 from runbook.base.ip_versions import with_port
 from runbook.base.text import visible
@@ -29,7 +30,6 @@ from runbook.discovery.snapshot_argument import Named, listing, named, settled, 
 from runbook.discovery.stored_nodes import NodeReader
 from runbook.discovery.surveying import missed_backups
 from runbook.discovery.validation import judge, refuse_twins, twice
-from runbook.etcd_files.format.reader import beside
 from runbook.hosts import new_keys
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.host_argument import as_configured, targets_of

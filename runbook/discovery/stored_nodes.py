@@ -15,13 +15,13 @@ from functools import partial
 from pathlib import Path
 
 from runbook.base import scratch
+from runbook.base.background import beside
 from runbook.base.errors import RunbookError
 from runbook.base.text import duration
 from runbook.base.waits import WAITS
 from runbook.cluster.kubernetes import KubeNode
 from runbook.discovery.draft import StoredNodes
 from runbook.discovery.surveying import target
-from runbook.etcd_files.format.reader import beside
 from runbook.hosts.upload import SourceTrouble
 from runbook.members.nodes import nodes_in
 from runbook.members.recovery.disks import HostDisk

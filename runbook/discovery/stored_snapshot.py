@@ -7,11 +7,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from runbook.base.background import beside
 from runbook.base.errors import Refused
 from runbook.cluster.identity import EMPTY, NOT_KUBERNETES
 from runbook.cluster.member_database import Written
 from runbook.discovery.surveying import fingerprints_of
-from runbook.etcd_files.format.reader import beside
 from runbook.model.plan import Plan, StoreLocation
 from runbook.model.recovery_url import parse_recovery, snapshot_part
 from runbook.model.snapshot_url import Reference, is_reference, parse_reference

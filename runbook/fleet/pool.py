@@ -14,7 +14,7 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import replace
 from typing import IO, cast
 
-from runbook.base.background import Beside
+from runbook.base.background import beside, ends
 from runbook.base.errors import Refused, RunbookError, Unavailable, Unverified, UsageError
 from runbook.base.text import duration
 from runbook.drill.record import Json
@@ -68,11 +68,11 @@ def _in_a_worker(verb: str, drill: Drill, seconds: float, stop: threading.Event)
     limit = time.monotonic() + seconds
     # In its own session, the worker does not get the terminal's Ctrl-C as a second signal.
     with subprocess.Popen(WORKER, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True) as process:
-        answer = Beside(cast("IO[bytes]", process.stdout).read)
+        answer = beside(cast("IO[bytes]", process.stdout).read)
         with cast("IO[bytes]", process.stdin) as task:
             pickle.dump((verb, drill), task)
             task.flush()
-            while not answer.ended(0.1):
+            while not ends(answer, 0.1):
                 if stop.is_set() or time.monotonic() > limit:
                     break
         with contextlib.suppress(subprocess.TimeoutExpired):

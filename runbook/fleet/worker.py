@@ -11,7 +11,7 @@ import sys
 from collections.abc import Callable
 
 from runbook.base import process
-from runbook.base.background import Beside
+from runbook.base.background import beside
 from runbook.base.errors import Interrupted, RunbookError, Unverified
 from runbook.base.text import printable
 from runbook.drill import run, snapshot
@@ -79,7 +79,7 @@ if __name__ == "__main__":
     process.hold()
     with contextlib.suppress(KeyboardInterrupt), process.polite_end():
         task = pickle.load(sys.stdin.buffer)  # noqa: S301 - only the parent process can write to this pipe
-        Beside(_stop_at_end_of_input)
+        beside(_stop_at_end_of_input)
         print(json.dumps(_work(*task)))
         process.leave(0)
     process.leave(Interrupted.code)

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from runbook.base import lab_network
-from runbook.base.background import Beside
+from runbook.base.background import awaited, beside
 from runbook.base.lab_network import ROOT
 from runbook.lab.errors import LabError, LabUsageError
 from runbook.lab.layout import Host, Layout, chosen_name, make_hosts, on_link
@@ -228,7 +228,7 @@ class LabHandle:
             self.enter_operator()
             return function()
 
-        return Beside(work).result()
+        return awaited(beside(work))
 
     # --- power and cables ---------------------------------------------------------------------------------------
 

@@ -13,7 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from runbook.base import debug_log
-from runbook.base.background import Beside
+from runbook.base.background import awaited, beside
 from runbook.base.errors import NextStep, Refused, UsageError
 from runbook.checks.preflight.snapshot_content import begin_reading
 from runbook.cluster import tools
@@ -173,14 +173,14 @@ def bound_meanwhile(plan: Plan, *, agreed: bool = False) -> tuple[RunInputs, str
     """
     if not isinstance(plan, RestorePlan):
         return preview_binding(plan)
-    bound = Beside(lambda: preview_binding(plan))
+    bound = beside(lambda: preview_binding(plan))
     if agreed:
         dial_ahead(plan)
     debug_log.load()
     planned = planned_binding(plan)
     if agreed and (plan.snapshot.sha256 or is_late(plan, planned)):
         return planned, ""
-    known = bound.result()
+    known = awaited(bound)
     begin_reading(plan)  # only now: on two cores, hashing and logging in each need one
     return known
 

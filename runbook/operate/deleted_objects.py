@@ -10,9 +10,9 @@ from functools import partial
 from pathlib import Path
 from typing import TextIO
 
+from runbook.base.background import beside
 from runbook.base.errors import Halted, NextStep, NotFound, Refused, UsageError
 from runbook.base.references import references
-from runbook.etcd_files.format.reader import beside
 from runbook.etcd_files.objects.encryption import EncryptionKey, load_keys
 from runbook.etcd_files.objects.index import Index
 from runbook.guidance import next_steps

@@ -10,11 +10,11 @@ from typing import IO, TextIO
 from urllib.parse import quote, unquote
 
 from runbook.base import scratch
+from runbook.base.background import beside
 from runbook.base.errors import NotFound
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import KUBE_SYSTEM
 from runbook.etcd_files.format.bolt import Database, NotBolt
-from runbook.etcd_files.format.reader import beside
 from runbook.etcd_files.objects.cleaning import at
 from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.encryption import EncryptionKey

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import IO, Any
 
 from runbook.base import scratch
+from runbook.base.background import beside
 from runbook.base.debug_log import logger
 from runbook.base.errors import RunbookError
 from runbook.base.files import replace_file
@@ -22,7 +23,6 @@ from runbook.base.text import duration
 from runbook.engine.live_run import LiveRun
 from runbook.etcd_files import changes
 from runbook.etcd_files.changes import Changes
-from runbook.etcd_files.format.reader import beside
 from runbook.hosts.upload import SourceTrouble
 from runbook.members.recovery import at_the_stop
 from runbook.members.recovery.account import SALVAGED

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import IO, Any
 
 from runbook.base import scratch
+from runbook.base.background import beside
 from runbook.base.errors import Refused
-from runbook.etcd_files.format.reader import beside
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.upload import SourceTrouble
 from runbook.members.followed.restoring import StoredLog

@@ -10,6 +10,7 @@ import contextlib
 import itertools
 import time
 from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import Future
 from typing import TYPE_CHECKING, TypeVar
 
 import google_crc32c
@@ -17,7 +18,7 @@ import obstore
 from obstore.exceptions import BaseError, PreconditionError
 from obstore.store import ObjectStore
 
-from runbook.base.background import Beside, Feed, ahead
+from runbook.base.background import Feed, ahead, awaited, beside, ends
 from runbook.base.waits import WAITS
 from runbook.model.backup_plan import StoreLocation
 from runbook.stores.base import MOST_LISTED, AlreadyThere, Entry, NotThere, Store, StoreTrouble, below
@@ -254,14 +255,14 @@ class Objects(Store):
 
     def _put(self, name: str, source: _Source, store: ObjectStore, mode: PutMode, *, over: bool) -> str | None:
         data = b"".join(source)
-        sending = Beside(lambda: obstore.put(store, name, data, mode=mode, use_multipart=False))
+        sending = beside(lambda: obstore.put(store, name, data, mode=mode, use_multipart=False))
         with self._translated(_WRITE, name), self._undone(name, sending, over=over), self._taking():
-            return sending.result(self._silence.look)["e_tag"]
+            return awaited(sending, self._silence.look)["e_tag"]
 
     def _parts(self, name: str, source: _Source, *, over: bool) -> str | None:
         """Upload in parts, as the pieces arrive. Return the object's tag, if it is known."""
         feed, store, whole = Feed(_DEPTH), self._store, False
-        sending = Beside(
+        sending = beside(
             lambda: obstore.put(store, name, feed, use_multipart=True, chunk_size=PART, max_concurrency=AT_ONCE)
         )
         with self._undone(name, sending, feed, over=over):
@@ -276,7 +277,7 @@ class Objects(Store):
                 whole = feed.give(None, sending)
             try:
                 with self._translated(_WRITE, name), self._taking():
-                    return sending.result(self._silence.look)["e_tag"]
+                    return awaited(sending, self._silence.look)["e_tag"]
             except StoreTrouble:
                 if whole and self._has(name, source):
                     return None  # the upload was completed, and only the answer was lost
@@ -292,14 +293,14 @@ class Objects(Store):
             pass
 
     @contextlib.contextmanager
-    def _undone(self, name: str, sending: Beside[PutResult], feed: Feed | None = None, *, over: bool) -> Iterator[None]:
+    def _undone(self, name: str, sending: Future[PutResult], feed: Feed | None = None, *, over: bool) -> Iterator[None]:
         """If the source fails or Ctrl-C is pressed, remove the parts, or the object if it was already complete."""
         try:
             yield
         except BaseException:
-            if feed and not sending.ended():
+            if feed and not sending.done():
                 feed.give_up()
-            if sending.ended(_CLEANING) and not over:
+            if ends(sending, _CLEANING) and not over:
                 with contextlib.suppress(Exception):  # the upload failed, as intended, or the object is removed
                     sending.result()
                     self.remove(name)
@@ -333,7 +334,7 @@ class Objects(Store):
         """Call the library and translate its errors. Ctrl-C does not wait for the call."""
         most = WAITS.store_first_request * 3 if store is self._quick else WAITS.store_transfer + WAITS.store_silence
         with self._translated(what, name), self._silence.waiting("not answered", most):
-            return Beside(lambda: work(store)).result(self._silence.look)
+            return awaited(beside(lambda: work(store)), self._silence.look)
 
     def _taking(self) -> contextlib.AbstractContextManager[None]:
         """Wait for the store to accept data. If it does not, the upload is aborted, which may take as long again.

@@ -13,13 +13,13 @@ from runbook.backup.follow.chain import Chain
 from runbook.backup.follow.member import Member, Status
 from runbook.backup.follow.tail import BATCH, Broken, OtherHistory, Tail, mark
 from runbook.backup.suspicion import Baseline
+from runbook.base.background import beside
 from runbook.base.errors import Refused, RunbookError, Unavailable
 from runbook.base.sshsig import load_key
 from runbook.cluster import identity
 from runbook.cluster.divergence import Point
 from runbook.cluster.identity import Identity
 from runbook.etcd_files.format.bolt import NotBolt
-from runbook.etcd_files.format.reader import beside
 from runbook.etcd_files.format.trailer import NotASnapshot
 from runbook.hosts.upload import SourceTrouble
 from runbook.members.remote_reader import Unreadable

@@ -16,8 +16,8 @@ from runbook.backup.follow.follower import Follower, unavailable
 from runbook.backup.follow.member import Member
 from runbook.backup.member_choice import targets
 from runbook.backup.save import clock
+from runbook.base.background import beside
 from runbook.base.errors import HostLocked, Refused, RunbookError, UsageError
-from runbook.etcd_files.format.reader import beside
 from runbook.hosts.connecting import enter_lab
 from runbook.model.backup_plan import Backup
 from runbook.stores import catalogue

@@ -11,11 +11,12 @@ import os
 import subprocess
 import sys
 import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from concurrent.futures import Future
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
+from runbook.base.background import beside
 from runbook.base.text import duration
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.content import WRITTEN, Changed, Content, touched
@@ -24,7 +25,6 @@ from runbook.etcd_files.format.reading_process import DAMAGED, WRITTEN_TO
 LONGEST = 600.0
 """Timeout in seconds for the largest snapshot that etcd allows, on a slow disk."""
 
-T = TypeVar("T")
 _Key = tuple[Path, tuple[str, ...], tuple[int, ...]]
 
 
@@ -47,21 +47,6 @@ def begin(path: Path, wanted: Sequence[str] = ()) -> Future[Content]:
         if key not in _BEGUN:
             _BEGUN[key] = beside(lambda: _read(*key))
         return _BEGUN[key]
-
-
-def beside(work: Callable[[], T]) -> Future[T]:
-    """Run ``work`` in a thread that does not keep the program from exiting."""
-    future: Future[T] = Future()
-
-    def run() -> None:
-        try:
-            future.set_result(work())
-        except Exception as error:  # raised where the result is used
-            future.set_exception(error)
-
-    # a daemon, so that Ctrl-C does not wait for the thread
-    threading.Thread(target=run, daemon=True).start()
-    return future
 
 
 def _read(path: Path, wanted: tuple[str, ...], before: tuple[int, ...]) -> Content:

@@ -10,10 +10,10 @@ from functools import partial
 from typing import IO, Any
 
 from runbook.base import formats, sshsig
+from runbook.base.background import beside
 from runbook.base.errors import Refused
 from runbook.base.text import plural
 from runbook.etcd_files.format.bolt import NotBolt
-from runbook.etcd_files.format.reader import beside
 from runbook.etcd_files.wal import records
 from runbook.etcd_files.wal.entries import Entries
 from runbook.members.followed import segment

@@ -17,13 +17,13 @@ from typing import IO, TypeVar
 from urllib.parse import urlsplit
 
 from runbook.base import scratch
+from runbook.base.background import beside
 from runbook.base.errors import Refused
 from runbook.cluster import identity
 from runbook.cluster.clients import etcdctl
 from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.etcd_files.format.bolt_writer import write_snapshot
 from runbook.etcd_files.format.position import Position, is_blank, position_of
-from runbook.etcd_files.format.reader import beside
 from runbook.etcd_files.format.verification import verified_changes
 from runbook.etcd_files.wal import records
 from runbook.etcd_files.wal.entries import Entries

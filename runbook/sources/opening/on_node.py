@@ -18,12 +18,12 @@ from pathlib import Path
 from typing import IO
 
 from runbook.base import scratch
+from runbook.base.background import beside
 from runbook.base.shell import load
 from runbook.base.untrusted import whole
 from runbook.etcd_files.format.bolt import MAGIC
 from runbook.etcd_files.format.content import WRITTEN, Changed, Content
 from runbook.etcd_files.format.integrity import SnapshotDamaged, refuse_part
-from runbook.etcd_files.format.reader import beside
 from runbook.etcd_files.format.trailer import SnapshotFacts
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from runbook.base.background import Beside, Feed, ahead
+from runbook.base.background import Feed, ahead, awaited, beside
 from runbook.stores import stall_warning
 from runbook.stores.base import NotThere, StoreTrouble
 from runbook.stores.stall_warning import Silence
@@ -87,10 +87,10 @@ def test_whoever_waits_looks_meanwhile() -> None:
         assert all(looks.acquire(timeout=60) for _ in range(2))
         return b"at last"
 
-    assert Beside(two_looks).result(looks.release) == b"at last"
+    assert awaited(beside(two_looks), looks.release) == b"at last"
 
     looks, feed = threading.Semaphore(0), Feed(1)
-    taker = Beside(two_looks)
+    taker = beside(two_looks)
     assert feed.give(b"taken", taker, pytest.fail)
     assert not feed.give(b"not taken", taker, looks.release)
     assert taker.result() == b"at last"
