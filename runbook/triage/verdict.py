@@ -135,10 +135,15 @@ class Answer:
 
     def _title(self) -> str:
         title = WAYS[self.ways[0].id].title
+        is_no_cure = restore_is_no_cure(self.s)
+        if "log-lacks-writes" in dict(self.warnings):
+            if self.ways[0].id is Cure.NOTHING:
+                return "the cluster works, but restore it from its own data before any host joins"
+            return f"{title}; do not restore a backup" if is_no_cure else title
         if self.ways[0].id is Cure.NOTHING:
             return f"{title}; no fault was found"
         moves_by_restore = any(way.id is Cure.READDRESS and way.source for way in self.ways)
-        return f"{title}; do not restore" if restore_is_no_cure(self.s) and not moves_by_restore else title
+        return f"{title}; do not restore" if is_no_cure and not moves_by_restore else title
 
     def _details(self) -> Iterator[str]:
         """Yield what neither the table nor a finding says of a member's data."""

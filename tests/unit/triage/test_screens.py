@@ -124,3 +124,13 @@ def test_without_workers_nobody_must_shield_them(live, monkeypatch):
     monkeypatch.setattr(drafting, "add_workers", lambda *_: None)
     made = live(sketches.facts_of(sketches.cluster("waits wiped wiped")))
     assert [step.verb for step in made.ways[0].steps] == ["preview", "run"]
+
+
+@pytest.mark.parametrize("states", ["up", "up up stopped"], ids=["no-fault", "fault"])
+def test_the_verdict_agrees_with_a_warning_to_restore(states):
+    usual, warned = (
+        sketches.report(sketches.cluster(states, log_lacks_writes=lacks)).text(TERMINAL).partition("Verdict:")[2]
+        for lacks in (False, True)
+    )
+    assert warned.partition(".")[0] != usual.partition(".")[0]
+    golden(f"Verdict:{warned}")
