@@ -9,7 +9,7 @@ from typing import Any
 from runbook.base.layout import Screen
 from runbook.base.text import listed, plural, printable
 from runbook.checks.preflight.revision_bump import UNREAD, Bump
-from runbook.checks.preflight.rollback_requirements import WayBack
+from runbook.checks.preflight.rollback_requirements import KeptServer, WayBack
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
 from runbook.checks.preflight.workers import Workers
 from runbook.guidance.host_facts import together
@@ -24,6 +24,8 @@ MARKS = {"ok": "✓", "warns": "!", "blocks": "✗", "held": "✗"}
 NOT_ASKED, UNUSED = "?", "-"
 FEW = 3
 """So many dead workers get a warning each, and so many other hosts are named after an instruction."""
+OF_ROLLBACK = {check.id() for check in (WayBack, KeptServer)}
+"""Checks whose warnings matter only if there is old data."""
 _WORST = ("held", "blocks", "warns", "ok")
 _IN_THE_WAY = ("held", "blocks")
 
@@ -108,14 +110,14 @@ def _telling(findings: Iterable[Finding]) -> list[Finding]:
     return [f for f in findings if f.severity == "ok" and f.check in worth]
 
 
-def to_read(findings: Sequence[Finding]) -> list[Finding]:
-    """Return the problems that a person has to read.
+def to_read(findings: Sequence[Finding], others: Sequence[Finding] = ()) -> list[Finding]:
+    """Return the problems that a person has to read. ``others``: further findings of the run, shown elsewhere.
 
     Left out is what the run takes care of, and what else a rollback would need if there is no data to return to.
     """
     problems = [f for f in findings if f.severity != "ok" and not f.has(NO_ACTION)]
-    if any(f.has(NO_WAY_BACK) for f in problems):
-        return [f for f in problems if f.check != WayBack.id() or f.has(NO_WAY_BACK)]
+    if any(f.has(NO_WAY_BACK) or f.data.get("salvaged") for f in (*findings, *others)):
+        return [f for f in problems if f.check not in OF_ROLLBACK or f.severity != "warns" or f.has(NO_WAY_BACK)]
     return problems
 
 

@@ -79,11 +79,11 @@ def of_step(row: Row, entry: StepChange, label: str, title: str, *, with_absent:
     return [*([sentence] if sentence else []), *([] if isinstance(row.step, CheckStep) else objections(row, saw))]
 
 
-def of_findings(found: Sequence[Finding], *, brief: bool) -> list[str]:
+def of_findings(found: Sequence[Finding], others: Sequence[Finding] = (), *, brief: bool) -> list[str]:
     """Return the findings, with equal ones merged. ``brief``: without the blocking ones."""
     if not found:
         return []
-    groups = [g for g in grouped(to_read(found)) if g.severity == "warns" or not brief]
+    groups = [g for g in grouped(to_read(found, others)) if g.severity == "warns" or not brief]
     return [f"  {line}" for line in well(found)] + [
         f"  ! {g.said}{f' → {g.do}' if g.do else ''}" if g.severity == "warns" else f"  ✗ {g.said}" for g in groups
     ]

@@ -309,7 +309,7 @@ class Tracker:
         if not self.found:  # for almost every line
             return []
         found, self.found = self.found, []
-        return of_findings(found, brief=self.brief)
+        return of_findings(found, self.past.findings, brief=self.brief)
 
     def _finishing(self, _: Entry) -> list[str]:
         return ["removing this run's files from the hosts"] if self.past.began(Effect.LOCKS) else []

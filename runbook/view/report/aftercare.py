@@ -17,7 +17,6 @@ from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.etcd_tools import EtcdTools
 from runbook.checks.preflight.members import Members
 from runbook.checks.preflight.restore_needed import RestoreNeeded
-from runbook.checks.preflight.rollback_requirements import KeptServer, WayBack
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.static_pods.kubelets import KubeletObeys, Runtime
 from runbook.checks.undelete.afterwards import NOT_BACK
@@ -26,6 +25,7 @@ from runbook.cluster import cluster_api, tools
 from runbook.etcd_files.changes import some
 from runbook.guidance import explanation
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
+from runbook.guidance.findings import OF_ROLLBACK
 from runbook.guidance.outage import last_seen
 from runbook.members.recovery.account import SALVAGED
 from runbook.model.finding import LATER, SETTLED, Finding, Severity, reference
@@ -47,8 +47,6 @@ LASTING = {reference(check.id()) for check in (Members, Peers)}
 """Checks for members outside the plan. Their advice also holds after the restore."""
 OVER = {check.id() for check in (RestoreNeeded, KubeletObeys, Runtime, EtcdTools, Reachable)}
 """Checks whose warnings only concern the way to the restore. A worker that has stayed away is in the work by hand."""
-OF_ROLLBACK = {check.id() for check in (WayBack, KeptServer)}
-"""Checks whose warnings matter only if there is old data."""
 INDENT = 15
 """Of the text at the end of a command; the indent is that of ``What it means:``."""
 UNDELETE_ENDED = ("complete", "unverified")

@@ -209,7 +209,7 @@ def _findings(past: RunState) -> list[Item]:
     end with that state.
     """
     over = aftercare.OVER if past.began(Effect.BEGINS_OUTAGE) else set()
-    problems = to_read([found for found in past.findings if found.check != WhatIsLost.id()])
+    problems = to_read([found for found in past.findings if found.check != WhatIsLost.id()], past.findings)
     groups = grouped(f for f in problems if not (f.severity == "warns" and f.check in over))
     kinds = {"warns": "open"}
     return [

@@ -6,7 +6,7 @@ from runbook.base.errors import Halted
 from runbook.base.layout import Screen
 from runbook.guidance import explanation, findings, run_commands
 from runbook.guidance.before_the_run import had_no_data
-from runbook.model.finding import DEAD_WORKER, NO_OLD_DATA, Finding, Severity
+from runbook.model.finding import DEAD_WORKER, NO_OLD_DATA, NO_WAY_BACK, Finding, Severity
 from runbook.model.reason import NOT_DONE, Reason
 from runbook.model.states import Verdict, View
 from runbook.model.step import Result
@@ -101,3 +101,16 @@ def test_an_impossible_rollback_is_not_offered(state, data):
     started = [step(1, "StartApiServers", to) for to in ("ACTING", "DONE")]
     verbs = {one.verb for one in run_commands.advice(replay([line("run", 0, **HEADER), found, *started, moved]), "r")}
     assert ("rollback" in verbs, bool(verbs & {"resume", "finish"})) == (not data, True)
+
+
+@pytest.mark.parametrize("check", ["WayBack", "KeptServer"])
+@pytest.mark.parametrize(("by", "data"), [("WhatIsLost", {"salvaged": True}), ("WayBack", NO_WAY_BACK), ("Clocks", {})])
+def test_nothing_is_advised_for_an_impossible_rollback(check, by, data):
+    first = Finding(by, "", Severity.WARNS, "old data", data=data)
+    advice = Finding(check, "m1", Severity.WARNS, "no etcd program", "install it")
+    assert findings.to_read([first, advice]) == ([first] if data else [first, advice])
+    lines = [line("run", 0, **HEADER), journalled(first), step(1, "Preflight", "DONE")]
+    lines += [{**journalled(advice), "step": "CheckWayBack"}, step(2, "CheckWayBack", "DONE")]
+    past = replay(lines)
+    for shown in (str(document.timeline(lines, past)), server.page(content.content(past, None))[0]):
+        assert (advice.saw in shown) == (not data)
