@@ -34,7 +34,9 @@ def about(store: Store, reference: Reference, found: Found) -> Iterator[ChoiceWa
         yield from found.chosen.warnings()
     if found.overtaken and listed and found.chosen and (best := found.chosen.ranking.chosen):
         at = rfc3339(best.last_write) or found.overtaken.at
-        yield from _about_log(store, listed, replace(found.overtaken, at=at, revision=best.revision))
+        yield from _about_later(
+            store, listed, replace(found.overtaken, at=at, revision=best.revision), reference.moment
+        )
     if not chosen or not listed:
         return
     yield from found.beside

@@ -118,9 +118,9 @@ def find(
     newest = good[0]
     refuse_gap(store, listed, newest, reference.moment)
     found = Found(newest.name, newest, newest.stored.size, newest.taken, listed)
-    if not shelf or reference.at:
+    if not shelf:
         return found
-    chosen = beside_own(shelf, good, needs_bundle=needs_bundle)
+    chosen = beside_own(shelf, good, needs_bundle=needs_bundle, until=reference.moment)
     if chosen.chosen:
         return replace(_of_another_tool(chosen.chosen.backup.entry, chosen), among=listed, overtaken=newest)
     return replace(found, beside=chosen.warnings())
@@ -143,8 +143,15 @@ def ends(good: Sequence[Sidecar]) -> list[Sidecar]:
     return [one for one in good if one.name in found]
 
 
-def beside_own(shelf: Shelf, good: Sequence[Sidecar], log: Copy | None = None, *, needs_bundle: bool = False) -> Choice:
-    """Rank a store's other copies with runbook's newest snapshot, or with the end of its ``log``."""
+def beside_own(
+    shelf: Shelf,
+    good: Sequence[Sidecar],
+    log: Copy | None = None,
+    *,
+    needs_bundle: bool = False,
+    until: datetime | None = None,
+) -> Choice:
+    """Rank a store's other copies up to a time with runbook's newest snapshot, or with the end of its ``log``."""
     newest, *older = (of_sidecar(f"{shelf.store.url}/{one.name}", one) for one in ends(good))
     newest = log or newest
     why = "it has a higher revision, but was taken earlier: before a restore, or from a member that was further"
@@ -155,8 +162,8 @@ def beside_own(shelf: Shelf, good: Sequence[Sidecar], log: Copy | None = None, *
         return f"it is of another cluster than {good[0].name}" if is_other else ""
 
     withheld = "" if newest.uid else f"nothing shows that it is of the same cluster as {good[0].name}"
-    reading = Reading(of_another_cluster)
-    shelf.read(reading, known, "it has no bundle for new machines" if needs_bundle else withheld)
+    reading = Reading(lambda content: _too_new(until, None, content) or of_another_cluster(content))
+    shelf.up_to(until).read(reading, known, "it has no bundle for new machines" if needs_bundle else withheld)
     found = Choice(reading, reading.ranked(known))
     if found.chosen:
         return replace(found, of_the_place=_about_the_place(shelf, found.chosen))

@@ -150,6 +150,17 @@ def test_a_snapshot_of_runbook_does_not_hide_them(cron, home):
     assert 1000 in [one["revision"] for one in answer("list", cron)["backups"]]
 
 
+@pytest.mark.parametrize(("hour", "revision"), [("09", 800), ("11", 1000), ("13", 1200)])
+def test_a_time_ranks_them_with_a_snapshot_of_runbook(home, hour, revision):
+    def written_at(hour):
+        lease = json.dumps({"spec": {"renewTime": f"2026-04-09T{hour:02}:00:00.000000Z"}}).encode()
+        return at_revision(100 * hour, cluster_data.real(created=1) | {b"/registry/leases/a/b": lease})
+
+    write(home, {"own.db": written_at(8), "b/a-2026-04-09.db": written_at(10), "b/b-2026-04-09.db": written_at(12)})
+    answer("push", "own.db", home / "b", "--name", "prod")
+    assert supplied(f"{home.as_uri()}/b?at=2026-04-09T{hour}:00:00Z")[1] == revision
+
+
 @pytest.mark.parametrize("source", ["ks", "ks/etcd-2026-04-09_02:00:01", "{url}/ks/etcd-2026-04-09_02:00:01/", "os"])
 def test_the_folders_of_kubespray_and_openshift(source, home):
     files = {
