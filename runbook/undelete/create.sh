@@ -10,6 +10,8 @@ shift 3
 tab=$(printf '\t')
 printed='jsonpath={.apiVersion}/{.kind}/{.metadata.namespace}/{.metadata.name}{"\t"}{.metadata.uid}{"\n"}'
 touch created done.status done.applied || exit
+# `sending` has the objects whose UIDs are not on disk yet. After a crash, `unsure` keeps them for the undo.
+[ ! -s sending ] || { { echo && cat sending; } >>unsure && sync -d -- unsure .; } || exit
 : >present
 gzip -dc objects.gz 2>/dev/null |
   awk -F '\t' '$0 == "end" { whole = 1; exit } $1 == "needs" { print $2 FS $3 } END { exit !whole }' >needs ||
@@ -33,6 +35,7 @@ send() {
   tag=$1 record=$2
   shift 2
   [ -s open ] || return 0
+  [ "$tag" != body ] || { cat open >sending && sync -d -- sending .; } || exit
   lane=0 lanes=$(($(wc -l <open) / 100 + 1))
   [ "$lanes" -le 8 ] || lanes=8
   while [ "$lane" -lt "$lanes" ]; do
@@ -41,6 +44,7 @@ send() {
   done
   wait
   sync -d -- "$record" . || exit
+  : >sending
 }
 missing() {
   awk -F '\t' -v wave="$wave" -v list="$list" '

@@ -14,11 +14,23 @@ indexed() {
   [ "$?" != 9 ] || echo "$dir/objects.gz is missing or damaged" >&2
   return 1
 }
+# Prints a column of these files: the objects that the run may have created without a record.
+unsure() {
+  column=$1
+  shift
+  for file; do
+    [ ! -f "$dir/$file" ] || awk -F '\t' -v at="$column" '{ print "unsure" FS $at }' "$dir/$file" || exit
+  done
+}
 if [ -n "$dir" ]; then
   [ -n "$scopes" ] || scopes=$(indexed scope) || exit
   [ -n "$scopes" ] || exit 0
   gzip -t "$dir/objects.gz" && indexed item || exit
   indexed fields || exit
+  if [ "$purpose" = undo ]; then
+    unsure 1 sending unsure
+    [ -s "$dir/created" ] || unsure 2 base.work rest.work limits.work
+  fi
   [ ! -f "$dir/created" ] || sed "s/^/created$tab/" "$dir/created" || exit
 fi
 # An aggregated API that is down makes kubectl fail, after it has printed all other kinds. Its error names the groups.

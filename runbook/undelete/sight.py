@@ -86,6 +86,8 @@ class Sight:
     expected: list[Item] = field(default_factory=list)
     """What should exist, although the run does not create it."""
     managers: dict[str, str] = field(default_factory=dict)
+    unsure: set[str] = field(default_factory=set)
+    """The words of the items whose line in ``created`` may be lost."""
 
     def lasting(self, which: Id) -> Live | None:
         """Return an object, unless it or its namespace is being deleted."""
@@ -173,6 +175,8 @@ def _take(seen: Sight, fields: list[str]) -> None:
             seen.managers[name] = text
         case ["created", word, *uid]:  # a crash of the host may have torn the line
             seen.created[word] = "".join(uid)
+        case ["unsure", word]:
+            seen.unsure.add(word)
         case ["served", kind, name, version, namespaced]:
             seen.served[kind] = Resource(name, version, namespaced == "true")
         case ["meta" | "managers", version, kind, namespace, name, uid, created, deleted, finalizers, owners, *more]:

@@ -40,7 +40,18 @@ def objection(seen: Sight) -> str:
         said.append(f"delete what this run has not created: {some(others)}")
     if hooks := [f"{name} of {one.id}" for one in doomed.values() for name in one.finalizers if name not in _HARMLESS]:
         said.append(f"run the finalizer {some(hooks)}")
+    if left := [one.id for one in _unrecorded(seen) if one.uid not in doomed]:
+        do = "delete them yourself if they are this run's"
+        said.append(f"leave objects that this run may have created, but has no record of: {some(left)} ({do})")
     return f"the undo would {'; and '.join(said)}" if said else ""
+
+
+def _unrecorded(seen: Sight) -> Iterator[Live]:
+    """Yield the new objects whose record is missing or torn. Only a recorded UID proves that one is this run's."""
+    for item in (item for item in seen.items if item.word in seen.unsure):
+        one = None if (item.id.kind, item.id.name) in _IN_EVERY_NAMESPACE else seen.lasting(item.id)
+        if one and one.uid != item.uid and len(seen.created.get(item.word, "")) != len(one.uid):
+            yield one
 
 
 def deleting(seen: Sight) -> Iterator[Change]:

@@ -10,7 +10,7 @@ import pytest
 
 from runbook.undelete import parcel, sight, undoing
 from runbook.undelete.work import creating
-from tests.unit.undelete.test_rules import SHOP, WEB, names, packed, seen
+from tests.unit.undelete.test_rules import SHOP, WEB, names, packed, seen, thing
 from tests.unit.undelete.test_what_returns import held_back
 
 CORE, APPS = "namespaces ns v1 false Namespace", "deployments deploy apps/v1 true Deployment"
@@ -130,3 +130,34 @@ def test_the_undo_takes_no_held_back_pod_from_a_controller_that_would_replace_it
     assert run(sight.CHANGE, work, "sh", "-c", fake).returncode == 0
     order = (tmp_path / "order").read_text().split()
     assert order.index("db") < order.index("db-0")
+
+
+@pytest.mark.parametrize("fate", ["cut", "cut and resumed", "cut and torn", "emptied", "removed", "overtaken"])
+def test_the_undo_names_an_object_whose_record_may_be_lost(tmp_path, fate):
+    made = packed(WEB)
+    (item,), new = parcel.items(made), thing("Deployment", "web")
+    (tmp_path / "objects.gz").write_bytes(made)
+    (tmp_path / "rest.work").write_text(creating(seen(made), partial=False))
+    (record := tmp_path / "created").write_text("earlier\tuid\n")
+
+    def create(sync=":"):
+        fake = 'touch asked; [ "$0" != get ] || echo "apps/v1 Deployment shop web <none>"'
+        return run(f"sync() {{ {sync}; }}" + sight.CREATE, tmp_path, "rest.work", "0", "sh", "-c", fake).returncode
+
+    if "cut" in fate:
+        assert create("[ ! -e asked ] || exit 9") == 9
+    if fate not in ("cut", "cut and torn"):
+        assert create() == create() == 0
+    if fate in ("emptied", "cut and torn"):
+        record.write_text("" if fate == "emptied" else f"{item.word}\t{new['metadata']['uid'][:9]}")
+    if fate == "removed":
+        record.unlink()
+    look = run(sight.LOOK, tmp_path, "undo", "none", *kubectl())
+    assert look.returncode == 0
+
+    def beside(*live):
+        return sight.parsed(look.stdout + "".join(f"whole\t{json.dumps(one)}\n" for one in live))
+
+    assert (str(item.id) in undoing.objection(beside(new))) == (fate != "overtaken")
+    assert not undoing.remaining(beside(new))
+    assert undoing.objection(beside()) == undoing.objection(beside(WEB)) == ""
