@@ -24,7 +24,6 @@ from runbook.model.plan import Plan
 from runbook.model.reason import Reason
 from runbook.model.states import READY, StepState, Verdict, View, Views, cause, failure, output
 from runbook.model.step import (
-    NOTHING,
     Action,
     Command,
     Probe,
@@ -131,8 +130,9 @@ class Executor:
 
     def _may_start(self, step: Step, targets: Sequence[Target]) -> Views:
         ready = {n.name: self.recent_answers.rest(n.name, step.ready(n)) for n in targets}
-        # A host that has begun the step is past its precondition. The barrier before the step has just held.
-        ready |= dict.fromkeys(self._unconfirmed.pop(step.id(), ()), NOTHING)
+        # A host that has begun the step is past its precondition, but must show what the others rely on.
+        begun = self._unconfirmed.pop(step.id(), ())
+        ready |= {n.name: step.elsewhere(n) for n in targets if n.name in begun}
         views, may = ask_before(self.hosts, {n.name: step.done(n) for n in targets}, ready)
         open_ = [h for h, view in views.items() if view.verdict is Verdict.NO]
         self.known_not_done.keep(step, [h for h in open_ if h in self.idle_hosts])
