@@ -113,7 +113,7 @@ def _of_store(url: str, store: Store, reference: Reference, listed: catalogue.Ca
         else:
             found = replace(
                 _of_file(url, store, reference, listed),
-                unread=bool(reference.latest) and any(map(names.may_be_backup, listed.foreign)),
+                unread=not reference.name and any(map(names.may_be_backup, listed.foreign)),
             )
     except StoreTrouble as error:
         found = Source(url, damage=f"{url} was not checked: {error}", absent=not good)

@@ -157,12 +157,16 @@ def beside_own(
     why = "it has a higher revision, but was taken earlier: before a restore, or from a member that was further"
     known = [newest, *(replace(one, withheld=why) for one in older if one.revision > newest.revision)]
 
-    def of_another_cluster(content: Content) -> str:
-        is_other = newest.uid and content.identity.uid != newest.uid
-        return f"it is of another cluster than {good[0].name}" if is_other else ""
+    def objection(content: Content) -> str:
+        if newest.uid and content.identity.uid != newest.uid:
+            return f"it is of another cluster than {good[0].name}"
+        return _too_new(until, None, content)
+
+    def doubt(content: Content) -> str:
+        return f"it may have writes after {utc(until)}" if until and not content.renewed else ""
 
     withheld = "" if newest.uid else f"nothing shows that it is of the same cluster as {good[0].name}"
-    reading = Reading(lambda content: _too_new(until, None, content) or of_another_cluster(content))
+    reading = Reading(objection, doubt=doubt)
     shelf.up_to(until).read(reading, known, "it has no bundle for new machines" if needs_bundle else withheld)
     found = Choice(reading, reading.ranked(known))
     if found.chosen:

@@ -140,6 +140,8 @@ class Reading:
     objection: Callable[[Content], str] = lambda _: ""
     by_kubeadm: bool | None = None
     goes_on: bool = False
+    doubt: Callable[[Content], str] = lambda _: ""
+    """Says why data that may fit is only named, and not chosen."""
     read: list[Read] = field(default_factory=list)
     _series: dict[tuple[str, str], _Series] = field(default_factory=dict)
     _spent: list[int] = field(default_factory=list)
@@ -215,7 +217,10 @@ class Reading:
             found = Read(lead.backup, Copy(lead.backup.place, state=State.UNREAD, unusable=why))
         if found.opened and not found.copy.unusable:
             content = found.opened.content
-            found = replace(found, copy=series.judged(replace(found.copy, unusable=self.objection(content)), content))
+            copy = replace(
+                found.copy, unusable=self.objection(content), withheld=found.copy.withheld or self.doubt(content)
+            )
+            found = replace(found, copy=series.judged(copy, content))
         if self.by_kubeadm is False:
             found = replace(found, copy=without_kubeadm(found.copy))
         series.note(lead, found)

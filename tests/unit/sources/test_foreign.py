@@ -161,6 +161,16 @@ def test_a_time_ranks_them_with_a_snapshot_of_runbook(home, hour, revision):
     assert supplied(f"{home.as_uri()}/b?at=2026-04-09T{hour}:00:00Z")[1] == revision
 
 
+def test_a_time_keeps_the_snapshot_of_runbook_beside_a_file_that_cannot_show_its_last_write(home):
+    lease = {b"/registry/leases/a/b": json.dumps({"spec": {"renewTime": "2026-04-09T08:00:00.000000Z"}}).encode()}
+    data = cluster_data.real(created=1)
+    write(home, {"own.db": at_revision(800, data | lease), "b/etcd-2026-04-09.db": at_revision(2300, data)})
+    answer("push", "own.db", home / "b", "--name", "prod")
+    snapshot, revision = supplied(f"{home.as_uri()}/b?at=2026-04-09T11:00:00Z")
+    assert revision == 800
+    assert "etcd-2026-04-09.db" in str(snapshot.warnings)
+
+
 @pytest.mark.parametrize("source", ["ks", "ks/etcd-2026-04-09_02:00:01", "{url}/ks/etcd-2026-04-09_02:00:01/", "os"])
 def test_the_folders_of_kubespray_and_openshift(source, home):
     files = {
