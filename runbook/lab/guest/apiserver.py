@@ -291,7 +291,7 @@ def main(argv: list[str]) -> int:
     except OSError as error:
         return give_up(f"open {server.flags['tls-cert-file']}: {(error.strerror or str(error)).lower()}")
     if not server.wait_for_etcd():
-        return give_up("error while dialing etcd: context deadline exceeded")
+        return give_up("Error creating leases: error creating storage factory: context deadline exceeded")
     threading.Thread(target=server.keep_lease, daemon=True).start()
     server.serving_since = time.monotonic()
     print(f"pid {os.getpid()} serving on port {server.flags['secure-port']}", flush=True)
