@@ -36,10 +36,9 @@ if TYPE_CHECKING:
     from runbook.operate.prepare import Restore
     from runbook.view.progress.listener import Progress
 
-AGAIN = (
-    "\nYou may lose more than the first summary showed. The locks were released, and no host is changed.\n"
-    "This is the last prompt: whatever is written from now until the outage is lost too.\n\n"
-)
+AGAIN = "\nYou may lose more than the first summary showed. The locks were released, and no host is changed.\n\n"
+LAST = "\nThe loss may be larger. This is the last prompt: later writes are lost too."
+"""It follows the second summary, whose beginning may have left the screen."""
 
 
 @dataclass(frozen=True)
@@ -74,16 +73,16 @@ def start(
         except Refused:
             if not (agreed.worse and ask_again):
                 raise
-        agreed = Agreed(_ask(restore, here, consent, AGAIN), any_loss=True)
+        agreed = Agreed(_ask(restore, here, lambda summary: consent(AGAIN + summary + LAST)), any_loss=True)
         return _begin(restore, here, listener(), agreed)
 
 
-def _ask(restore: Restore, plan: Plan, consent: Callable[[str], None], preface: str = "") -> Sequence[Finding]:
+def _ask(restore: Restore, plan: Plan, consent: Callable[[str], None]) -> Sequence[Finding]:
     """Run all checks, and return their findings once the responder has agreed."""
     verdict = checked(plan, restore.bound, measure=True)
     if refusal := verdict.refusal():
         raise refusal
-    consent(preface + consent_view.render(plan, restore.bound, restore.note, verdict.findings, verdict.rate))
+    consent(consent_view.render(plan, restore.bound, restore.note, verdict.findings, verdict.rate))
     return verdict.findings
 
 

@@ -114,7 +114,7 @@ class NodesReady(OnCluster, id="NodesReady"):
             saw = f"nodes not Ready: {some([f'{name} ({why})' for name, why in waiting.items()])}"
             yield replace(self.blocks("", saw, f"check their kubelets' logs{look}"), pause=pause)
         else:
-            but = f", except {listed(bound.absent)}: the run continues without it" if bound.absent else ""
+            but = f" while the run went on without {listed(bound.absent)}" if bound.absent else ""
             yield self.ok("", f"{plural(sum(not why for why in nodes.values()), 'node')} Ready{but}")
         if gone:
             saw = f"control planes outside the plan have not reported Ready since the restore: {listed(gone)}"

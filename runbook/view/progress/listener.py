@@ -70,7 +70,7 @@ def not_shown(count: int) -> str:
 def ending(error: RunbookError | None, past: RunState, seconds: float) -> str:
     """Return the outcome of the run in one line. The result that follows a success has the outage."""
     down = f"; {outage(past)}" if error and past.outages else "; nothing was changed" if past.refused else ""
-    failed = f" with exit code {error.code}" if error else ""
+    failed = f" with exit code {error.code}" if error and not past.refused else ""  # a second prompt may follow
     return f"{past.shown_state}{failed} after {duration(seconds)}{down}"
 
 

@@ -18,6 +18,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.step import RunInputs
 from runbook.model.trouble import Cause
 from runbook.operate.checking import Checking
+from runbook.operate.run import LAST
 from runbook.procedures.registry import RESTORE
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
@@ -114,6 +115,7 @@ def test_a_worse_loss_under_the_lock_asks_once_more(
     asked = under_the_lock(desk, first, *later)
     desk.type("run", str(desk.plan_path))
     assert len(asked) == times
+    assert asked[-1].endswith(LAST) == (times == 2)
     status = json.loads(desk.type("status", "--output", "json").out)
     assert (status["state"], status["lost"]["created"]) == ("complete", later[-1].data.get("created"))
 
