@@ -20,6 +20,8 @@ from pathlib import Path
 
 from runbook.lab import Lab
 from tests.bench.realoutage import prepared_desk, summed_up, timed
+from tests.compat.releases import LAST
+from tests.real.desk import RealDesk
 from tests.real.judge import eventually
 
 QUESTIONS = """set -e; pki=/etc/kubernetes/pki/etcd
@@ -31,10 +33,17 @@ kubeadm certs check-expiration"""
 GOALS = (
     ("triage against the four questions", "triage", "by hand", 2.5),
     ("preview --check against the four questions", "checks", "by hand", 2.0),
+    ("triage against the last release's", "triage", "released triage", 1.0),
+    ("preview --check against the last release's", "checks", "released checks", 1.0),
 )
 MOST_PROGRAMS = 400
 """The goal for triage on one host."""
 TRACE = "/opt/backup/programs"
+
+
+class Released(RealDesk):
+    def argv(self, *args: str | Path) -> list[str]:
+        return [str(LAST.python()), "-I", "-m", "runbook", *map(str, args)]
 
 
 def by_hand(lab: Lab) -> None:
@@ -77,7 +86,8 @@ def main(argv: list[str]) -> int:
     """Measure; print the medians, their ratios, and the programs."""
     parser = argparse.ArgumentParser(prog="python -m tests.bench.reallooking", description=__doc__)
     parser.add_argument("--rounds", type=int, default=6, help="default: %(default)s")
-    rounds = parser.parse_args(argv).rounds
+    parser.add_argument("--with-release", action="store_true", help="also time the last release, in turn")
+    chosen = parser.parse_args(argv)
     seen: dict[str, list[float]] = defaultdict(list)
     with prepared_desk() as desk:
         ways: dict[str, Callable[[], object]] = {
@@ -85,10 +95,14 @@ def main(argv: list[str]) -> int:
             "triage": lambda: desk.runbook("triage", *desk.hosts()),
             "checks": lambda: desk.runbook("preview", "--check", desk.plan),
         }
+        if chosen.with_release:
+            released = Released(desk.lab, desk.home)
+            ways["released triage"] = lambda: released.runbook("triage", *desk.hosts())
+            ways["released checks"] = lambda: released.runbook("preview", "--check", desk.plan)
         order = [*ways, "idle second"]
         timings = ways | {"idle second": lambda: time.sleep(1)}
         with contextlib.redirect_stdout(io.StringIO()):
-            for _ in range(rounds):
+            for _ in range(chosen.rounds):
                 for name in order:
                     before = cpu_seconds()
                     seen[name].append(timed(timings[name]))
