@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from runbook.base.text import duration, size
 
-HEALTHY = 16
+HEALTHY = 18
 """Seconds for which the API of a small, healthy kubeadm cluster was down."""
-DEAD = 36
+DEAD = 31
 """Seconds from typing ``run`` to the first answer of that cluster, after a power cut that destroyed its data."""
 IN_TESTS = f"{HEALTHY} s on a small, healthy test cluster; a dead one was back {DEAD} s after `run` began"
 OUTAGE_PER_GB, RUN_PER_GB = 2.6, 45
