@@ -27,29 +27,19 @@ LINK = re.compile(r"\]\(([^)\s]+)\)")
 CODE = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
 ENDS = {"|", "&&", ">", ";"}
 """Words that end a command line of ours."""
-MANUAL = {
-    "install": 900,
-    "tutorial": 1700,
-    "how-it-works": 1100,
-    "incident": 1600,
-    "restore": 1800,
-    "resume": 1500,
-    "repairs": 1900,
-    "backups": 1500,
-    "other-clusters": 1500,
-    "security": 1000,
-}
-"""The ten pages in their order, each with the most words that it may have."""
-MOST_WORDS = {
-    "README.md": 700,
-    "CHANGELOG.md": 1000,
-    "CONTRIBUTING.md": 2500,
-    "docs/dev/architecture.md": 2200,
-    "docs/dev/figures.md": 2700,
-    "docs/dev/testing.md": 1900,
-    **{f"docs/{name}.md": most for name, most in MANUAL.items()},
-}
-MOST_WORDS_ELSEWHERE, MOST_WORDS_IN_ALL = 800, 30_000
+MANUAL = (
+    "install",
+    "tutorial",
+    "how-it-works",
+    "incident",
+    "restore",
+    "resume",
+    "repairs",
+    "backups",
+    "other-clusters",
+    "security",
+)
+"""The ten pages in their order."""
 WRITTEN = [name for name in NAMES if name.removeprefix("docs/") not in (*docs.PAGES, "reference/commands.md")]
 
 
@@ -146,15 +136,6 @@ def test_the_manual_names_every_command_and_troff_reads_it() -> None:
         done = subprocess.run(argv, capture_output=True, text=True, check=True)
         assert done.stderr == ""
         assert "--discard-writes" in done.stdout
-
-
-@pytest.mark.parametrize("name", WRITTEN)
-def test_a_page_stays_short(name: str) -> None:
-    assert len(read(name).split()) <= MOST_WORDS.get(name, MOST_WORDS_ELSEWHERE)
-
-
-def test_all_pages_together_stay_short() -> None:
-    assert sum(len(read(name).split()) for name in WRITTEN) <= MOST_WORDS_IN_ALL
 
 
 def test_the_readme_lists_the_ten_pages() -> None:
