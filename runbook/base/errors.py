@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Mapping, Sequence
+from typing import TypedDict
 
 from runbook.base import invocation
 from runbook.base.layout import UNLIMITED, Screen
@@ -90,6 +91,14 @@ def last_screen(
     if screen.rows([*shown, *summary, *commands]) <= room:
         return [*details, *others, "", *shown, *named, *summary, *essentials, *commands]
     return [*details, *others, *summary, "", *shown, *named, *essentials, *commands]
+
+
+class Sentences(TypedDict):
+    """The three closing sentences, as keyword arguments of an error."""
+
+    true: str
+    means: str
+    next: tuple[NextStep, ...]
 
 
 class RunbookError(Exception):

@@ -106,3 +106,11 @@ def some(words: Sequence[str], most: int = 5, *, total: int = 0) -> str:
     """Name the first few, and count the rest. ``total`` is their number if ``words`` has only some of them."""
     rest = (total or len(words)) - len(words[:most])
     return listed([*words[:most], f"and {rest} more"] if rest > 0 else words[:most])
+
+
+def together(by_host: Iterable[tuple[str, str]]) -> list[str]:
+    """Merge equal texts into one line, with all hosts that they apply to: ``m1, m2: …``."""
+    hosts: dict[str, list[str]] = {}
+    for host, said in by_host:
+        hosts.setdefault(said, []).append(host)
+    return [f"{', '.join(h for h in names if h)}: {said}" if any(names) else said for said, names in hosts.items()]

@@ -17,8 +17,6 @@ from runbook.engine.live_run import LiveRun
 from runbook.engine.locking import RunLock
 from runbook.engine.probing import ask_once
 from runbook.engine.undoing import may_roll_back, safe_to_undo_late
-from runbook.guidance import next_steps
-from runbook.guidance.findings import in_the_way, reason
 from runbook.model.check import CheckList, CheckStep
 from runbook.model.events import Event
 from runbook.model.finding import Finding, Severity
@@ -114,8 +112,8 @@ class CatchUp:
         for f in mine:
             fields = {"check": f.check, "severity": f.severity, "saw": f.saw, "do": f.do, "joining": self.name}
             self.live.journal.append(Event.FINDING, fields, step=self.live.procedure.lock.id(), host=f.host)
-        if bad := in_the_way(mine):
-            self._stopped(reason(what, bad), {})
+        if self.live.advice.obstacles(mine):
+            self._stopped(self.live.advice.refusal(what, mine), {})
 
     def _look(self, checks: CheckList, on: Sequence[Target]) -> list[Finding]:
         return self.live.operation.checks.for_catching_up(checks, self.executor.plan, self.executor.bound, on)
@@ -153,11 +151,10 @@ class CatchUp:
     def _stopped(self, what: str, views: Views) -> None:
         self.live.copies.share()
         seen = "; ".join(f"{h}: {v.saw or v.verdict}" for h, v in views.items() if v.verdict is not Verdict.YES)
-        past = self.live.past
         raise Halted(
             f"{what}: {seen}" if seen else what,
             reference="absent-node-not-caught-up",
-            **next_steps.describe(past, self.live.bound.run, views),
+            **self.live.situation(views),
         )
 
 

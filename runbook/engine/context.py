@@ -6,7 +6,8 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 
 from runbook.base.clock import Clock
-from runbook.guidance import next_steps
+from runbook.base.errors import Sentences
+from runbook.engine.advice import Advice
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.states import Views
@@ -33,6 +34,7 @@ class RunContext:
     hosts: RunHosts
     journal: Journal
     clock: Clock
+    advice: Advice
     files: Callable[[], Mapping[str, bytes]] = dict
     excused: Collection[str] = ()
     copies: Copies = field(init=False)
@@ -48,6 +50,6 @@ class RunContext:
         """The run's current state, replayed from the journal."""
         return replay_by(self.procedure.effects, self.journal.lines)
 
-    def situation(self, views: Views | None = None) -> next_steps.Sentences:
+    def situation(self, views: Views | None = None) -> Sentences:
         """Return the closing sentences of an error, from the run's state and the hosts' latest answers."""
-        return next_steps.describe(self.past, self.bound.run, views or {})
+        return self.advice.describe(self.past, self.bound.run, views or {})

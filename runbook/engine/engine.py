@@ -15,12 +15,10 @@ from runbook.engine.generations import Generations
 from runbook.engine.lifecycle import StepRun, in_outage
 from runbook.engine.live_run import LiveRun
 from runbook.engine.undoing import may_undo, safe_to_undo, undo
-from runbook.guidance import findings, next_steps
-from runbook.guidance.foreign_lock import by_another
 from runbook.model.check import CheckStep
 from runbook.model.finding import Severity
 from runbook.model.reason import CHECK, HOST_LOCKED, PREPARING_FAILED, Reason
-from runbook.model.states import FINISHED, NOT_BEGUN, StepState, Verdict, first_code
+from runbook.model.states import FINISHED, NOT_BEGUN, StepState, Verdict, first_code, objections
 from runbook.model.step import Phase, Scope
 
 
@@ -61,7 +59,7 @@ class Engine(LiveRun):
             self.operation.before(current.step)
             current.carry_out()
             if current.state not in FINISHED and current.step.on is Scope.WORKERS:
-                doubts.append(f"{current.step.title()}: {next_steps.objections(current.views)}")
+                doubts.append(f"{current.step.title()}: {objections(current.views)}")
             elif current.state not in FINISHED:
                 if current.step.phase is Phase.VERIFY:
                     self.operation.conclude()
@@ -89,9 +87,9 @@ class Engine(LiveRun):
             return
         for step in (s.step for s in self.steps[:locked] if isinstance(s.step, CheckStep)):
             self.operation.checks.review(step)
-            if blocking := findings.in_the_way(self.operation.checks.findings):
-                why = "; ".join(group.said for group in blocking)
-                self._undo_preparing(why, findings.reason("checks failed", blocking))
+            findings = self.operation.checks.findings
+            if obstacles := self.advice.obstacles(findings):
+                self._undo_preparing("; ".join(obstacles), self.advice.refusal("checks failed", findings))
 
     def _catch_up(self, *, patient: bool, back: bool = False) -> None:
         """Let absent nodes catch up (``back``: undo). Raises Halted if one does not answer, unless ``patient``."""
@@ -135,11 +133,11 @@ class Engine(LiveRun):
             self.run.go("verify")
 
     def _stopped_at(self, current: StepRun) -> None:
-        objections = next_steps.objections(current.views)
-        why = f"{current.step.title()}: {objections}"
-        halted = f"halted in the step `{current.step.short}`: {objections}"
+        objected = objections(current.views)
+        why = f"{current.step.title()}: {objected}"
+        halted = f"halted in the step `{current.step.short}`: {objected}"
         if log := self.log_note(current.views):
-            halted = f"{objections}\nhalted in the step `{current.step.short}`; {log}"
+            halted = f"{objected}\nhalted in the step `{current.step.short}`; {log}"
         says_no = any(view.verdict is Verdict.NO for view in current.views.values())
         if current.step.phase is Phase.PREPARE and says_no and self.back.number:
             Generations(self).refused(why, self._reason(current, why))
@@ -154,10 +152,10 @@ class Engine(LiveRun):
     def _reason(self, current: StepRun, why: str) -> str:
         """Return why a step failed, for the error message; for checks, their findings and what to do."""
         if log := self.log_note(current.views):
-            return f"{next_steps.objections(current.views)}\nthe step `{current.step.name()}` failed; {log}"
+            return f"{objections(current.views)}\nthe step `{current.step.name()}` failed; {log}"
         if not isinstance(current.step, CheckStep):
             return why
-        return findings.reason("checks failed", findings.in_the_way(self.operation.checks.findings))
+        return self.advice.refusal("checks failed", self.operation.checks.findings)
 
     def _doubt(self, why: str, shown: str, kept: str) -> None:
         self.run.go("doubt", f"{why}; {kept}" if kept else why, CHECK)
@@ -177,7 +175,9 @@ class Engine(LiveRun):
         removed = f"; the preparation was undone{but}" if self.lock.begun else ""
         after["true"] = f"no host is changed{removed}"
         if held:  # the other run's outage explains all other findings
-            raise by_another(self.hosts, self.executor.nodes, held, true=after["true"], again=after["next"][0])
+            raise self.advice.locked_by_another(
+                self.hosts, self.executor.nodes, held, true=after["true"], again=after["next"][0]
+            )
         raise Refused(message, reference="checks-failed", **after)
 
     # Backward.

@@ -11,11 +11,10 @@ from dataclasses import dataclass, replace
 from runbook.base import formats
 from runbook.base.clock import Clock
 from runbook.base.errors import Halted, HostLocked, NextStep, UsageError
+from runbook.base.text import together
 from runbook.engine.context import RunContext
 from runbook.engine.operation import Operation
 from runbook.engine.probing import ask_before, ask_once, ask_until
-from runbook.guidance import explanation, run_commands
-from runbook.guidance.host_facts import together
 from runbook.model.absent import may_be_absent
 from runbook.model.check import CheckStep
 from runbook.model.command_lines import adoption
@@ -290,15 +289,11 @@ class Executor:
             self.journal.append(
                 Event.SUPERSEDED, {"said": said, "adopt": back}
             )  # `status` must not suggest `resume` here
-            raise HostLocked(
-                f"another machine has taken this run over: {said}",
-                reference="run-taken-over",
-                true="this machine can no longer change anything for this run",
-                means=explanation.SUPERSEDED,
-                next=(*run_commands.superseded(back, run), *self._without(list(newer))),
-            )
+            after = self.context.advice.taken_over(run, back)
+            after["next"] += tuple(self._without(list(newer)))
+            raise HostLocked(f"another machine has taken this run over: {said}", reference="run-taken-over", **after)
 
-    def _without(self, refusing: Sequence[str]) -> list[str]:
+    def _without(self, refusing: Sequence[str]) -> list[NextStep]:
         """Return the command without these hosts, if they are a minority and so may be wrong or compromised."""
         if not may_be_absent(self.plan, {*refusing, *self.bound.absent}):
             return []

@@ -16,8 +16,7 @@ from runbook.base.errors import Halted, HostLocked, NextStep, Refused
 from runbook.engine.live_run import LiveRun
 from runbook.engine.probing import ask_once
 from runbook.engine.undoing import undo
-from runbook.guidance import next_steps, run_commands
-from runbook.model.states import FINISHED, NOT_BEGUN, StepState, Verdict
+from runbook.model.states import FINISHED, NOT_BEGUN, StepState, Verdict, objections
 from runbook.model.step import Effect, Step
 
 LEFT_ALONE = "the run is in the same state as before the rollback; the rollback's preparation was undone"
@@ -80,9 +79,9 @@ class Generations:
         left = self.abandon(why)
         after = self.live.situation()
         after["true"] = "\n".join([LEFT_ALONE, *([left] if left else []), after["true"]])
-        refused = run_commands.back(self.live.past, self.live.bound.run).command if more else ""
+        refused = self.live.advice.rollback_command(self.live.past, self.live.bound.run).command if more else ""
         # The responder wants the data that `finish` would remove.
-        harmless = run_commands.without_finish(after["next"])
+        harmless = self.live.advice.without_finish(after["next"])
         after["next"] = (*more, *(step for step in harmless if step.command != refused))
         raise Refused(message, reference="rollback-refused", **after)
 
@@ -99,9 +98,9 @@ class Generations:
             seen = {host: view for host, view in views.items() if view.verdict is verdict}
             if seen:
                 raise kind(
-                    f"{live.bound.run} cannot be rolled back now: {next_steps.objections(seen)}",
+                    f"{live.bound.run} cannot be rolled back now: {objections(seen)}",
                     reference="cannot-roll-back",
-                    **next_steps.not_back(live.past, live.bound.run, seen),
+                    **live.advice.not_back(live.past, live.bound.run, seen),
                 )
 
     def _refresh(self) -> None:
@@ -126,4 +125,4 @@ class Generations:
 
     def typed(self) -> NextStep:
         """The command that begins a rollback by restore."""
-        return NextStep(run_commands.back(self.live.past.before, self.live.bound.run).command)
+        return NextStep(self.live.advice.rollback_command(self.live.past.before, self.live.bound.run).command)

@@ -6,18 +6,17 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from runbook.base import debug_log
-from runbook.base.errors import Halted, HostLocked
+from runbook.base.errors import Halted, HostLocked, Sentences
 from runbook.engine.context import RunContext
 from runbook.engine.executor import Executor
 from runbook.engine.lifecycle import RunMachine, StepRun
 from runbook.engine.locking import RunLock
 from runbook.engine.operation import Operation
 from runbook.engine.probing import ask_once
-from runbook.guidance import next_steps
 from runbook.model.events import Event
 from runbook.model.generation import Generation, Options
 from runbook.model.reason import COMMAND_FAILED
-from runbook.model.states import FINISHED, StepState, Verdict, Views
+from runbook.model.states import FINISHED, StepState, Verdict, Views, objections
 from runbook.model.step import Phase, RunInputs, Target
 from runbook.runs.run_state import RunState
 
@@ -29,6 +28,7 @@ class LiveRun:
 
     def __init__(self, context: RunContext, operation: Callable[[LiveRun], Operation]) -> None:
         self.context = context
+        self.advice = context.advice
         self.hosts, self.journal, self.clock = context.hosts, context.journal, context.clock
         self.procedure, self.copies = context.procedure, context.copies
         self.approved, self.first = context.plan, context.bound
@@ -83,10 +83,10 @@ class LiveRun:
             self.journal.append(Event.CLOSED, {"elsewhere": list(views)})
             why = f"{self.bound.run} was ended on another machine: its files are gone from {names}"
             raise HostLocked(why, reference="run-ended-elsewhere", **self.situation())
-        left = next_steps.objections({h: v for h, v in views.items() if v.verdict is not Verdict.YES})
+        left = objections({h: v for h, v in views.items() if v.verdict is not Verdict.YES})
         why = f"the directory of {self.bound.run} is missing on {names}; other files of the run there: {left or 'none'}"
         raise Halted(
-            why, reference="run-directory-gone", **next_steps.half_gone(self.past, self.bound.run, list(views))
+            why, reference="run-directory-gone", **self.advice.half_gone(self.past, self.bound.run, list(views))
         )
 
     def record_run(self, source: str, dest: str, why: str, reason: str) -> None:
@@ -106,6 +106,6 @@ class LiveRun:
         failed = any(view.reason(COMMAND_FAILED) for view in views.values())
         return f"the output is in {self.journal.path.with_name(debug_log.NAME)}" if failed else ""
 
-    def situation(self, views: Views | None = None) -> next_steps.Sentences:
+    def situation(self, views: Views | None = None) -> Sentences:
         """Return the closing sentences of an error."""
         return self.context.situation(views)

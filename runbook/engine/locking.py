@@ -8,7 +8,6 @@ from runbook.base.errors import HostLocked, NextStep
 from runbook.engine.executor import Executor
 from runbook.engine.lifecycle import StepRun
 from runbook.engine.probing import ask_once
-from runbook.guidance.foreign_lock import by_another
 from runbook.model.reason import HOST_LOCKED, Reason
 from runbook.model.states import FINISHED, StepState, Verdict
 from runbook.model.step import Target
@@ -72,7 +71,7 @@ class RunLock:
             f"runbook status {self.executor.bound.run}",
             "shows this run, which can continue once the other run has ended",
         )
-        return by_another(
+        return self.executor.context.advice.locked_by_another(
             self.executor.hosts, self.executor.nodes, foreign, true="nothing was changed just now", again=again
         )
 

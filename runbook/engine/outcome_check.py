@@ -12,9 +12,8 @@ from runbook.base.errors import Halted
 from runbook.engine.lifecycle import StepRun
 from runbook.engine.live_run import LiveRun
 from runbook.engine.probing import ask_once
-from runbook.guidance import next_steps
 from runbook.model.events import Event
-from runbook.model.states import FINISHED, StepState, Verdict, View
+from runbook.model.states import FINISHED, StepState, Verdict, View, objections
 from runbook.model.step import Phase, Probe
 from runbook.runs.run_state import ADOPTED
 
@@ -33,7 +32,7 @@ def forward(live: LiveRun) -> None:
     if noes := {host: view for host, view in may.items() if view.verdict is not Verdict.YES}:
         raise Halted(
             f"a copy of the journal says that the run ended, but the hosts show otherwise: the step {first.title()!r} "
-            f"is not done, and cannot start: {next_steps.objections(noes)}",
+            f"is not done, and cannot start: {objections(noes)}",
             reference="outcome-not-shown",
             **live.situation(noes),
         )
@@ -117,7 +116,7 @@ def _asked(live: LiveRun, probes: Mapping[str, Probe], title: str) -> dict[str, 
     if silent:
         raise Halted(
             f"only a copy of the journal says that the run ended, and not every host answers to confirm the step "
-            f"{title!r}: {next_steps.objections(silent)}",
+            f"{title!r}: {objections(silent)}",
             reference="outcome-unknown",
             **live.situation(silent),
         )

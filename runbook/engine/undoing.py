@@ -9,9 +9,8 @@ from runbook.base.errors import Halted, Refused
 from runbook.engine.lifecycle import StepRun
 from runbook.engine.live_run import LiveRun
 from runbook.engine.probing import ask_once
-from runbook.guidance import next_steps, repairs
 from runbook.model.events import Event
-from runbook.model.states import NOT_BEGUN, StepState, Verdict, Views
+from runbook.model.states import NOT_BEGUN, StepState, Verdict, Views, objections
 from runbook.model.step import Phase, Probe, Scope, Target
 
 
@@ -37,11 +36,11 @@ def safe_to_undo(live: LiveRun, steps: Sequence[StepRun]) -> list[StepRun]:
             if past.absent.get(host) == past.steps:  # it has missed nothing, and a resume needs it
                 live.journal.append(Event.PRESENT, {}, host=host)
         raise Refused(
-            f"{run} cannot be rolled back now: {next_steps.objections(views)}",
+            f"{run} cannot be rolled back now: {objections(views)}",
             reference="undo-unsafe",
             true="this command changed nothing",
             means="a rollback now could stop what works, or destroy what is not from this run",
-            next=repairs.instead_of_undo(live.past, run),
+            next=live.advice.instead_of_undo(live.past, run),
         )
     return list(steps)
 
@@ -97,9 +96,9 @@ def may_roll_back(live: LiveRun, nodes: Sequence[Target]) -> None:
         if seen:
             past, lost = live.past, [n.name for n in gone] if repairable else []
             raise kind(
-                f"{live.bound.run} cannot be rolled back now: {next_steps.objections(seen)}",
+                f"{live.bound.run} cannot be rolled back now: {objections(seen)}",
                 reference="cannot-roll-back",
-                **next_steps.not_back(past, live.bound.run, seen, lost),
+                **live.advice.not_back(past, live.bound.run, seen, lost),
                 by_hand=card if lost else (),
             )
 
@@ -112,7 +111,7 @@ def undo(live: LiveRun, begun: Sequence[StepRun]) -> None:
         # A lost worker must not keep the keys of the CAs on new machines, nor a repair's locks.
         spare |= current.step.on is Scope.WORKERS and bool(live.past.fresh_hosts or live.past.repairs)
         if not current.take_back() and not spare:
-            stuck(live, f"cannot undo {current.step.title()!r}: {next_steps.objections(current.views)}", current)
+            stuck(live, f"cannot undo {current.step.title()!r}: {objections(current.views)}", current)
 
 
 def stuck(live: LiveRun, why: str, current: StepRun) -> NoReturn:

@@ -7,12 +7,11 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from runbook.base.layout import Screen
-from runbook.base.text import listed, plural, printable
+from runbook.base.text import listed, plural, printable, together
 from runbook.checks.preflight.revision_bump import UNREAD, Bump
 from runbook.checks.preflight.rollback_requirements import KeptServer, WayBack
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
 from runbook.checks.preflight.workers import Workers
-from runbook.guidance.host_facts import together
 from runbook.hosts.connecting import LOCAL_FILES, LOCAL_FILES_TITLE
 from runbook.model.check import Check
 from runbook.model.finding import DEAD_WORKER, LATER, NO_ACTION, NO_WAY_BACK, Finding

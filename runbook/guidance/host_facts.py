@@ -184,14 +184,6 @@ def silent(facts: dict[str, Fact]) -> list[str]:
     return [host for host, fact in facts.items() if fact.silent]
 
 
-def together(by_host: Iterable[tuple[str, str]]) -> list[str]:
-    """Merge equal texts into one line, with all hosts that they apply to: ``m1, m2: …``."""
-    hosts: dict[str, list[str]] = {}
-    for host, said in by_host:
-        hosts.setdefault(said, []).append(host)
-    return [f"{', '.join(h for h in names if h)}: {said}" if any(names) else said for said, names in hosts.items()]
-
-
 def _take_serving(entry: Serving, facts: dict[str, Fact]) -> None:
     for host, answer in entry.saw.items():
         fact = facts.setdefault(host, Fact())

@@ -3,24 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import TypedDict
 
-from runbook.base.errors import NextStep
-from runbook.base.text import stamp
+from runbook.base.errors import NextStep, Sentences
+from runbook.base.text import stamp, together
 from runbook.guidance import explanation, host_facts, run_commands
 from runbook.guidance.run_commands import answering, without
 from runbook.model.states import Verdict, View
 from runbook.runs.run_state import RunState
 
 SILENT = "does not answer now"
-
-
-class Sentences(TypedDict):
-    """The sentences as keyword arguments of an error."""
-
-    true: str
-    means: str
-    next: tuple[NextStep, ...]
 
 
 def describe(past: RunState, run: str, views: Mapping[str, View] | None = None) -> Sentences:
@@ -102,16 +93,6 @@ def closing_without(run: str, silent: Sequence[str]) -> NextStep:
     )
 
 
-def objections(views: Mapping[str, View]) -> str:
-    """Merge the answers of hosts that do not say yes, each with its hosts; the host "" is the whole plan."""
-    saw = [
-        (host, view.saw or f"{view.verdict}")
-        for host, view in views.items()
-        if view.verdict in (Verdict.NO, Verdict.UNKNOWN)
-    ]
-    return "; ".join(host_facts.together(saw)) or "not done"
-
-
 def _true(past: RunState, views: Mapping[str, View], silence: str = SILENT) -> str:
     known = host_facts.gather(past.lines, past)
     known |= {host: host_facts.Fact() for host in views if host and host not in known}
@@ -119,4 +100,4 @@ def _true(past: RunState, views: Mapping[str, View], silence: str = SILENT) -> s
         h for h, view in views.items() if view.verdict is Verdict.UNKNOWN
     }
     said = [(h, f"{fact.known}{f'; {silence}' if h in silent else ''}") for h, fact in known.items()]
-    return "\n".join(host_facts.together(said)) or "nothing was done on any host"
+    return "\n".join(together(said)) or "nothing was done on any host"

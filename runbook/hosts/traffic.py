@@ -85,6 +85,11 @@ def _current() -> dict[str, _Watch]:
     return {host: watch for host, watch in list(_WATCHED.items()) if watch.until > now}
 
 
+def silent_hosts() -> dict[str, float]:
+    """Return the hosts that have been silent for long enough to be reported, with the seconds."""
+    return {host: ago for host, ago in silence().items() if ago >= SILENT}
+
+
 def silence() -> dict[str, float]:
     """Return for each host that is waited for how many seconds ago it last gave a sign of life.
 

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from runbook.base.text import duration
+from runbook.base.text import duration, together
 from runbook.base.untrusted import brief, cut
 from runbook.model.host_fault import host_fault
 from runbook.model.host_lock import foreign
@@ -171,3 +171,13 @@ def _locked(result: Result) -> Reason | None:
     """Return the reason if the wrapper on the host refused the command because of another run's lock."""
     lines = result.out.strip().splitlines()
     return foreign(lines[-1]) if result.code == LOCKED and lines else None
+
+
+def objections(views: Mapping[str, View]) -> str:
+    """Merge the answers of hosts that do not say yes, each with its hosts; the host "" is the whole plan."""
+    saw = [
+        (host, view.saw or f"{view.verdict}")
+        for host, view in views.items()
+        if view.verdict in (Verdict.NO, Verdict.UNKNOWN)
+    ]
+    return "; ".join(together(saw)) or "not done"

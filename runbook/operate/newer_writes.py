@@ -12,9 +12,8 @@ from runbook.base.errors import Halted
 from runbook.base.text import listed, plural
 from runbook.cluster.identity import setup_of
 from runbook.engine.live_run import LiveRun
-from runbook.guidance import next_steps
 from runbook.members.recovery.later_writes import Later, later_writes
-from runbook.model import data_places
+from runbook.model import data_places, states
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.reason import NEWER_WRITES, NO_ANSWER, Reason
 from runbook.model.recovery_url import FRESHEST
@@ -56,7 +55,7 @@ def objections(live: LiveRun, step: Step, nodes: Sequence[Target]) -> dict[str, 
 def halted(live: LiveRun, views: Views) -> Halted | None:
     """Return the error for a step that newer writes have halted; else None."""
     newer = {host: View(Verdict.NO, (r,)) for host, view in views.items() if (r := view.reason(NEWER_WRITES))}
-    said = f"halted, because the restore would lose newer writes: {next_steps.objections(newer)}"
+    said = f"halted, because the restore would lose newer writes: {states.objections(newer)}"
     return Halted(said, reference="newer-writes", **live.situation(views)) if newer else None
 
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from runbook.base.errors import Halted, NextStep
+from runbook.base.text import together
 from runbook.engine.live_run import LiveRun
 from runbook.engine.probing import ask_once, ask_until
 from runbook.guidance import next_steps, run_commands
-from runbook.guidance.host_facts import together
 from runbook.model.events import Event
 from runbook.model.plan import Node
-from runbook.model.states import NOT_BEGUN, Verdict, View, complaint
+from runbook.model.states import NOT_BEGUN, Verdict, View, complaint, objections
 from runbook.model.step import Effect, Result, Scope, Target
 from runbook.operate import changed_manifests, workers
 from runbook.runs.entries import HostCommand
@@ -158,7 +158,7 @@ def _refused(past: RunState, run: str, views: Mapping[str, View], *, old: bool) 
             NextStep(f"{again} --accept", f"removes {kept}, even if the cluster does not serve on {', '.join(views)}")
         )
     return Halted(
-        f"not every host confirms that {cluster} serves: {next_steps.objections(views)}",
+        f"not every host confirms that {cluster} serves: {objections(views)}",
         reference="cluster-not-serving",
         true=f"nothing was removed\n{next_steps.describe(past, run, views)['true']}",
         means=f"{kept} may be the last good copy of the cluster's data, so `finish` removes nothing",

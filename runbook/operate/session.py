@@ -18,6 +18,8 @@ from runbook.base.redaction import redact
 from runbook.engine.context import RunContext
 from runbook.engine.engine import Engine
 from runbook.guidance import findings, next_steps
+from runbook.guidance.engine_advice import EngineAdvice
+from runbook.hosts import traffic
 from runbook.hosts.connecting import hosts_of, missing_files
 from runbook.hosts.parallel import Fleet
 from runbook.model.events import Event
@@ -132,9 +134,11 @@ def _engine(on: EngineSession, procedure: Procedure, progress: Progress) -> Iter
     fleet = connect(on.bound)
     hosts = Watched(fleet, progress.answered)
     try:
-        context = RunContext(plan, on.bound, procedure, hosts, journal, RealClock(), run.files, on.without)
+        context = RunContext(
+            plan, on.bound, procedure, hosts, journal, RealClock(), EngineAdvice(), run.files, on.without
+        )
         directory = run.path if isinstance(fleet, Fleet) else None
-        with silent_hosts.noted(run.path):
+        with silent_hosts.noted(run.path, traffic.silent_hosts):
             yield Engine(context, lambda live: EtcdOperation(live, on.agreed, on.accepting, on.supply, directory))
     finally:
         hosts.close()

@@ -8,23 +8,24 @@ from __future__ import annotations
 import contextlib
 import json
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from runbook.base.files import replace_file
 from runbook.base.waits import WAITS
-from runbook.hosts.traffic import SILENT, silence
 
 FILE = "silent.json"
 """In the run's directory on this machine, while a command works on the run."""
+Silence = Callable[[], Mapping[str, float]]
+"""Returns the hosts that do not answer, with the seconds since their last sign of life."""
 
 
 @contextlib.contextmanager
-def noted(directory: Path) -> Iterator[None]:
+def noted(directory: Path, silence: Silence) -> Iterator[None]:
     """Keep the file up to date while the block runs. A file that cannot be written stops nothing."""
     over = threading.Event()
-    watch = threading.Thread(target=_note, args=(directory, over), name="silent-hosts", daemon=True)
+    watch = threading.Thread(target=_note, args=(directory, silence, over), name="silent-hosts", daemon=True)
     watch.start()
     try:
         yield
@@ -42,17 +43,13 @@ def read(directory: Path) -> dict[str, str]:
         return {}
 
 
-def _note(directory: Path, over: threading.Event) -> None:
+def _note(directory: Path, silence: Silence, over: threading.Event) -> None:
     file, before = directory / FILE, set[str]()
     with contextlib.suppress(OSError):
         file.unlink(missing_ok=True)  # of a command that was killed
     while not over.wait(WAITS.silence_look):
         now = datetime.now(UTC)
-        hosts = {
-            host: (now - timedelta(seconds=ago)).isoformat(timespec="seconds")
-            for host, ago in silence().items()
-            if ago >= SILENT
-        }
+        hosts = {host: (now - timedelta(seconds=ago)).isoformat(timespec="seconds") for host, ago in silence().items()}
         if set(hosts) != before:
             before = set(hosts)
             with contextlib.suppress(OSError):

@@ -13,6 +13,7 @@ from runbook.base.errors import RunbookError
 from runbook.engine.context import RunContext
 from runbook.engine.engine import Engine
 from runbook.guidance import host_facts
+from runbook.guidance.engine_advice import EngineAdvice
 from runbook.model.generation import FORWARD, OLD, RESTORED
 from runbook.model.plan import Node, Paths, Plan, RestorePlan, Snapshot, default_client_urls
 from runbook.model.services import CLIENTS, ETCD
@@ -203,7 +204,7 @@ class Life:
         self.world.absent = set(replay(self.lines).absent)
         hosts = FakeHosts(self.world, targets, journal.epoch, fuse)
         return Engine(
-            RunContext(self.plan, bound, PROCEDURE, hosts, journal, self.world, dict, without),
+            RunContext(self.plan, bound, PROCEDURE, hosts, journal, self.world, EngineAdvice(), dict, without),
             lambda live: FakeOperation(live, accepting=accepting),
         )
 

@@ -18,8 +18,7 @@ from dataclasses import dataclass, replace
 
 from runbook.base import formats
 from runbook.base.errors import Halted, NextStep, UsageError
-from runbook.base.text import plural
-from runbook.guidance.host_facts import together
+from runbook.base.text import plural, together
 from runbook.model.events import Event
 from runbook.model.transport import LOCK
 from runbook.operate.adopt.host_copies import GONE, MOST, PLAN, SETTINGS, AdoptRequest, HostCopy

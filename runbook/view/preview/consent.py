@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from runbook.base.layout import Screen
-from runbook.base.text import listed, size, visible
+from runbook.base.text import listed, size, together, visible
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.disk_space import DiskSpace
 from runbook.guidance import measured_outage
-from runbook.guidance.host_facts import together
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs

@@ -8,8 +8,7 @@ from datetime import datetime
 from enum import StrEnum
 
 from runbook.base.clock import between
-from runbook.base.text import duration
-from runbook.guidance.host_facts import together
+from runbook.base.text import duration, together
 from runbook.model.states import StepState, journalled_view
 from runbook.model.step import Command, Probe, Step, Target
 from runbook.runs.entries import HostCommand

@@ -8,10 +8,9 @@ from dataclasses import replace
 from datetime import datetime
 
 from runbook.base.clock import between
-from runbook.base.text import clipped, duration, listed, printable
+from runbook.base.text import clipped, duration, listed, printable, together
 from runbook.checks.runner import awaited
 from runbook.guidance import explanation
-from runbook.guidance.host_facts import together
 from runbook.model.check import CheckStep
 from runbook.model.events import Event
 from runbook.model.finding import Finding

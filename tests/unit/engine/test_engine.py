@@ -13,6 +13,7 @@ import pytest
 from runbook.base.errors import Halted, HostLocked, Refused, RunbookError, Unverified
 from runbook.engine.executor import FRESH, Executor, KnownNotDone
 from runbook.guidance import host_facts
+from runbook.guidance.engine_advice import EngineAdvice
 from runbook.guidance.host_facts import told_by
 from runbook.model.finding import Finding, Severity
 from runbook.model.host_fault import MAKE_ROOM
@@ -448,7 +449,7 @@ def engine_with(journal: Journal, life: Life) -> None:
 
     targets = [Target(life.plan, BOUND, node) for node in life.plan.nodes]
     hosts = FakeHosts(life.world, targets, 1, Fuse())
-    Engine(RunContext(life.plan, BOUND, PROCEDURE, hosts, journal, life.world), EtcdOperation).forward()
+    Engine(RunContext(life.plan, BOUND, PROCEDURE, hosts, journal, life.world, EngineAdvice()), EtcdOperation).forward()
 
 
 @pytest.mark.parametrize("kind", ["begin", "step", "state"])

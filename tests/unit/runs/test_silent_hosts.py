@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from runbook.hosts import traffic
 from runbook.runs import silent_hosts
 from tests.patience import patient
 from tests.support.patching import everywhere
@@ -27,7 +28,7 @@ def test_silent_hosts_are_noted_while_a_command_works(tmp_path: Path, monkeypatc
     everywhere(monkeypatch, "runbook.hosts.traffic.silence", lambda: dict(silence))
     set_waits(monkeypatch, silence_look=0.02)
     (tmp_path / silent_hosts.FILE).write_text('{"m9": "2026-04-09T14:00:00+00:00"}')
-    with silent_hosts.noted(tmp_path):
+    with silent_hosts.noted(tmp_path, traffic.silent_hosts):
         since = until(tmp_path, {"m3"})["m3"]
         assert since.endswith("+00:00")
         silence["m3"] = 0.1
@@ -46,7 +47,7 @@ def test_a_directory_that_is_gone_stops_nothing(tmp_path: Path, monkeypatch: pyt
     everywhere(monkeypatch, "runbook.hosts.traffic.silence", lambda: looks.release() or dict(silence))
     set_waits(monkeypatch, silence_look=0.01)
     directory = tmp_path / "gone"
-    with silent_hosts.noted(directory):
+    with silent_hosts.noted(directory, traffic.silent_hosts):
         for _ in range(2):  # the second look comes after the write that failed
             assert looks.acquire(timeout=patient(30))
         assert not directory.exists()

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from runbook.base.text import together
 from runbook.guidance import host_facts
 from runbook.model.generation import FORWARD, OLD, Generation
 from runbook.model.host_lock import foreign
@@ -309,7 +310,7 @@ def test_the_same_of_several_hosts_is_one_sentence() -> None:
         ("", "odd"),
         ("m3", "full: 1 GB"),
     ]
-    assert host_facts.together(said) == ["m1, m2: no answer; look", "odd", "m3: full: 1 GB"]
+    assert together(said) == ["m1, m2: no answer; look", "odd", "m3: full: 1 GB"]
 
 
 def test_of_a_run_that_another_machine_took_over_the_clock_stands_still() -> None:
