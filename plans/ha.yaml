@@ -105,11 +105,14 @@ spec:
     rbac:                       # must exist afterwards; default: none
       - clusterrole/cluster-admin
       - role/kube-system/kube-proxy
-    checks:                     # your own; run is the only text of a plan that a shell reads; default: none
+    checks:                     # your own; run is shell text; default: none
       - name: payments answers
         on: local               # local (your machine) | all | a node's name
         run: curl -fsS https://payments.internal/healthz
         within: 60s
+
+  steps: []                     # your own commands and pauses, as in gitops.yaml; for example:
+  # steps: [{name: hold, at: before-outage, run: ./hold.sh, undo: ./free.sh, timeout: 60s, onFailure: halt, pause: ""}]
 
   notify:                       # webhooks that get the events of a run; default: none
     - urlFrom: {env: SLACK_WEBHOOK, file: ""}  # where your machine has the URL: a variable or a file, never the plan

@@ -18,6 +18,7 @@ from runbook.base.ip_versions import with_port
 from runbook.base.plain_data import to_plain
 from runbook.model.bundle import Bundle
 from runbook.model.network_address import host_and_port, host_key
+from runbook.model.own_step import OwnStep
 from runbook.model.repair import Repair
 from runbook.model.services import API_SERVER, CLIENTS, COMPONENTS, ETCD, STATIC_POD, SYSTEMD
 from runbook.model.webhook import Webhook
@@ -364,7 +365,7 @@ class Move:
 
 @dataclass(frozen=True)
 class OwnCheck:
-    """A check defined in the plan. ``run`` is the only shell text in a plan. ``on``: ``local``, ``all`` or a node."""
+    """A check defined in the plan. ``run`` is shell text. ``on``: ``local``, ``all`` or a node."""
 
     name: str
     on: str
@@ -485,6 +486,11 @@ class Plan:
         """Where kubelets and clients shall reach the API, as ``HOST:PORT``; "" if that only follows ``readdress``."""
         return ""
 
+    @property
+    def steps(self) -> tuple[OwnStep, ...]:
+        """The plan's own steps. Only a :class:`RestorePlan` has any."""
+        return ()
+
     def move_of(self, name: str) -> Move | None:
         """Return the node's entry in ``readdress``."""
         return next((one for one in self.readdress if one.node == name), None)
@@ -556,6 +562,7 @@ class RestorePlan(Plan):
     fresh_hosts: FreshHosts | None = None
     newer_copies: tuple[NewerCopy, ...] = ()
     readdress: tuple[Move, ...] = ()
+    steps: tuple[OwnStep, ...] = ()
     endpoint: str = ""
 
     @property
@@ -577,7 +584,8 @@ class RestorePlan(Plan):
         """Access to a store and the key that decrypts its snapshots are connections; the value of ``from`` is not."""
         written = self.snapshot.literal or self.snapshot.as_written()
         bare = replace(written, store=None, identity_file=None, recovery=None, base=None)
-        return Plan.pinned(replace(self, snapshot=bare))
+        steps = tuple(step.pinned() for step in self.steps)
+        return Plan.pinned(replace(self, snapshot=bare, steps=steps))
 
 
 @dataclass(frozen=True, kw_only=True)

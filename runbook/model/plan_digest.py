@@ -11,6 +11,7 @@ from dataclasses import replace
 
 from runbook.base.plain_data import Form, Forms, to_plain
 from runbook.model import plan as model
+from runbook.model.own_step import OwnStep
 from runbook.model.repairs import as_journalled
 from runbook.model.webhook import SecretFrom, Webhook
 
@@ -19,7 +20,7 @@ FORMS: Forms = {
     model.Plan: Form(_OF_ANY_PLAN, when_set="notify runs_as", left_out="file text"),
     model.RestorePlan: Form(
         f"{_OF_ANY_PLAN} snapshot cluster owner",
-        when_set="notify runs_as strategy start_kubelet fresh_hosts readdress endpoint newer_copies",
+        when_set="notify runs_as strategy start_kubelet fresh_hosts readdress endpoint newer_copies steps",
         left_out="file text",
     ),
     model.RepairPlan: Form(
@@ -39,6 +40,7 @@ FORMS: Forms = {
     model.Timeouts: Form("stop quorum api_server nodes_ready command restore"),
     model.Verify: Form("nodes_ready pods secrets rbac checks"),
     model.OwnCheck: Form("name on run within"),
+    OwnStep: Form("name at on run undo pause timeout on_failure"),
     Webhook: Form("url_from on form", when_set="headers_from routing_key_from"),
     SecretFrom: Form("env file"),
     model.Snapshot: Form(

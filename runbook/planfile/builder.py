@@ -13,6 +13,7 @@ from runbook.model import repairs
 from runbook.model.durations import parse_duration
 from runbook.model.network_address import url_address
 from runbook.model.object_name import rbac_path, secret_path
+from runbook.model.own_step import OwnStep
 from runbook.model.plan import (
     NOWHERE,
     ApiServer,
@@ -88,6 +89,7 @@ FIELDS = {
     "headersFrom": "headers_from",
     "routingKeyFrom": "routing_key_from",
     "as": "form",
+    "onFailure": "on_failure",
 }
 """Plan keys with a different name than their dataclass field."""
 
@@ -123,6 +125,7 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
         how["fresh_hosts"] = FreshHosts(**_fields(fresh | lists))
     how["readdress"] = tuple(Move(**_fields(one)) for one in how.get("readdress", ()))
     how["endpoint"] = spec.get("endpoint", "")
+    how["steps"] = tuple(_own_step(values) for values in spec.get("steps", ()))
     source = dict(spec["snapshot"])
     how["newer_copies"] = tuple(NewerCopy(**_fields(one)) for one in source.pop("newerCopies", ()))
     return RestorePlan(**shared, snapshot=snapshot_of(source, base), cluster=cluster, **how)
@@ -251,6 +254,13 @@ def _check(values: Values) -> OwnCheck:
     if "within" in own:
         own["within"] = parse_duration(own["within"])
     return OwnCheck(**own)
+
+
+def _own_step(values: Values) -> OwnStep:
+    fields = _fields(values)
+    if timeout := fields.pop("timeout", ""):
+        fields["timeout"] = parse_duration(timeout)
+    return OwnStep(**fields)
 
 
 def built_webhook(values: Values, base: Path) -> Webhook:

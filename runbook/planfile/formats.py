@@ -323,6 +323,11 @@ FORMATS: dict[str, Format] = {
         'the name of an environment variable (letters, digits, _; no digit first); "" for none', or_empty(variable)
     ),
     "shell": Format("shell text, at most 8192 characters", shell),
+    "shell-or-empty": Format('shell text, at most 8192 characters; "" for none', or_empty(shell)),
+    "text-or-empty": Format('text, at most 8192 characters; "" for none', or_empty(shell)),
+    "duration-or-empty": Format(
+        'a duration above 0 and at most 24h, such as 90s or 1h30m; "" for the default', or_empty(duration)
+    ),
     "duration-go": Format("a duration above 0 and at most 24h, such as 90s, 1h30m or 500ms", duration),
     "age": Format("a duration such as 90m, 12h or 7d", lambda text: duration(text, parse_age)),
 }

@@ -27,6 +27,7 @@ MOST_NODES = 99
 """Far more than any control plane has: etcd recommends at most 7 members."""
 NODES: Where = ("spec", "nodes")
 API_HOSTS: Where = ("spec", "controlPlane", "hosts")
+STEPS: Where = ("spec", "steps")
 ETCD_RUNS_AS: Where = ("spec", "etcd", "runsAs")
 LOCK = "/var/lib/etcd-runbook.lock"
 DIRECTORIES = ("manifests", "dataDir", "walDir", "workspace")
@@ -88,6 +89,7 @@ def errors(view: View) -> Iterator[Complaint]:
     yield from run_errors(view)
     yield from _store(view)
     yield from _bump(view)
+    yield from _own_steps(view)
 
 
 def run_errors(view: View) -> Iterator[Complaint]:
@@ -314,10 +316,29 @@ def _mentions(view: View) -> Iterator[Complaint]:
         yield where, "a member's data has no fixed checksum; remove sha256"
     apart = [at for at in machines(view) if at[: len(API_HOSTS)] == API_HOSTS]
     names += [name for at in apart if isinstance(name := view.get((*at, "name")), str)]
-    for at in view.entries((*SPEC, "verify", "checks")):
+    for at in (*view.entries((*SPEC, "verify", "checks")), *view.entries(STEPS)):
         on = view.get((*at, "on"))
         if isinstance(on, str) and on not in (*names, "local", "all"):
             yield (*at, "on"), f"found {shown(on)}; {choice(on, ['local', 'all', *names])}"
+
+
+def _own_steps(view: View) -> Iterator[Complaint]:
+    """A step has a unique name, and is either a command or a pause."""
+    names = []
+    for at in view.entries(STEPS):
+        if name := view.get((*at, "name")):
+            names.append((name, (*at, "name"), name))
+        run = view.get((*at, "run"), "")
+        pause = view.get((*at, "pause"), "")
+        if run == "" and pause == "":
+            yield at, "this step does nothing; add run, with a command, or pause, with a message"
+        elif run and pause:
+            yield (*at, "pause"), "a step has either run or pause; write two steps"
+        elif pause:
+            for key, default in (("on", "local"), ("undo", ""), ("timeout", ""), ("onFailure", "halt")):
+                if view.get((*at, key)) not in (None, default):
+                    yield (*at, key), f"{key} is only for a step with run, and this one is a pause; remove {key}"
+    yield from _once(names, "each step needs a unique name")
 
 
 def _store(view: View) -> Iterator[Complaint]:

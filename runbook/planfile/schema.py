@@ -162,6 +162,8 @@ def _value(error: ValidationError, part: Schema, node: Tree | None) -> str:
         return f"{found}, which {error.cause}; allowed: {FORMATS[part['format']].allowed}"
     if error.validator == "minItems":
         return f"{found}; allowed: at least {part['minItems']} entry"
+    if error.validator == "maxItems":
+        return f"{found}; allowed: at most {part['maxItems']} entries"
     if error.validator in ("const", "enum"):
         choices = [part["const"]] if "const" in part else [c or '""' for c in part["enum"]]
         choices = list(KINDS) if choices[0] in KINDS else choices

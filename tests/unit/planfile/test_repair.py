@@ -72,7 +72,7 @@ def test_the_repairs_are_pinned() -> None:
 def test_the_other_keys_are_those_of_a_restore() -> None:
     own, theirs = (dict(one["$defs"]) for one in (schema(REPAIR), schema()))
     del own["repair"]
-    of_restore = ("snapshot", "cluster")
+    of_restore = ("snapshot", "cluster", "step", "steps")
     assert own == {name: part for name, part in theirs.items() if name not in of_restore}
 
 
