@@ -14,7 +14,7 @@ from pathlib import Path
 import click
 
 import runbook
-from runbook.base.errors import Halted, NotFound, Refused, RunbookError, UsageError
+from runbook.base.errors import Halted, NotFound, Refused, RunbookError, TerminalClosed, UsageError
 from runbook.base.references import references as errors
 from runbook.cli.main import cli
 from runbook.cli.verbs import Verbs
@@ -87,7 +87,7 @@ line `Reference:` and as `reference` in JSON. The ids stay the same; the words o
 
 
 KINDS: list[type[RunbookError]] = [RunbookError, *RunbookError.__subclasses__()]
-KINDS += [PlanMissing, Contradiction, JournalDamaged]
+KINDS += [TerminalClosed, PlanMissing, Contradiction, JournalDamaged]
 
 
 def errors_page() -> str:

@@ -179,6 +179,10 @@ class UsageError(RunbookError):
     code = 2
 
 
+class TerminalClosed(UsageError):
+    """A question cannot be answered, because the terminal with which the command began is gone."""
+
+
 class Refused(RunbookError):
     """A check failed, or preparation failed and was undone. No host is changed."""
 

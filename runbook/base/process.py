@@ -1,7 +1,7 @@
 """The process's standard streams: always open, never blocking forever, flushed at exit.
 
-A reader may leave early, as `head` does: the rest is discarded, and the exit code is that of the command. Messages that
-standard error cannot take are lost. A character that the terminal's encoding lacks is replaced.
+A reader may leave early, as `head` or a closed terminal does: the rest is discarded, and the exit code is that of the
+command. Messages that standard error cannot take are lost. A character that the terminal's encoding lacks is replaced.
 
 Writes bypass Python's buffers. A buffer has a lock, and a thread that waits for a reader holds it: the main thread
 would then wait for the lock and ignore Ctrl-C.
@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import codecs
 import contextlib
+import errno
 import io
 import os
 import select
@@ -25,6 +26,10 @@ _PENDING = 64
 """Maximum number of the main thread's writes that wait for a reader; further ones are lost."""
 _patience: float | None = None
 """Seconds that the main thread waits for a reader. None: no limit, as in any other program."""
+_had_terminal = False
+"""Whether standard input was a terminal at the start. After a hang-up, the system denies that it is one."""
+_LOOK = 0.2
+"""Seconds between two looks for a hang-up while a question is open."""
 SIMPLE = {"…": "...", "→": "->", "✓": "+", "✗": "x", "•": "*", "·": ".", "●": "*", "○": "o", "▶": ">", "↶": "<"}
 SIMPLE |= {"─": "-", "═": "=", "▲": "^", "▼": "v", "−": "-", "–": "-", "µ": "u", "μ": "u"}
 """ASCII for the symbols that the program prints, for encodings such as Latin-1."""
@@ -50,6 +55,8 @@ def hold() -> None:
 
     If a stream were closed, the next file to be opened would get its number and receive its output by mistake.
     """
+    global _had_terminal
+    _had_terminal = os.isatty(0)
     for number, name in enumerate(("stdin", "stdout", "stderr")):
         try:
             os.fstat(number)
@@ -84,6 +91,40 @@ def hurry(patience: float = 1.0) -> None:
         _patience = patience
 
 
+def outlive_terminal() -> None:
+    """From now on, let neither a slow reader nor a closed terminal stop this process. Call it before starting a thread.
+
+    A shell sends SIGHUP to the whole process group. A handler would protect only this process, whereas children inherit
+    that the signal is ignored. It is also blocked, because Linux then keeps it pending for :func:`terminal_lost`.
+    """
+    hurry()
+    if isinstance(getattr(sys.stderr, "buffer", None), _Raw):  # otherwise the process belongs to another program
+        signal.signal(signal.SIGHUP, signal.SIG_IGN)
+        signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGHUP})
+
+
+def terminal_lost() -> bool:
+    """Return True if nobody would see a question: the terminal has hung up, or standard error has lost its reader."""
+    if signal.SIGHUP in signal.sigpending() or (_had_terminal and not os.isatty(0)):
+        return True
+    raw = getattr(sys.stderr, "buffer", None)
+    return isinstance(raw, _Raw) and raw.reader_left
+
+
+def read_answer() -> str | None:
+    """Return a line of standard input; None if the terminal is lost before the line is complete."""
+    while _had_terminal and not terminal_lost():
+        if select.select([0], [], [], _LOOK)[0]:
+            break
+    if terminal_lost():
+        return None
+    try:
+        line = sys.stdin.readline()
+    except OSError:  # also in the background of a shell that has ended
+        return None
+    return None if not line and terminal_lost() else line
+
+
 _AT_EXIT: list[Callable[[], object]] = []
 
 
@@ -115,8 +156,9 @@ class _Raw(io.RawIOBase):
 
     def __init__(self, number: int) -> None:
         self._number = number
+        self._is_terminal = os.isatty(number)
         self.reader_left = False
-        """True once the pipe or connection has no reader any more."""
+        """True once the pipe, connection or terminal has no reader any more."""
         self._orders: SimpleQueue[tuple[bytes, SimpleQueue[OSError | None]]] | None = None
         self._late: SimpleQueue[OSError | None] | None = None
         """Receives the outcome of the last write that timed out."""
@@ -152,10 +194,12 @@ class _Raw(io.RawIOBase):
                 poll = select.poll()
                 poll.register(self._number, select.POLLOUT)
                 poll.poll()
-            except BrokenPipeError:
+            except ConnectionError:
                 self.reader_left = True
             except OSError as error:
-                if self._number == 2:
+                # For a file, EIO means a faulty disk. A terminal that has hung up gives ENXIO on some systems.
+                self.reader_left = self._is_terminal and error.errno in (errno.EIO, errno.ENXIO)
+                if self.reader_left or self._number == 2:
                     return
                 raise OutputLost(error.errno, error.strerror) from error
 

@@ -31,7 +31,7 @@ def is_terminal(stream: TextIO) -> bool:
 def has_keyboard() -> bool:
     """Return True if this process has a terminal, and is in its foreground."""
     with contextlib.suppress(OSError), _terminal() as fd:
-        return os.tcgetpgrp(fd) == os.getpgrp()
+        return os.tcgetpgrp(fd) == os.getpgrp() and not process.terminal_lost()
     return False
 
 

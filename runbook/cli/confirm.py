@@ -8,8 +8,8 @@ from typing import Any
 
 import click
 
-from runbook.base import terminal
-from runbook.base.errors import Interrupted, NextStep, UsageError
+from runbook.base import process, terminal
+from runbook.base.errors import Interrupted, NextStep, TerminalClosed, UsageError
 from runbook.base.text import visible
 from runbook.cli.colour import coloured
 
@@ -25,7 +25,13 @@ def confirm(
     """
     sentences: dict[str, Any] = {"true": "nothing was changed", "means": "no step was started"}
 
+    def closed() -> TerminalClosed:
+        message = "this command has to ask for confirmation, but its terminal was closed"
+        return TerminalClosed(message, reference="terminal-closed", **sentences, next=(again,))
+
     def require_terminal() -> None:
+        if process.terminal_lost():
+            raise closed()
         if not sys.stdin.isatty():
             how = [f"{again} --yes", *([NextStep(f"{again} --approve DIGEST", approve)] if approve else [])]
             raise UsageError(
@@ -41,12 +47,14 @@ def confirm(
         require_terminal()
         click.echo(f"{coloured(question, sys.stderr)}\n\nType {visible(word)} to continue: ", nl=False, err=True)
         try:
-            answer = sys.stdin.readline()
+            answer = process.read_answer()
         except KeyboardInterrupt:
             click.echo(err=True)
             raise Interrupted(
                 "interrupted, not confirmed", reference="interrupted", **sentences, next=(again,)
             ) from None
+        if answer is None:
+            raise closed()
         if answer.strip().lower() != word.lower():
             raise UsageError(
                 f'not confirmed: the answer was not "{word}"', reference="not-confirmed", **sentences, next=(again,)

@@ -29,7 +29,7 @@ def finish(run: str | None, accept: bool, yes: bool, output: str) -> None:
     Asks you first. Then asks every host whether the cluster serves the data of this run, and removes nothing if not.
     A rollback is impossible afterwards.
     """
-    process.hurry()
+    process.outlive_terminal()
     try:
         found = run_selection.find(run, "finish")
     except RunbookError as error:

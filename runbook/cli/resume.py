@@ -42,7 +42,7 @@ def resume(
     The journal and the hosts show which steps remain. Also repeats the final checks if they failed, and runs
     the steps of nodes that were absent.
     """
-    process.hurry()
+    process.outlive_terminal()
     found = run_selection.find(run, "resume")
     past, word = use_case.resume(found, plan_file, listener_for(output), without, accepting, approve_local)
     ended(past, word, output)

@@ -66,6 +66,6 @@ def rollback(
     back = use_case.GoBack(RESTORED if to_restored else OLD, discard_writes, without, accepting, options, give_up)
     # Without a terminal, --discard-writes itself is the consent.
     agreed = None if yes or not sys.stdin.isatty() else confirm(False, back.typed(found.id))
-    process.hurry()
+    process.outlive_terminal()
     past, word = use_case.rollback(found, back, listener_for(output), agreed)
     ended(past, word, output)

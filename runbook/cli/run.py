@@ -39,7 +39,7 @@ def run(plan: Path, yes: bool, approve: str | None, dry_run: bool, without: tupl
         click.echo(f"This dry run is `runbook preview --check`.{unused}", err=True)
         show_preview(plan, without, output, check=True)
         return
-    process.hurry()
+    process.outlive_terminal()
     with polite_end():  # also cancels the download of a snapshot before the run starts
         run_plan(plan, yes, approve, without, output)
 

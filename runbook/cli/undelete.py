@@ -78,7 +78,7 @@ def undelete(
         return replace(asked, out=file).typed().removesuffix(" --force")
 
     output_file.may_write(out, force, again)
-    process.hurry()
+    process.outlive_terminal()
     with process.polite_end():
         text = beside(
             lambda: repair_writer.for_undelete(asked, entries)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
@@ -16,7 +17,7 @@ from runbook.guidance.outage import so_far, total
 from runbook.guidance.run_selection import unreadable
 from runbook.model.events import Event
 from runbook.model.plan import Plan
-from runbook.model.states import StepState
+from runbook.model.states import UNDER_WAY, StepState
 from runbook.procedures.registry import of_run
 from runbook.runs.directory import AtWork
 from runbook.runs.entries import HostCommand
@@ -27,6 +28,8 @@ from runbook.view.progress import sentences
 from runbook.view.report import aftercare
 
 DAY = 86400
+LONGEST_LABEL = 10
+"""A longer list of hosts goes into the text, because a wide column of labels makes every row wrap."""
 STEP_WORDS = {
     StepState.PENDING: "not started",
     StepState.SKIPPED: "skipped",
@@ -121,12 +124,11 @@ def text(document: Mapping[str, Any], past: RunState) -> str:
         ("plan", document["plan"] + (f", ticket {document['ticket']}" if document["ticket"] else "")),
         *_labelled("snapshot", [document["snapshot"]] if document["snapshot"] else []),
         ("state", _state(document, past)),
-        ("process", _engine(document["engine"])),
         *_labelled("waiting", silent_hosts(document["engine"], past)),
         ("step", _step(document, past)),
         *_labelled("repair", [str(repair) for repair in past.repairs]),
         *_labelled("outage", [] if past.repairs or past.fresh_hosts else [_outage(document, past)]),
-        *((f"on {', '.join(hosts)}", said) for said, hosts in _by_state(past).items()),
+        *_host_rows(past),
         *_labelled("absent", explanation.absent_node_notes(past)),
         *_labelled("accepted", [_accepted(m) for m in document["accepted_manifests"]]),
         *_labelled("means", [*explanation.statements(past), *_may_be_outdated(document, past)]),
@@ -144,7 +146,10 @@ def text(document: Mapping[str, Any], past: RunState) -> str:
     lines += [line for label, said in warnings for line in screen.labelled(label, said, width)]
     card = ["By hand:", *(f"  {line}" for line in document["by_hand"])] if document["by_hand"] else []
     verdict = printable(f"{document['run']}: {_state(document, past)}")
-    return visible("\n".join(last_screen(verdict, [*lines, *card], (), _advice(document, past), screen, headed=False)))
+    running = screen.wrapped(printable(_who_runs(document["engine"])))
+    above = replace(screen, lines=screen.lines - screen.rows(running))
+    lines = last_screen(verdict, [*lines, *card], (), _advice(document, past), above, headed=False)
+    return visible("\n".join([*lines, *running]))
 
 
 def _may_be_outdated(document: Mapping[str, Any], past: RunState) -> list[str]:
@@ -171,12 +176,12 @@ def _state(document: Mapping[str, Any], past: RunState) -> str:
     return f"{past.shown_state}{halted}{why}"
 
 
-def _engine(engine: Mapping[str, Any] | None) -> str:
+def _who_runs(engine: Mapping[str, Any] | None) -> str:
     if engine is None:
-        return "no runbook process on this machine is working on this run"
+        return "Nobody is running this run here: this machine has no runbook process for it."
     since = f", since {stamp(engine['since'])}" if engine["since"] else ""
-    who = f"process {engine['pid']} of {engine['holder']}" if engine["pid"] else "a process"
-    return f"{who} on this machine is working on this run{since}"
+    who = f"Process {engine['pid']} of {engine['holder']}" if engine["pid"] else "A process"
+    return f"{who} on this machine is running this run{since}."
 
 
 def silent_hosts(engine: Mapping[str, Any] | None, past: RunState) -> list[str]:
@@ -208,12 +213,22 @@ def _step(document: Mapping[str, Any], past: RunState) -> str:
     return f"{step.short or step.name()}{place}: {STEP_WORDS.get(document['step_state'], document['step_state'])}"
 
 
-def _by_state(past: RunState) -> dict[str, list[str]]:
-    """Return the hosts by their last known state: most of them have the same."""
-    found: dict[str, list[str]] = {}
-    for host, fact in host_facts.gather(past.lines, past).items():
-        found.setdefault(_seen(fact, past), []).append(host)
-    return found
+def _host_rows(past: RunState) -> list[tuple[str, str]]:
+    """Return one row for all hosts with the same state. Its time is that of the oldest of their answers."""
+    facts = host_facts.gather(past.lines, past)
+    by_state: dict[str, list[str]] = {}
+    for host, fact in facts.items():
+        by_state.setdefault(_seen(fact, past), []).append(host)
+    rows = []
+    for state, hosts in by_state.items():
+        oldest = min(facts[host].at for host in hosts)
+        description = f"last seen {_ago(oldest)}: {state}" if oldest else state
+        names = ", ".join(hosts)
+        if len(f"on {names}") <= LONGEST_LABEL:
+            rows.append((f"on {names}", description))
+        else:
+            rows.append(("hosts", f"{names}: {description}"))
+    return rows
 
 
 def _ago(at: str) -> str:
@@ -227,7 +242,7 @@ def _seen(fact: host_facts.Fact, past: RunState) -> str:
     said = str(fact)
     if fact.amiss and fact.amiss.removeprefix(f"{past.current}: ") in past.why:
         said = f"{fact.known}; did not answer when last asked" if fact.silent else fact.known
-    return f"last seen {_ago(fact.at)}: {said}" if fact.at else said
+    return said
 
 
 def _accepted(manifest: Mapping[str, str]) -> str:
@@ -241,6 +256,13 @@ def _advice(document: Mapping[str, Any], past: RunState) -> Sequence[NextStep]:
     return run_commands.advice(past, document["run"])
 
 
+def _is_abandoned(document: Mapping[str, Any]) -> bool:
+    """Return True if a run without a process has a state that would otherwise read as progress."""
+    if document["unreadable"] or document["closed"] or document["superseded"] or document["never_began"]:
+        return False
+    return document["state"] in (*UNDER_WAY, "rolling-back")
+
+
 def runs_table(documents: Sequence[Mapping[str, Any]]) -> str:
     """Return a table with one line per run, in the given order."""
     rows = [("RUN", "STATE", "STEP", "OUTAGE IN ALL", "LAST ACTIVITY")]
@@ -249,6 +271,9 @@ def runs_table(documents: Sequence[Mapping[str, Any]]) -> str:
         state = shown_state(d["state"], d["refused"], d["never_began"], d["superseded"], d["closed"])
         state = unreadable(d["unreadable"]) if d["unreadable"] else state
         state += ", unsigned (0.1.0)" if d["unsigned"] else ""
-        state += ", running now" if d["engine"] else ""
+        if d["engine"]:
+            state += ", running now"
+        elif _is_abandoned(d):
+            state += ", nobody is running it"
         rows.append((d["run"], state, d["step"] or "-", outage, stamp(d["updated"]) or d["why"] or "-"))
     return "\n".join(columns([tuple(printable(cell) for cell in row) for row in rows]))

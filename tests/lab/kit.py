@@ -30,6 +30,7 @@ from runbook.runs.journal import Line, read
 from runbook.triage.depth import SMALL
 from tests import launcher
 from tests.patience import PATIENT
+from tests.support.closing_terminal import window
 from tests.support.events import check_events
 
 BUMP = 1_000_000_000
@@ -183,6 +184,14 @@ class Desk:
             return any(when(line) for line in (lines[len(known) :] if lines[:1] == known[:1] else lines))
 
         return self.held_once(command, line_is_there, do, code=code, pause=0.005)
+
+    def hang_up(self, command: tuple[str | Path, ...], when: Callable[[Line], bool], *, after: int = 0) -> int:
+        """Type a command on a terminal, and close that where :meth:`kill_at` would kill. Return the exit code."""
+        with window(["-m", "runbook", *command], self.home / "state") as terminal:
+            terminal.watch_until(lambda: any(map(when, self.lines()[after:])))
+            assert terminal.process.poll() is None, "the command has ended before its terminal"
+            terminal.close()
+            return terminal.exit_code()
 
     def held_once(
         self,

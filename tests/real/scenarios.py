@@ -114,6 +114,18 @@ def test_turned_back(desk: RealDesk, step: str, consent: list[str]) -> None:
     desk.runbook("finish", "--yes")
 
 
+@pytest.mark.nodes(1)
+def test_closed_terminal(desk: RealDesk) -> None:
+    """The responder's terminal closes in the outage, and the run completes without it."""
+    desk.take_snapshot()
+    desk.init()
+    with desk.outage("run"):
+        assert desk.hang_up(("run", desk.plan, "--yes"), begins("StopEtcd")) == 0
+    desk.judge("run")
+    assert desk.era() == "kept"
+    desk.runbook("finish", "--yes")
+
+
 def test_cut(desk: RealDesk) -> None:
     """The cable of one host is pulled in the middle of the outage: the run halts, and goes on once it is in again."""
     desk.take_snapshot()

@@ -581,7 +581,7 @@ def test_a_halt_with_a_silent_host(desk: Desk) -> None:
     text = desk.type("status").out
     assert re.search(r"^on m.* \d[\d.]* (s|min) \w+: ", text, re.MULTILINE), "how long ago a host was seen"
     assert f" {lost}" in text
-    steady_golden(lines_with(text, "process  "))
+    steady_golden(text.splitlines()[-1])
 
 
 def test_a_secret_that_is_mistyped(desk: Desk) -> None:

@@ -14,9 +14,11 @@ from typing import Any
 
 import pytest
 
-from runbook.base.errors import Halted
+from runbook.base.errors import Halted, TerminalClosed
 from runbook.base.waits import WAITS
 from runbook.model.finding import Finding, Severity
+from runbook.model.step import Step
+from runbook.operate.operation import EtcdOperation
 from runbook.procedures.replay import replay
 from runbook.runs.directory import Run, all_runs
 from runbook.runs.journal import Journal
@@ -89,6 +91,20 @@ def test_a_run_that_is_killed_and_resumed_tells_of_its_outage_once(desk: Desk, h
     desk.fuse = Fuse()
     desk.type("resume")
     assert hook.events == ["outage", "complete"]
+
+
+def test_a_question_for_a_closed_terminal_is_a_halt(desk: Desk, hook: Hook) -> None:
+    def ask(_: EtcdOperation, step: Step) -> None:
+        if step.id() == "RestoreAside":
+            raise TerminalClosed("nobody answers", reference="terminal-closed")
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(EtcdOperation, "before", ask)
+        run = desk.restore(code=4)
+    assert replay(run.lines()).state == "halted"
+    assert hook.events == ["halted"]
+    desk.type("resume")
+    assert hook.events == ["halted", "outage", "complete"]
 
 
 def test_a_halted_run_in_the_format_for_slack(desk: Desk, hook: Hook) -> None:

@@ -238,10 +238,32 @@ def test_who_is_at_work_on_it() -> None:
     assert busy["engine"] == {"pid": 4711, "holder": "eve@laptop", "since": "2026-04-09T14:02:00.000000Z", "silent": {}}
     assert busy["next"] == [f"runbook status {RUN}"], "every other command would be refused"
     text = shown(life.lines, busy)
-    assert re.search(r"^process .* 4711 .* eve@laptop .* 2026-04-09 14:02:00 UTC", text, re.MULTILINE)
+    assert re.search(r" 4711 .* eve@laptop .* 2026-04-09 14:02:00 UTC", text.splitlines()[-1])
     assert "running now" in status.runs_table([busy])
     nameless = status.document(life.lines, past, engine=AtWork())
-    steady_golden(*(lines_with(shown(life.lines, made), "process  ") for made in (idle, busy, nameless)))
+    steady_golden(*(shown(life.lines, made).splitlines()[-1] for made in (idle, busy, nameless)))
+
+
+@pytest.mark.parametrize("killed_in", range(1, len(PROCEDURE.steps)))
+def test_five_equal_hosts_fit_a_small_screen(monkeypatch: pytest.MonkeyPatch, killed_in: int) -> None:
+    monkeypatch.setenv("COLUMNS", "80")
+    monkeypatch.setenv("LINES", "24")
+    hosts = [f"m{number}" for number in range(1, 6)]
+    header = {**HEADER, "nodes": hosts, "workers": [], "snapshot": "file:///srv/backups/etcd-20260409-140000.db"}
+    lines = [line("run", **header), line("state", to="outage", why="", **{"from": "preparing"})]
+    for done in PROCEDURE.steps[:killed_in]:
+        lines.append(step(done.id(), "ACTING", dict.fromkeys(hosts, "ready")))
+        lines.append(step(done.id(), "DONE", dict.fromkeys(hosts, "yes")))
+    current = PROCEDURE.steps[killed_in].id()
+    lines.append(step(current, "ACTING", dict.fromkeys(hosts, "ready")))
+    for second, host in enumerate(hosts):
+        lines.append(line("begin", step=current, host=host, key="k"))
+        lines.append(line("end", step=current, host=host, key="k", code=0, at=f"2026-04-09T14:00:0{second}.000000Z"))
+    text = shown(lines)
+    assert len(text.splitlines()) <= 24, text
+    assert "m1, m2, m3, m4, m5: " in text
+    assert text.splitlines()[-1].startswith("Nobody")
+    assert "nobody" in status.runs_table([document(lines)])
 
 
 def test_a_host_that_does_not_answer_the_command_is_shown() -> None:
