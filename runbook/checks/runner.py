@@ -126,6 +126,18 @@ def _blocked(findings: Sequence[Finding]) -> bool:
     return any(f.severity in (Severity.BLOCKS, Severity.HELD) for f in findings)
 
 
+@dataclass(frozen=True)
+class _Local:
+    """What a check has found on the responder's machine: the results of its commands, and of its ``look``."""
+
+    results: tuple[Result, ...] = ()
+    looked: object = None
+
+    def add_to(self, answers: Seen) -> None:
+        answers[LOCAL] = self.results
+        answers.looked = self.looked
+
+
 @dataclass
 class _Pass:
     """One pass over some checks."""
@@ -174,7 +186,7 @@ class _Pass:
             survey.ask(checks)
 
         def after_look(c: Check, n: Target, answers: Seen) -> Sequence[Command]:
-            answers[LOCAL] = here[c]
+            here[c].add_to(answers)
             return c.follow_look(n, answers)
 
         survey.follow(checks, after_look)
@@ -212,33 +224,33 @@ class _Pass:
             changed[first.id()].append(warning)
         return changed
 
-    def _here(self, check: Check) -> tuple[Result, ...]:
+    def _here(self, check: Check) -> _Local:
         """Run the check's commands and ``look`` on the responder's machine."""
         try:
             run = run_here if check.within(self.plan) else _run_here_patiently
             commands = tuple(run(c) for c in check.local(self.plan, self.bound))
-            return (*commands, *check.look(self.plan, self.bound))
+            return _Local(commands, check.look(self.plan, self.bound))
         except Exception as error:  # a check that cannot look must not pass
             self.survey.failed[check] = error
-            return ()
+            return _Local()
 
-    def _look_slowly(self, check: Check, here: dict[Check, tuple[Result, ...]]) -> None:
-        away = self._away(self.plan.restore.snapshot.node or "") if check.fetches else None
-        here[check] = (away,) if away else self._here(check)
+    def _look_slowly(self, check: Check, here: dict[Check, _Local]) -> None:
+        is_away = check.fetches and self._is_away(self.plan.restore.snapshot.node or "")
+        here[check] = _Local() if is_away else self._here(check)
 
-    def _away(self, host: str) -> Result | None:
-        """Return why this host is not queried, None if it is. Another attempt would only take the same time again."""
+    def _is_away(self, host: str) -> bool:
+        """Return True if this host is not queried. Another attempt would only take the same time again."""
         if host and host not in {t.name for t in self.targets}:
-            return Result(None, err=f"{host} was not asked")
-        return self.survey.silent.get(host)
+            return True
+        return host in self.survey.silent
 
-    def _judge(self, check: Check, here: tuple[Result, ...]) -> list[Finding]:
+    def _judge(self, check: Check, here: _Local) -> list[Finding]:
         if check in self.survey.failed:
             return [_failed(check, self.survey.failed[check])]
         most, answers = FINDINGS + len(self.plan.workers), self.survey.answers(check)
-        answers[LOCAL] = here
+        here.add_to(answers)
         try:
-            answers[LOCAL] += tuple(check.examine(self.plan, self.bound, answers, self.hosts))
+            answers.examined = check.examine(self.plan, self.bound, answers, self.hosts)
             found = list(itertools.islice(check.judge(self.plan, self.bound, answers), most + 1))
         except Exception as error:  # a check that cannot judge must not pass
             return [_failed(check, error)]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, ClassVar, Generic
+from typing import Any, ClassVar, Generic, cast
 
 from runbook.hosts.commands import is_api_host, is_member, is_node
 from runbook.model.check import Answers, Check
@@ -17,9 +17,27 @@ from runbook.survey.collecting import Collecting, Collector, Found, Visit
 class Seen(dict[str, tuple[Result, ...]]):
     """The answers to a check's own questions, with what its collectors have ``found`` on the hosts that answered."""
 
-    def __init__(self, answers: Answers, found: Mapping[str, Mapping[Node | Worker, Any]]) -> None:
+    def __init__(
+        self,
+        answers: Answers,
+        found: Mapping[str, Mapping[Node | Worker, Any]],
+        looked: object = None,
+        examined: object = None,
+    ) -> None:
         super().__init__(answers)
         self.found = found
+        self.looked = looked
+        self.examined = examined
+
+
+def looked(look: Callable[..., Found], answers: Answers) -> Found | None:
+    """Return the result of the check's ``look``, which is named for its type. None: it was skipped."""
+    return cast("Found | None", answers.looked) if isinstance(answers, Seen) else None
+
+
+def examined(examine: Callable[..., Found], answers: Answers) -> Found:
+    """Return the result of the check's ``examine``, which is named for its type."""
+    return cast("Found", cast("Seen", answers).examined)
 
 
 @dataclass(frozen=True)

@@ -44,7 +44,7 @@ class Check(ABC):
     """What works if a check of the verification has passed, for the result. It may use ``{saw}`` and ``{hosts}``."""
     fetches: ClassVar[bool] = False
     """The slow ``look`` downloads a snapshot from a node over a separate connection. If that node is silent or left
-    out, ``look`` is skipped, and its result is unknown."""
+    out, ``look`` is skipped, and its result is None."""
     downloads: ClassVar[bool] = False
     """It needs other data on this machine, such as a member's log. Triage leaves it to the run."""
     skip_on_catch_up: ClassVar[bool] = False
@@ -124,17 +124,21 @@ class Check(ABC):
         """Return commands for the responder's machine; their results have the host name ""."""
         return ()
 
-    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
-        """Return facts about the responder's machine that no command provides; they follow the results of ``local``.
+    def look(self, plan: Plan, bound: RunInputs) -> object:
+        """Return facts about the responder's machine that no command provides, in a type of the check's choice.
 
-        It may do I/O, read-only. It runs just before the hosts are queried, or in parallel if the
-        check is ``slow``. An exception blocks, or warns if the check only warns.
+        ``judge`` gets them from ``runbook.checks.surveyed.looked``. It may do I/O, read-only. It runs just before the
+        hosts are queried, or in parallel if the check is ``slow``. An exception blocks, or warns if the check only
+        warns.
         """
-        return ()
+        return None
 
-    def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[Result]:
-        """Like :meth:`look`, but after the hosts have answered, to read a disk only if their answers call for it."""
-        return ()
+    def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> object:
+        """Like :meth:`look`, but after the hosts have answered, to read a disk only if their answers call for it.
+
+        ``judge`` gets the result from ``runbook.checks.surveyed.examined``.
+        """
+        return None
 
     @abstractmethod
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:

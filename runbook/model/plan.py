@@ -19,6 +19,7 @@ from runbook.base.plain_data import to_plain
 from runbook.model.bundle import Bundle
 from runbook.model.network_address import host_and_port, host_key
 from runbook.model.own_step import OwnStep
+from runbook.model.recovery_report import RecoveryReport
 from runbook.model.repair import Repair
 from runbook.model.services import API_SERVER, CLIENTS, COMPONENTS, ETCD, STATIC_POD, SYSTEMD
 from runbook.model.webhook import Webhook
@@ -238,6 +239,14 @@ class ChoiceWarning:
 
 
 @dataclass(frozen=True)
+class SourceProblem:
+    """Why a snapshot cannot be fetched or opened, and what to do."""
+
+    saw: str
+    do: str
+
+
+@dataclass(frozen=True)
 class NewerCopy:
     """A copy of the data with writes that the snapshot lacks. It is only named, never opened. 0 and "": unknown."""
 
@@ -253,7 +262,7 @@ class Snapshot:
 
     ``store`` is set if the snapshot is kept in a store. Then ``path`` is meaningless until the snapshot has been
     fetched; afterwards it is the local copy's path, and ``name`` is the name in the store. ``trouble`` is the reason
-    why fetching failed, as JSON with ``saw`` and ``do``. ``identity_file``, on the responder's machine, decrypts the
+    why fetching failed. ``identity_file``, on the responder's machine, decrypts the
     snapshot; see ``runbook.operate.snapshot_supply``. ``fingerprints`` are those of the source cluster's CAs, by file,
     from the sidecar.
     """
@@ -266,7 +275,7 @@ class Snapshot:
     store: StoreLocation | None = None
     identity_file: Path | None = None
     name: str = ""
-    trouble: str = ""
+    trouble: SourceProblem | None = None
     fingerprints: tuple[tuple[str, str], ...] = ()
     signed_by: tuple[str, ...] = ()
     """SSH public keys. If there are any, one of them must have signed the sidecar."""
@@ -274,8 +283,8 @@ class Snapshot:
     """Set if the snapshot is built from a write-ahead log. That counts as fetching it."""
     base: Snapshot | None = None
     """The snapshot to which the log is applied. The plan's checksum, store and keys belong to it."""
-    account: str = ""
-    """Once the snapshot is built: ``runbook.members.recovery.account.RecoveryReport`` as JSON."""
+    account: RecoveryReport | None = field(default=None, hash=False)
+    """Once the snapshot is built: how that was done."""
     warnings: tuple[ChoiceWarning, ...] = ()
     """Once the snapshot is selected from a store."""
     bundle: Bundle | None = None
@@ -318,7 +327,15 @@ class Snapshot:
         if not self.supplied:
             return self
         return replace(
-            self, path=NOWHERE, name="", trouble="", fingerprints=(), account="", warnings=(), bundle=None, by_date=""
+            self,
+            path=NOWHERE,
+            name="",
+            trouble=None,
+            fingerprints=(),
+            account=None,
+            warnings=(),
+            bundle=None,
+            by_date="",
         )
 
 

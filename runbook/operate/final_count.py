@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import functools
-import json
 from collections.abc import Mapping, Sequence
 from concurrent.futures import Future
 from pathlib import Path
@@ -32,7 +31,7 @@ from runbook.model import data_places
 from runbook.model.events import Event
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.step import Target
-from runbook.runs.run_state import RECOVERED, RunState
+from runbook.runs.run_state import RunState
 from runbook.sources.opening import held_copy
 from runbook.sources.opening.flaws import Use
 from runbook.sources.opening.opener import open_snapshot
@@ -45,19 +44,19 @@ LIST = "lost.txt"
 def list_salvage(directory: Path, plan: Plan) -> None:
     """Write a salvage's list when its run begins, because the journal has room for only a part of it."""
     if isinstance(plan, RestorePlan) and plan.snapshot.account:
-        _written(directory / LIST, json.loads(plan.snapshot.account).get("listing", ()))
+        _written(directory / LIST, plan.snapshot.account.listing)
 
 
 def final_count(directory: Path, nodes: Sequence[Target], past: RunState) -> dict[str, Any]:
     """Return the fields of the journal's line ``loss``. ``nodes`` are all members; ``directory`` is the run's."""
     if nodes[0].plan.restore.snapshot.is_salvaged:
-        path, journalled = directory / LIST, list(notes.lines(past.header[RECOVERED]["notes"]))
+        path, journalled = directory / LIST, list(notes.lines(past.recovery.notes if past.recovery else ()))
         return {"why": SALVAGED, "beside": [], **({"list": str(path)} if path.exists() else _written(path, journalled))}
     try:
         with contextlib.ExitStack() as held:
             disks = [held.enter_context(contextlib.closing(_set_aside(n))) for n in nodes]
             present = [(n, disk) for n, disk in zip(nodes, disks, strict=True) if n.name not in past.absent]
-            how, account = nodes[0].plan.restore.snapshot.recovery, past.header.get(RECOVERED)
+            how, account = nodes[0].plan.restore.snapshot.recovery, past.recovery
             set_aside = bool(how and how.member_dir)
             snapshot = functools.cache(lambda: _snapshot(*present[0], held))
             loss = None if account or past.absent else at_the_stop.count_without_logs(disks, snapshot)

@@ -16,8 +16,9 @@ from typing import TextIO
 from runbook.base import scratch
 from runbook.base.text import utc
 from runbook.hosts.upload import SourceTrouble
-from runbook.members.recovery.account import BUILT_EARLIER, RecoveryReport
+from runbook.members.recovery.account import BUILT_EARLIER
 from runbook.model.plan import Plan, RestorePlan
+from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import FRESHEST
 from runbook.model.states import FINISHED
 from runbook.model.step import Effect
@@ -29,9 +30,11 @@ from runbook.view.progress import waiting
 
 def keep(plan: RestorePlan, stream: TextIO) -> None:
     """Keep the snapshot if it was built from the members' own history, and say so."""
-    if not (cluster := _cluster(plan)):
+    cluster = _cluster(plan)
+    if not (cluster and plan.snapshot.account):
         return
-    about = {"built": utc(datetime.now(UTC)), "source": plan.snapshot.source, "account": plan.snapshot.account}
+    account = json.dumps(asdict(plan.snapshot.account))  # the released form of this file has it as a string
+    about = {"built": utc(datetime.now(UTC)), "source": plan.snapshot.source, "account": account}
     if shared_copy.keep_whole(cluster, _revision(plan), json.dumps(about).encode(), plan.snapshot.path):
         said = f"In case etcd compacts, revision {_revision(plan)} is kept encrypted in {shared_copy.place()} for a day"
         waiting.say(stream, f"{said}. `runbook finish` of any run destroys it.")
@@ -75,18 +78,18 @@ def reopened(plan: RestorePlan, held: contextlib.ExitStack, run: str = "") -> Re
         out, path = begun.enter_context(scratch.held(0, state_dir))
         scratch.write(blocks, out, scratch.place())
         held.push(begun.pop_all())
-        account = replace(RecoveryReport(**json.loads(about["account"])), complete=False)
+        account = replace(RecoveryReport.from_stored(json.loads(about["account"])), complete=False)
         saw = (
             f"the members cannot give revision {account.revision} now, so the snapshot is from {shared_copy.place()}; "
             f"it was built from {about['source']} at {about['built']}, and the disks are described as they were then"
         )
         account.note(BUILT_EARLIER, saw, "make sure that this is the moment that you mean")
-        return replace(plan, snapshot=replace(plan.snapshot, path=path, account=json.dumps(asdict(account))))
+        return replace(plan, snapshot=replace(plan.snapshot, path=path, account=account))
     return None
 
 
 def _revision(plan: RestorePlan) -> str:
-    return str(json.loads(plan.snapshot.account)["revision"])
+    return str(plan.snapshot.account.revision) if plan.snapshot.account else ""
 
 
 def _cluster(plan: Plan) -> str:

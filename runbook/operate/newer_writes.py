@@ -22,7 +22,7 @@ from runbook.model.states import Verdict, View, Views
 from runbook.model.step import Effect, Step, Target
 from runbook.procedures.kept_data import place_in_use
 from runbook.runs.entries import Absence, StateChange
-from runbook.runs.run_state import RECOVERED, RunState
+from runbook.runs.run_state import RunState
 
 
 def promises_all_writes(plan: Plan) -> bool:
@@ -36,7 +36,7 @@ def objections(live: LiveRun, step: Step, nodes: Sequence[Target]) -> dict[str, 
     if not promises_all_writes(live.plan):
         return {}
     past, nodes = live.past, [n for n in nodes if n.runs(ETCD)]
-    account = past.header.get(RECOVERED)
+    account = past.recovery
     guarded = Effect.BEGINS_OUTAGE in step.effects or Effect.REPLACES_DATA in step.effects
     if not (nodes and account and guarded) or nodes[0].bound.joining:
         return {}

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
@@ -64,8 +63,10 @@ def built(
     _require_node(source, plan)
     with contextlib.ExitStack() as held:
         made = snapshot_supply.recovered(plan, held, stream)
-        notes = [*map(vars, made.warnings), *(json.loads(made.account)["notes"] if made.account else ())]
-        warnings = {note["saw"]: note["id"] for note in notes if note["do"] and note["id"] not in VERBS}
+        warnings = {warning.saw: warning.id for warning in made.warnings if warning.do}
+        for note in made.account.notes if made.account else ():
+            if note["do"] and note["id"] not in VERBS:
+                warnings[note["saw"]] = note["id"]
         path = made.path if made.supplied else _plain_file(plan, held)
         if not made.recovery:  # a recovery has verified what it has built, and its notes say what is missing
             try:

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import contextlib
-import json
-from collections.abc import Mapping, Sequence
-from dataclasses import asdict, replace
+from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
-from typing import IO, Any
+from typing import IO
 
 from runbook.base import scratch
 from runbook.base.background import beside
@@ -16,10 +15,10 @@ from runbook.hosts.connecting import enter_lab
 from runbook.hosts.upload import SourceTrouble
 from runbook.members.followed.restoring import StoredLog
 from runbook.members.recovery import kept_history, sources
-from runbook.members.recovery.account import RecoveryReport
 from runbook.members.recovery.disks import CopiedDisk, HostDisk, host_disks
 from runbook.members.salvage.build import salvage
 from runbook.model.plan import Recovery, RestorePlan, Snapshot
+from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import RunInputs, Target
 from runbook.operate.host_keys import keys_of
 from runbook.runs import directory as runs
@@ -62,7 +61,7 @@ def built(
                 account = salvage(disks, how, out, keys_of(plan))
             else:
                 account = kept_history.reaching_back(build, nodes, disks, how, out)
-    told = json.dumps(asdict(replace(account, base=base.name if base else "")))
+    told = replace(account, base=base.name if base else "")
     made = replace(plan.snapshot, path=path, account=told, fingerprints=base.fingerprints if base else ())
     return replace(plan, snapshot=replace(made, bundle=base.bundle, by_date=base.by_date) if base else made)
 
@@ -79,12 +78,12 @@ def _on_snapshot(base: Snapshot, disks: Sequence[HostDisk], how: Recovery, out: 
         return sources.from_snapshot(file, disks, how, out)
 
 
-def pinned(source: Snapshot, account: Mapping[str, Any]) -> Snapshot:
+def pinned(source: Snapshot, account: RecoveryReport) -> Snapshot:
     """Return the source with the choices that a run has journalled, so that it gives the same snapshot again."""
     if not source.recovery or source.is_salvaged:
         return source
-    base = source.base and replace(source.base, name=str(account.get("base", "")))
-    again = replace(source.recovery, until=str(account.get("revision", "")), drop_uncertain=False)
+    base = source.base and replace(source.base, name=account.base)
+    again = replace(source.recovery, until=str(account.revision or ""), drop_uncertain=False)
     return replace(source, recovery=again, base=base)
 
 

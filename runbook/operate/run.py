@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
@@ -182,10 +181,9 @@ def _snapshot_fields(plan: Plan) -> dict[str, object]:
     """Return what the journal's first line says about the snapshot. Every first line has the field ``snapshot``."""
     if not isinstance(plan, RestorePlan):
         return {"snapshot": ""}
-    account = json.loads(plan.snapshot.account or "{}")
-    account.pop("listing", None)
+    account = plan.snapshot.account
     return {
         "snapshot": plan.snapshot.source,
         **({FOUND: plan.snapshot.shown} if plan.snapshot.store else {}),
-        **({RECOVERED: account} if account else {}),
+        **({RECOVERED: account.journalled()} if account else {}),
     }

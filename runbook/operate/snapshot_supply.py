@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import contextlib
 import itertools
-import json
 import os
 import shlex
 from collections.abc import Iterator, Sequence
@@ -35,7 +34,8 @@ from runbook.members import choice_warnings
 from runbook.members.followed import restoring
 from runbook.members.recovery.early_copy import COMPACTED
 from runbook.model.bundle import Bundle
-from runbook.model.plan import ChoiceWarning, Plan, Recovery, RestorePlan, Snapshot, StoreLocation
+from runbook.model.plan import ChoiceWarning, Plan, Recovery, RestorePlan, Snapshot, SourceProblem, StoreLocation
+from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import as_a_store
 from runbook.model.snapshot_url import Reference, about, is_reference, parse_reference
 from runbook.model.states import FINISHED
@@ -43,7 +43,7 @@ from runbook.model.step import Effect, RunInputs, Step
 from runbook.model.transport import Claim
 from runbook.operate import kept_moment, recovered_snapshot
 from runbook.planfile.sources import packed_on_its_node
-from runbook.runs.run_state import FOUND, RECOVERED, RunState
+from runbook.runs.run_state import FOUND, RunState
 from runbook.sources.copies import in_store
 from runbook.sources.download import backup_of
 from runbook.sources.opening import flaws
@@ -144,7 +144,7 @@ def for_checks(plan: Plan, stream: TextIO) -> Iterator[Plan]:
         except SnapshotUnavailable as error:
             plan = replace(
                 plan.restore,
-                snapshot=replace(plan.restore.snapshot, trouble=json.dumps({"saw": error.saw, "do": error.do})),
+                snapshot=replace(plan.restore.snapshot, trouble=SourceProblem(error.saw, error.do)),
             )
         yield plan
 
@@ -194,8 +194,8 @@ def recovered(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO) -> 
 def bundle_beside(plan: RestorePlan) -> Bundle | None:
     """Return the bundle of a snapshot that was fetched or built; None if there is none that this machine can open."""
     source = plan.snapshot
-    if source.base:
-        source = replace(source.base, name=json.loads(source.account)["base"])
+    if source.base and source.account:
+        source = replace(source.base, name=source.account.base)
     if not source.store:
         return None
     plan = replace(plan, snapshot=source)
@@ -256,7 +256,7 @@ class Supply:
 
     def _again(self, plan: RestorePlan, stream: TextIO | None) -> RestorePlan:
         """Return the plan with the snapshot that the run has built. Raises SnapshotUnavailable."""
-        source, account = plan.snapshot, self.past.header.get(RECOVERED, {})
+        source, account = plan.snapshot, self.past.recovery or RecoveryReport()
         with _building():
             found = kept_moment.reopened(plan, self._held, self.past.run)
             if not found or open_snapshot(found.snapshot, Use.IDENTIFY).facts.sha256 != self.sha256:
@@ -266,7 +266,7 @@ class Supply:
         if open_snapshot(found.snapshot, Use.IDENTIFY).facts.sha256 != self.sha256:
             back = NextStep(f"runbook rollback {self.past.run}", "then start a new run")
             raise SnapshotUnavailable("the members' data has changed since the run began", "start a new run", (back,))
-        own = replace(source, path=found.snapshot.path, account=json.dumps(account), bundle=found.snapshot.bundle)
+        own = replace(source, path=found.snapshot.path, account=account, bundle=found.snapshot.bundle)
         return replace(plan, snapshot=replace(own, by_date=found.snapshot.by_date))
 
 

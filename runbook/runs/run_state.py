@@ -11,6 +11,7 @@ from runbook.base.clock import between
 from runbook.model.finding import Finding
 from runbook.model.generation import FORWARD, OLD, Generation
 from runbook.model.reason import PREPARING_FAILED
+from runbook.model.recovery_report import RecoveryReport
 from runbook.model.repair import Repair
 from runbook.model.repairs import of_header
 from runbook.model.states import FINISHED, NOT_BEGUN, StepState
@@ -155,6 +156,12 @@ class RunState:
     def repairs(self) -> tuple[Repair, ...]:
         """The repairs of the run's plan; empty for a restore."""
         return of_header(self.header)
+
+    @property
+    def recovery(self) -> RecoveryReport | None:
+        """How the run's snapshot was built; None if it was not built from a log."""
+        stored = self.header.get(RECOVERED)
+        return RecoveryReport.from_stored(stored) if stored else None
 
     @property
     def fresh_hosts(self) -> bool:

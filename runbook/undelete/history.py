@@ -18,10 +18,10 @@ from runbook.etcd_files.objects.index import entries
 from runbook.etcd_files.objects.key_table import EntryLocation
 from runbook.etcd_files.wal.records import MOST
 from runbook.members.recovery import moment
-from runbook.members.recovery.account import RecoveryReport
 from runbook.members.recovery.keyspace import Change, Keyspace
 from runbook.model import kinds
 from runbook.model.plan import Recovery
+from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import BEFORE_DELETE
 
 

@@ -14,9 +14,9 @@ from runbook.base.errors import Refused
 from runbook.drill import programs
 from runbook.drill.sandbox import sandbox
 from runbook.members.recovery import sources
-from runbook.members.recovery.account import RecoveryReport
 from runbook.members.recovery.disks import CopiedDisk
 from runbook.model.plan import Recovery
+from runbook.model.recovery_report import RecoveryReport
 from tests.damage import formats
 from tests.damage.cases import Case
 from tests.damage.corpus import DATABASE, NEVER_ACKNOWLEDGED, Corpus, written

@@ -11,10 +11,10 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from runbook.base.errors import Refused
-from runbook.members.recovery.account import RecoveryReport
 from runbook.members.recovery.disks import CopiedDisk
 from runbook.members.salvage.build import salvage
 from runbook.model.plan import Recovery
+from runbook.model.recovery_report import RecoveryReport
 from tests.damage import judge as ordinary
 from tests.damage.cases import Case
 from tests.damage.corpus import NEVER_ACKNOWLEDGED, written

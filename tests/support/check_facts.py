@@ -8,7 +8,7 @@ from runbook.survey.collecting import Job, Visit
 OWN = None
 
 
-def surveyed(plan, answers, *receivers):
+def surveyed(plan, answers, *receivers, looked=None):
     """Each host's first answers go to these collectors, in turn. The rest, and those marked OWN, are the check's."""
     own, found = dict(answers), {fact.field: {} for fact in receivers if fact}
     for place in (place for place in places(plan) if place.name in answers):
@@ -21,4 +21,4 @@ def surveyed(plan, answers, *receivers):
                 job.go_on({name: next(left, Result(1)) for name in job.questions})
             if job.found is not None:
                 found[fact.field][place] = job.found
-    return Seen({host: said for host, said in own.items() if said or not host}, found)
+    return Seen({host: said for host, said in own.items() if said or not host}, found, looked)

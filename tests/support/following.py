@@ -6,6 +6,7 @@ import json
 import shutil
 import subprocess
 from collections.abc import Sequence
+from dataclasses import asdict
 from pathlib import Path
 from typing import IO, Any
 
@@ -97,5 +98,5 @@ class Site:
         """Build the snapshot for ``Member.restored``, and return the account."""
         with local_snapshot(self.plan(query), "again", None) as plan:
             shutil.copy(plan.snapshot.path, self.members[0].box.directory / "built.db")
-            account: Json = json.loads(plan.snapshot.account)
+            account: Json = asdict(plan.snapshot.account)
             return account

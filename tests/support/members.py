@@ -17,9 +17,9 @@ from typing import Any
 from runbook.drill import programs
 from runbook.drill.sandbox import Sandbox, free_ports, sandbox
 from runbook.members.recovery import sources
-from runbook.members.recovery.account import RecoveryReport
 from runbook.members.recovery.disks import CopiedDisk
 from runbook.model.plan import Recovery
+from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import FRESHEST
 
 Json = dict[str, Any]

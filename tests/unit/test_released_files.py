@@ -310,7 +310,7 @@ def test_a_signed_and_followed_log_gives_the_writes_after_its_snapshot(release, 
     with contextlib.ExitStack() as held:
         built = supply.recovered(planfile.load(laptop.home / "plan.yaml"), held, io.StringIO())
         assert b"the snapshot" in built.path.read_bytes()
-    assert json.loads(built.account)["revision"] > json.loads(next(store.glob("*.age.json")).read_text())["revision"]
+    assert built.account.revision > json.loads(next(store.glob("*.age.json")).read_text())["revision"]
 
 
 @pytest.mark.slow

@@ -3,24 +3,24 @@
 from __future__ import annotations
 
 import contextlib
-import json
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import asdict
+from collections.abc import Iterator, Mapping
 
 from runbook.base.errors import Refused
 from runbook.base.text import listed, printable
 from runbook.checks.facts.host import plane_of
 from runbook.checks.preflight import snapshot_content
-from runbook.etcd_files.format.content import Content
+from runbook.checks.preflight.snapshot_content import Obstacle, Unread
+from runbook.checks.surveyed import looked
 from runbook.members.nodes import nodes_in
 from runbook.model.check import Answers, Check
 from runbook.model.finding import LATER, Finding
 from runbook.model.network_address import url_address
 from runbook.model.plan import Plan
-from runbook.model.step import Result, RunInputs
+from runbook.model.step import RunInputs
 from runbook.supervisors.kubeadm import fit, kubelet
 from runbook.supervisors.kubeadm.control_plane import ControlPlane, address_of
 
+NO_BUNDLE = Unread(Obstacle.NOT_WHOLE, "the bundle was not fetched")
 AGAIN = "write the plan again with `runbook init --fresh-hosts`"
 
 
@@ -30,36 +30,41 @@ class BundleFits(Check, id="BundleFits"):
     advice = "Use another snapshot, or write the plan again."
     slow, always_shown = True, True
 
-    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> tuple[fit.Fit, dict[str, bool]] | Unread:
         """The comparison with the snapshot, and its Nodes."""
-        source, (content, *_) = plan.restore.snapshot, snapshot_content.look(plan, bound)
-        if not (source.bundle and content.ok):
-            return [Result(1, err=content.err or "the bundle was not fetched")]
-        found = fit.judge(source.bundle, source.path, Content.from_json(content.out))
-        return [Result(0, json.dumps(asdict(found) | {"nodes": _stored_nodes(plan)}))]
+        source = plan.restore.snapshot
+        content = snapshot_content.look(plan, bound)
+        if isinstance(content, Unread):
+            return content
+        if not source.bundle:
+            return NO_BUNDLE
+        return fit.judge(source.bundle, source.path, content), _stored_nodes(plan)
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Another check says why a snapshot could not be fetched."""
-        (result,), source = answers[""], plan.restore.snapshot
-        if not (result.ok and source.bundle):
-            yield from () if source.trouble else [self.blocks("", result.err, "use another snapshot")]
+        source = plan.restore.snapshot
+        compared = looked(self.look, answers) or NO_BUNDLE
+        if isinstance(compared, Unread):
+            yield from () if source.trouble else [self.blocks("", compared.saw, "use another snapshot")]
             return
-        found, plane, name = json.loads(result.out), plane_of(plan), source.bundle.name
-        if found["faults"] or not plane:
-            yield self.blocks("", f"{name} does not fit: {'; '.join(found['faults'])}", "use another snapshot")
+        found, nodes = compared
+        plane = plane_of(plan)
+        name = source.bundle.name if source.bundle else ""
+        if found.faults or not plane:
+            yield self.blocks("", f"{name} does not fit: {'; '.join(found.faults)}", "use another snapshot")
         elif differs := list(_differences(plan, plane)):
             yield self.blocks("", f"the plan does not match {name}: {'; '.join(differs)}", AGAIN)
-        elif found["lacks"]:  # NewMachines blocks unless the machines have the vital ones
-            saw = "; ".join([f"{name} lacks {listed(found['lacks'])}", *found["unproven"]])
+        elif found.lacks:  # NewMachines blocks unless the machines have the vital ones
+            saw = "; ".join([f"{name} lacks {listed(found.lacks)}", *found.unproven])
             yield self.warns("", saw, "put these files on each new machine, or use another snapshot")
-        elif found["unproven"]:
-            yield self.warns("", f"{name}: {'; '.join(found['unproven'])}", "if the run fails, roll it back")
+        elif found.unproven:
+            yield self.warns("", f"{name}: {'; '.join(found.unproven)}", "if the run fails, roll it back")
         else:
             yield self.ok("", f"{name}, from {plane.bundle.host}, has the CAs and the keys of the snapshot's cluster")
         if plane and (own := "; ".join(kubelet.not_passed_on(plane.bundle, plane.address))):
             do = f"give each new machine its own version of what it needs of these: {own}"
             yield self.warns("", f"the new machines do not get {own}", do, LATER)
-        if found["nodes"] and (odd := list(_odd_removals(plan, found["nodes"]))):
+        if nodes and (odd := list(_odd_removals(plan, nodes))):
             yield self.warns("", "; ".join(odd), "correct spec.restore.freshHosts.removeNodes, unless you mean that")
 
 

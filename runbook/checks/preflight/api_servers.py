@@ -14,6 +14,7 @@ from runbook.checks.facts.cluster import STATUS
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.node_names import api_places, is_at
+from runbook.checks.preflight.snapshot_content import Unread
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import api_leases
@@ -181,9 +182,9 @@ class ApiServersListed(Surveyed, id="ApiServersListed"):
         own = [ask("ip", "-o", "addr")] if is_api_host(n) and n.plan.runs_as.unit_of(API_SERVER) else []
         return [api_leases.question(n), *own] if is_member(n) else own
 
-    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> Content | Unread | None:
         """The snapshot's content, read once for all checks. A rollback does not need the file."""
-        return () if bound.back.number else snapshot_content.look(plan, bound)
+        return None if bound.back.number else snapshot_content.look(plan, bound)
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Leases end only under a leader. Without one, and in the snapshot, an address may be history."""
@@ -196,7 +197,8 @@ class ApiServersListed(Surveyed, id="ApiServersListed"):
         def strangers(addresses: Iterable[str]) -> list[str]:
             return [one for one in dict.fromkeys(addresses) if host_key(one) not in own]
 
-        known = [address for seen in answers[""][:1] for address in _in_snapshot(seen)]
+        content = snapshot_content.content_in(answers)
+        known = api_leases.addresses(content.kept if content else ())
         running: list[str] = []
         for node, (keys, *_) in heard(answers, plan.members):
             serves = keys.ok and STATUS.of(answers)[node].has_leader
@@ -220,7 +222,3 @@ class ApiServersListed(Surveyed, id="ApiServersListed"):
         else:
             saw = "no etcd that serves names an API server, so runbook cannot tell whether the plan has all of them"
             yield self.warns("", saw, "compare the plan's API hosts with the backends of your load balancer")
-
-
-def _in_snapshot(seen: Result) -> list[str]:
-    return api_leases.addresses(Content.from_json(seen.out).kept if seen.ok else ())

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 
 from runbook.base.untrusted import ParseError
 from runbook.checks.facts.cluster import CONTROL_PLANE_NODES
 from runbook.checks.preflight import snapshot_content
+from runbook.checks.preflight.snapshot_content import Unread
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import kubernetes
 from runbook.cluster.cluster_api import WHERE, Cluster
@@ -16,7 +17,7 @@ from runbook.etcd_files.objects.kept import kept_objects
 from runbook.model.check import Answers
 from runbook.model.finding import SETTLED, Finding, Severity
 from runbook.model.plan import Node, Plan, Worker
-from runbook.model.step import Result, RunInputs
+from runbook.model.step import RunInputs
 
 DANGER = "Cluster API may replace machines during the run, and a control plane takes its data with it"
 
@@ -39,7 +40,7 @@ class ClusterApi(Surveyed, id="ClusterApi"):
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only the management cluster knows whether the Cluster is paused already."""
         live = _clusters(node for listing in CONTROL_PLANE_NODES.of(answers).values() for node in listing.nodes)
-        clusters = live or _clusters(_stored(answers.get("", ())))
+        clusters = live or _clusters(_stored(snapshot_content.content_in(answers)))
         nodes = "the Nodes" if live else "the snapshot's Nodes"
         for one in clusters:
             saw = f"{nodes} belong to the Cluster {one.namespace}/{one.name}: unless it is paused, {DANGER}"
@@ -53,7 +54,7 @@ class ClusterApiRestore(ClusterApi, id="ClusterApiRestore"):
 
     slow, fetches = True, True
 
-    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> Content | Unread:
         """The snapshot's content, read once for all checks."""
         return snapshot_content.look(plan, bound)
 
@@ -77,8 +78,8 @@ def _clusters(nodes: Iterable[kubernetes.KubeNode]) -> list[Cluster]:
     return sorted({node.cluster_api for node in nodes if node.cluster_api})
 
 
-def _stored(looked: Sequence[Result]) -> Iterator[kubernetes.KubeNode]:
-    if looked and looked[0].ok:
-        for item in kept_objects(Content.from_json(looked[0].out), "Node"):
+def _stored(content: Content | None) -> Iterator[kubernetes.KubeNode]:
+    if content:
+        for item in kept_objects(content, "Node"):
             with contextlib.suppress(ParseError):
                 yield kubernetes.node(item)

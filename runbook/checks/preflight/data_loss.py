@@ -6,7 +6,6 @@ goes on writing, so ``runbook.operate.final_count`` counts again afterwards.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
@@ -29,6 +28,7 @@ from runbook.members.recovery.election import Standing
 from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
+from runbook.model.recovery_report import Note, RecoveryReport
 from runbook.model.step import Command, Target
 from runbook.sources import newer_copies
 from runbook.stores.catalogue import AHEAD
@@ -123,12 +123,11 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
         running.sort(key=lambda pair: pair[1].revision, reverse=True)
         elsewhere = newer_copies.writes_in(copies)
         if snapshot.account and snapshot.is_salvaged:
-            yield from self._salvaged(json.loads(snapshot.account)["notes"], content, next(iter(running), None), now)
-        elif snapshot.account:
-            account = json.loads(snapshot.account)
+            yield from self._salvaged(snapshot.account.notes, content, next(iter(running), None), now)
+        elif account := snapshot.account:
             yield from self._recovered(account, content, running, now, elsewhere)
             if running:
-                yield from self._united(plan, account["notes"])
+                yield from self._united(plan, account.notes)
         elif seen:
             silence = next((one.why for _, one in seen if one), "no etcd answers")
             yield from self._of_file(plan, content, running, _taken(plan, content, now), silence, elsewhere)
@@ -150,7 +149,7 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
         yield from self._uncounted(content, source, held or silence, do)
 
     def _salvaged(
-        self, notes: Sequence[Mapping[str, Any]], content: Content, serving: tuple[Node, Living] | None, now: float
+        self, notes: Sequence[Note], content: Content, serving: tuple[Node, Living] | None, now: float
     ) -> Iterator[Finding]:
         """There are no counts: a zero would claim more than is known."""
         source = _moment({}, content, now)
@@ -164,10 +163,10 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
             yield self.warns("", note["saw"], note["do"], {"note": note["id"], **note["data"]})
 
     def _recovered(
-        self, account: Mapping[str, Any], content: Content, running: Running, now: float, elsewhere: str
+        self, account: RecoveryReport, content: Content, running: Running, now: float, elsewhere: str
     ) -> Iterator[Finding]:
         """Report what the log showed, or else a running member that has taken more writes since: never both."""
-        notes = account["notes"]
+        notes = account.notes
         by_id = {note["id"]: note["data"] for note in notes}
         source = _moment(by_id, content, now)
         apart = {node.name: one for node, one in running if _is_apart(node, one, notes, content)}
@@ -178,9 +177,9 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
         if serving and goes_on and serving[1].whole:
             yield from self._compared(*serving, content, source, diverged, elsewhere)
         else:
-            why = "" if account["complete"] else "writes that are not in the log that was read"
+            why = "" if account.complete else "writes that are not in the log that was read"
             why = "the writes since the log was read" if goes_on else why
-            summary = by_id.get("changes") or {**Changes().summary(), **account["lost"]}
+            summary = by_id.get("changes") or {**Changes().summary(), **account.lost}
             yield from self._counted(source, summary, why, diverged, elsewhere)
             if why and not any(summary[verb] for verb in VERBS):
                 yield from self._unfinished(content)
@@ -193,7 +192,7 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
             data |= {"usable": _is_usable(data)} if note["id"] == "disk" else {}
             yield self.warns("", note["saw"], note["do"], data) if note["do"] else self.ok("", note["saw"], data)
 
-    def _united(self, plan: Plan, notes: Sequence[Mapping[str, Any]]) -> Iterator[Finding]:
+    def _united(self, plan: Plan, notes: Sequence[Note]) -> Iterator[Finding]:
         """After the plan of one history, that of another would succeed too, and seem to have brought its data back."""
         how, standings = plan.restore.snapshot.recovery, _standings(notes)
         if not (how and how.force) or how.until or how.member_dir or how.member not in standings:
@@ -269,7 +268,7 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
             yield self.warns("", saw, NAMED["jobs"][1], {"about": "jobs", **found})
 
 
-def _standings(notes: Sequence[Mapping[str, Any]]) -> dict[str, str]:
+def _standings(notes: Sequence[Note]) -> dict[str, str]:
     return {note["data"]["name"]: note["data"].get("standing", "") for note in notes if note["id"] == "disk"}
 
 
@@ -323,7 +322,7 @@ def _is_usable(disk: Mapping[str, Any]) -> bool:
     return whole_log and bool(disk.get("revision")) and disk.get("standing") in (Standing.SAME, Standing.BEHIND)
 
 
-def _is_apart(node: Node, now: Living, notes: Sequence[Mapping[str, Any]], content: Content) -> bool:
+def _is_apart(node: Node, now: Living, notes: Sequence[Note], content: Content) -> bool:
     """Return True if this running member is not of the history from which the snapshot was built."""
     if any(n["data"].get("name") == node.name and n["data"].get("standing") in ("empty", "other") for n in notes):
         return True

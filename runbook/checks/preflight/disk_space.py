@@ -11,7 +11,7 @@ from runbook.base.text import listed, plural, size
 from runbook.base.untrusted import whole
 from runbook.checks.facts.host import CONFIG, DISKS, member_configs, plane_of
 from runbook.checks.scripts import shell
-from runbook.checks.surveyed import Fact, Surveyed
+from runbook.checks.surveyed import Fact, Surveyed, looked
 from runbook.cluster import clients
 from runbook.cluster.host_config import DEFAULT_QUOTA
 from runbook.hosts.commands import ask, is_member, script, ssh_command
@@ -47,14 +47,14 @@ class DiskSpace(Surveyed, id="DiskSpace"):
             there.append(script(DISCARDED, f"{data_places.before_swap(n)}/member/snap/db", port))
         return there
 
-    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> int | None:
         """The size of a snapshot on this machine."""
         if plan.restore.snapshot.node:
-            return ()
+            return None
         try:
-            return [Result(0, str(os.stat(plan.restore.snapshot.path).st_size))]
-        except OSError as error:
-            return [Result(1, err=str(error))]
+            return os.stat(plan.restore.snapshot.path).st_size
+        except OSError:
+            return None
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The needs of paths on the same file system are added up."""
@@ -112,10 +112,9 @@ def _discards(plan: Plan, bound: RunInputs) -> str:
 def snapshot_size(plan: Plan, answers: Answers) -> int | None:
     """Return the size of the snapshot in bytes, from the answers to :class:`DiskSpace`; None if unknown."""
     if plan.restore.snapshot.node is None:
-        result = answers[""][0]
-    else:
-        mine = answers.get(plan.restore.snapshot.node, ())
-        result = mine[0] if mine else Result(None)
+        return looked(DiskSpace.look, answers)
+    mine = answers.get(plan.restore.snapshot.node, ())
+    result = mine[0] if mine else Result(None)
     return whole(result.out.strip()) if result.ok else None
 
 

@@ -11,7 +11,7 @@ from runbook.base.text import listed, printable
 from runbook.checks.facts.cluster import STATUS, answering
 from runbook.checks.facts.host import CONFIG, member_configs, plane_of
 from runbook.checks.scripts import shell
-from runbook.checks.surveyed import Fact, Surveyed, on_members
+from runbook.checks.surveyed import Fact, Surveyed, looked, on_members
 from runbook.cluster import clients, tools
 from runbook.cluster import etcd as parse
 from runbook.cluster.etcd_versions import BUMP_SINCE, OLDEST, Version, better, dots, faults, release, too_old
@@ -188,24 +188,21 @@ class EtcdTools(Surveyed, id="EtcdTools"):
         uploads = tools.uploaded(plan, bound)
         return [ask(f"{plan.tools.upload}/{name}", *words) for name, *words in OPTION_QUESTIONS if name in uploads]
 
-    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> Sequence[str]:
         """Tools to upload that are not executable files."""
         if not plan.tools.upload:
             return ()
         files = [plan.tools.upload / name for name in tools.uploaded(plan, bound)]
-        bad = [str(f) for f in files if not (f.is_file() and os.access(f, os.X_OK))]
-        return [Result(0, "\n".join(bad))]
+        return [str(f) for f in files if not (f.is_file() and os.access(f, os.X_OK))]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Without the flags for the revision bump, a restore to an old revision would leave every watch stale."""
         uploads, own = tools.uploaded(plan, bound), tools.of_hosts(plan, bound)
         if uploads:
-            *asked, bad = answers[""]
-            if bad.out:
+            asked = answers[""]
+            if unusable := looked(self.look, answers):
                 do = f"put the tools there, and make them executable: chmod +x {plan.tools.upload}/*tl"
-                yield self.blocks(
-                    "", f"missing on this machine, or not executable: {listed(bad.out.split(chr(10)))}", do
-                )
+                yield self.blocks("", f"missing on this machine, or not executable: {listed(unusable)}", do)
             elif any(r.code in (126, 127) for r in asked):
                 saw = (
                     f"etcd's tools in {plan.tools.upload} do not run on this machine, so their options were not checked"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import posixpath
 from collections.abc import Iterator, Sequence
 from datetime import datetime
@@ -20,6 +19,7 @@ from runbook.hosts.commands import ask, is_member, is_node, script
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
+from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import Command, RunInputs, Target
 from runbook.sources.foreign.belonging import UNPROVEN, is_certain, objection
 
@@ -69,15 +69,15 @@ class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A chain of hashes cannot show that its last segments were removed. Only the members can."""
-        account = json.loads(plan.restore.snapshot.account or "{}")
-        ends = [note["data"]["end"] for note in account.get("notes", ()) if note["id"] == "followed"]
+        account = plan.restore.snapshot.account or RecoveryReport()
+        ends = [note["data"]["end"] for note in account.notes if note["id"] == "followed"]
         if not ends:
             return
         end, later = datetime.fromisoformat(ends[0]), {}
         for node, (written,) in heard(answers, plan.members):
             status = answering(answers).get(node)
             behind = (whole(written.out.strip()) or 0) - end.timestamp()
-            if behind > BEHIND and (not status or status.revision > account["revision"]):
+            if behind > BEHIND and (not status or status.revision > account.revision):
                 later[node.name] = behind
         if not later:
             yield self.ok("", f"no member shows later writes than the shipped log, which ends at {utc(end)}")

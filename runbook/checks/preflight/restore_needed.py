@@ -9,6 +9,7 @@ from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.data_loss import TRIAGE_FIRST
 from runbook.checks.preflight.running_keys import which_cluster
+from runbook.checks.preflight.snapshot_content import Unread
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import below_prefix, identity
 from runbook.cluster.host_config import ETCD_PREFIX
@@ -19,7 +20,7 @@ from runbook.hosts.commands import is_member
 from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
-from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.step import Command, RunInputs, Target
 
 
 class RestoreNeeded(Surveyed, id="RestoreNeeded"):
@@ -45,7 +46,7 @@ class RestoreNeeded(Surveyed, id="RestoreNeeded"):
         """Only the API server's manifest has the prefix."""
         return which_cluster(n, "$PREFIX") if is_member(n) else ()
 
-    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> Content | Unread:
         """The snapshot's content, read once for all checks."""
         return snapshot_content.look(plan, bound)
 
@@ -58,8 +59,7 @@ class RestoreNeeded(Surveyed, id="RestoreNeeded"):
         apis = (config.api for node, config in CONFIG.of(answers).items() if not node.is_member)
         if any(api and api.etcd_prefix != ETCD_PREFIX for api in apis):  # the members' hosts had to find it
             held = {name: own if own and own.kube_system else None for name, own in held.items()}
-        seen = answers[""][0]
-        if foreign := list(self._foreign(plan, held, Content.from_json(seen.out) if seen.ok else None)):
+        if foreign := list(self._foreign(plan, held, snapshot_content.content_in(answers))):
             yield from foreign
             return
         said, lists = answering(answers), MEMBER_LIST.of(answers)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import time
 from collections.abc import Iterator, Sequence
@@ -14,7 +13,7 @@ from runbook.base.text import listed
 from runbook.checks.facts.cluster import STATUS, answering
 from runbook.checks.preflight.snapshot_content import fetched
 from runbook.checks.preflight.snapshot_integrity import status_there
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Surveyed, looked
 from runbook.cluster import etcd
 from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.hosts.commands import is_member
@@ -23,7 +22,7 @@ from runbook.model.check import Answers, heard
 from runbook.model.finding import NO_ACTION, Finding
 from runbook.model.generation import HIGHEST
 from runbook.model.plan import Plan
-from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.step import Command, RunInputs, Target
 from runbook.sources.opening.flaws import Flawed
 
 UNREAD = "snapshot-revision-unknown"
@@ -51,17 +50,17 @@ def beyond(now: float) -> int:
     return int(now) * 1_000_000
 
 
-def local_revision(path: Path) -> Result:
-    """Return the last revision of a snapshot on the responder's machine, as a result."""
+def local_revision(path: Path) -> int | None:
+    """Return the last revision of a snapshot on the responder's machine; None if it cannot be read."""
     try:
         fd = os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK)
-    except OSError as error:
-        return Result(1, err=f"{path}: {error.strerror}")
+    except OSError:
+        return None
     try:
         octets = os.fstat(fd).st_size
-        return Result(0, str(Database(fd, octets - octets % 512).last_revision()))
-    except (NotBolt, OSError) as error:
-        return Result(1, err=f"{path}: the file {error}")
+        return Database(fd, octets - octets % 512).last_revision()
+    except (NotBolt, OSError):
+        return None
     finally:
         os.close(fd)
 
@@ -78,15 +77,14 @@ class Bump(Surveyed, id="Bump"):
         """The revision of a snapshot on this host."""
         return [status_there(n)] if is_member(n) and n.plan.restore.snapshot.node == n.name else ()
 
-    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> int | None:
         """The snapshot's revision; for a snapshot on a node, that of the downloaded copy."""
-        now = Result(0, str(beyond(time.time())))
         if not plan.restore.snapshot.node:
-            return [local_revision(plan.restore.snapshot.path), now]
+            return local_revision(plan.restore.snapshot.path)
         try:
-            return [Result(0, str(fetched(plan).result().facts.revision)), now]
-        except (Flawed, ValueError, OSError) as error:
-            return [Result(1, err=str(error)), now]
+            return fetched(plan).result().facts.revision
+        except (Flawed, ValueError, OSError):
+            return None
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """With a lower revision, watches would continue at revisions that now have another meaning."""
@@ -107,7 +105,7 @@ class Bump(Surveyed, id="Bump"):
         elif (on_disk := _on_disks(plan)) and restored >= max(snapshot, on_disk, *revisions.values()) + MARGIN // 2:
             yield self.ok("", f"the restored revision will be {restored}, far above the data on the members' disks")
         elif not revisions or max(revisions.values()) < snapshot:
-            yield self._unknown(snapshot, restored, max(revisions.values(), default=None), int(answers[""][1].out))
+            yield self._unknown(snapshot, restored, max(revisions.values(), default=None), beyond(time.time()))
         elif restored > max(revisions.values()):
             current = f"above the current revision {max(revisions.values())}"
             yield self.ok("", f"the restored revision will be {snapshot} + {bump} = {restored}, {current}")
@@ -146,7 +144,7 @@ def _on_disks(plan: Plan) -> int:
     how = plan.restore.snapshot.recovery
     if not (how and plan.restore.snapshot.account) or how.directory:
         return 0
-    notes = json.loads(plan.restore.snapshot.account)["notes"]
+    notes = plan.restore.snapshot.account.notes
     noted = {note["id"] for note in notes}
     if BUILT_EARLIER in noted or not noted & {"disk", "log"}:
         return 0
@@ -154,9 +152,9 @@ def _on_disks(plan: Plan) -> int:
 
 
 def _snapshot_revision(plan: Plan, answers: Answers) -> int | None:
-    result = answers[""][0]
-    if result.ok:
-        return int(result.out)
+    revision = looked(Bump.look, answers)
+    if revision is not None:
+        return revision
     for _, (status,) in heard(answers, plan.members):
         if status.ok:
             try:

@@ -27,7 +27,7 @@ from runbook.model import data_places
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import NO_WAY_BACK, SETTLED, Finding, Severity
 from runbook.model.plan import Plan
-from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.step import Command, RunInputs, Target
 from runbook.survey.facts.machine import Disk, reserve
 
 LOOK = Script("way_back.LOOK", tools.FIND + shell("rollback_requirements", ""))
@@ -99,7 +99,7 @@ class WayBack(Surveyed, id="WayBack"):
             do = "make sure that this is the right source; old files stay until `runbook finish`"
             yield self.warns("", saw, do, NO_WAY_BACK if len(faults) == len(plan.members) else {})
 
-    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> int | None:
         """The size of a snapshot on this machine."""
         return DiskSpace().look(plan, bound)
 

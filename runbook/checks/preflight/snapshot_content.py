@@ -11,11 +11,13 @@ import time
 from abc import abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import Future
+from dataclasses import dataclass
+from enum import Enum, auto
 
 from runbook.base.text import listed, plural, some
 from runbook.checks.facts.cluster import STATUS
 from runbook.checks.facts.host import CONFIG, plane_of
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Surveyed, looked
 from runbook.cluster import etcd_versions
 from runbook.cluster.tested_versions import series
 from runbook.etcd_files.format.content import Content
@@ -23,16 +25,32 @@ from runbook.hosts.address import Address
 from runbook.model.check import Answers
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.step import Result, RunInputs
+from runbook.model.step import RunInputs
 from runbook.sources.opening import flaws, opener
 from runbook.sources.opening.flaws import Flawed, Use
 from runbook.sources.opening.on_node import Fetched, There, begin_there
 from runbook.sources.opening.opener import open_snapshot
 
-NOT_WHOLE, DAMAGED, UNREAD, RESTLESS, LATE = 2, 3, 4, 5, 6
-"""Result codes of a failed ``look``. Another check reports an incomplete file."""
 MOST = 10
 """Maximum number of kinds in a message, the most frequent first."""
+
+
+class Obstacle(Enum):
+    """Why a snapshot's content is unknown."""
+
+    NOT_WHOLE = auto()  # another check reports that
+    UNSOUND = auto()  # a page is damaged, or the file changes
+    LATE = auto()
+    UNREADABLE = auto()
+
+
+@dataclass(frozen=True)
+class Unread:
+    """The result of a :func:`look` that has failed."""
+
+    obstacle: Obstacle
+    saw: str
+    do: str = ""
 
 
 def wanted(plan: Plan) -> Mapping[str, str]:
@@ -78,18 +96,23 @@ def _content(plan: Plan) -> Content:
     return open_snapshot(source, Use.IDENTIFY, wanted=tuple(wanted(plan).values())).content
 
 
-def look(plan: Plan, bound: RunInputs) -> Sequence[Result]:
-    """Return the snapshot's content, and the current time in seconds since 1970."""
+def look(plan: Plan, bound: RunInputs) -> Content | Unread:
+    """Return the snapshot's content."""
     try:
-        content = Content(revision=0, compacted=0, keys=0, kinds={}) if bound.without_snapshot else _content(plan)
-        return [Result(0, content.json()), Result(0, str(time.time()))]
+        return Content(revision=0, compacted=0, keys=0, kinds={}) if bound.without_snapshot else _content(plan)
     except Flawed as error:
-        code = {flaws.CHANGED: RESTLESS, flaws.BAD_PAGE: DAMAGED}.get(error.flaw.id, NOT_WHOLE)
-        return [Result(code, error.flaw.do, f"{named(plan)}: {error.flaw.found}")]
+        obstacle = Obstacle.UNSOUND if error.flaw.id in (flaws.CHANGED, flaws.BAD_PAGE) else Obstacle.NOT_WHOLE
+        return Unread(obstacle, f"{named(plan)}: {error.flaw.found}", error.flaw.do)
     except TimeoutError as error:
-        return [Result(LATE, err=f"{named(plan)}: {error}")]
+        return Unread(Obstacle.LATE, f"{named(plan)}: {error}")
     except (OSError, subprocess.SubprocessError) as error:
-        return [Result(UNREAD, err=f"{named(plan)}: cannot read the content: {error}")]
+        return Unread(Obstacle.UNREADABLE, f"{named(plan)}: cannot read the content: {error}")
+
+
+def content_in(answers: Answers) -> Content | None:
+    """Return the content for a check whose ``look`` is :func:`look`; None if it was not read."""
+    content = looked(look, answers)
+    return content if isinstance(content, Content) else None
 
 
 def shown(kinds: Mapping[str, int], most: int = MOST) -> str:
@@ -111,17 +134,17 @@ class OfContent(Surveyed):
     slow, fetches = True, True
     judges_accepted = False
 
-    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> Content | Unread:
         """The snapshot's content, read once for all checks. The copy of a node's snapshot leaves no trace."""
         return look(plan, bound)
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Skipped if the content cannot be read, which one check reports."""
-        seen, *rest = answers[""]
-        if seen.ok:
-            yield from self.of(plan, Content.from_json(seen.out), answers, float(rest[0].out))
+        content = looked(self.look, answers)
+        if isinstance(content, Content):
+            yield from self.of(plan, content, answers, time.time())
         elif isinstance(self, SnapshotContent):
-            yield from self.unread(plan, bound, seen)
+            yield from self.unread(plan, bound, content)
 
     @abstractmethod
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
@@ -135,22 +158,23 @@ class SnapshotContent(OfContent, id="SnapshotContent"):
     always_shown = True
     collectors = (CONFIG, STATUS)
 
-    def unread(self, plan: Plan, bound: RunInputs, seen: Result) -> Iterator[Finding]:
+    def unread(self, plan: Plan, bound: RunInputs, unread: Unread | None) -> Iterator[Finding]:
         """Report why the content is unknown. The connection check reports a silent host."""
         unknown = (
             "test a copy of the file with `runbook snapshot verify FILE`; what a restore would lose is unknown, and "
             "whether the hosts have the keys of encrypted Secrets, whether the file is of this cluster and this etcd "
             "version, and whether one of its members still runs outside the plan"
         )
-        if seen.code in (DAMAGED, RESTLESS):
-            yield self.blocks("", seen.err, seen.out)
-        elif seen.code == LATE:
-            yield self.blocks("", seen.err, "try again, or name a copy on a local disk in spec.snapshot.from")
-        elif seen.code == UNREAD:
-            yield self.warns("", seen.err, unknown)
-        elif seen.unknown and plan.restore.snapshot.node in bound.absent:
-            saw = f"{named(plan)} was not read, because this run leaves {plan.restore.snapshot.node} out"
-            yield self.warns("", saw, unknown)
+        if unread is None:
+            if plan.restore.snapshot.node in bound.absent:
+                saw = f"{named(plan)} was not read, because this run leaves {plan.restore.snapshot.node} out"
+                yield self.warns("", saw, unknown)
+        elif unread.obstacle is Obstacle.UNSOUND:
+            yield self.blocks("", unread.saw, unread.do)
+        elif unread.obstacle is Obstacle.LATE:
+            yield self.blocks("", unread.saw, "try again, or name a copy on a local disk in spec.snapshot.from")
+        elif unread.obstacle is Obstacle.UNREADABLE:
+            yield self.warns("", unread.saw, unknown)
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Report the flaws of the content, and compare its version and its members with the plan's."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -14,16 +13,17 @@ from runbook.base.text import size
 from runbook.base.untrusted import whole
 from runbook.checks.preflight.snapshot_content import fetched
 from runbook.checks.scripts import shell
+from runbook.checks.surveyed import looked
 from runbook.cluster import clients, etcd, tools
 from runbook.etcd_files.format import file_kind
 from runbook.etcd_files.format.trailer import TRAILER, SnapshotFacts
 from runbook.hosts.commands import runtime_command, script, ssh_command
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding, Severity
-from runbook.model.plan import Node, Plan
+from runbook.model.plan import Node, Plan, SourceProblem
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.sources.opening import flaws
-from runbook.sources.opening.flaws import Flaw, Flawed, Use
+from runbook.sources.opening.flaws import Flawed, Use
 from runbook.sources.opening.opener import open_snapshot
 
 READ = Script(
@@ -54,6 +54,10 @@ OR_CONTAINERS = (
     'io.kubernetes.pod.namespace=kube-system))/root/usr/local/bin; exec "$0" "$@"'
 )
 """Runs the host's etcdctl, or else that of the running etcd's container. Short enough to paste."""
+
+
+FileFacts = SnapshotFacts | SourceProblem | None
+"""What reading the whole file has shown. None: there is no copy of a node's file, which another check reports."""
 
 
 def save_there(n: Target) -> list[str]:
@@ -91,43 +95,42 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
         wait = n.plan.timeouts.restore
         return [script(READ, str(source.path), timeout=wait), status_there(n)]
 
-    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> FileFacts:
         """The local file, or the copy downloaded from elsewhere, read from end to end."""
         source = plan.restore.snapshot
         if source.node:
-            return [_copy(plan)]
+            return _copy(plan)
         if source.trouble:
-            return [Result(1, err=source.trouble)]
+            return source.trouble
         try:
-            facts = open_snapshot(source, Use.IDENTIFY).facts
+            return open_snapshot(source, Use.IDENTIFY).facts
         except RunbookError as error:
-            return [Result(1, err=json.dumps({"saw": error.message, "do": " ".join(error.next)}))]
-        return [Result(0, _facts(facts))]
+            return SourceProblem(error.message, " ".join(error.next))
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge a local file directly; for a file on a node, first the host's answer, then the downloaded copy."""
-        looked = answers[""][0]
-        if plan.restore.snapshot.node is None:
-            yield from self._looked(plan, bound, "", looked)
+        copy = looked(self.look, answers)
+        if plan.restore.snapshot.node is None and copy:
+            yield from self._looked(plan, bound, "", copy)
         for node, (read, status) in heard(answers, [n for n in plan.members if n.name == plan.restore.snapshot.node]):
-            yield from self._there(plan, bound, node, read, status, looked)
+            yield from self._there(plan, bound, node, read, status, copy)
 
-    def _looked(self, plan: Plan, bound: RunInputs, host: str, result: Result) -> Iterator[Finding]:
-        if not result.ok:
-            problem = json.loads(result.err)
-            yield self.blocks(host, problem["saw"], problem["do"])
+    def _looked(
+        self, plan: Plan, bound: RunInputs, host: str, facts: SnapshotFacts | SourceProblem
+    ) -> Iterator[Finding]:
+        if isinstance(facts, SourceProblem):
+            yield self.blocks(host, facts.saw, facts.do)
             return
-        facts = json.loads(result.out)
         path = plan.restore.snapshot.shown
-        changed = self._changed(bound, host, path, facts["sha256"])
+        changed = self._changed(bound, host, path, facts.sha256)
         if changed:
             yield changed
-        elif facts["revision"] == 0:
+        elif facts.revision == 0:
             yield self.blocks(host, f"{path} contains no keys", "use another snapshot")
         else:
-            saw = f"{path}: {size(facts['size'])}, revision {facts['revision']}, sha256 {facts['sha256']}"
-            yield replace(self.ok(host, saw, {"bytes": facts["size"]}), value=facts["sha256"])
-        for flaw in (Flaw(**values) for values in facts["flaws"]):
+            saw = f"{path}: {size(facts.size)}, revision {facts.revision}, sha256 {facts.sha256}"
+            yield replace(self.ok(host, saw, {"bytes": facts.size}), value=facts.sha256)
+        for flaw in flaws.of_file(facts):
             say = self.blocks if flaw.rules_out(Use.RESTORE) else self.warns
             yield say(host, f"{path}: {flaw.found}", flaw.do or MIND)
 
@@ -139,7 +142,7 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
         return self.blocks(host, saw, "the file was changed or replaced: put the original back, or start a new run")
 
     def _there(
-        self, plan: Plan, bound: RunInputs, node: Node, read: Result, status: Result, copy: Result
+        self, plan: Plan, bound: RunInputs, node: Node, read: Result, status: Result, copy: FileFacts
     ) -> Iterator[Finding]:
         path = str(plan.restore.snapshot.path)
         if path.lower().endswith(".part"):
@@ -164,19 +167,18 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
             return
         bad = _damage(plan, facts) or _no_keys(status)
         changed = self._changed(bound, node.name, path, facts.get("whole", ""))
-        if (
-            bad and copy.code == 1
-        ):  # reading the whole copy shows more: the host misses a cut at a multiple of 512 bytes
+        if bad and isinstance(copy, SourceProblem):
+            # Reading the whole copy shows more: the host misses a cut at a multiple of 512 bytes.
             yield from self._looked(plan, bound, node.name, copy)
         elif bad:
             yield self.blocks(node.name, f"{path}: {bad}", OTHER_COPY)
         elif changed:
             yield changed
-        elif copy.ok and (came := json.loads(copy.out)["sha256"]) != facts["whole"]:
-            saw = f"{path} has the sha256 {facts['whole']} on the host, but the downloaded copy has {came}"
+        elif isinstance(copy, SnapshotFacts) and copy.sha256 != facts["whole"]:
+            saw = f"{path} has the sha256 {facts['whole']} on the host, but the downloaded copy has {copy.sha256}"
             do = "try again; if this happens again, a process is writing to the file, or the disk may be failing"
             yield self.blocks(node.name, saw, do)
-        elif copy.code in (0, 1):
+        elif copy:
             yield from self._looked(plan, bound, node.name, copy)
         elif "trailer" not in facts:
             saw = f"{path} has no checksum at its end, so only a sha256 in the plan can reveal damage"
@@ -192,22 +194,16 @@ def summed_up(findings: Iterable[Finding]) -> str:
     return next((f.value for f in own if f.value), "")
 
 
-def _copy(plan: Plan) -> Result:
-    """Return the facts of a downloaded copy as for a local file; code 2 without a copy, which another check reports."""
+def _copy(plan: Plan) -> FileFacts:
+    """Return the facts of a downloaded copy as for a local file."""
     try:
-        copy = fetched(plan).result()
+        return fetched(plan).result().facts
     except Flawed as error:
         if error.flaw.id in (flaws.CHANGED, flaws.BAD_PAGE):
-            return Result(2, err=error.message)
-        return Result(1, err=json.dumps({"saw": error.message, "do": OTHER_COPY}))
-    except (ValueError, OSError) as error:
-        return Result(2, err=str(error))
-    return Result(0, _facts(copy.facts))
-
-
-def _facts(facts: SnapshotFacts) -> str:
-    found = [vars(flaw) for flaw in flaws.of_file(facts)]
-    return json.dumps({"sha256": facts.sha256, "size": facts.size, "revision": facts.revision, "flaws": found})
+            return None
+        return SourceProblem(error.message, OTHER_COPY)
+    except (ValueError, OSError):
+        return None
 
 
 def _damage(plan: Plan, facts: Mapping[str, str]) -> str:

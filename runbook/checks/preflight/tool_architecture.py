@@ -8,13 +8,14 @@ from pathlib import Path
 from runbook.base.text import listed
 from runbook.checks.preflight.workspace_programs import uploads_in_use
 from runbook.checks.scripts import shell
+from runbook.checks.surveyed import looked
 from runbook.cluster import tools
 from runbook.cluster.etcd_versions import ARCHITECTURES
 from runbook.hosts.commands import ask, is_member, is_node, script
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.step import Command, RunInputs, Target
 
 HEADER = shell("program_header", "tools.HEADER")
 _ELF, _MACH_O = "7f454c46", ("cffaedfe", "cafebabe")
@@ -22,17 +23,17 @@ _ELF_MACHINES = {"3e00": "amd64", "b700": "arm64", "1500": "ppc64le", "0016": "s
 """The last two of a header's first 20 bytes."""
 
 
-def _header(program: Path) -> Result:
+def _header(program: Path) -> str:
     try:
         with program.open("rb") as file:
-            return Result(0, file.read(20).hex())
+            return file.read(20).hex()
     except OSError:
-        return Result(0)  # a run refuses a file whose checksum it cannot take
+        return ""  # a run refuses a file whose checksum it cannot take
 
 
-def _built_for(header: Result) -> str:
+def _built_for(header: str) -> str:
     """Return a program's system, such as linux-arm64; "" if it does not tell, as a script does not."""
-    digits = "".join(header.out.split())
+    digits = "".join(header.split())
     if digits.startswith(_ELF) and digits[-4:] in _ELF_MACHINES:
         return f"linux-{_ELF_MACHINES[digits[-4:]]}"
     return "macOS" if digits.startswith(_MACH_O) else ""
@@ -52,20 +53,22 @@ class ToolArchitecture(Check, id="ToolArchitecture"):
         server = [script(HEADER, n.plan.tools.etcd)] if n.plan.tools.etcd and is_member(n) and not n.plan.repair else []
         return [ask("uname", "-m"), *server] if is_node(n) else ()
 
-    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
-        """The headers of the tools to upload."""
+    def look(self, plan: Plan, bound: RunInputs) -> dict[str, str]:
+        """The system that each tool to upload is built for."""
         directory = plan.tools.upload
-        return [_header(directory / name) for name in tools.uploaded(plan, bound)] if directory else ()
+        if not directory:
+            return {}
+        return {name: _built_for(_header(directory / name)) for name in tools.uploaded(plan, bound)}
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A run might otherwise start the wrong program for the first time in the outage."""
-        uploads = dict(zip(tools.uploaded(plan, bound), map(_built_for, answers[""]), strict=True))
+        uploads = looked(self.look, answers) or {}
         hosts = dict(heard(answers, plan.nodes))
         is_mixed = len({machine.out for machine, *_ in hosts.values() if machine.ok}) > 1
         for node, (machine, *server) in hosts.items():
             built = {f"{plan.tools.upload}/{name}": uploads[name] for name in uploads_in_use(Target(plan, bound, node))}
             if server:
-                built[plan.tools.etcd] = _built_for(server[0])
+                built[plan.tools.etcd] = _built_for(server[0].out)
             architecture = ARCHITECTURES.get(machine.out.strip())
             needed = f"linux-{architecture}"
             wrong = {path: system for path, system in built.items() if system not in ("", needed)}

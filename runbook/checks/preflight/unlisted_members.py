@@ -14,7 +14,8 @@ from runbook.checks.facts.cluster import CLUSTER_VIEW, MEMBER_LIST, STATUS, answ
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.members import ADD_MEMBER, COMPARE_MEMBERS, NEVER_START, take_in
-from runbook.checks.surveyed import Fact, Surveyed
+from runbook.checks.preflight.snapshot_content import Obstacle, Unread
+from runbook.checks.surveyed import Fact, Surveyed, looked
 from runbook.cluster import member_database
 from runbook.cluster.outside_members import LIMIT, Outsider, Search, Source, named_on_host, outsiders
 from runbook.etcd_files.format.content import Content
@@ -40,8 +41,10 @@ TRIAGE = "type `runbook triage` with all hosts: that member may have newer data,
 
 def _search(n: Target, answers: Answers) -> Search:
     """Return a host's search, from its answers to :meth:`Peers.asks` and from the snapshot."""
-    config, data, looked = CONFIG.of(answers)[n.node], answers[n.name][0], answers[""]
-    stored = members_named_in(Content.from_json(looked[0].out), n.node) if looked and looked[0].ok else []
+    config = CONFIG.of(answers)[n.node]
+    data = answers[n.name][0]
+    content = snapshot_content.content_in(answers)
+    stored = members_named_in(content, n.node) if content else []
     listing = (CLUSTER_VIEW if n.plan.repair else MEMBER_LIST).of(answers)[n.node]
     on_host = named_on_host(config, data.out.splitlines(), listing.members)
     return Search(n, [*on_host, *stored], config.member)
@@ -67,9 +70,9 @@ class Peers(Surveyed, id="Peers"):
         db = f"{data_places.before_swap(n)}/member/snap/db"
         return [script(member_database.NAMED, db, str(READING), timeout=READING + 5)]
 
-    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> Content | Unread | None:
         """The snapshot's content, read once for all checks. A rollback does not need the file."""
-        return () if bound.back.number else snapshot_content.look(plan, bound)
+        return None if bound.back.number else snapshot_content.look(plan, bound)
 
     def follow_look(self, n: Target, answers: Answers) -> Sequence[Command]:
         """Query the unplanned members that this host's files or the snapshot name."""
@@ -92,7 +95,8 @@ class Peers(Surveyed, id="Peers"):
         if originals and not bound.back.number:
             saw = f"the cluster of the snapshot still runs on other hosts, so this makes a copy: {listed(originals)}"
             said.append(self.warns("", saw, KEEP_APART, COPY))
-        unread = any(result.code == snapshot_content.UNREAD for result in answers[""])
+        content = looked(self.look, answers)
+        unread = isinstance(content, Unread) and content.obstacle is Obstacle.UNREADABLE
         if unread and searches and not any(_remembers_peers(search) for search, _ in searches):
             saw = "the snapshot was not read, and no host's data shows whether the cluster has other members"
             said.append(self.blocks("", saw, READ_IT))
@@ -150,9 +154,8 @@ class MovesAlone(Peers, id="MovesAlone"):
         """With other members in the plan, one of them shows the member list."""
         return bool(plan.readdress) and len(plan.members) == 1
 
-    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> None:
         """A repair has no snapshot."""
-        return ()
 
     def _of_this_cluster(self, plan: Plan, bound: RunInputs, one: Outsider) -> Iterator[Finding]:
         """Another check looks at the member's own old address. Data may name members that were removed long ago."""

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import replace
 
+from runbook.checks.surveyed import looked
 from runbook.model.check import Answers, Check
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
-from runbook.model.step import Result, RunInputs
+from runbook.model.step import RunInputs
 from runbook.model.webhook import MEANINGS, Webhook
 from runbook.planfile.webhooks import Unusable, secrets_of
 
@@ -23,25 +24,25 @@ class Webhooks(Check, id="Webhooks"):
         """Only if the plan has webhooks."""
         return bool(plan.notify)
 
-    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> list[Unusable | None]:
         """The environment variables and files with the URLs, headers and routing keys."""
-        return [_looked(webhook) for webhook in plan.notify]
+        return [_fault(webhook) for webhook in plan.notify]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A missing or wrong secret never stops a restore: the webhook gets no events."""
-        for index, result in enumerate(answers[""]):
+        for index, error in enumerate(looked(self.look, answers) or ()):
             where = f"spec.notify[{index}]"
-            if result.ok:
+            if error is None:
                 yield self.ok("", f"{where}: the URL is there")
             else:
-                do = f"{MEANINGS[result.out][1].removesuffix('.')}; the restore works without it"
-                yield replace(self.warns("", f"{where}: {result.err}", do), code=result.out)
+                do = f"{MEANINGS[error.fault][1].removesuffix('.')}; the restore works without it"
+                yield replace(self.warns("", f"{where}: {error}", do), code=str(error.fault))
 
 
-def _looked(webhook: Webhook) -> Result:
+def _fault(webhook: Webhook) -> Unusable | None:
     """Return the fault and its message, without the secret."""
     try:
         secrets_of(webhook)
     except Unusable as error:
-        return Result(1, str(error.fault), str(error))
-    return Result(0)
+        return error
+    return None

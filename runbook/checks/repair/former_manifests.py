@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import hashlib
-import json
 from collections.abc import Iterator, Sequence
-from dataclasses import asdict, replace
+from dataclasses import replace
 from pathlib import Path
 
 from runbook.base.text import listed
@@ -14,17 +13,17 @@ from runbook.checks.facts.cluster import CLUSTER_VIEW, ClusterView
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.repair.walk import CHOOSE_A_TIME, INTERRUPTS
 from runbook.checks.static_pods.manifests import differences
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Surveyed, examined
 from runbook.cluster import tools
 from runbook.cluster.host_config import ApiServerConfig
 from runbook.cluster.tested_versions import series
 from runbook.model import repair_order
 from runbook.model.check import Answers
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.repairs import RevertManifests
 from runbook.model.services import API_SERVER, ETCD
-from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.supervisors.kubeadm.reverting import exchange, rules
 from runbook.supervisors.kubeadm.reverting.change import Change, Objection
@@ -42,7 +41,7 @@ class FormerManifests(Surveyed, id="FormerManifests"):
         """The former manifests, and what they refer to."""
         return questions(n) if exchange.wanted(n) else ()
 
-    def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[Result]:
+    def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> list[Finding]:
         """Apply the rules, each of which asks the host what it needs."""
         configs, views, targets = CONFIG.of(answers), CLUSTER_VIEW.of(answers), repair_order.subjects(plan.repair)
         others = {node.name: config.api for node, config in configs.items() if config.api and node.name not in targets}
@@ -62,12 +61,11 @@ class FormerManifests(Surveyed, id="FormerManifests"):
             for one in objections:
                 found.append(replace((self.blocks if one.blocks else self.warns)(name, one.saw, one.do), code=one.id))
             found += [replace(self.ok(name, f"the plan takes {one}"), lines=tuple(one.difference())) for one in changes]
-        return [Result(0, json.dumps([asdict(one) for one in found]))]
+        return found
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Yield what the rules have found."""
-        for one in json.loads(answers[""][-1].out):
-            yield Finding(**{**one, "severity": Severity(one["severity"]), "lines": tuple(one["lines"])})
+        yield from examined(self.examine, answers)
 
 
 def _judged(host: Host, others: dict[str, ApiServerConfig]) -> tuple[list[Change], list[Objection]]:

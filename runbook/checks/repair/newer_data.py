@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import json
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
@@ -13,7 +12,7 @@ from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError, Untrusted, from_json
 from runbook.checks.facts.cluster import CLUSTER_VIEW
 from runbook.checks.facts.host import CONFIG
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Surveyed, examined
 from runbook.cluster import clients, divergence, membership
 from runbook.cluster.etcd import statuses
 from runbook.cluster.host_config import ETCD_PREFIX
@@ -39,6 +38,31 @@ KEPT = "its data is set aside until `runbook finish`"
 
 
 @dataclass(frozen=True)
+class Comparison:
+    """How a disk differs from the cluster. Each field has the words for its case, or is empty.
+
+    ``missing`` and ``overwritten`` name keys. ``better`` and ``outvoted`` say what the cluster lacks of a member with
+    the same log.
+    """
+
+    missing: str = ""
+    overwritten: str = ""
+    better: str = ""
+    outvoted: str = ""
+    damage: str = ""
+    unread: str = ""
+
+
+@dataclass(frozen=True)
+class JoiningData:
+    """The data on a host that joins."""
+
+    host: str
+    is_member: bool
+    comparison: Comparison
+
+
+@dataclass(frozen=True)
 class _Serving:
     """The cluster that the hosts join, asked through one of its members."""
 
@@ -54,7 +78,7 @@ class _Serving:
         own = statuses(self._ask(own_status(self.witness)))
         return any(one.member_id in disk.position.members and one.revision >= disk.revision for one in own)
 
-    def dissent_of(self, disk: Disk) -> dict[str, str] | None:
+    def dissent_of(self, disk: Disk) -> Comparison | None:
         """Weigh a member with the cluster's log but other revisions, as triage does. Return None for any other disk."""
         said = statuses(self._ask(own_status(self.witness)))
         points = divergence.of_statuses({one.endpoint: one for one in said if one.member_id in disk.position.members})
@@ -66,7 +90,8 @@ class _Serving:
             read_whole_logs([ours, disk])
             if relation(ours.candidate(), disk.candidate()) is Relation.SAME and disk.verify().state is State.VERIFIED:
                 own, theirs = dissent.compared(ours, disk, ours.entries)
-                return {"outvoted" if own.outweighs(theirs) else "better": own.lacks(theirs)}
+                lacks = own.lacks(theirs)
+                return Comparison(outvoted=lacks) if own.outweighs(theirs) else Comparison(better=lacks)
         return None
 
     def revision_of(self, key: bytes) -> int:
@@ -106,7 +131,7 @@ class NewerData(Surveyed, id="NewerData"):
         """Whether each host that joins has a database."""
         return [ask("test", "-s", f"{n.node.paths.data_dir}/member/snap/db")] if n.place in _joining(n.plan) else ()
 
-    def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[Result]:
+    def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[JoiningData]:
         """Compare each of these databases with the cluster. Another check reports a witness that does not serve."""
         name = _witness(plan, bound)
         view = next((one for node, one in CLUSTER_VIEW.of(answers).items() if node.name == name), None)
@@ -120,24 +145,25 @@ class NewerData(Surveyed, id="NewerData"):
             for disk in disks:
                 is_member = bool(membership.matching(view.members, plan, disk.name))
                 weighed = serving.dissent_of(disk) if is_member else None
-                found.append({"host": disk.name, "is_member": is_member, **(weighed or _compared(disk, serving))})
-        return [Result(0, json.dumps(one)) for one in found]
+                found.append(JoiningData(disk.name, is_member, weighed or _compared(disk, serving)))
+        return found
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A member only warns, unless it has the better data: it was outvoted, or a restore was meant for it too."""
-        for found in (json.loads(result.out) for result in answers[""]):
-            node = plan.node(found["host"])
+        for joining in examined(self.examine, answers):
+            found = joining.comparison
+            node = plan.node(joining.host)
             newer = _at_stake(found)
             if node.name in repair_order.discarded(plan.repair):  # a fork keeps the IDs, and is then not compared
                 yield self.warns(node.name, f"the data here {newer or 'may have writes of its own'}", KEPT)
-            elif newer and found["is_member"] and "better" not in found:
+            elif newer and joining.is_member and not found.better:
                 yield self.warns(node.name, f"the data here {newer}", KEPT)
             elif newer:
                 yield self.blocks(node.name, f"the data here {newer}", keep_or_give_up(node))
-            elif keys := found.get("overwritten"):
+            elif keys := found.overwritten:
                 yield self.warns(node.name, f"the cluster has overwritten the last changes here, to {keys}", KEPT)
-            elif found.get("damage") and not found["is_member"]:
-                yield self.warns(node.name, f"the data here could not be compared: {found['damage']}", KEPT)
+            elif found.damage and not joining.is_member:
+                yield self.warns(node.name, f"the data here could not be compared: {found.damage}", KEPT)
             else:
                 yield self.ok(node.name, "no usable data here has writes that the cluster lacks")
 
@@ -157,22 +183,22 @@ def keep_or_give_up(node: Node) -> str:
     )
 
 
-def _at_stake(found: dict[str, str]) -> str:
-    if unread := found.get("unread"):
+def _at_stake(found: Comparison) -> str:
+    if unread := found.unread:
         return f"may have writes that the cluster lacks, and could not be compared: {unread}"
-    if lacks := found.get("better") or found.get("outvoted"):
+    if lacks := found.better or found.outvoted:
         return f"differs from the cluster's: {lacks}"
-    if missing := found.get("missing"):
+    if missing := found.missing:
         return f"has writes that the cluster lacks: the last changes to {missing}"
     return ""
 
 
-def _compared(disk: Disk, serving: _Serving) -> dict[str, str]:
+def _compared(disk: Disk, serving: _Serving) -> Comparison:
     """Return the keys that are ``missing`` or ``overwritten``, or the disk's ``damage``, or why it is ``unread``."""
     if not (disk.revision or disk.changing):
-        return {"unread" if disk.silent else "damage": disk.why}
+        return Comparison(unread=disk.why) if disk.silent else Comparison(damage=disk.why)
     if serving.continues(disk):
-        return {}
+        return Comparison()
     try:
         with scratch.room(0) as copy, readable():
             disk.has_quorum()  # without one, the file is copied, because etcd would never send a snapshot
@@ -181,17 +207,17 @@ def _compared(disk: Disk, serving: _Serving) -> dict[str, str]:
             is_in_use = not content.objects or set(content.namespaces) - SYSTEM_NAMESPACES
             can_tell = disk.setup == BY_KUBEADM or not is_in_use
             if can_tell and Profile(content.identity, content.kinds).stage is not Stage.SET_UP:
-                return {}  # it has started empty
+                return Comparison()  # it has started empty
             disk.read_log(database.applied())
             writes = missing_writes.writes_of(database, disk.candidate())
             found = missing_writes.compare(
                 writes, serving.revision_of, (content.prefix if content.objects else serving.prefix).encode()
             )
     except Refused as error:
-        return {"damage": error.message}
+        return Comparison(damage=error.message)
     except (Unreadable, SourceTrouble, OSError) as error:
-        return {"unread": str(error)}
-    return {"missing": _named(found.missing), "overwritten": _named(found.overwritten)}
+        return Comparison(unread=str(error))
+    return Comparison(missing=_named(found.missing), overwritten=_named(found.overwritten))
 
 
 def _named(keys: Sequence[bytes]) -> str:

@@ -10,7 +10,7 @@ from runbook.checks import concerns
 from runbook.checks.facts.cluster import STATUS, answering
 from runbook.checks.preflight.node_names import kube_name
 from runbook.checks.repair.quorum import TRIAGE
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Surveyed, examined
 from runbook.cluster import clients, etcd, node_listing
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.protobuf import fields
@@ -140,16 +140,16 @@ class AlarmsBefore(Surveyed, id="AlarmsBefore"):
         """A few pages of the database."""
         return [remote_database.piece_command(_database(n.node), 0, remote_database.LENGTH)] if is_member(n) else ()
 
-    def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[Result]:
+    def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[str]:
         """An alarm outlasts a stop. If no member serves, the databases of the silent ones have it."""
         if any(one.leader for one in _current(answers)):
             return ()
         silent = [node for node, reply in STATUS.of(answers).items() if not reply.status]
-        return [Result(0, kind) for node in silent for kind in _stored(hosts, node)]
+        return [kind for node in silent for kind in _stored(hosts, node)]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Note them in the journal."""
-        kinds = sorted(_kinds(_current(answers)) | {stored.out for stored in answers.get("", ())})
+        kinds = sorted(_kinds(_current(answers)) | set(examined(self.examine, answers)))
         saw = f"etcd already has the alarm {listed(kinds)}" if kinds else "no alarm of etcd was seen before the run"
         yield self.ok("", saw, {"alarms": kinds})
 

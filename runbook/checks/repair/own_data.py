@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from runbook.base.text import listed
 from runbook.checks import concerns
 from runbook.checks.facts.cluster import STATUS
 from runbook.checks.repair.quorum import DEEP_TRIAGE, TRIAGE
-from runbook.checks.surveyed import Surveyed
+from runbook.checks.surveyed import Surveyed, examined
 from runbook.cluster import repair_files
 from runbook.etcd_files.wal.reader import Reader
 from runbook.etcd_files.wal.summary import Tail
@@ -109,7 +110,7 @@ class WholeLog(Surveyed, id="WholeLog"):
         """Only if the plan may start a member on its data."""
         return any(starts_as_it_is(plan, node) for node in plan.members)
 
-    def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[Result]:
+    def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[_LogState]:
         """Read each stopped member's log as triage does."""
         if not (stopped := _at_risk(plan, answers)):
             return ()
@@ -118,12 +119,12 @@ class WholeLog(Surveyed, id="WholeLog"):
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """With other members, this only warns, because they may have the writes too."""
-        for node, damage in zip(_at_risk(plan, answers), answers.get("", ()), strict=False):
-            if damage.unknown:
-                yield self.warns(node.name, f"the write-ahead log could not be checked: {damage.err}", TRIAGE)
-            elif damage.out:
+        for node, log in zip(_at_risk(plan, answers), examined(self.examine, answers), strict=False):
+            if log.unread is not None:
+                yield self.warns(node.name, f"the write-ahead log could not be checked: {log.unread}", TRIAGE)
+            elif log.damage:
                 finding = self.blocks if len(plan.members) == 1 and concerns.needs_etcd(plan, node) else self.warns
-                saw = f"the write-ahead log is damaged ({damage.out}), and a start of etcd may drop all later writes"
+                saw = f"the write-ahead log is damaged ({log.damage}), and a start of etcd may drop all later writes"
                 yield finding(node.name, saw, DEEP_TRIAGE)
             else:
                 yield self.ok(node.name, "no hole was found in the write-ahead log")
@@ -137,14 +138,22 @@ def _at_risk(plan: Plan, answers: Answers) -> list[Node]:
     return [node for node, own in said.items() if not own.status and starts_as_it_is(plan, node)]
 
 
-def _damage(disk: HostDisk) -> Result:
+@dataclass(frozen=True)
+class _LogState:
+    """A log's damage, or why it is ``unread``."""
+
+    damage: str = ""
+    unread: str | None = None
+
+
+def _damage(disk: HostDisk) -> _LogState:
     """Another check reports a log that is missing."""
     if not skimming.skim(disk, serves=False):
         disk.skimmed = False
         try:
             disk.read_log()
         except OSError as error:
-            return Result(None, err=str(error))
+            return _LogState(unread=str(error))
     if disk.silent:
-        return Result(None, err=disk.why)
-    return Result(0, disk.log.why if disk.log and disk.log.tail is Tail.CORRUPT else "")
+        return _LogState(unread=disk.why)
+    return _LogState(disk.log.why if disk.log and disk.log.tail is Tail.CORRUPT else "")

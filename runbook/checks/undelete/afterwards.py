@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-import json
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import asdict, replace
+from dataclasses import replace
 from itertools import islice
 
 from runbook.base.text import plural
 from runbook.base.untrusted import ParseError
+from runbook.checks.surveyed import examined
 from runbook.checks.undelete.beforehand import JOURNALLED, OLD_ONE, VOLUMES
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
-from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.step import Command, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.undelete import account, roles, sight, volumes
 from runbook.undelete.item import JOB, POD, Id, Item, available, outdated, some
@@ -51,25 +51,26 @@ class Undeleted(Check, id="Undeleted"):
         """The items, and the new UIDs."""
         return [sight.look_at_run(n)] if n.name == sight.host_of(n.plan, n.bound).name else ()
 
-    def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[Result]:
+    def examine(
+        self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts
+    ) -> tuple[account.Account, dict[str, str]] | ParseError:
         """Read the objects page by page. Only the names of the fields that differ are kept."""
         n = sight.host_of(plan, bound)
         try:
             seen = sight.parsed(sight.answer(answers[n.name][0]))
             found = account.compared(seen, seen.items, sight.through(hosts, n), n)
         except ParseError as error:
-            return [Result(1, err=str(error))]
+            return error
         uids = {str(item.id): seen.created[item.word] for item in seen.items if item.word in seen.created}
-        return [Result(0, json.dumps({"uids": uids, "account": asdict(found)}))]
+        return found, uids
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The journal gets each new UID."""
-        (result,) = answers[""]
-        if not result.ok:
-            yield self.blocks("", f"cannot list the objects: {result.err}", AGAIN)
+        result = examined(self.examine, answers)
+        if isinstance(result, ParseError):
+            yield self.blocks("", f"cannot list the objects: {result}", AGAIN)
             return
-        values = json.loads(result.out)
-        found, uids = account.Account(**values["account"]), values["uids"]
+        found, uids = result
         data = {
             "uids": dict(islice(uids.items(), JOURNALLED)),
             "existing": [one for one in found.back if one not in uids][:JOURNALLED],

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import json
 import shlex
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from dataclasses import asdict, replace
+from dataclasses import replace
 
 from runbook.base.text import plural
 from runbook.base.untrusted import ParseError, Untrusted
+from runbook.checks.surveyed import examined
 from runbook.cluster import admission, clients
 from runbook.etcd_files.objects.order import Wave
 from runbook.hosts.commands import ask
@@ -87,17 +87,19 @@ class Undeletable(Check, id="Undeletable"):
         """The same for the preview."""
         return [_ready_pods(n, "$NAMESPACE/$SERVICE")] if self.asks(n) else ()
 
-    def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> Sequence[Result]:
+    def examine(
+        self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts
+    ) -> account.Account | ParseError | None:
         """Compare the objects that exist with the deleted ones."""
         n = sight.host_of(plan, bound)
         for _, (_, _, listing, *_) in heard(answers, plan.nodes):
             try:
                 seen = sight.parsed(sight.answer(listing))
                 existing = (item for item in parcel.items(plan.deleted_objects) if seen.lasting(item.id))
-                return [Result(0, json.dumps(asdict(account.compared(seen, existing, sight.through(hosts, n), n))))]
+                return account.compared(seen, existing, sight.through(hosts, n), n)
             except ParseError as error:
-                return [Result(1, err=str(error))]
-        return ()
+                return error
+        return None
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only an object that cannot be created at all blocks."""
@@ -113,7 +115,7 @@ class Undeletable(Check, id="Undeletable"):
                 return
             new = work.to_create(seen)
             yield from self._summary(plan, seen, new)
-            for compared in answers.get("", ()):
+            if compared := examined(self.examine, answers):
                 yield from self._existing(seen, compared)
             for saw, do in _impossible(seen, new, versions.out.split()):
                 yield self.warns("", saw, do) if sight.is_partial(plan) else self.blocks("", saw, f"{do}; {_PARTIAL}")
@@ -140,12 +142,11 @@ class Undeletable(Check, id="Undeletable"):
             data = {"about": note.id, "names": note.names[:_NAMES], **({"copies": note.copies} if note.copies else {})}
             yield self.warns("", note.saw, note.do, data) if note.do else self.ok("", note.saw, data)
 
-    def _existing(self, seen: Sight, compared: Result) -> Iterator[Finding]:
-        if not compared.ok:
-            saw = f"the objects that exist cannot be compared with the deleted ones: {compared.err}"
+    def _existing(self, seen: Sight, found: account.Account | ParseError) -> Iterator[Finding]:
+        if isinstance(found, ParseError):
+            saw = f"the objects that exist cannot be compared with the deleted ones: {found}"
             yield self.warns("", saw, "check the API server; they are not overwritten")
             return
-        found = account.Account(**json.loads(compared.out))
         if found.back:
             disks = [str(volumes.volume_of(item)) for item, fate in volumes.fates(seen) if fate is Fate.FINE]
             data = {"about": EXISTING, "names": [*disks, *found.back][:JOURNALLED]}

@@ -17,10 +17,10 @@ from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.wal import records
 from runbook.etcd_files.wal.entries import Entries
 from runbook.members.followed import segment
-from runbook.members.recovery.account import RecoveryReport
 from runbook.members.recovery.moment import rfc3339
 from runbook.members.recovery.rebuild import LogToApply, opened, rebuild
 from runbook.model.plan import ChoiceWarning, Recovery
+from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import BEFORE_DELETE
 from runbook.model.times import parse_time
 from runbook.sources.copies.copy import Copy, of_sidecar

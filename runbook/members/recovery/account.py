@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, field
-from typing import Any
+from dataclasses import dataclass
 
 from runbook.base.text import listed, some
 from runbook.etcd_files.format.object_names import kind_of, name_of
@@ -17,30 +16,6 @@ SALVAGED = "the data was salvaged from a damaged disk, which cannot show all tha
 """Why the loss of a salvage is not counted."""
 BUILT_EARLIER = "built-earlier"
 """The note of a snapshot that an earlier command has built. The disks may have changed since."""
-
-
-@dataclass
-class RecoveryReport:
-    """Plain JSON data, for the journal. Each note has an ``id``, ``saw``, ``do`` ("" if all is well) and ``data``.
-
-    ``complete`` is False if acknowledged writes may be missing from the log. ``lost`` counts the objects that were
-    created, changed and deleted after ``revision``. ``last_index`` is the last entry of the log that was used.
-    ``base`` is the name of the snapshot that the log continues.
-    ``listing`` is a salvage's whole text, which may be too long for the journal, and is left out there.
-    """
-
-    member: str = ""
-    revision: int = 0
-    complete: bool = True
-    last_index: int = 0
-    lost: dict[str, int] = field(default_factory=lambda: dict.fromkeys(("created", "changed", "deleted"), 0))
-    notes: list[dict[str, Any]] = field(default_factory=list)
-    base: str = ""
-    listing: list[str] = field(default_factory=list)
-
-    def note(self, id_: str, saw: str, do: str = "", **data: object) -> None:
-        """Add a note."""
-        self.notes.append({"id": id_, "saw": saw, "do": do, "data": data})
 
 
 def names(keys: Iterable[bytes]) -> list[str]:

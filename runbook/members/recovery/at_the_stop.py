@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import collections
 import functools
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import IO, Any
+from typing import IO
 
 from runbook.base import scratch
 from runbook.base.errors import Refused
@@ -29,6 +29,7 @@ from runbook.members.recovery.election import Election, Standing, has_every_writ
 from runbook.members.recovery.keyspace import Change, Keyspace
 from runbook.members.recovery.rebuild import LogToApply, opened, readable, replay
 from runbook.members.remote_reader import Unreadable
+from runbook.model.recovery_report import RecoveryReport
 from runbook.stores.copying.on_host import shortened
 from runbook.stores.copying.wire import Failed
 
@@ -79,7 +80,7 @@ class Keys:
 def count(
     disks: Sequence[Disk],
     snapshot: Callable[[], IO[bytes]],
-    account: Mapping[str, Any] | None = None,
+    account: RecoveryReport | None = None,
     *,
     set_aside: bool = False,
 ) -> Loss:
@@ -95,7 +96,7 @@ def count(
         if not _is_in_account(hosts[0], account) and (own := last_keys(hosts)) and not _continues(own[1], keys()):
             loss.beside.append(Beside([d.name for d in hosts], own[1].revision - 1, sorted(own[1].stamps)))
             rest = [disk for disk in rest if disk not in hosts]
-    source = account["member"] if account and set_aside else ""
+    source = account.member if account and set_aside else ""
     return _counted(loss, disks, rest, keys, account, source)
 
 
@@ -104,7 +105,7 @@ def _counted(
     disks: Sequence[Disk],
     rest: Sequence[Disk],
     keys: Callable[[], Keys],
-    account: Mapping[str, Any] | None,
+    account: RecoveryReport | None,
     source: str,
 ) -> Loss:
     """Count on the best of the ``rest`` that is of the snapshot's cluster. ``source`` is as for :func:`_uncounted`."""
@@ -116,7 +117,7 @@ def _counted(
         loss.why = other if source else "no host had the old cluster's data any more"
         return loss
     if account and _is_in_account(history[0], account) and _is_unchanged(history[0], account):
-        loss.changes, loss.member, loss.revision = Changes(), history[0].name, account["revision"]
+        loss.changes, loss.member, loss.revision = Changes(), history[0].name, account.revision
     elif found := last_keys(history):
         disk, last = found
         if _is_another_cluster(last, keys()):
@@ -138,7 +139,7 @@ def _counted(
         ran = (d for d in disks if d.name not in unstarted_hosts(chosen, candidates))
         missing = [d.name for d in ran if d not in history or not d.candidate().intact]
         loss.why = _uncounted(missing, source if account and not _is_cut(account) else "")
-        if account and account["member"] in others and not (source or _is_cut(account)):
+        if account and account.member in others and not (source or _is_cut(account)):
             loss.why = _beside_a_rival([disk for disk in disks if disk.name in missing], account)
             if not (loss.why or chosen.complete):
                 loss.why = f"any writes of the other side that {loss.member} lacked"
@@ -188,15 +189,15 @@ def _uncounted(missing: Sequence[str], source: str) -> str:
     return ", and ".join(parts)
 
 
-def _beside_a_rival(missing: Sequence[Disk], account: Mapping[str, Any]) -> str:
+def _beside_a_rival(missing: Sequence[Disk], account: RecoveryReport) -> str:
     """Return what is not counted if a rival was compared. The restored history can only lose its later writes."""
-    noted = [note["data"] for note in account["notes"] if note["id"] == "disk"]
+    noted = [note["data"] for note in account.notes if note["id"] == "disk"]
     restored = {one["name"] for one in noted if one.get("standing") == Standing.SAME}
     own = [d for d in missing if d.name in restored and d.candidate().intact]
     parts = []
     if others := [d.name for d in missing if d not in own]:
         parts.append(f"writes that only {listed(others)} had")
-    last = account.get("last_index", 0)
+    last = account.last_index
     if later := [d.name for d in own if not _is_in_account(d, account) or d.entries.last > last]:
         parts.append(f"any writes that {listed(later)} took after the restored data was read")
     return ", and ".join(parts)
@@ -229,23 +230,25 @@ def _elected(disks: Sequence[Disk], rest: Sequence[Disk]) -> Election | None:
     return None
 
 
-def _is_in_account(disk: Disk, account: Mapping[str, Any] | None) -> bool:
+def _is_in_account(disk: Disk, account: RecoveryReport | None) -> bool:
     """Return True if the snapshot was built from this member's history, and its log has not changed since."""
-    disks = {note["data"]["name"]: note["data"] for note in (account or {}).get("notes", ()) if note["id"] == "disk"}
+    if not account:
+        return False
+    disks = {note["data"]["name"]: note["data"] for note in account.notes if note["id"] == "disk"}
     noted = disks.get(disk.name, {})
     end = (noted.get("term"), noted.get("index"))
     return noted.get("standing") == Standing.SAME and end == disk.candidate().log_end
 
 
-def _is_unchanged(disk: Disk, account: Mapping[str, Any]) -> bool:
+def _is_unchanged(disk: Disk, account: RecoveryReport) -> bool:
     """Return True if the snapshot has all of this log. Then nothing needs to be copied."""
-    cut = any(note["id"] in ("window", "uncertain") for note in account["notes"])
-    return not cut and disk.entries.last == account.get("last_index")
+    cut = any(note["id"] in ("window", "uncertain") for note in account.notes)
+    return not cut and disk.entries.last == account.last_index
 
 
-def _is_cut(account: Mapping[str, Any]) -> bool:
+def _is_cut(account: RecoveryReport) -> bool:
     """Return True if the snapshot may end before its log does."""
-    return any(note["id"] == "window" or note["data"].get("kept") is False for note in account["notes"])
+    return any(note["id"] == "window" or note["data"].get("kept") is False for note in account.notes)
 
 
 def _is_set_up(keys: Iterable[bytes]) -> bool:

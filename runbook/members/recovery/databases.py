@@ -14,7 +14,6 @@ from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.wal.entries import Entries
 from runbook.hosts.upload import SourceTrouble
 from runbook.members.recovery import comparison
-from runbook.members.recovery.account import RecoveryReport
 from runbook.members.recovery.byte_sources import is_silence
 from runbook.members.recovery.disks import Disk, in_parallel
 from runbook.members.recovery.dissent import minority, point_of
@@ -22,6 +21,7 @@ from runbook.members.recovery.fingerprint import Fingerprint
 from runbook.members.recovery.keyspace import Keyspace
 from runbook.members.recovery.rebuild import LogToApply, Replayed, granted, opened, readable, replay
 from runbook.members.remote_reader import Unreadable
+from runbook.model.recovery_report import RecoveryReport
 
 _TRY_ANOTHER = ("member-data-unreadable", "wal-gap", "wal-of-other-cluster")
 

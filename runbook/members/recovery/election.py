@@ -14,10 +14,10 @@ from runbook.base.errors import Refused
 from runbook.base.text import listed
 from runbook.cluster.identity import BY_KUBEADM, Marks
 from runbook.members.recovery import emptiness
-from runbook.members.recovery.account import RecoveryReport
 from runbook.members.recovery.candidate import Candidate, Relation, may_have_forced_out, membership, relation
 from runbook.members.recovery.disks import Disk, in_parallel
 from runbook.members.recovery.raft_order import Election, Standing, count, figures
+from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import FRESHEST
 
 __all__ = ["APART", "NO_SNAPSHOT", "Election", "Standing", "choose", "elect", "field_of", "gather", "undisputed"]

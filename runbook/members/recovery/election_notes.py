@@ -9,12 +9,12 @@ from runbook.base.text import listed, plural
 from runbook.etcd_files import changes
 from runbook.etcd_files.format.object_names import ROUTINE
 from runbook.etcd_files.wal.summary import Tail
-from runbook.members.recovery.account import RecoveryReport
 from runbook.members.recovery.at_the_stop import Keys, last_keys, stored_keys
 from runbook.members.recovery.candidate import Relation, relation
 from runbook.members.recovery.databases import Choice
 from runbook.members.recovery.disks import Disk
 from runbook.members.recovery.election import Election, Standing, elect
+from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import FRESHEST
 
 _ANOTHER_DISK = "if another member's disk can be brought back, do that first"

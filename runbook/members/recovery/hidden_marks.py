@@ -11,9 +11,9 @@ import itertools
 from runbook.base.errors import Refused
 from runbook.base.text import listed
 from runbook.etcd_files.format.object_names import RESTLESS, namespace_of
-from runbook.members.recovery.account import RecoveryReport
 from runbook.members.recovery.keyspace import Change, Keyspace
 from runbook.model.object_name import ObjectName
+from runbook.model.recovery_report import RecoveryReport
 
 NAMESPACES, _SECRETS = b"/registry/namespaces/", b"/registry/secrets/"
 _ADMISSION_LAG = 1000

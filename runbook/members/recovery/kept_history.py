@@ -18,7 +18,6 @@ from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.object_names import matches
 from runbook.etcd_files.format.position import position_of
 from runbook.etcd_files.wal.entries import Entries
-from runbook.members.recovery.account import RecoveryReport
 from runbook.members.recovery.disks import Disk, HostDisk, in_parallel
 from runbook.members.recovery.early_copy import COMPACTED
 from runbook.members.recovery.history import DELETIONS, events
@@ -28,6 +27,7 @@ from runbook.members.remote_database import remote_database
 from runbook.members.remote_reader import Unreadable
 from runbook.model.object_name import ObjectName
 from runbook.model.plan import Recovery
+from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import deleted_object
 from runbook.model.step import Target
 from runbook.sources.copies import search

@@ -24,6 +24,7 @@ from runbook.members.recovery.candidate import started_empty
 from runbook.members.recovery.disks import ALL_FILES, Disk
 from runbook.members.recovery.election import Standing
 from runbook.members.remote_reader import STRIDE, Unanswered, Unreadable
+from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import Command, Result
 from runbook.model.transport import Hosts
 
@@ -52,17 +53,17 @@ class _Built:
     setup: Setup
 
     @classmethod
-    def of(cls, account: Mapping[str, Any], setup: Setup) -> _Built:
+    def of(cls, account: RecoveryReport, setup: Setup) -> _Built:
         """An account of runbook 0.2.0 has no standing, no cluster ID and no position."""
-        notes = account["notes"]
+        notes = account.notes
         others = {note["data"]["name"] for note in notes if note["id"] == "other-history"}
         disks = {}
         for data in (note["data"] for note in notes if note["id"] == "disk"):
             usual = Standing.SAME if "index" in data else Standing.NO_LOG
             disks[data["name"]] = {"standing": Standing.OTHER if data["name"] in others else usual, **data}
-        winner = disks.get(account["member"], {})
-        end = (winner.get("term", 0), max(winner.get("index", 0), account.get("last_index", 0)))
-        return cls(disks, end, account["revision"], winner.get("cluster_id", ""), setup)
+        winner = disks.get(account.member, {})
+        end = (winner.get("term", 0), max(winner.get("index", 0), account.last_index))
+        return cls(disks, end, account.revision, winner.get("cluster_id", ""), setup)
 
 
 @dataclass
@@ -96,7 +97,7 @@ class _Writes:
 
 
 def later_writes(
-    hosts: Hosts, places: Mapping[str, tuple[str, str]], account: Mapping[str, Any], setup: Setup = BY_KUBEADM
+    hosts: Hosts, places: Mapping[str, tuple[str, str]], account: RecoveryReport, setup: Setup = BY_KUBEADM
 ) -> dict[str, Later]:
     """Return the members of the account's history that have later writes, and those whose hosts do not answer.
 

@@ -14,10 +14,10 @@ from runbook.etcd_files.format.object_names import RESTLESS, matches, namespace_
 from runbook.etcd_files.format.protobuf import renewed, terminating
 from runbook.etcd_files.format.similar_names import similar
 from runbook.members.recovery import hidden_marks
-from runbook.members.recovery.account import RecoveryReport
 from runbook.members.recovery.keyspace import ENCRYPTED, Change, Keyspace
 from runbook.model.object_name import ObjectName
 from runbook.model.plan import Recovery
+from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import BEFORE_DELETE, deleted_object
 from runbook.model.times import parse_time
 

@@ -9,9 +9,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from runbook.base.text import listed
-from runbook.members.recovery.account import PassedOver, RecoveryReport
+from runbook.members.recovery.account import PassedOver
 from runbook.members.recovery.disks import Disk
 from runbook.members.recovery.election import APART, Election, Standing, as_sources
+from runbook.model.recovery_report import RecoveryReport
 
 _NEWER = "the data of {names} has entries that the {source} lacks; they are not restored"
 _DOUBTFUL = "if any member was started with --force-new-cluster, the last writes on {names} may be lost"

@@ -21,9 +21,10 @@ from runbook.etcd_files.wal.entries import Entries
 from runbook.etcd_files.wal.records import MOST, numbers, sparse
 from runbook.etcd_files.wal.writes import shown
 from runbook.members.recovery import moment
-from runbook.members.recovery.account import NAMES, RecoveryReport, by_kind_and_name, names
+from runbook.members.recovery.account import NAMES, by_kind_and_name, names
 from runbook.members.recovery.keyspace import Keyspace
 from runbook.model.plan import Recovery
+from runbook.model.recovery_report import RecoveryReport
 
 CLOCKS_AGREE = 15
 """Seconds. A renewal may take this long to arrive."""

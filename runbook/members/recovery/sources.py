@@ -9,13 +9,13 @@ from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.etcd_files.wal.summary import Tail
 from runbook.members.recovery import comparison, early_copy, election_notes, passed_over
-from runbook.members.recovery.account import RecoveryReport
 from runbook.members.recovery.database_choice import Shortlist
 from runbook.members.recovery.disks import Disk, in_parallel, read_whole_logs
 from runbook.members.recovery.election import Election, Standing, choose
 from runbook.members.recovery.keyspace import Keyspace
 from runbook.members.recovery.rebuild import LogToApply, opened, readable, rebuild, replay, write_moment
 from runbook.model.plan import Recovery
+from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import FRESHEST
 
 

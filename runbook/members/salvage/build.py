@@ -17,7 +17,6 @@ from runbook.etcd_files.format.bolt_writer import Pair, write_snapshot
 from runbook.etcd_files.format.position import position_of
 from runbook.etcd_files.objects.encryption import EncryptionKey
 from runbook.etcd_files.wal.records import MOST, numbers, sparse
-from runbook.members.recovery.account import RecoveryReport
 from runbook.members.recovery.candidate import started_empty
 from runbook.members.recovery.disks import Disk, State
 from runbook.members.recovery.keyspace import no_auth
@@ -30,6 +29,7 @@ from runbook.members.salvage.protection import Protection
 from runbook.members.salvage.replay import Replay
 from runbook.members.salvage.survivors import Survivors, survivors
 from runbook.model.plan import Recovery
+from runbook.model.recovery_report import RecoveryReport
 
 _EMPTY = (b"alarm", b"auth", b"authRoles", b"authUsers", b"members_removed")
 _VERSION = re.compile(rb"3\.\d{1,2}\.0")

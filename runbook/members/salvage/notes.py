@@ -9,7 +9,7 @@ from runbook.base.text import listed, plural, revisions, some
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.kubernetes import PLACEHOLDER
 from runbook.etcd_files.wal.writes import shown
-from runbook.members.recovery.account import RecoveryReport, names
+from runbook.members.recovery.account import names
 from runbook.members.salvage.database import Remains
 from runbook.members.salvage.log import Log
 from runbook.members.salvage.objects import LEADER
@@ -17,6 +17,7 @@ from runbook.members.salvage.protection import FORMER_POLICY, LOST_OWNERS, Prote
 from runbook.members.salvage.spans import ENDLESS, Span
 from runbook.members.salvage.survivors import Survivors
 from runbook.model.kinds import RESTLESS
+from runbook.model.recovery_report import RecoveryReport
 
 SWITCH_OFF = (
     "before the run, add -garbagecollector,-persistentvolume-binder,-podgc to --controllers of "

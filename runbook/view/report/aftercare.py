@@ -37,7 +37,7 @@ from runbook.model.services import API_SERVER
 from runbook.model.step import Effect, RunInputs
 from runbook.procedures.registry import known_checks
 from runbook.runs.directory import Run
-from runbook.runs.run_state import RECOVERED, RunState
+from runbook.runs.run_state import RunState
 from runbook.sources import newer_copies
 from runbook.undelete.parcel import MEANWHILE, OTHER_CLUSTER, TWICE
 from runbook.view.preview.follow_up import Found, follow_up, sentence
@@ -109,7 +109,7 @@ def _after_a_repair(past: RunState, plan: Plan | None) -> Iterator[str]:
 
 
 def _salvage_notes(past: RunState, *ids: str) -> list[Mapping[str, Any]]:
-    notes = past.header.get(RECOVERED, {}).get("notes", ()) if was_salvaged(past) else ()
+    notes = past.recovery.notes if past.recovery and was_salvaged(past) else ()
     return [note for note in notes if note.get("id") in ids]
 
 

@@ -16,6 +16,7 @@ from runbook.hosts.commands import is_node
 from runbook.members.recovery.moment import rfc3339
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import BY_TRIAGE, ChoiceWarning, Plan, Recovery, Snapshot, StoreLocation
+from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.static_pods import manifest_files
 from tests.support.cluster_data import CONFIG, OTHER_UID, Keys, empty, real, snapshot_of, without
@@ -102,7 +103,9 @@ def test_a_log_that_ends_long_before_a_members(written: str, revision: int, host
         return Result(0, written) if n.name == "m2" and newest_data.WRITTEN in command.words() else result
 
     account = {"revision": revision, "notes": [{"id": "followed", "saw": "", "do": "", "data": {"end": rfc3339(END)}}]}
-    source = replace(PLAN.snapshot, recovery=Recovery(base="s3://bucket", from_store=True), account=json.dumps(account))
+    source = replace(
+        PLAN.snapshot, recovery=Recovery(base="s3://bucket", from_store=True), account=RecoveryReport(**account)
+    )
     (found,) = of("FollowedLogEnd", replace(PLAN, snapshot=source), wrote)
     assert (found.data.get("hosts"), found.severity) == (hosts, Severity.WARNS if hosts else Severity.OK)
 

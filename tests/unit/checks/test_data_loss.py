@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import json
-from dataclasses import asdict, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -16,10 +15,10 @@ from runbook.cluster import key_listing
 from runbook.etcd_files.changes import Changes
 from runbook.etcd_files.wal.summary import Tail
 from runbook.guidance.findings import well
-from runbook.members.recovery.account import RecoveryReport
 from runbook.model import data_places
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Paths, Plan, Recovery, Snapshot, Verify
+from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import Result, Target
 from runbook.survey.collecting import Visit
 from tests.support.broken_clusters import no_etcd, tail
@@ -77,7 +76,7 @@ def named(plan: Plan, *changes: Change) -> dict[str, list[str]]:
 
 
 def built(plan: Plan, account: RecoveryReport, **how: Any) -> Plan:
-    source = replace(plan.snapshot, recovery=Recovery(**how), account=json.dumps(asdict(account)))
+    source = replace(plan.snapshot, recovery=Recovery(**how), account=account)
     return replace(plan, snapshot=source)
 
 

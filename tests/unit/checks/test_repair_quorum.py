@@ -13,7 +13,8 @@ from runbook.checks import runner
 from runbook.checks.facts.cluster import CLUSTER_VIEW
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.repair import quorum
-from runbook.checks.repair.newer_data import NewerData
+from runbook.checks.repair.newer_data import Comparison, JoiningData, NewerData
+from runbook.checks.surveyed import Seen
 from runbook.cluster.host_config import ApiServerConfig, Setting
 from runbook.model.finding import Severity
 from runbook.model.repairs import Add, Replace
@@ -66,7 +67,7 @@ def test_another_cluster_is_named_although_it_has_no_leader() -> None:
 def test_another_history_is_given_up_only_by_choice(chosen: bool, severity: Severity) -> None:
     planned = replace(plan("add: m2", 2), repair=(Add("m2", discard_writes=chosen),))
     answers = serving(1) | {"m2": (status(2, cluster=0xABC), *serving(3)["m2"][1:])}
-    compared = {"": [Result(0, '{"host": "m2", "is_member": false, "missing": "secrets/shop/key"}')]}
+    compared = Seen({}, {}, examined=[JoiningData("m2", False, Comparison(missing="secrets/shop/key"))])
     found = [*quorum_findings(planned, answers), *NewerData().judge(planned, RunInputs(), compared)]
     assert [one.severity for one in found if one.host == "m2"] == [severity] * 2
 
@@ -123,7 +124,7 @@ def test_members_that_stay_must_have_one_revision_at_one_entry() -> None:
 
 @pytest.mark.parametrize(("weighed", "severity"), [("better", Severity.BLOCKS), ("outvoted", Severity.WARNS)])
 def test_the_member_with_the_better_data_is_not_replaced(weighed: str, severity: Severity) -> None:
-    compared = {"": [Result(0, json.dumps({"host": "m3", "is_member": True, weighed: "m1 lacks 5 objects of m3"}))]}
+    compared = Seen({}, {}, examined=[JoiningData("m3", True, Comparison(**{weighed: "m1 lacks 5 objects of m3"}))])
     assert [one.severity for one in NewerData().judge(plan("replace: m3"), RunInputs(), compared)] == [severity]
 
 

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from runbook.checks.runner import inspect, run_here
+from runbook.checks.surveyed import looked
 from runbook.model.check import Answers, Check, CheckList, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
@@ -47,7 +48,7 @@ class Broken(Quiet, id="Broken"):
 class Blind(Quiet, id="Blind"):
     """Cannot look at its own machine."""
 
-    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
+    def look(self, plan: Plan, bound: RunInputs) -> str:
         raise OSError("disk")
 
 
@@ -189,11 +190,11 @@ class Slow(Quiet, id="Slow"):
     def __init__(self) -> None:
         self.asked = threading.Event()
 
-    def look(self, plan: Plan, bound: RunInputs) -> Sequence[Result]:
-        return [Result(0, str(self.asked.wait(20)))]
+    def look(self, plan: Plan, bound: RunInputs) -> str:
+        return str(self.asked.wait(20))
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
-        yield self.ok("", answers[""][0].out)
+        yield self.ok("", looked(self.look, answers))
 
 
 class SlowAndBlind(Blind, id="SlowAndBlind"):

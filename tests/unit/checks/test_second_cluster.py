@@ -10,7 +10,7 @@ import pytest
 from runbook.checks.facts.cluster import CONTROL_PLANES, MEMBER_LIST, STATUS
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight.members import NEVER_START
-from runbook.checks.preflight.snapshot_content import UNREAD
+from runbook.checks.preflight.snapshot_content import Obstacle, Unread
 from runbook.checks.preflight.unlisted_members import KEEP_APART, READ_IT, Peers
 from runbook.cluster import outside_members
 from runbook.model.step import Result
@@ -98,9 +98,11 @@ def test_a_list_of_control_planes_that_comes_too_late_is_no_pass() -> None:
 
 
 def test_an_unread_snapshot_blocks_only_where_no_host_remembers_the_members() -> None:
-    wiped = {"": [Result(UNREAD)], "m1": [Result(1), Result(1), Result(1), Result(0)]}
+    unread = Unread(Obstacle.UNREADABLE, "no room")
+    wiped = {"m1": [Result(1), Result(1), Result(1), Result(0)]}
     assert [
-        (f.severity, f.do) for f in Peers().judge(PLAN, BOUND, surveyed(PLAN, wiped, CONFIG, STATUS, MEMBER_LIST))
+        (f.severity, f.do)
+        for f in Peers().judge(PLAN, BOUND, surveyed(PLAN, wiped, CONFIG, STATUS, MEMBER_LIST, looked=unread))
     ] == [("blocks", READ_IT)]
     plan = replace(PLAN, snapshot=replace(PLAN.snapshot, node="m2"))
     found = findings(plan=plan, fetching=Fetching(fails=OSError("no room")))

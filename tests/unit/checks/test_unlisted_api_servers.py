@@ -36,10 +36,11 @@ def test_an_address_outside_the_plan(etcd: str, in_etcd: list, in_snapshot: list
     keys = {f"{PREFIX}{address}": "" for address in in_snapshot}
     answers = {
         "m1": (Result(1), Result(1)) if etcd == "is down" else member,
-        "": (Result(0, Content(9, 0, 1, {}, kept=keys).json()),),
     }
     (found,) = ApiServersListed().judge(
-        plan(apis=1), RunInputs("r"), surveyed(plan(apis=1), answers, STATUS, OWN, CONFIG)
+        plan(apis=1),
+        RunInputs("r"),
+        surveyed(plan(apis=1), answers, STATUS, OWN, CONFIG, looked=Content(9, 0, 1, {}, kept=keys)),
     )
     assert (found.severity, OTHER in found.saw) == (severity, named)
 
@@ -49,6 +50,6 @@ def test_an_api_server_that_has_joined_since_the_restore_blocks_the_rollback() -
     whole, bound = plan(apis=1), RunInputs("r", back=Generation(1, OLD))
     member = (Result(0, status_json(PLAN, ("m1",), 9)), Result(0, f"{PREFIX}{OURS}\n\n{PREFIX}{OTHER}\n"))
     (found,) = check.judge(
-        whole, bound, surveyed(whole, {"m1": member, "": tuple(check.look(whole, bound))}, STATUS, OWN, CONFIG)
+        whole, bound, surveyed(whole, {"m1": member}, STATUS, OWN, CONFIG, looked=check.look(whole, bound))
     )
     assert (found.severity, OTHER in found.saw, STOP in found.do) == ("blocks", True, True)

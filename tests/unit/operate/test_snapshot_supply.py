@@ -18,6 +18,7 @@ import pytest
 from runbook import __version__
 from runbook.base import age_keys, scratch
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
+from runbook.checks.surveyed import Seen
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs, Upload
@@ -411,7 +412,7 @@ def checks(desk: Desk, *others: Finding) -> None:
 
     def inspect(_: str, plan: Plan, bound: RunInputs, *__: object, **___: object) -> list[Finding]:
         whole = SnapshotWhole()
-        return [*whole.judge(plan, bound, {"": tuple(whole.look(plan, bound))}), *others]
+        return [*whole.judge(plan, bound, Seen({}, {}, whole.look(plan, bound))), *others]
 
     everywhere(desk.patch, "runbook.checks.runner.inspect", inspect)
 

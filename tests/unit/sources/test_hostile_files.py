@@ -248,7 +248,8 @@ def judges_itself(checks, nodes, reply):
     for check in checks:
         assert not [why for why in survey.gaps(check).values() if "a bug in runbook" in why]
         answers = survey.answers(check)
-        answers[""] = (Result(0, "1000"),) * 3
+        answers[""] = ()
+        answers.looked = 1000 if check.id() in ("DiskSpace", "Quota", "WayBack") else None
         assert all(len(finding.saw) < 5000 for finding in check.judge(made, bound, answers))
 
 

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from runbook.checks.surveyed import Seen
 from runbook.checks.undelete.afterwards import UndeletedWork
 from runbook.checks.undelete.beforehand import Undeletable
 from runbook.model.step import Result, RunInputs
@@ -21,7 +22,7 @@ def judged(made, *live, plan=PLAN, unserved=""):
     lines = [f"served\t{item.id.kind}\tthings\t{item.api_version}\ttrue" for item in items]
     lines += [f"whole\t{json.dumps(one)}" for one in live]
     results = (Result(0), Result(0, " ".join(item.api_version for item in items)), Result(0, "\n".join(lines)))
-    return list(Undeletable().judge(replace(plan, deleted_objects=made), RunInputs(), {"m1": results}))
+    return list(Undeletable().judge(replace(plan, deleted_objects=made), RunInputs(), Seen({"m1": results}, {})))
 
 
 def test_the_question():

@@ -10,6 +10,7 @@ from datetime import UTC, datetime
 from urllib.parse import urlsplit
 
 from runbook.base.errors import NotFound
+from runbook.checks.surveyed import Seen
 from runbook.checks.undelete.afterwards import Undeleted, UndeletedWork
 from runbook.checks.undelete.beforehand import Undeletable
 from runbook.members.recovery.rebuild import opened
@@ -110,7 +111,7 @@ class World:
 
     def judged(self, check, plan):
         answers = {"m1": tuple(map(self.answer, check.asks(sight.host_of(plan, RunInputs()))))}
-        answers[""] = check.examine(plan, RunInputs(), answers, self)
+        answers = Seen(answers, {}, examined=check.examine(plan, RunInputs(), answers, self))
         return list(check.judge(plan, RunInputs(), answers))
 
     def save(self, *entries, **how):

@@ -7,7 +7,7 @@ import json
 import os
 import shutil
 from collections.abc import Sequence
-from dataclasses import asdict
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -100,7 +100,7 @@ def test_the_log_counts_before_the_question_as_the_old_data_does_afterwards() ->
         stop(members)
         account = recover(members, revision)
         assert noted(account)["changes"] == truth.summary()
-        assert count(members, members[0].box.directory / "built.db", asdict(account)).changes == truth
+        assert count(members, members[0].box.directory / "built.db", account).changes == truth
 
 
 @pytest.mark.parametrize("writes", [3, 130])
@@ -109,7 +109,7 @@ def test_the_writes_to_a_wiped_node_are_counted_apart(writes: int) -> None:
         fill(members[0])
         stop(members)
         start_empty(members[0], writes)
-        account = asdict(recover(members))
+        account = recover(members)
         loss = count(members, members[0].box.directory / "built.db", account)
         assert (loss.changes, loss.why) == (Changes(), "")
         assert [(one.hosts, one.writes, len(one.keys)) for one in loss.beside] == [(["m1"], writes, min(4, writes))]
@@ -144,14 +144,14 @@ def test_the_writes_in_restored_data_that_was_set_aside_are_not_called_lost() ->
     with cluster(3) as members:
         fill(members[0])
         stop(members)
-        account, built = asdict(recover(members[1:2])), members[0].box.directory / "built.db"
+        account, built = recover(members[1:2]), members[0].box.directory / "built.db"
         for member in members[1:]:
             shutil.move(member.data, f"{member.data}.bak")
         plain, aside = (count(members, built, account, set_aside=aside).why for aside in (False, True))
         assert ("m2, m3" in plain, "m2, m3" in aside) == (True, False)
         for kept, why in ((True, aside), (False, plain)):
-            notes = [*account["notes"], {"id": "uncertain", "data": {"kept": kept}}]
-            assert count(members, built, account | {"notes": notes}, set_aside=True).why == why
+            notes = [*account.notes, {"id": "uncertain", "data": {"kept": kept}}]
+            assert count(members, built, replace(account, notes=notes), set_aside=True).why == why
         shutil.rmtree(members[0].data)
         golden(aside, count(members, built, account, set_aside=True).why)
 
@@ -199,7 +199,7 @@ def test_the_writes_of_the_chosen_history_are_not_called_lost() -> None:
                 member.put(f"/registry/configmaps/{member.name}/{number}")
             member.snapshot()
             member.kill()
-        account, built = asdict(recover(members, member="m1", force=True)), one.box.directory / "built.db"
+        account, built = recover(members, member="m1", force=True), one.box.directory / "built.db"
         loss = count(members, built, account)
         assert (loss.member, len(loss.changes.created), "m1" in loss.why) == ("m2", 5, False)
         one.start([one])
@@ -244,7 +244,7 @@ def test_a_member_that_never_ran_had_no_writes(second: str) -> None:
         one.kill()
         shutil.rmtree(two.data)
         account = recover(members)
-        loss = count(members, one.box.directory / "built.db", asdict(account))
+        loss = count(members, one.box.directory / "built.db", account)
         assert (account.complete, not loss.why) == (second != "ran",) * 2
 
 

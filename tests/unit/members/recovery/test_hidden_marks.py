@@ -9,10 +9,10 @@ from runbook.base.errors import Refused
 from runbook.etcd_files.format.bolt_writer import write_snapshot
 from runbook.etcd_files.wal import requests
 from runbook.members.recovery import moment
-from runbook.members.recovery.account import RecoveryReport
 from runbook.members.recovery.keyspace import Keyspace
 from runbook.members.recovery.rebuild import opened
 from runbook.model.plan import Recovery
+from runbook.model.recovery_report import RecoveryReport
 from tests.support.wal import proto
 
 KEYS = {

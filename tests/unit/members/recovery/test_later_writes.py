@@ -12,6 +12,7 @@ import pytest
 
 from runbook.checks.runner import run_here
 from runbook.members.recovery.later_writes import later_writes
+from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import Command, Result
 from tests.support.members import Member, cluster, recover
 
@@ -47,7 +48,10 @@ def built(members: Sequence[Member], *, released: bool = False) -> dict[str, Any
 
 def later(members: Sequence[Member], account: Mapping[str, Any], hosts: Any = None) -> dict[str, Any]:
     places = {m.name: (str(m.data), str(m.data / "member/wal")) for m in members}
-    return {name: (found.writes, found.names) for name, found in later_writes(hosts or Here(), places, account).items()}
+    return {
+        name: (found.writes, found.names)
+        for name, found in later_writes(hosts or Here(), places, RecoveryReport.from_stored(account)).items()
+    }
 
 
 def start(members: Sequence[Member], everyone: Sequence[Member], *flags: str) -> None:
