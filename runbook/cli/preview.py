@@ -13,7 +13,7 @@ from runbook.base.text import as_json, visible
 from runbook.cli.colour import coloured
 from runbook.cli.log_options import logged
 from runbook.cli.options import OUTPUT, PLAN, WITHOUT
-from runbook.operate import preflight
+from runbook.operate import approval, preflight
 from runbook.operate.prepare import for_preview
 from runbook.planfile import load as planfile
 from runbook.view.preview import checked, estimate, summary, text
@@ -34,8 +34,8 @@ def preview(
 ) -> None:
     """Show every step of a plan with its hosts and its undo. Nothing is changed.
 
-    The last line is a digest of everything that the run would do, the same in each form. `runbook run --approve DIGEST`
-    runs exactly that.
+    The last line is a digest of everything that the run would do. `runbook run --approve DIGEST` runs exactly that.
+    For a source on a node or in a store, only the digest of --check covers the content.
     """
     if explain and not check:
         raise click.UsageError("--explain shows the checks that passed, so it needs --check.")
@@ -60,6 +60,8 @@ def show_preview(
     bound = restore.bound
     procedure = restore.procedure
     verdict = preflight.check(loaded, bound) if check else None
+    if verdict:
+        bound = approval.with_content(restore, verdict.plan, verdict.sha256).bound
     earlier, octets = estimate.measured(loaded), estimate.snapshot_bytes(verdict.findings if verdict else ())
     if output == "json":
         document = preview_view.document(loaded, bound, procedure) | (verdict.document() if verdict else {})

@@ -14,6 +14,7 @@ from runbook.cli.log_options import logged
 from runbook.cli.options import OUTPUT, PLAN, WITHOUT, YES
 from runbook.cli.output import ended, listener_for, without_a_run
 from runbook.cli.preview import show_preview
+from runbook.operate import approval
 from runbook.operate.prepare import prepare
 from runbook.operate.run import Needless, start
 from runbook.planfile import load as planfile
@@ -51,7 +52,9 @@ def run_plan(
     loaded, warnings = planfile.load_with_warnings(plan, repairs=True)
     for warning in warnings:
         click.echo(visible(str(warning)), err=True)
-    restore = prepare(loaded, without, approve, agreed=yes and approve is None)
+    restore = prepare(loaded, without, agreed=yes and approve is None)
+    if approve is not None:
+        restore = approval.require_steps(restore, approve)
     consent = None
     if not yes and approve is None:
         only = "" if again else "DIGEST: from the preview; runs exactly the commands that it shows"

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import ClassVar, Protocol
@@ -182,6 +182,10 @@ class Repair:
     def notices(self, plan: ItsPlan) -> Iterator[str]:
         """Yield what clients notice, for the preview and the question."""
         yield from ()
+
+    def with_local_files(self, change: Callable[[str], str]) -> Repair:
+        """Return the entry with each path or URL that may be on the responder's machine passed through ``change``."""
+        return self
 
     def completed(self, cluster: ItsPlan, base: Path) -> Repair:
         """Return the entry with what depends on its plan. Relative paths on this machine begin at ``base``."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 from os.path import expanduser
 from pathlib import Path
@@ -276,6 +276,9 @@ class Undelete(Repair):
         keys = self.encryption_config and str(base / expanduser(self.encryption_config))
         return replace(self, source=source, encryption_config=keys, via=cluster.api_hosts[0].name)
 
+    def with_local_files(self, change: Callable[[str], str]) -> Repair:
+        return replace(self, source=change(self.source), encryption_config=change(self.encryption_config))
+
     def fault(self) -> str:
         name = parse_object(self.target)
         if name.lacks_namespace:
@@ -337,6 +340,9 @@ class RevertManifests(Repair):
 
     def completed(self, cluster: ItsPlan, base: Path) -> Repair:
         return replace(self, sha256=self.sha256.lower())
+
+    def with_local_files(self, change: Callable[[str], str]) -> Repair:
+        return replace(self, source=change(self.source)) if self.local_file else self
 
     def fault(self) -> str:
         if self.local_file:

@@ -289,6 +289,10 @@ class RunInputs:
     """Only for triage's checks: the bytes of a snapshot that is not fetched yet, or of the largest database."""
     without_snapshot: bool = False
     """Likewise: it would have to be downloaded, so only the hosts are judged."""
+    stored_sha256: str = ""
+    """Only for the digest: of a file on this machine from which the snapshot has to be unpacked or built."""
+    content_sha256: str = ""
+    """Likewise: of the snapshot, or of an undelete's objects, if only a connection has shown it."""
 
     @property
     def known(self) -> bool:

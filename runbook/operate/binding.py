@@ -11,6 +11,7 @@ import sys
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
+from urllib.parse import unquote
 
 from runbook.base import debug_log
 from runbook.base.background import awaited, beside
@@ -20,7 +21,8 @@ from runbook.cluster import tools
 from runbook.hosts.connecting import dial_ahead
 from runbook.model.absent import most_absent, refuse_for_fresh_hosts
 from runbook.model.command_lines import typed
-from runbook.model.plan import Plan, RestorePlan
+from runbook.model.plan import Plan, RestorePlan, Snapshot
+from runbook.model.snapshot_url import parse_reference
 from runbook.model.step import Command, RunInputs
 from runbook.model.transport import Hosts
 from runbook.operate.absent_hosts import require_needed
@@ -70,12 +72,36 @@ def preview_binding(plan: Plan) -> tuple[RunInputs, str]:
         return bound, f"the snapshot is on {plan.snapshot.node}; the run will determine its SHA-256 and check it first"
     source = plan.snapshot
     if source.supplied and not source.fetched:
+        bound = replace(bound, stored_sha256=stored_file_sum(source))
         which = source.name or "the snapshot is chosen when the run starts"
         return bound, f"{which}; the run will determine its SHA-256 and check it first"
     if not _there(source.path):
         return bound, f"{source.path} does not exist yet; the run will determine its SHA-256 and check it first"
     facts = open_snapshot(source, Use.IDENTIFY).facts
     return replace(bound, sha256=facts.sha256), f"{facts.size} bytes, revision {facts.revision}"
+
+
+def stored_file_sum(source: Snapshot) -> str:
+    """Return the SHA-256 of the file on this machine that a supplied snapshot comes from, as it is stored.
+
+    It is "" if the plan names no such file, or has a checksum itself. The checks report a file that cannot be read.
+    """
+    source = source.base or source
+    if source.sha256 or source.node:
+        return ""
+    path = source.path
+    if source.store:
+        reference = parse_reference(source.source)
+        if not (reference.name and reference.place_url.startswith("file://")):
+            return ""
+        path = Path(unquote(reference.place_url.removeprefix("file://"))) / reference.name
+    try:
+        if not path.is_file():
+            return ""
+        with path.open("rb") as file:
+            return hashlib.file_digest(file, "sha256").hexdigest()
+    except OSError:
+        return ""
 
 
 def _there(path: Path) -> bool:

@@ -16,7 +16,7 @@ from runbook.model.plan import Plan, RestorePlan
 from runbook.model.plan_digest import plan_digest
 from runbook.model.repairs import as_journalled
 from runbook.model.transport import Claim
-from runbook.operate import deleted_copies, kept_moment
+from runbook.operate import approval, deleted_copies, kept_moment
 from runbook.operate import snapshot_supply as supply
 from runbook.operate.absent_hosts import without_silent
 from runbook.operate.binding import full_binding, is_late
@@ -64,6 +64,7 @@ def start(
     if restore.plan.repair:
         return _repair(restore, listener, consent)
     with supply.local_snapshot(restore.plan, f"runbook run {restore.typed}", sys.stderr) as here:
+        restore = approval.require_content(restore, here)
         if not consent:
             return _begin(restore, here, listener())
         agreed = Agreed(_ask(restore, here, consent))
@@ -92,7 +93,9 @@ def _repair(
 
     Those of an undelete always run first, because its objects may exist.
     """
-    plan, digest = secured(repair.plan, f"runbook run {repair.typed}", sys.stderr), repair.digest
+    plan = secured(repair.plan, f"runbook run {repair.typed}", sys.stderr)
+    repair = approval.require_content(repair, plan)
+    digest = repair.digest
     repair = replace(repair, bound=without_silent(plan, repair.bound))
     if consent or plan.deleted_objects:
         verdict = checked(plan, repair.bound)

@@ -101,7 +101,7 @@ def test_the_latest_one_to_the_end(desk: Keeper) -> None:
     desk.runbook("validate", desk.plan)
     digest = desk.runbook("preview", desk.plan).stdout.splitlines()[-1]
     checked = desk.runbook("preview", "--check", desk.plan)
-    assert checked.stdout.splitlines()[-1] == digest
+    assert checked.stdout.splitlines()[-1] != digest, "only this one covers the content"
     assert f"{desk.store.url}/{name}" in checked.stdout
     desk.runbook("run", desk.plan, "--approve", digest.removeprefix("digest: "), code=2)
     done = desk.runbook("run", desk.plan, "--yes")

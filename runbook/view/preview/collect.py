@@ -12,6 +12,7 @@ from runbook import __version__
 from runbook.model.check import CheckList, CheckStep
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.plan_digest import plan_digest
+from runbook.model.portable_plan import portable
 from runbook.model.step import Action, Command, Effect, Probe, RunInputs, Step, Target, Upload
 
 if TYPE_CHECKING:
@@ -129,18 +130,33 @@ def questions(outlook: RunOutline) -> list[tuple[str, str, Command]]:
 
 # The digest.
 
+_OWN_DIGITS = 56
+
 
 def digest(outlook: RunOutline) -> str:
-    """Return the SHA-256, in hex, of a canonical JSON of the run: all commands, and scripts in full.
+    """Return 64 hex digits that stand for the run: its plan, its source's content, all commands, and scripts in full.
 
-    The plan's comments and layout do not count. Secrets are masked.
+    The plan's comments and layout do not count, nor do paths on the responder's machine. Secrets are masked. With
+    content that a connection has shown, the digest still ends like the offline one. So `run` can refuse another plan
+    before it downloads anything, and can say which of the two has changed.
     """
+    bound = outlook.bound
     plain = {
         "version": __version__,
-        "plan": plan_digest(outlook.plan),
-        "snapshot": outlook.bound.sha256,
+        "plan": plan_digest(portable(outlook.plan, content_known=bound.known)),
+        "snapshot": bound.sha256,
+        "stored": bound.stored_sha256,
     }
-    return _sha256(plain | _steps(outlook))
+    offline = _sha256(plain | _steps(outlook))
+    if not bound.content_sha256:
+        return offline
+    whole = _sha256({"offline": offline, "content": bound.content_sha256})
+    return whole[:_OWN_DIGITS] + offline[_OWN_DIGITS:]
+
+
+def adds_content(other: str, offline: str) -> bool:
+    """Return True if the other digest is of the same plan and steps as the offline one, with some content."""
+    return other != offline and other[_OWN_DIGITS:] == offline[_OWN_DIGITS:]
 
 
 def steps_digest(plan: Plan, procedure: Procedure) -> str:
@@ -187,12 +203,20 @@ def _step(s: StepPart, plan: Plan) -> dict[str, Any]:
             {
                 "id": c.check.id(),
                 "within": c.check.within(plan),
-                "asks": _by_host(c.asks, lambda cs: [_command(x) for x in cs]),
+                "asks": _asks(c, plan),
             }
             for c in s.checks
         ],
         "hosts": _by_host(s.hosts, lambda part: _plain_part(part, plan)),
     }
+
+
+def _asks(part: CheckPart, plan: Plan) -> dict[str, Any]:
+    asks: dict[str, Any] = _by_host(part.asks, lambda commands: [_command(command) for command in commands])
+    for command in asks.get("", ()):
+        if plan.tools.upload:  # the uploads' checksums stand for these programs
+            command["argv"][0] = command["argv"][0].removeprefix(f"{plan.tools.upload}/")
+    return asks
 
 
 def _plain_part(part: Part, plan: Plan) -> dict[str, Any]:
@@ -233,7 +257,7 @@ def _upload(u: Upload, plan: Plan) -> dict[str, Any]:
     return {
         "dest": u.dest,
         "sha256": sha256,
-        "source": u.source,
+        "source": u.source if u.source_node else "",
         "node": u.source_node,
         "mode": u.mode,
         "timeout": u.timeout,

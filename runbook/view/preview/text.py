@@ -164,8 +164,9 @@ def checksum(whole: RunOutline, checked: Checked | None) -> str:
     bound = "$" not in whole.bound.sha256
     if checked and checked.sha256:
         seen, place, built = checked.sha256, checked.place, whole.plan.restore.snapshot.recovery
-        found = f"{seen}, of the file built from the data {place}" if built else f"{seen}, as found {place} just now"
-        return found if bound else f"{found}; the digest below does not cover the snapshot's content"
+        return f"{seen}, of the file built from the data {place}" if built else f"{seen}, as found {place} just now"
+    if whole.bound.stored_sha256 and not whole.plan.restore.snapshot.recovery:
+        return "not known before the file is unpacked; the digest covers the file as it is stored"
     unknown = "not known before the run, so the digest does not cover the snapshot's content"
     return whole.bound.sha256 if bound else unknown
 

@@ -253,7 +253,7 @@ def test_ctrl_c_in_a_snapshot_command_names_the_plan(desk: Desk) -> None:
 
 
 def test_a_check_tells_the_sum_of_a_snapshot_that_lies_on_a_node(desk: Desk) -> None:
-    """It has just been computed there; the digest speaks of it no more than before, nor where it was not found out."""
+    """It has just been computed there; the digest covers it, unless it was not found out."""
     desk.plan_path.write_text(desk.plan_path.read_text().replace("file:///s.db", "host://m2/opt/etcd.db"))
     known = (RunInputs(sha256="$SHA256"), "NOT READ YET")
     everywhere(desk.patch, "runbook.operate.binding.binding_for_checks", lambda _: known)
@@ -266,7 +266,7 @@ def test_a_check_tells_the_sum_of_a_snapshot_that_lies_on_a_node(desk: Desk) -> 
     assert "7e" * 32 in found.partition("HOSTS")[0]
     golden(lines_with(found, "sha256"))
     assert "NOT READ YET" not in found
-    assert found.splitlines()[-1] == unknown.splitlines()[-1]
+    assert found.splitlines()[-1] != unknown.splitlines()[-1]
     desk.findings["preflight"] = [Finding("SnapshotWhole", "m2", Severity.BLOCKS, saw)]
     golden(lines_with(desk.type("preview", str(desk.plan_path), "--check", "--explain", code=3).out, "sha256"))
 

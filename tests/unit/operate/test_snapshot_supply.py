@@ -378,13 +378,26 @@ def test_an_approved_digest_is_the_previews(desk: Desk, shelf: Shelf) -> None:
     digest = desk.type("preview", str(desk.plan_path)).out.splitlines()[-1].removeprefix("digest: ")
     typed = desk.type("run", str(desk.plan_path), "--approve", digest, code=2)
     assert "snapshot-not-pinned" in typed.err
-    assert f"{shelf.url}/{name}," in typed.next[0]
-    assert "spec.snapshot.sha256" in typed.next[0]
+    assert f"{shelf.url}/{name}," in typed.next[1]
+    assert "spec.snapshot.sha256" in typed.next[1]
     desk.plan_path.write_text(text.replace(f"{shelf.url}?latest=verified", f"{shelf.url}/{name}"))
     digest = desk.type("preview", str(desk.plan_path)).out.splitlines()[-1].removeprefix("digest: ")
     run = desk.restore("--approve", digest)
     assert run.lines()[0]["preview_digest"] == digest
     assert replay_run(run).state == "complete"
+
+
+def test_the_digest_of_a_check_approves_what_a_selector_gave(desk: Desk, shelf: Shelf) -> None:
+    def digest_after_seeing(sha256: str) -> str:
+        desk.findings["preflight"] = [Finding(SnapshotWhole.id(), "", Severity.OK, "whole", value=sha256)]
+        return json.loads(desk.type("preview", str(desk.plan_path), "--check", "--output", "json").out)["digest"]
+
+    put(shelf)
+    of_other_content = digest_after_seeing("ab" * 32)
+    digest = digest_after_seeing(hashlib.sha256(SAMPLE.read_bytes()).hexdigest())
+    assert "digest-differs" in desk.type("run", str(desk.plan_path), "--approve", of_other_content, code=2).err
+    assert all_runs() == []
+    assert desk.restore("--approve", digest).lines()[0]["preview_digest"] == digest
 
 
 def test_a_check_brings_it_here(desk: Desk, shelf: Shelf) -> None:
