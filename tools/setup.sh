@@ -1,34 +1,75 @@
 #!/bin/sh
-# Make the virtual environment with the locked packages. Run twice without harm.
+# Make the virtual environment with the locked packages. It needs no root, and may be interrupted and run again.
 set -eu
 
 venv=$1
-python=${PYTHON:-python3}
-# The distribution's Python is built with optimisations. One from pyenv is not, and needs a third more time.
-if [ -z "${PYTHON:-}" ] && /usr/bin/python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 11))' 2> /dev/null; then
-  python=/usr/bin/python3
-fi
 
 say() {
   echo "setup: $*" >&2
   exit 1
 }
 
-command -v "$python" > /dev/null || say "$python is missing: install Python 3.11 or newer (Debian: apt-get install python3 python3-venv)"
-"$python" -c 'import sys; sys.exit(sys.version_info < (3, 11))' ||
-  say "$("$python" --version) is too old: Python 3.11 or newer is needed (name another: make PYTHON=python3.12 …)"
+# The locked packages have wheels for these versions.
+is_supported() { "$1" -c 'import sys, venv; sys.exit(not (3, 11) <= sys.version_info < (3, 15))' 2> /dev/null; }
 
-if ! "$python" -c 'import ensurepip, venv' 2> /dev/null; then
-  # Debian keeps these two in a package of their own.
-  if [ "$(id -u)" = 0 ] && command -v apt-get > /dev/null; then
-    # shellcheck disable=SC2015 # `say` also ends a failed `update`
-    apt-get update -qq && apt-get install -y -qq python3-venv || say "python3-venv could not be installed"
+# The distribution's Python is built with optimisations. One from pyenv is not, and needs a third more time.
+best_python() {
+  for candidate in /usr/bin/python3 python3 python3.14 python3.13 python3.12 python3.11; do
+    if is_supported "$candidate"; then
+      echo "$candidate"
+      return
+    fi
+  done
+  echo python3
+}
+
+python=${PYTHON:-$(best_python)}
+command -v "$python" > /dev/null || say "$python is missing: install Python 3.11 to 3.14 (Debian: apt-get install python3)"
+"$python" -c 'import sys; sys.exit(sys.version_info < (3, 11))' ||
+  say "$("$python" --version) is too old: install Python 3.11 to 3.14, or name it, as in: make PYTHON=python3.12"
+"$python" -c 'import ssl, venv' 2> /dev/null ||
+  say "$python lacks the module ssl or venv of its standard library (Debian: apt-get install python3)"
+
+why_not_installed() {
+  if ! is_supported "$venv/bin/python"; then
+    echo "some have no wheel for $("$venv/bin/python" --version), and need a compiler. Use Python 3.11 to 3.14"
+  elif [ "$(uname)" = Linux ] && ! getconf GNU_LIBC_VERSION > /dev/null 2>&1; then
+    echo "some have no wheel for a Linux without glibc, such as Alpine, and need compilers for C and Rust"
+  elif [ -e /etc/debian_version ] && [ ! -e /etc/ssl/certs/ca-certificates.crt ]; then
+    echo "read pip's error above. If it is about a certificate, install ca-certificates"
   else
-    say "Python's venv module is missing (Debian: apt-get install python3-venv)"
+    echo "pip's error above has the cause. If it has found no version, check the network, or PIP_INDEX_URL"
+  fi
+}
+
+# Print one package of the locked list, with its hashes.
+locked() { awk -v start="$1==" '/^[^ ]/ { wanted = index($0, start) == 1 } wanted' requirements-dev.txt; }
+
+# The distribution's pip only installs the locked one. It knows the user's index, proxy and certificates.
+make_without_ensurepip() {
+  "$python" -m venv --without-pip "$venv" || say "$venv could not be made"
+  package=$("$python" -c 'import sys; print("python%d.%d-venv" % sys.version_info[:2])')
+  wheel=$(sh tools/debian_pip.sh "$venv/first-pip") ||
+    say "$python has no pip, and apt could not fetch one: mend the error above, or install $package"
+  locked pip > "$venv/pip.txt"
+  "$venv/bin/python" "$wheel/pip" install -q --no-compile --require-hashes --requirement "$venv/pip.txt" ||
+    say "the locked pip could not be installed: $(why_not_installed)"
+  rm -rf "$venv/first-pip"
+}
+
+# An interrupted set-up can leave a package half written, and pip would take it for installed.
+unfinished=$venv/.unfinished
+if [ -e "$unfinished" ] || ! "$venv/bin/pip" --version > /dev/null 2>&1; then
+  mkdir -p "$venv" || say "$venv could not be made"
+  touch "$unfinished"
+  rm -rf "${venv:?}/bin" "${venv:?}/lib" "$venv/first-pip"
+  if "$python" -c 'import ensurepip' 2> /dev/null; then
+    "$python" -m venv "$venv" || say "$venv could not be made"
+  else
+    make_without_ensurepip
   fi
 fi
-
-[ -x "$venv/bin/python" ] || "$python" -m venv "$venv" || say "$venv could not be made"
+touch "$unfinished"
 
 pip_install() { "$venv/bin/pip" install -qq --disable-pip-version-check --no-compile --no-deps "$@"; }
 
@@ -37,7 +78,7 @@ pip_install() { "$venv/bin/pip" install -qq --disable-pip-version-check --no-com
 with_uv() {
   settings=$("$venv/bin/pip" config list) || return
   case $settings in *index* | *proxy* | *client-cert*) return 1 ;; esac
-  awk '/^[^ ]/ { wanted = /^uv==/ } wanted' requirements-dev.txt > "$venv/uv.txt"
+  locked uv > "$venv/uv.txt"
   pip_install --require-hashes --requirement "$venv/uv.txt" || return
   set -- "$venv/bin/uv" pip install --quiet --system-certs --python "$venv/bin/python" --no-deps
   "$@" --require-hashes --requirement requirements-dev.txt && "$@" --no-build-isolation --editable .
@@ -46,7 +87,9 @@ with_uv() {
 # Only files whose hash is in the list are installed, whatever the index offers. That covers pip and setuptools too, so
 # our own package is built with what is already there. The list is complete, so nothing is resolved: Debian's pip would
 # look for the newest release of a package that another one names with an extra, and then refuse it.
-if with_uv; then exit 0; fi
-pip_install --require-hashes --requirement requirements-dev.txt ||
-  say "the locked packages could not be installed: check the network, or PIP_INDEX_URL"
-pip_install --no-build-isolation --editable . || say "runbook itself could not be installed"
+if ! with_uv; then
+  pip_install --require-hashes --requirement requirements-dev.txt ||
+    say "the locked packages could not be installed: $(why_not_installed)"
+  pip_install --no-build-isolation --editable . || say "runbook itself could not be installed"
+fi
+rm "$unfinished"

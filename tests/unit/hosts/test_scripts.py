@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import fcntl
 import functools
 import hashlib
@@ -333,10 +334,23 @@ def test_a_waiter_says_that_it_lives(host: Host, monkeypatch: pytest.MonkeyPatch
     assert [out.name for out, _ in found] == ["start", "beat", "beat", "end"]
 
 
+PRINT_SESSION = "cut -d ' ' -f 6 /proc/$$/stat"
+
+
+def kill_session(session: int) -> None:
+    """The leader goes first, so that it records no exit code. A second round finds what was forked meanwhile."""
+    os.kill(session, signal.SIGKILL)
+    for _ in range(2):
+        for pid in map(int, filter(str.isdecimal, os.listdir("/proc"))):
+            with contextlib.suppress(ProcessLookupError):
+                if os.getsid(pid) == session:
+                    os.kill(pid, signal.SIGKILL)
+
+
 def test_a_killed_command_is_lost_and_never_started_again(host: Host) -> None:
     count, nonce = host.root / "count", "ef" * 16
     pid = host.root / "pid"
-    text = f"echo x >>{shlex.quote(str(count))}; ps -o sid= -p $$ >{shlex.quote(str(pid))}; sleep 60"
+    text = f"echo x >>{shlex.quote(str(count))}; {PRINT_SESSION} >{shlex.quote(str(pid))}; sleep 60"
     caller = host.start(host.guarded().run(nonce, "k.0", "{}", Command(("sh", "-c", text))))
     host.wait_for("commands/k.0.out")
     for _ in range(6000):
@@ -344,8 +358,7 @@ def test_a_killed_command_is_lost_and_never_started_again(host: Host) -> None:
             break
         time.sleep(0.01)
     # the whole session of the detached command, as when the host's power fails
-    session = int(pid.read_text())
-    subprocess.run(["pkill", "-KILL", "-s", str(session)], check=True)
+    kill_session(int(pid.read_text()))
     assert end(pieces(nonce, *caller.communicate(timeout=30)))[0] == "lost"
     assert host.command("k.0", "sh", "-c", text)[0] == "lost"
     assert count.read_text() == "x\n"
@@ -364,7 +377,7 @@ def test_a_daemon_left_behind_does_not_hold_the_flock(host: Host) -> None:
 @pytest.mark.slow
 def test_the_flock_outlives_the_wrappers_own_shell(host: Host) -> None:
     nonce, pid, go = "ef" * 16, host.root / "pid", host.root / "go"
-    text = f"ps -o sid= -p $$ >{shlex.quote(str(pid))}; until [ -e {shlex.quote(str(go))} ]; do sleep 0.05; done"
+    text = f"{PRINT_SESSION} >{shlex.quote(str(pid))}; until [ -e {shlex.quote(str(go))} ]; do sleep 0.05; done"
     caller = host.start(host.guarded().run(nonce, "k.0", "{}", Command(("sh", "-c", text))))
     for _ in range(6000):
         if pid.exists() and pid.read_text().strip():
