@@ -11,10 +11,11 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 
 from runbook import __version__
+from runbook.base.pasting import Prose
 
 KEY = "format"
 """The key that names the format in a JSON object."""
-UPGRADE = "upgrade runbook on this machine"
+UPGRADE = Prose("upgrade runbook on this machine")
 _VERSION = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,9}){1,3})[-+.a-z0-9]{0,40}")
 
 

@@ -68,6 +68,8 @@ def typed(command: str) -> str:
     program = command.partition(" ")[0]
     if program == NAME and _is_repeated:
         return _start + command.removeprefix(NAME)
+    if program == "$EDITOR" and _is_repeated and not os.environ.get("EDITOR"):
+        command = "vi" + command.removeprefix(program)  # or else the shell would run the file
     if program in ON_OUR_FILES and has_sudo():
         return f"sudo sh -c {shlex.quote(command)}" if re.search(r"[>|&;]", command) else f"sudo {command}"
     return command

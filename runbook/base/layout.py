@@ -15,7 +15,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
-from runbook.base import invocation
+from runbook.base import invocation, pasting
 from runbook.base.text import clipped
 
 LABEL = 15
@@ -130,9 +130,24 @@ class Screen:
         for step in steps:
             rows += [""] if noted and not step.note else []  # the note above is not about this command
             noted = bool(step.note)
-            rows += self.wrapped(_one_line(step.note), f"{indent}# ", f"{indent}# ") if step.note else []
+            rows += self.comment(step.note, indent) if step.note else []
+            if isinstance(step.command, pasting.Prose):
+                rows += self.comment(step.command, indent)
+                noted = True
+                continue
             command = step.command if self is UNLIMITED else invocation.typed(step.command)
             rows += [indent + _one_line(command)] if command else []
+        return rows
+
+    def comment(self, text: str, indent: str = "") -> list[str]:
+        """Wrap a sentence into rows that are safe to paste."""
+        lead = f"{indent}# "
+        for room_for_quotes in ("", "  "):
+            margin = lead + room_for_quotes
+            rows = self.wrapped(pasting.softened(text), margin, margin)
+            rows = [lead + pasting.inert(row[len(margin) :]) for row in rows]
+            if self.rows(rows) == len(rows):
+                break
         return rows
 
     def shortened(self, lines: Sequence[str], rows: int, more: str = "… (the rest is above)") -> list[str]:

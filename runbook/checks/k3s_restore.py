@@ -7,10 +7,10 @@ Source: the vendors' manuals, and k3s's ``pkg/cli/server/server.go``, ``pkg/clus
 from __future__ import annotations
 
 import posixpath
-import textwrap
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from runbook.base.layout import Screen
 from runbook.base.text import listed
 from runbook.cluster.k3s_server import NAMES, Server
 from runbook.hosts.commands import ssh_command
@@ -45,10 +45,12 @@ class Order:
 
     def lines(self) -> list[str]:
         """Return comments, and commands to type on this machine."""
-        lines = [f"# {line}" for way in self.first for line in textwrap.wrap(way, 74, break_on_hyphens=False)]
+        screen = Screen(76)
+        lines: list[str] = []
+        for way in self.first:
+            lines += screen.comment(way)
         for number, task in enumerate(self.tasks, 1):
-            head, *rest = textwrap.wrap(task.note, 71, break_long_words=False, break_on_hyphens=False)
-            lines += [f"# {number}. {head}", *(f"#    {line}" for line in rest)]
+            lines += screen.comment(f"{number}. {task.note}")
             lines += [ssh_command(node, *words) for node, words in task.commands]
         return lines
 

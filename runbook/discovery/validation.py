@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import chain, combinations
 
 from runbook.base.errors import HostLocked, NextStep, Refused, UsageError
+from runbook.base.pasting import Prose
 from runbook.base.text import listed
 from runbook.checks import k3s_restore
 from runbook.cluster import distributions, k3s_server
@@ -102,7 +103,7 @@ def _supervisors(made: Draft, seen: Sequence[HostFacts]) -> None:
             reference="layout-mixed",
             true=NO_PLAN,
             means="all hosts must run etcd alike, and the API servers too; systemd may run these only if it runs etcd",
-            next=("check that all hosts belong to one cluster, and that none has lost a manifest",),
+            next=(Prose("check that all hosts belong to one cluster, and that none has lost a manifest"),),
         )
     made.runs_as = RunsAs(SYSTEMD if unit else STATIC_POD, SYSTEMD if as_units else STATIC_POD, unit)
     for s in (s for s in seen if s.setup.unit):
@@ -222,7 +223,7 @@ def _k3s(seen: Sequence[HostFacts]) -> None:
         reference="distribution-unsupported",
         true=NO_PLAN,
         means=order.warning,
-        next=(verify if order.tasks else "use that distribution's own restore procedure",),
+        next=(verify if order.tasks else Prose("use that distribution's own restore procedure"),),
         by_hand=order.lines(),
     )
 
@@ -267,14 +268,14 @@ def _nothing(heard: Sequence[HostFacts], headless: Sequence[HostFacts]) -> None:
             reference="distribution-unsupported",
             true=NO_PLAN,
             means=means or "runbook restores only etcd that is a static pod of kubeadm, or a systemd service",
-            next=(NextStep("follow that distribution's own recovery manual", distributions.LAST_RESORT),),
+            next=(NextStep(Prose("follow that distribution's own recovery manual"), distributions.LAST_RESORT),),
         )
     raise Refused(
         f"no etcd.yaml: {'; '.join(instead)}",
         reference="no-etcd-manifest",
         true=NO_PLAN,
         means=f"runbook reads a member's settings from etcd.yaml; if no disk has etcd's data, {NEW_MACHINES}",
-        next=("move the manifests back to the kubelet's directory, or name the control planes with --host",),
+        next=(Prose("move the manifests back to the kubelet's directory, or name the control planes with --host"),),
     )
 
 

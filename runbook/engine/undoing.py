@@ -6,6 +6,7 @@ from collections.abc import Container, Sequence
 from typing import NamedTuple, NoReturn
 
 from runbook.base.errors import Halted, Refused
+from runbook.base.pasting import as_root_on
 from runbook.engine.lifecycle import StepRun
 from runbook.engine.live_run import LiveRun
 from runbook.engine.probing import ask_once
@@ -89,7 +90,7 @@ def may_roll_back(live: LiveRun, nodes: Sequence[Target]) -> None:
     noes = [n for n in nodes if views[n.name].verdict is Verdict.NO]
     kept = ask_once(live.hosts, {n.name: live.procedure.old_data_present(n) for n in noes})
     gone = [n for n in noes if kept[n.name] == views[n.name]]  # their first objection is the missing old data
-    card = [line for n in gone for line in (f"as root on {n.name}:", *live.procedure.data_repair_commands(n))]
+    card = [line for n in gone for line in (as_root_on(n.name), *live.procedure.data_repair_commands(n))]
     repairable = len(gone) == len(noes)
     for verdict, kind in ((Verdict.NO, Halted if repairable else Refused), (Verdict.UNKNOWN, Halted)):
         seen = {host: view for host, view in views.items() if view.verdict is verdict}
@@ -128,4 +129,4 @@ def _by_hand(live: LiveRun, current: StepRun) -> list[str]:
     """Manual commands for each host that does not say yes. Only a rollback can undo prepare steps."""
     nodes = [n for n in live.executor.nodes if n.name in current.views and current.step.phase is Phase.OUTAGE]
     open_ = [n for n in nodes if current.views[n.name].verdict is not Verdict.YES]
-    return [line for n in open_ for line in (f"as root on {n.name}:", *live.procedure.by_hand(n))]
+    return [line for n in open_ for line in (as_root_on(n.name), *live.procedure.by_hand(n))]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from runbook.base.errors import NextStep, Sentences
+from runbook.base.pasting import Prose
 from runbook.base.text import stamp, together
 from runbook.guidance import explanation, host_facts, run_commands
 from runbook.guidance.run_commands import answering, without
@@ -76,8 +77,10 @@ def half_gone(past: RunState, run: str, hosts: Sequence[str]) -> Sentences:
         "means": "the missing directory had the saved manifests, so the run cannot continue or roll back on that host",
         "next": (
             NextStep(
-                f"find out who removed the directory from {', '.join(hosts)}: was a host reinstalled, or a "
-                "`runbook finish` interrupted?"
+                Prose(
+                    f"find out who removed the directory from {', '.join(hosts)}: was a host reinstalled, or a "
+                    "`runbook finish` interrupted?"
+                )
             ),
             *without(past, goes, hosts, "continues on the other hosts only"),
             NextStep(f"runbook report {run}", "shows all that happened, and where the old data is"),

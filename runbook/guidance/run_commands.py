@@ -6,6 +6,7 @@ import contextlib
 from collections.abc import Iterable, Sequence
 
 from runbook.base.errors import NextStep
+from runbook.base.pasting import Prose
 from runbook.base.untrusted import ParseError, Untrusted
 from runbook.checks.preflight.admission_webhooks import UNTIL, AdmissionWebhooks
 from runbook.cluster import admission
@@ -33,7 +34,7 @@ def answering(silent: Sequence[str]) -> str:
 
 def superseded(adopt: str, run: str) -> tuple[NextStep, ...]:
     """The next steps if another machine has taken the run over; ``adopt`` is the command that takes it back."""
-    ask = NextStep(f"ask who took {run} over; on that machine, type: runbook status {run}")
+    ask = NextStep(Prose(f"ask who took {run} over; on that machine, type: runbook status {run}"))
     return ask, NextStep(adopt, "only if that machine is lost: takes the run back to this machine")
 
 
@@ -58,7 +59,7 @@ def advice(past: RunState, run: str) -> tuple[NextStep, ...]:
 def _advice(past: RunState, run: str) -> tuple[NextStep, ...]:
     if past.elsewhere:
         return (
-            NextStep(f"ask who took {run} over; on that machine, type: runbook report {run}"),
+            NextStep(Prose(f"ask who took {run} over; on that machine, type: runbook report {run}")),
             NextStep(f"runbook report {run}", "shows what this machine did"),
         )
     if past.superseded:

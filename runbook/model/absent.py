@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from runbook.base.errors import NextStep, UsageError
+from runbook.base.pasting import Prose
 from runbook.base.text import plural
 from runbook.model.command_lines import after_lost_quorum
 from runbook.model.plan import Plan
@@ -27,7 +28,11 @@ def refuse_for_fresh_hosts(names: Sequence[str]) -> None:
             reference="node-needed",
             true="nothing was changed",
             means="a machine that fails has no data yet, so another one can take its place in a new plan",
-            next=(NextStep("if a run has begun, roll it back with that option; then write a plan for other machines"),),
+            next=(
+                NextStep(
+                    Prose("if a run has begun, roll it back with that option; then write a plan for other machines")
+                ),
+            ),
         )
 
 
@@ -47,8 +52,8 @@ def most_absent(plan: Plan, names: Sequence[str], run: str = "") -> None:
             true="nothing was changed",
             means="that API server would use the restored etcd before its data is verified",
             next=(
-                NextStep(f"boot {apart[0]}, then type the same command without that option"),
-                NextStep("if it is gone for good, and no run has begun: remove it from spec.controlPlane.hosts"),
+                NextStep(Prose(f"boot {apart[0]}, then type the same command without that option")),
+                NextStep(Prose("if it is gone for good, and no run has begun: remove it from spec.controlPlane.hosts")),
             ),
         )
     unknown = [name for name in names if name not in known]
@@ -58,7 +63,7 @@ def most_absent(plan: Plan, names: Sequence[str], run: str = "") -> None:
             reference="node-unknown",
             true="nothing was changed",
             means="--without takes the name of a node, as in spec.nodes",
-            next=(f"the same command with one of {', '.join(known)}",),
+            next=(Prose(f"the same command with one of {', '.join(known)}"),),
         )
     absent = list(dict.fromkeys(names))
     most = len(known) - 1 if plan.repair else (len(known) - 1) // 2  # a repair forms no new cluster
@@ -75,7 +80,7 @@ def most_absent(plan: Plan, names: Sequence[str], run: str = "") -> None:
             true="nothing was changed",
             means="the other nodes would have no quorum, and the nodes left out could form a second cluster",
             next=(
-                NextStep("boot one of these hosts, then type the same command with fewer --without"),
+                NextStep(Prose("boot one of these hosts, then type the same command with fewer --without")),
                 *([way_out] if rest else []),
             ),
         )

@@ -13,6 +13,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.base.errors import Halted, NextStep, UsageError
+from runbook.base.pasting import as_root_on
 from runbook.base.redaction import redact
 from runbook.base.text import plural, printable
 from runbook.checks.facts.host import of_changed_config
@@ -161,7 +162,7 @@ def _objection(
     card = []
     for host in hosts:
         names = [m.name for m in changed if m.host == host]
-        card += [f"as root on {host}:", *supervisor(nodes[host]).restore_config_by_hand(names)]
+        card += [as_root_on(host), *supervisor(nodes[host]).restore_config_by_hand(names)]
     sentences = next_steps.describe(past, run)
     sentences["means"] = (
         f"the run cannot continue or roll back until these files are restored or accepted; {sentences['means']}"
@@ -184,7 +185,7 @@ def _accept(
             NextStep(f"{goes} --accept-manifest {n.name}", f"after correcting {names} on {n.name}"),
             NextStep(goes, 'after putting the saved copy back: see "By hand"'),
         )
-        card = [f"as root on {n.name}:", *supervisor(n).restore_config_by_hand([m.name for m in changed])]
+        card = [as_root_on(n.name), *supervisor(n).restore_config_by_hand([m.name for m in changed])]
         raise Halted(
             f"{n.name}: the changed {names} cannot be accepted: {'; '.join(bad)}",
             reference="manifest-not-accepted",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from runbook.base.errors import Halted, NextStep
+from runbook.base.pasting import comment
 from runbook.base.text import together
 from runbook.engine.live_run import LiveRun
 from runbook.engine.probing import ask_once, ask_until
@@ -130,7 +131,7 @@ def _card(live: LiveRun, nodes: Sequence[Target]) -> list[str]:
     found, card = changed_manifests.look(live, nodes), []
     for n in nodes:
         if names := [m.name for m in found.get(n.name, ()) if m.saved is not None and m.place != m.saved]:
-            card += [f"as root on {n.name}, if the saved manifest is the right one:"]
+            card += [comment(f"as root on {n.name}, if the saved manifest is the right one:")]
             card += supervisor(n).restore_config_by_hand(names)
     return card
 

@@ -221,6 +221,14 @@ def test_commands_can_be_typed(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", NAMES)
+def test_commands_mean_the_same_in_zsh(name: str) -> None:
+    """An interactive zsh has no comments, and refuses a URL's question mark as a pattern that matches no file."""
+    for line in lines(read(name)):
+        unquoted = re.sub(r"""("[^"`]*"|'[^']*')""", "", line)
+        assert not re.search(r"(^|\s)#|`|(?<!\$)\?", unquoted), line
+
+
+@pytest.mark.parametrize("name", NAMES)
 def test_commands_within_a_sentence_exist(name: str) -> None:
     text = CODE.sub("", (ROOT / name).read_text(encoding="utf-8"))
     for code in re.findall(r"`(runbook [^`]+)`", text):

@@ -11,6 +11,7 @@ from runbook.backup import bundling
 from runbook.backup.follow.member import Member, Status
 from runbook.base import formats, scratch
 from runbook.base.errors import Refused
+from runbook.base.pasting import Prose
 from runbook.base.sshsig import Key
 from runbook.members.followed import segment
 from runbook.members.followed.segment import Header
@@ -71,7 +72,9 @@ def newest(backup: Backup, store: Store, key: Key | None) -> Chain | None:
 
 
 def _later(message: str) -> Refused:
-    return Refused(message, reference="later-release", next=(formats.UPGRADE, "or add --new-base, to start a new log"))
+    return Refused(
+        message, reference="later-release", next=(formats.UPGRADE, Prose("or add --new-base, to start a new log"))
+    )
 
 
 def _fault(backup: Backup, chain: Chain, last: str) -> str:

@@ -18,6 +18,7 @@ from dataclasses import dataclass, replace
 
 from runbook.base import formats
 from runbook.base.errors import Halted, NextStep, UsageError
+from runbook.base.pasting import Prose
 from runbook.base.text import plural, together
 from runbook.model.events import Event
 from runbook.model.transport import LOCK
@@ -202,7 +203,7 @@ def _contradiction(voters: Mapping[str, HostCopy], run: str, typed: AdoptRequest
         means="one of these hosts may have a forged journal",
         next=(
             NextStep(f"{typed.again(run)} --host HOST", "HOST: another host of the run, which may decide"),
-            f"or find out which host is right, disconnect the others, then type: {typed.again(run)}",
+            Prose(f"or find out which host is right, disconnect the others, then type: {typed.again(run)}"),
         ),
     )
 
@@ -348,7 +349,9 @@ def _no_journal(copies: Mapping[str, HostCopy | str], run: str, typed: AdoptRequ
             means="the run locked these hosts, and apparently changed nothing else",
             next=(
                 more,
-                f"if all hosts report this, and no runbook process works on the run, type on each host: rm {LOCK}",
+                Prose(
+                    f"if all hosts report this, and no runbook process works on the run, type on each host: rm {LOCK}"
+                ),
             ),
         )
     return Halted(

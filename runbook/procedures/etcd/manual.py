@@ -9,6 +9,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 
+from runbook.base.pasting import comment
 from runbook.model import data_places
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Target
@@ -29,11 +30,12 @@ def by_hand(n: Target) -> Sequence[str]:
         *supervisor(n).stop_by_hand(),
         *(_directory_back(n) if n.plan.moves else _data_back(n)),
         *(shared if n.plan.runs_as.etcd_unit and n.runs(API_SERVER) else []),
+        comment(f"last, once every host has its old data back. Run {run} is then undone here:"),
         f"if {swapped}; then",
         f"  echo 'the data directory of etcd still has the {n.bound.back.incoming} data: STOP'",
         f"else {start}",
         *more,
-        f"fi   # last, once every host has its old data back; run {run} is then undone here",
+        "fi",
     ]
 
 
@@ -81,8 +83,10 @@ def put_back(n: Target) -> Sequence[str]:
     data, run = shlex.quote(data_places.after_swap(n)), n.data_tag
     old, here = f"{shlex.quote(data_places.hidden(n))}/.{run}.old", f"{data}/member is the {n.bound.back.incoming} data"
     return [
-        f"find / {data} -xdev -type d -path '*/member/snap'   # finds the old data, but {here}",
+        comment(f"finds the old data, but {here}"),
+        f"find / {data} -xdev -type d -path '*/member/snap'",
         f"mkdir -p -m 700 {old}",
-        f"mv -T /WHERE/IT/IS/member {old}/member   # or, from a backup of this host: cp -aT",
+        comment("from a backup of this host, take `cp -aT` instead"),
+        f"mv -T /WHERE/IT/IS/member {old}/member",
         f"sync -f {old}",
     ]

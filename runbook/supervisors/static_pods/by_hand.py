@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 
+from runbook.base.pasting import comment
 from runbook.hosts import runtime
 from runbook.model import data_places
 from runbook.model.services import API_SERVER, ETCD
@@ -17,12 +18,14 @@ def stop(n: Target) -> Sequence[str]:
     files = [f"{name}.yaml" for name in (ETCD, API_SERVER) if n.runs(name)]
     saved, in_place = (" ".join(f"{place}/{file}" for file in files) for place in (f"{run_dir}/manifests", manifests))
     return [
+        comment("it is fine if mv misses a file"),
         f"if ls {saved}; then mkdir -p {run_dir}/by-hand",
-        f"  mv {in_place} {run_dir}/by-hand/   # missing files are fine",
+        f"  mv {in_place} {run_dir}/by-hand/",
         "else echo 'the saved manifests are missing: STOP, and change nothing on this host'; fi",
         *runtime.exports(n.node),
-        "crictl ps --name '^(etcd|kube-apiserver)$'   # must list nothing; else: crictl stop ID",
-        "crictl pods --state ready --name '^(etcd|kube-apiserver)-'   # must list nothing; else: crictl stopp ID",
+        comment("both must list nothing. Stop a container with `crictl stop ID`, and a pod with `crictl stopp ID`"),
+        "crictl ps --name '^(etcd|kube-apiserver)$'",
+        "crictl pods --state ready --name '^(etcd|kube-apiserver)-'",
     ]
 
 

@@ -7,6 +7,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import partial
 
+from runbook.base.pasting import comment
 from runbook.base.untrusted import ParseError
 from runbook.cluster import etcd_config, repair_files
 from runbook.cluster.clients import peer_port
@@ -188,7 +189,8 @@ class Units(Editor):
             for hold in map(unit.hold_of, units)
         ]
         marks = [f"cp {unit.hold_of(name)} {shlex.quote(f'{self._saved}/.{name}.held')}" for name in units]
-        return [*holds, *marks, f"systemctl daemon-reload && systemctl stop {' '.join(units)}   # must succeed"]
+        stop = f"systemctl daemon-reload && systemctl stop {' '.join(units)}"
+        return [*holds, *marks, comment("this must succeed"), stop]
 
     def start_by_hand(self) -> Sequence[str]:
         """Remove the drop-ins, and start the units."""
@@ -203,7 +205,8 @@ class Units(Editor):
         """Write each saved file back. Its owner and mode stay."""
         copies = (shlex.quote(f"{self._saved}/.{name}.files") for name in files)
         back = 'find . -type f | while read -r f; do cat "$f" > "/$f"; done'
-        return [*(f"(cd {at} && {back})" for at in copies), "systemctl daemon-reload   # first remove any new drop-in"]
+        writes = [f"(cd {at} && {back})" for at in copies]
+        return [*writes, comment("first remove any new drop-in"), "systemctl daemon-reload"]
 
     # For repairs. Except for a fence, they stop only etcd.
 

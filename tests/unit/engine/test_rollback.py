@@ -117,7 +117,7 @@ def test_a_rollback_that_is_stuck_prints_the_card(life: Life) -> None:
     where, *commands = life.error.by_hand
     golden(where)
     assert commands == list(by_hand(n))
-    assert f"By hand:\n  {where}\n  if ls {RUN_DIR}/manifests/etcd.yaml " in str(life.error)
+    assert f"By hand:\n  {where}\n  {commands[0]}\n  if ls {RUN_DIR}/manifests/etcd.yaml " in str(life.error)
     assert f"mv -T {DATA}/.{RUN}.old/member {DATA}/member" in str(life.error)
     past = replay(life.lines)
     told = status.text(status.document(life.lines, past), past)
