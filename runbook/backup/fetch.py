@@ -13,7 +13,7 @@ from typing import IO
 from runbook.backup.arguments import Source, Tell
 from runbook.backup.verify import Proof, marked_if_damaged, naming, reference_of, select
 from runbook.base.errors import NextStep, UsageError
-from runbook.base.files import sync_name
+from runbook.base.files import flush_to_disk, sync_name
 from runbook.base.text import size
 from runbook.model.snapshot_url import PACKED
 from runbook.sources.download import backup_of
@@ -38,7 +38,7 @@ def fetch(source: Source, into: Path | None, tell: Tell) -> tuple[Path, Proof]:
             out, path = held.enter_context(_unnamed(file.parent))
             download = Download(source.identities, into=HeldCopy(out, path), where=str(file.parent))
             proof = Proof.of(open_snapshot(backup_of(store, found), Use.TRUST, name=found.name, download=download))
-            os.fsync(out.fileno())
+            flush_to_disk(out.fileno())
             try:
                 _name(path, file)
             except FileExistsError:
@@ -58,7 +58,7 @@ def write_private(file: Path, content: Iterable[bytes]) -> None:
     with _writing(file), _unnamed(file.parent) as (out, path):
         out.writelines(content)
         out.flush()
-        os.fsync(out.fileno())
+        flush_to_disk(out.fileno())
         _name(path, file)
 
 

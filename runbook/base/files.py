@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import fcntl
 import os
 import re
 import stat
@@ -11,11 +12,24 @@ from pathlib import Path
 PRIVATE = 0o600
 
 
+def flush_to_disk(fd: int) -> None:
+    """Make what was written outlast a power cut. A Mac's fsync leaves it in the drive's cache: see its fsync(2)."""
+    if full_sync := getattr(fcntl, "F_FULLFSYNC", None):
+        try:
+            fcntl.fcntl(fd, full_sync)
+        except OSError as error:
+            if error.errno not in (errno.ENOTSUP, errno.EINVAL, errno.ENOTTY):  # network file systems lack it
+                raise
+        else:
+            return
+    os.fsync(fd)
+
+
 def sync(path: Path) -> None:
     """Fsync a file or a directory: after a power failure, a file is found only if its name is on disk too."""
     fd = os.open(path, os.O_RDONLY)
     try:
-        os.fsync(fd)
+        flush_to_disk(fd)
     finally:
         os.close(fd)
 

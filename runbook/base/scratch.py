@@ -16,10 +16,13 @@ from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import IO
 
+from runbook.base import leftovers, process
+from runbook.base.state_directory import PLAIN_COPY, remove_abandoned_copies
+
 RESERVE = 64 << 20
 """Bytes that must remain free on this machine's disk."""
 PROC = Path("/proc")
-_PREFIX = ".fetched-"
+_NAMED: set[Path] = set()
 ROOT = Path("/")
 _MEMORY_SHARE = 4
 """The file may take one of so many parts of the memory, because etcd may run on this machine."""
@@ -50,8 +53,8 @@ def held(size: int, private: Callable[[], Path]) -> Iterator[tuple[IO[bytes], Pa
 
     The path is valid until the block ends. ``private`` returns a directory that only this user can access. It is used
     on a machine without ``/proc`` (a Mac), or if this process may not use ``/proc``: other processes then cannot open
-    an unnamed file, so the file has a name until the block ends. If this process is killed, the next call removes the
-    file.
+    an unnamed file, so the file has a name until the block ends. It is also removed if this process is killed. After a
+    power cut, the next command removes it.
 
     Raises:
         OSError: there is not enough room.
@@ -62,13 +65,28 @@ def held(size: int, private: Callable[[], Path]) -> Iterator[tuple[IO[bytes], Pa
             yield file, mine / "fd" / str(file.fileno())
         return
     own = private()
-    _tidy(own)
+    remove_abandoned_copies(own)
     require_room(str(own), size)
     with own_disk(str(own)):
-        named = tempfile.NamedTemporaryFile(dir=own, prefix=_PREFIX)  # noqa: SIM115 # closed below; its mode is 0600
-    with named:
+        named = tempfile.NamedTemporaryFile(dir=own, prefix=PLAIN_COPY, delete=False)  # noqa: SIM115 # closed below
+    path = Path(named.name)
+    with contextlib.ExitStack() as stack:
+        stack.enter_context(named)
+        stack.callback(path.unlink, missing_ok=True)
         fcntl.flock(named, fcntl.LOCK_EX)
-        yield named.file, Path(named.name)
+        stack.enter_context(leftovers.remover(path))
+        _NAMED.add(path)
+        stack.callback(_NAMED.discard, path)
+        yield named.file, path
+
+
+def _remove_named() -> None:
+    """A command may end within the block of :func:`held`, and its copies must be gone before it is."""
+    for path in list(_NAMED):
+        path.unlink(missing_ok=True)
+
+
+process.at_exit(_remove_named)
 
 
 def _children_may_look(mine: Path) -> bool:
@@ -77,14 +95,6 @@ def _children_may_look(mine: Path) -> bool:
         return mine.stat().st_uid == os.geteuid() and (mine / "fd").is_dir()
     except OSError:
         return False
-
-
-def _tidy(private: Path) -> None:
-    """Remove the files of killed processes, which are no longer locked."""
-    for left in private.glob(f"{_PREFIX}*"):
-        with contextlib.suppress(OSError), left.open("rb") as file:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            left.unlink()
 
 
 def has_room(size: int) -> bool:

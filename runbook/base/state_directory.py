@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import os
 import pwd
 import time
@@ -13,6 +14,8 @@ DELETIONS, RECORDS_OF_DELETIONS, DELETIONS_DAYS = "deleted", "undeleted", 7
 _IN_HOME = ".local/state"
 COPIES = "copies"
 """The directory for what was fetched from hosts and stores."""
+PLAIN_COPY = ".fetched-"
+"""Begins the name of a running command's plain snapshot, on a machine where it needs a name."""
 
 
 def state_path() -> Path:
@@ -38,3 +41,12 @@ def remove_expired_deletions() -> None:
         for file in (state_path() / RECORDS_OF_DELETIONS).glob("*.json"):
             if not (copies / f"{file.stem}.sealed").exists():
                 file.unlink()
+
+
+def remove_abandoned_copies(directory: Path) -> None:
+    """Remove the plain snapshots that no process has locked. An empty file may be about to get its lock."""
+    for path in directory.glob(f"{PLAIN_COPY}*"):
+        with contextlib.suppress(OSError), path.open("rb") as file:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            if file.read(1):
+                path.unlink()

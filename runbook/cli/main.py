@@ -112,6 +112,7 @@ def _remove_expired() -> None:
     """Remove the kept copies whose time is over. Nothing here stops a command."""
     state_directory.remove_expired_deletions()
     with contextlib.suppress(OSError, RuntimeError):  # an account may have no home
+        state_directory.remove_abandoned_copies(state_directory.state_path())
         if (state_directory.state_path() / state_directory.COPIES).exists():
             from runbook.stores.copying import shared_copy  # noqa: PLC0415 # slow to import
 

@@ -16,6 +16,7 @@ from typing import Self
 import zstandard
 
 from runbook.base.errors import NextStep, RunbookError, UsageError
+from runbook.base.files import flush_to_disk
 
 LEVEL = 9
 """zstd's level, of 22: logs shrink to a tenth, at more than 50 MB/s."""
@@ -71,7 +72,7 @@ class Archive:
             self._tar.close()
             self._zstd.flush(zstandard.FLUSH_FRAME)
             self._file.flush()
-            os.fsync(self._file.fileno())
+            flush_to_disk(self._file.fileno())
             size = os.fstat(self._file.fileno()).st_size
             try:
                 os.link(self._part, self.path)  # unlike a rename, this never replaces a file

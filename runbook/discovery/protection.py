@@ -11,7 +11,7 @@ import pyrage
 
 from runbook.base import age_keys
 from runbook.base.errors import UsageError
-from runbook.base.files import sync_name
+from runbook.base.files import flush_to_disk, sync_name
 from runbook.base.redaction.typed import masked
 from runbook.discovery.output_file import NO_PLAN
 from runbook.model.plan import StoreLocation
@@ -52,7 +52,7 @@ class Protection:
                 with open(os.open(self.key, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
                     file.write(f"# public key: {self.recipients[-1]}\n{self.new_key}\n")
                     file.flush()
-                    os.fsync(file.fileno())
+                    flush_to_disk(file.fileno())
                 sync_name(self.key)
         except OSError as error:
             said = f"cannot create {error.filename or self.key}: {error.strerror}"

@@ -5,10 +5,11 @@ from __future__ import annotations
 import atexit
 import hashlib
 import os
-import subprocess
 import tempfile
 import threading
 from pathlib import Path
+
+from runbook.base import leftovers
 
 LONGEST = 50
 """Bytes in the path of its parent. A socket's path has at most 104, and ``ssh`` needs 17 of them for a suffix."""
@@ -52,13 +53,5 @@ def _make() -> Path:
     usable = [str(p) for p in parents if p and len(os.fsencode(p)) <= LONGEST and os.access(p, os.W_OK | os.X_OK)]
     usable.sort(key=lambda parent: os.statvfs(parent).f_flag & getattr(os, "ST_NOEXEC", 0))
     directory = Path(tempfile.mkdtemp(prefix="runbook-ssh-", dir=next(iter(usable), None))).absolute()
-    remover = subprocess.Popen(
-        ["/bin/sh", "-c", 'read -r _; exec /bin/rm -rf -- "$0"', str(directory)],
-        stdin=subprocess.PIPE,
-        stdout=subprocess.DEVNULL,
-        stderr=subprocess.DEVNULL,
-        cwd="/",
-        start_new_session=True,
-    )
-    atexit.register(remover.communicate)
+    atexit.register(leftovers.remover(directory).communicate)
     return directory

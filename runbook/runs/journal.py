@@ -25,7 +25,7 @@ from typing import Any, NamedTuple
 from runbook.base import files, formats
 from runbook.base.clock import SteadyTime
 from runbook.base.errors import Halted, NextStep, UsageError
-from runbook.base.files import sync, write_all
+from runbook.base.files import flush_to_disk, sync, write_all
 from runbook.base.redaction import redact
 from runbook.model.events import Event
 from runbook.runs import first_release, journal_schema, program_source, signing
@@ -366,7 +366,7 @@ class Journal:
             os.ftruncate(self._fd, end.size)  # remove the rest of an interrupted attempt
             os.lseek(self._fd, end.size, os.SEEK_SET)
             write_all(self._fd, raw + b"\n")
-            os.fsync(self._fd)
+            flush_to_disk(self._fd)
         except OSError as error:
             with contextlib.suppress(OSError):
                 os.ftruncate(self._fd, end.size)

@@ -18,7 +18,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import quote
 
-from runbook.base.files import sync, write_all
+from runbook.base.files import flush_to_disk, sync, write_all
 from runbook.cluster import mounts
 from runbook.model.plan import Paths
 from runbook.stores.base import (
@@ -59,7 +59,7 @@ class Files(Store):
                 write_all(
                     fd, os.urandom(_PIECE)
                 )  # random, because a full disk with compression still has room for zeros
-                os.fsync(fd)
+                flush_to_disk(fd)
                 self._linked(part, linked)
         finally:
             for name in (linked, part):
@@ -150,7 +150,7 @@ class Files(Store):
                 with self._translated(f"write {name} into"):
                     write_all(fd, piece)
             with self._translated(f"write {name} into"):
-                os.fsync(fd)
+                flush_to_disk(fd)
                 self._name(part, name, over=over)
         finally:
             with contextlib.suppress(OSError):

@@ -1,12 +1,14 @@
 """A small file is replaced completely or not at all."""
 
+import contextlib
 import errno
+import fcntl
 import os
 import stat
 
 import pytest
 
-from runbook.base.files import replace_file
+from runbook.base.files import flush_to_disk, replace_file
 
 
 @pytest.mark.parametrize(("mode", "has"), [(0o600, 0o600), (0o644, 0o644), (None, 0o640)])
@@ -41,3 +43,17 @@ def test_a_share_that_syncs_no_directory_still_gets_the_file(tmp_path, monkeypat
     monkeypatch.setattr(os, "fsync", fsync)
     replace_file(tmp_path / "file", b"new")
     assert seen == [False, True]
+
+
+@pytest.mark.parametrize(("failure", "falls_back"), [(errno.ENOTSUP, True), (errno.EIO, False)])
+def test_a_mac_takes_fsync_only_where_the_file_system_has_nothing_better(failure, falls_back, monkeypatch):
+    def full_sync(fd, command):
+        raise OSError(failure, os.strerror(failure))
+
+    synced = []
+    monkeypatch.setattr(fcntl, "F_FULLFSYNC", 51, raising=False)
+    monkeypatch.setattr(fcntl, "fcntl", full_sync)
+    monkeypatch.setattr(os, "fsync", synced.append)
+    with contextlib.nullcontext() if falls_back else pytest.raises(OSError, match="Input/output"):
+        flush_to_disk(7)
+    assert synced == ([7] if falls_back else [])
