@@ -10,7 +10,7 @@ export PATH := $(CURDIR)/$(BIN):$(PATH)
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help help-all release-gate soak test-slow lint-code lab-tools real-tools soak-tools \
-	demo test test-more test-long lint shellcheck test-unit test-matrix test-stores test-lab test-lab-3.6 test-faults \
+	demo test test-more test-tutorial test-long lint shellcheck test-unit test-matrix test-stores test-lab test-lab-3.6 test-faults \
 	test-slice more-tools test-lab-3.7 etcd-3.7 kubernetes-types \
 	compat coverage mutation sweep broken-clusters damage acks bench test-real real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
 
@@ -31,6 +31,9 @@ test: setup ## lint, types, the fast tests and one real restore; needs no root
 
 test-more: more-tools ## the rest of CI: slow tests, S3, labs, a real cluster (needs root and micromamba)
 	@sh tests/run.sh test-more
+
+test-tutorial: setup ## type the tutorial into the demo's shell; needs no root
+	@sh tests/run.sh tutorial
 
 SEED_OPTION = $(if $(SEED),--seed $(SEED))
 

@@ -32,12 +32,18 @@ case $target in
     wait
     cat "$dir/lint.log" "$dir/restore.log"
     ;;
+  tutorial)
+    parts=tutorial
+    target="test"
+    part tutorial session -m demo tests/demo/test_tutorial.py
+    ;;
   test-more)
     # Side by side these would starve each other, and hosts that answer late fail tests.
-    parts="shellcheck real slow lab"
+    parts="shellcheck real tutorial slow lab"
     export RUNBOOK_EXAMPLES="${RUNBOOK_EXAMPLES:-ci}"
     part shellcheck make --no-print-directory shellcheck
     part real make --no-print-directory test-real
+    part tutorial bash .ci/as-user make --no-print-directory test-tutorial
     part slow session -n 3 --dist worksteal --durations 25 -m "not lab" tests
     # By default, the files with one long story would start last, and leave a core idle.
     part lab session -n 3 --dist loadfile --no-loadscope-reorder --durations 10 -m lab tests

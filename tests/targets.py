@@ -21,7 +21,6 @@ Named = Mapping[str, tuple[str, ...]]
 """By file, how the names of tests begin after ``test_``. A parameter in brackets is part of the name."""
 
 LABS: Named = {
-    "lab/test_tutorial": (ALL,),
     "lab/test_restore": ("a_whole_run_and_its_finish", "killed_while_rolling_back"),
     "compat/test_one_killed_run": ("a_killed_run_of_the_last_release",),
     "lab/test_recovery": ("a_deleted_namespace_comes_back",),

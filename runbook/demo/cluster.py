@@ -46,9 +46,14 @@ class Cluster:
 
     def etcdctl(self, host: PlainHost, *words: str) -> str:
         """Ask one member."""
-        login = ("--cacert=etcd-ca.crt", "--cert=etcd.pem", "--key=etcd.pem", f"--endpoints={host.url(CLIENTS)}")
         waits = ("--dial-timeout=60s", "--command-timeout=60s")
-        return self.desk.output(str(self.programs["etcdctl"]), *login, *waits, *words)
+        return self.desk.output(*self.etcdctl_words(host), *waits, *words)
+
+    def etcdctl_words(self, host: PlainHost) -> list[str]:
+        """Return etcdctl with the options that log in to one member."""
+        home = self.desk.home
+        login = (f"--cacert={home}/etcd-ca.crt", f"--cert={home}/etcd.pem", f"--key={home}/etcd.pem")
+        return [str(self.programs["etcdctl"]), *login, f"--endpoints={host.url(CLIENTS)}"]
 
     def kubectl(self, *words: str) -> str:
         """Ask the first API server."""

@@ -56,7 +56,7 @@ class Desk:
     def started(self, *argv: str) -> Iterator[subprocess.Popen[str]]:
         """Yield a running command. It ends with the block, or with this process."""
         with (
-            (self.home / "errors").open("w") as errors,
+            (self.home / ".errors").open("w") as errors,
             subprocess.Popen(
                 argv,
                 cwd=self.home,
@@ -67,7 +67,7 @@ class Desk:
                 encoding="utf-8",
                 pass_fds=self._held,
                 start_new_session=True,
-                preexec_fn=_end_with_parent if sys.platform == "linux" else None,
+                preexec_fn=end_with_parent if sys.platform == "linux" else None,
             ) as process,
         ):
             try:
@@ -93,8 +93,9 @@ class Desk:
 
     def errors(self) -> str:
         """Return the standard error of the last command."""
-        return (self.home / "errors").read_text(encoding="utf-8", errors="replace")
+        return (self.home / ".errors").read_text(encoding="utf-8", errors="replace")
 
 
-def _end_with_parent() -> None:
+def end_with_parent() -> None:
+    """Let the kernel kill the calling process when its parent ends."""
     kernel.prctl(kernel.PR_SET_PDEATHSIG, signal.SIGKILL)

@@ -13,7 +13,7 @@ import shutil
 import signal
 import subprocess
 import sys
-import time
+from collections.abc import Collection
 from pathlib import Path
 
 from runbook.lab.guest import kernel
@@ -22,7 +22,8 @@ UNSTARTED = "unstarted"
 """This file of the directory says why a process could not be started."""
 
 
-def _children() -> list[int]:
+def children() -> list[int]:
+    """Return the IDs of this process's children."""
     found = []
     for name in filter(str.isdecimal, os.listdir("/proc")):
         with contextlib.suppress(OSError, ValueError):
@@ -32,23 +33,24 @@ def _children() -> list[int]:
     return found
 
 
-def _reap(*_: object) -> bool:
-    """Collect the children that have ended. Return whether any are left."""
-    try:
+def _reap(*_: object) -> None:
+    """Collect the children that have ended."""
+    with contextlib.suppress(ChildProcessError):
         while os.waitpid(-1, os.WNOHANG)[0]:
             pass
-    except ChildProcessError:
-        return False
-    return True
 
 
-def _end_descendants() -> None:
-    """Every orphan becomes our child, and a child keeps its ID until we collect it. So no stranger gets a signal."""
+def end_descendants(spared: Collection[int] = ()) -> None:
+    """Kill the descendants of this process, which must be a subreaper.
+
+    Every orphan becomes our child, and a child keeps its ID until we collect it. So no stranger gets a signal.
+    """
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
-    while _reap():
-        for child in _children():
+    while running := set(children()).difference(spared):
+        for child in running:
             os.kill(child, signal.SIGKILL)
-        time.sleep(0.01)
+        for child in running:
+            os.waitpid(child, 0)
 
 
 def main(directory: str) -> None:
@@ -68,7 +70,7 @@ def main(directory: str) -> None:
         reason.rename(reason.with_name(UNSTARTED))
         sys.stdin.read()
     finally:
-        _end_descendants()
+        end_descendants()
         shutil.rmtree(directory)
 
 

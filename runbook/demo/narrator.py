@@ -40,5 +40,9 @@ class Narrator:
             lines = [*lines[: most - 1], "…"]
         self._print([clipped(line, self._width) for line in lines])
 
+    def fileno(self) -> int:
+        """Return the descriptor on which another program can print beside the narrator."""
+        return self._out.fileno()
+
     def _print(self, lines: Sequence[str]) -> None:
         print(*lines, sep="\n", file=self._out, flush=True)

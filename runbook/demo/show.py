@@ -28,7 +28,7 @@ def show(narrator: Narrator) -> dict[str, object]:
         narrator.say(f"No restore has run, because {missing}")
         return {"shown": "offline-tour", "reason": str(missing), "proofs": []}
     narrator.lines([""])
-    narrator.say("The hosts and their data are removed. For a real cluster, type `runbook triage`.")
+    narrator.say("The hosts and their data are removed. To practise, type `runbook demo --shell`.")
     return {"shown": "restore", "reason": "", "proofs": [asdict(proof) for proof in proofs]}
 
 

@@ -75,6 +75,14 @@ spec:
     return text
 
 
+def open_shop(cluster: Cluster) -> None:
+    """Create the namespace shop with two ConfigMaps, and save the snapshot that the plan names."""
+    cluster.kubectl("create", "namespace", "shop")
+    cluster.kubectl("-n", "shop", "create", "configmap", "orders", "--from-literal=open=17")
+    cluster.kubectl("-n", "shop", "create", "configmap", "prices", "--from-literal=tea=3")
+    cluster.etcdctl(cluster.hosts[0], "snapshot", "save", "nightly.db")
+
+
 class Story:
     """Types the commands, and asks etcd what they did."""
 
@@ -136,11 +144,8 @@ class Story:
             "controllers are stand-ins. Output is shortened."
         )
         narrator.heading("1. Three members, and a snapshot with the ConfigMaps orders and prices")
-        cluster.kubectl("create", "namespace", "shop")
-        cluster.kubectl("-n", "shop", "create", "configmap", "orders", "--from-literal=open=17")
-        cluster.kubectl("-n", "shop", "create", "configmap", "prices", "--from-literal=tea=3")
         narrator.types("etcdctl", "snapshot", "save", "nightly.db")
-        cluster.etcdctl(cluster.hosts[0], "snapshot", "save", "nightly.db")
+        open_shop(cluster)
 
     def _show_plan(self) -> None:
         narrator, text = self._narrator, plan_text(self._cluster.hosts)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from runbook.discovery import inventory, kubeconfig
-from runbook.hosts import this_machine
+from runbook.hosts import practice, this_machine
 from runbook.hosts.address import Address
 from runbook.hosts.connecting import enter_lab_of
 from runbook.hosts.host_argument import local_word, targets_of
@@ -32,6 +32,8 @@ def resolved(
     named: Named, login: LoginOptions, tell: Callable[[str], object], *, etcd_first: bool = False
 ) -> tuple[str, ...]:
     """Return the hosts as words. A file adds only the machines that are not named yet. Raises UsageError."""
+    if named != Named():
+        practice.refuse_discovery()
     words = [local_word(), *named.hosts] if named.local else [*named.hosts]
     if named.inventory:
         words += _new(inventory.hosts_in(named.inventory, named.inventory_group, etcd_first=etcd_first), words)

@@ -9,7 +9,7 @@ from pathlib import Path
 from runbook.base import invocation, lab_network
 from runbook.base.errors import Refused, UsageError
 from runbook.hosts import parallel as hosts
-from runbook.hosts import ssh_master, this_machine
+from runbook.hosts import practice, ssh_master, this_machine
 from runbook.hosts.address import Address
 from runbook.hosts.login import Unreachable
 from runbook.hosts.parallel import connect
@@ -28,6 +28,7 @@ LOCAL_FILES_TITLE = "This machine can read the key and known-hosts files in the 
 
 def enter_lab(plan: Plan) -> None:
     """Prepare this process for connections to the plan's hosts. Raises UsageError and Refused."""
+    practice.require_plan(plan)
     require_own_machine(plan)
     if any(node.ssh.is_local for node in plan.nodes):
         invocation.always_repeat()

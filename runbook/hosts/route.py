@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from runbook.hosts import practice
 from runbook.hosts.address import Address
 from runbook.hosts.known_hosts import KnownKeys, known_keys
 from runbook.hosts.login import Again, Unreachable
@@ -79,6 +80,14 @@ class Hop:
 
 def route(address: Address) -> list[Hop]:
     """Return the hops to the host, which is the last. The plan's jump host wins. Raises :class:`Unreachable`."""
+    hops = _hops(address)
+    for hop in hops:
+        if objection := practice.objection_to_login(hop.settings.host, hop.settings.port):
+            raise Unreachable(address, Trouble(objection, Cause.SETTINGS), Again.NEVER)
+    return hops
+
+
+def _hops(address: Address) -> list[Hop]:
     if address.identity_file and not Path(address.identity_file).expanduser().is_file():
         text = f"the SSH key file {address.identity_file} does not exist on this machine"
         raise Unreachable(address, Trouble(text, Cause.SETTINGS), Again.NEVER)

@@ -6,19 +6,17 @@ from contextlib import closing
 import pytest
 
 from tests.tutorial import picture, wording
-from tests.tutorial.reader import OUTDATED, Reader
+from tests.tutorial.reader import OUTDATED, DemoReader
 from tools.docs import FOLDER
 
-pytestmark = pytest.mark.lab
+pytestmark = pytest.mark.demo
 PICTURE = FOLDER / "live-view.svg"
 
 
 @pytest.mark.timeout(1200)
 def test_the_tutorial_works_as_printed():
-    with closing(Reader("/tmp/tutorial")) as reader:
-        reader.log_in()
+    with closing(DemoReader()) as reader:
         old = reader.follow(FOLDER / "tutorial.md")
-        assert not reader.lab.is_up
         assert not reader.home.exists()
     if os.environ.get("RUNBOOK_RECORD"):
         PICTURE.write_text(picture.svg(reader.frame), encoding="utf-8")

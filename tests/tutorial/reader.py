@@ -4,9 +4,11 @@ import os
 import secrets
 import shutil
 import socket
+import subprocess
 import sys
 from pathlib import Path
 
+from runbook.demo.shell import PROMPT
 from runbook.lab import Lab
 from runbook.lab.handle import OPERATOR
 from tests.tutorial import page, picture, scenes, wording
@@ -28,9 +30,8 @@ class Reader:
         kept = {key: value for key, value in os.environ.items() if key not in ("NO_COLOR", "COLUMNS", "LINES", "ENV")}
         self.env = kept | {"RUNBOOK_LAB": name, "PATH": path, "LC_ALL": "C.UTF-8"}
 
-    def log_in(self):
-        """Open a shell on this machine. The page boots the lab."""
-        self.shell = Shell(self.env)
+    def kubectl(self, *words):
+        return self.lab.exec("m1", [*scenes.KUBECTL, *words], check=True).stdout
 
     def log_in_beside_a_cluster(self, **options):
         """Boot the lab, and open a shell in its network, in which `ssh cp1` and `kubectl` work."""
@@ -107,3 +108,29 @@ class Reader:
         for printed, own in self.own.items():
             text = text.replace(own, printed)
         return text.replace(f"@{socket.gethostname()}", "@desk")
+
+
+class DemoReader(Reader):
+    """Types a page that opens the demo's shell. Needs no root."""
+
+    def __init__(self):
+        super().__init__("/tmp/tutorial")
+        self.own = {}
+        self.shell = Shell(self.env)
+
+    def play(self, move, question, *, shown=True):
+        if move.command != "runbook demo --shell":
+            return super().play(move, question, shown=shown and move.command != "exit")
+        self.shell.type(move.command)
+        self.shell.wait("the demo's prompt", lambda: self.shell.output.endswith(PROMPT.encode()))
+        welcome = self.shell.lines()[:-1]
+        self.shell.take_over_prompt()
+        self.home = Path(*self.type("pwd"))
+        return welcome
+
+    def kubectl(self, *words):
+        env = {"HOME": str(self.home), "KUBECONFIG": str(self.home / "admin.conf")}
+        return subprocess.check_output([self.home / ".bin/kubectl", *words], env=env)
+
+    def close(self):
+        self.shell.close()

@@ -8,7 +8,6 @@ from tests.faults.triage import damage
 from tests.lab import addresses
 from tests.lab.conftest import eventually
 from tests.lab.kit import Desk
-from tests.lab.questions import KUBECTL
 from tests.tutorial.page import INTERRUPTED
 
 K3S = Path(__file__).parents[1] / "support/samples/k3s"
@@ -20,8 +19,8 @@ def heartbeats(reader):
     Every 10 s a kubelet writes its Node and its pods again. If one did so for the first time since the snapshot
     while `run` asks, the loss would grow, and `run` would ask again.
     """
-    before = _versions(reader.lab)
-    eventually("all Nodes and pods are written again", lambda: not before & _versions(reader.lab), every=1)
+    before = _versions(reader)
+    eventually("all Nodes and pods are written again", lambda: not before & _versions(reader), every=1)
 
 
 def shop(reader):
@@ -119,10 +118,10 @@ def _do(reader, *lines):
     damage.do(Desk(reader.lab, reader.home), *lines)
 
 
-def _versions(lab):
+def _versions(reader):
     found = set()
     for path in ("/api/v1/nodes", "/api/v1/pods"):
-        items = json.loads(lab.exec("m1", [*KUBECTL, "get", "--raw", path], check=True).stdout)["items"]
+        items = json.loads(reader.kubectl("get", "--raw", path))["items"]
         assert items
         found |= {item["metadata"]["resourceVersion"] for item in items}
     return found

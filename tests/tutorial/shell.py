@@ -46,6 +46,11 @@ class Shell:
         self.output = b""
         os.write(self.terminal, f"{line}\n".encode())
 
+    def take_over_prompt(self):
+        """Give a bash that was started in this one the same prompts. The echo of this line must not look like them."""
+        self.type("set +o emacs; PS0='<'begins'>' PS1='<ends $?>' PS2=")
+        self.wait("the new prompt", self.ended)
+
     def interrupt(self):
         os.write(self.terminal, b"\x03")
 

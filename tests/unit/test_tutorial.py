@@ -1,4 +1,4 @@
-"""How the tutorial is read, compared and recorded. tests/lab/test_tutorial.py types it."""
+"""How the tutorial is read, compared and recorded. tests/demo/test_tutorial.py types it."""
 
 from xml.dom import minidom
 

@@ -1,0 +1,58 @@
+"""The main story from a simulated Mac, against the demo's hosts."""
+
+import json
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from runbook.demo import shell
+from runbook.demo.cluster import running
+from runbook.demo.desk import RUNBOOK
+from runbook.demo.story import KILLED_IN, PREFIX
+from tests.lab.conftest import eventually
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
+MARK = b"members_removed"
+"""The name of a bucket in every database of etcd."""
+
+
+def plain_copies(home):
+    files = [path for folder in ("state", ".tmp") for path in (home / folder).rglob("*") if path.is_file()]
+    return [path for path in files if MARK in path.read_bytes()]
+
+
+def test_a_restore_is_killed_resumed_and_rolled_back_and_leaves_no_plain_copy(tmp_path):
+    with running() as cluster:
+        home = cluster.desk.home
+        env = shell.furnish(cluster)
+        env |= {"PYTHONPATH": str(Path(__file__).with_name("mac")), "FULL_SYNCS": str(tmp_path / "synced")}
+        assert MARK in (home / "nightly.db").read_bytes()
+        on_the_node = (home / "nightly.db").rename(cluster.hosts[0].path("/root/nightly.db"))
+        os.chown(on_the_node, on_the_node.parent.stat().st_uid, -1)
+        plan = home / "plan.yaml"
+        plan.write_text(plan.read_text().replace("nightly.db", f"'host://m1{on_the_node}'"))
+        cluster.kubectl("-n", "shop", "delete", "configmap", "prices")
+
+        def runbook(*words):
+            done = subprocess.run([*RUNBOOK, *words], cwd=home, env=env, capture_output=True, text=True, input="")
+            assert done.returncode == 0, done.stdout + done.stderr
+            assert plain_copies(home) == []
+
+        def members_with_prices():
+            return sum(bool(cluster.etcdctl(host, "get", f"{PREFIX}prices", "--keys-only")) for host in cluster.hosts)
+
+        runbook("preview", "--check", "plan.yaml")
+        argv = [*RUNBOOK, "run", "plan.yaml", "--yes", "--output", "json"]
+        with subprocess.Popen(argv, cwd=home, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE) as run:
+            assert any(json.loads(line).get("step") == KILLED_IN for line in run.stdout)
+            run.kill()
+        eventually("the killed command's copy is gone", lambda: not list(home.glob("state/.fetched-*")))
+        runbook("resume")
+        assert members_with_prices() == 3
+        runbook("rollback", "--discard-writes", "--yes")
+        assert members_with_prices() == 0
+        runbook("finish", "--yes")
+        (journal,) = home.glob("state/runs/*/journal.jsonl")
+        assert str(journal) in (tmp_path / "synced").read_text().splitlines()
