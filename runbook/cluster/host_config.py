@@ -197,3 +197,5 @@ class HostConfig:
     """A repair's ``fence`` keeps etcd or the API server stopped. Their settings are read all the same."""
     moved_to: str = ""
     """The file that has etcd's settings, if somebody has moved it out of its supervisor's sight."""
+    virtual_ips: tuple[str, ...] = ()
+    """The addresses or DNS names that the manifest of kube-vip names."""

@@ -20,9 +20,8 @@ from runbook.base.errors import NextStep, Refused, RunbookError, UsageError, com
 from runbook.base.ip_versions import with_port
 from runbook.base.text import visible
 from runbook.cluster.tools import in_directory
-from runbook.discovery import backup_writer, fresh_hosts, plan_writer, settings, surveying, worker_logins
+from runbook.discovery import backup_writer, fresh_hosts, own_addresses, plan_writer, settings, surveying, worker_logins
 from runbook.discovery.draft import Draft, StoredNodes, preview_command, run_command
-from runbook.discovery.named_hosts import addresses_of
 from runbook.discovery.output_file import NO_PLAN, NOTHING
 from runbook.discovery.plan_writer import render
 from runbook.discovery.protection import Protection
@@ -32,7 +31,7 @@ from runbook.discovery.surveying import missed_backups
 from runbook.discovery.validation import judge, refuse_twins, twice
 from runbook.hosts import new_keys
 from runbook.hosts.connecting import enter_lab
-from runbook.hosts.host_argument import as_configured, targets_of
+from runbook.hosts.host_argument import addresses_of, as_configured, targets_of
 from runbook.hosts.known_hosts import is_private_key
 from runbook.hosts.parallel import connect
 from runbook.model.login_options import LoginOptions, as_options, host_options
@@ -225,6 +224,7 @@ def ask_hosts(asked: Request) -> tuple[tuple[HostFacts, ...], Source]:
         seen = surveying.added(hosts, seen, *_needed(asked, wanted))
         if (asked.verb, asked.kind) == ("init", "restore"):
             seen = surveying.with_fitness(hosts, seen)
+        seen = tuple(own_addresses.preferred(host, hosts, connect) for host in seen)
     finally:
         hosts.close()
     refuse_twins(seen, {place.name: word for word, place in typed.items()}, asked.to)
@@ -284,6 +284,8 @@ def plan_from(asked: Request, seen: Sequence[HostFacts], found: Source) -> Made:
         settings.name_backup(draft, asked.name, seen, asked.out)
         return _backup(draft, seen, asked)
     settings.name_restore(draft, asked.name)
+    if asked.verb != "undelete":  # that stops nothing, and must not wait for a login
+        own_addresses.write_into(draft, seen)
     _mind_snapshot(draft, found, seen)
     return _read_back(draft, seen, asked)
 

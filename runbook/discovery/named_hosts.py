@@ -63,12 +63,3 @@ def _places(word: str) -> set[tuple[str, int]]:
     if not this_machine.is_loopback(settings.host) and this_machine.is_called(settings.host):
         return here
     return {(host, settings.port) for host in (settings.host, *this_machine.addresses_of(settings.host))}
-
-
-def addresses_of(host: str, ssh: Ssh) -> set[str]:
-    """Return where a login to this name would go, by the SSH configuration and DNS."""
-    try:
-        name = look_up(Address.to(host, host, ssh)).host
-    except Unreachable:
-        return set()
-    return {name, *this_machine.addresses_of(name)}

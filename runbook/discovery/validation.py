@@ -71,6 +71,8 @@ def judge(
     for s in seen:
         if s.setup.holder:
             made.warn("top", f"another run has locked {s.name}: {described(s.setup.holder)}; {MEANS}")
+        if s.setup.virtual_login:
+            made.warn("nodes", s.setup.virtual_login)
     _supervisors(made, seen)
     mind_clones(made, seen)
     drafting.add_nodes(made, others, resolved or {})

@@ -64,6 +64,7 @@ def bound_plan(run: runs.Run, past: RunState, typed: str, *, settings: bool = Tr
     # it.
     sha256 = _required(run, header, "snapshot_sha256") or ("" if plan.repair else RunInputs.sha256)
     bound = RunInputs(run.id, sha256, runs.holder(), absent=tuple(header.get(LEFT_OUT, ())))
+    bound = replace(bound, records_nodes=header.get("records_nodes") is True)
     return local_checks.without_secret_posts(_as_found(plan, past), past), tools.as_journalled(bound, header)
 
 

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import json
 import os
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 
 from runbook.base.ip_versions import with_port
-from runbook.model.plan import RepairPlan, RestorePlan, Ssh
-from runbook.model.step import Target
+from runbook.model.plan import Node, RepairPlan, RestorePlan, Ssh
+from runbook.model.step import RunInputs, Target
+from runbook.model.transport import NODE_FILE
 
 COMMAND_LINE = "--host"
 """The option that names a host if there is no plan. Its target has no snapshot."""
@@ -30,12 +31,16 @@ class Address:
     transport: str = "auto"
     named_by: str = "`host` in the plan"
     """The place where a person wrote ``host``, for messages."""
+    node_file: str = field(default="", compare=False, repr=False)
+    """The file in which a run has recorded the host's node. It is no part of the login."""
 
     @classmethod
     def of(cls, target: Target) -> Address:
         """Return the address of a run's target."""
         place, ssh = target.place, target.place.ssh
         address = cls.to(place.name, place.host, ssh)
+        if isinstance(place, Node) and target.bound.holder != RunInputs.holder:  # only a run has a holder
+            address = replace(address, node_file=f"{target.run_dir}/{NODE_FILE}")
         in_a_file = target.plan.text or isinstance(target.plan, RestorePlan | RepairPlan)
         return address if in_a_file else replace(address, named_by=COMMAND_LINE)
 

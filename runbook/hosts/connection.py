@@ -394,7 +394,9 @@ def dial(address: Address) -> None:
 
 def link_to(address: Address) -> Link:
     """Return the link to a host: the one that :func:`dial` started, once, or a new one."""
-    return _DIALED.pop(address, None) or Link(address)
+    link = _DIALED.pop(address, None) or Link(address)
+    link.address = address  # the run may have begun since
+    return link
 
 
 # A heartbeat for connections that the kernel cannot monitor: through a jump host or a ``ProxyCommand``.

@@ -72,3 +72,12 @@ def as_configured(host: str, ssh: Ssh, *, keep_user: bool = False) -> Ssh:
         limit = min(max(limit, float(seconds)), LONGEST)
     user = ssh.user if keep_user or settings.user == ssh.user else explicit_user(address, settings) or ssh.user
     return replace(ssh, user=user, port=settings.port, connect_timeout=limit)
+
+
+def addresses_of(host: str, ssh: Ssh) -> set[str]:
+    """Return where a login to this name would go, by the SSH configuration and DNS."""
+    try:
+        name = look_up(Address.to(host, host, ssh)).host
+    except Unreachable:
+        return set()
+    return {name, *this_machine.addresses_of(name)}

@@ -101,7 +101,8 @@ def _ask(link: Link, commands: Sequence[Command], results: list[Result]) -> None
     word = nonce()
     cap = LARGE if any(command.large for command in commands) else CAP
     with Session(link, remote_script.shell(link.address.elevates), word, cap) as session:
-        session.send(remote_script.ask(word, [_with_locations(link, one) for one in commands]))
+        script = remote_script.ask(word, [_with_locations(link, one) for one in commands])
+        session.send(remote_script.only_on(link.address, word, script))
         session.next(WAITS.shell_start)
         started = time.monotonic()
         for command in commands:
@@ -155,7 +156,7 @@ def bare(link: Link, command: Command) -> Result:
     began = time.monotonic()
     try:
         with Session(link, remote_script.shell(link.address.elevates), word, CAP, again=False) as session:
-            session.send(remote_script.bare(word, command))
+            session.send(remote_script.only_on(link.address, word, remote_script.bare(word, command)))
             try:
                 session.next(WAITS.shell_start)
             except Ended as error:
@@ -251,19 +252,23 @@ class Errand:
 
     def _converse(self, script: Callable[[str], bytes], where: str, stream: Streaming | None, gap: float) -> Result:
         word = nonce()
-        text = script(word)
+        text = remote_script.only_on(self._link.address, word, script(word))
         elevates = self._link.address.elevates
         own = stream and not self._counted
         shell = remote_script.streaming_shell(elevates, len(text)) if own else remote_script.shell(elevates)
         with self._opens(self._link, shell, word, remote_script.TAIL * 2) as session:
             if self._stop.is_set():  # a caller that left before this session was open could not cut it
                 raise Lost("interrupted")
+            was_started = self.started
             self.started = True
             session.send(text)
             try:
                 session.next(min(WAITS.shell_start, self._left()))
             except Ended as error:
                 return refusal(self._link, error, self._seconds)
+            except Unreachable:  # another node has answered, and has not read the script
+                self.started = was_started
+                raise
             self._lost = 0.0
             try:
                 frame = self._end(session, gap)

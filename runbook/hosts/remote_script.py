@@ -15,7 +15,8 @@ from collections.abc import Sequence
 
 from runbook.base import formats
 from runbook.base.waits import WAITS
-from runbook.hosts.scripts import GUARD, KEEP, PARALLEL, PRELUDE, READ, RECEIVE, RUN, RUNNER, SETTLE
+from runbook.hosts.address import Address
+from runbook.hosts.scripts import GUARD, KEEP, PARALLEL, PRELUDE, READ, RECEIVE, RUN, RUNNER, SAME_NODE, SETTLE
 from runbook.model.step import Command
 from runbook.model.transport import LOCK, Claim, Copy
 
@@ -95,6 +96,16 @@ def streaming(nonce: str, words: Sequence[str], *texts: str) -> bytes:
 def _body(nonce: str, words: Sequence[str], texts: Sequence[str], lines: bytes = b"") -> bytes:
     own = _COMMENTS.sub("", PRELUDE + "".join(texts)).encode()
     return b"set -- " + quote([nonce, *words]) + own + lines + b"exit 0\n"
+
+
+def only_on(address: Address, nonce: str, script: bytes) -> bytes:
+    """Return the script so that it runs on no other node of its run. There, the only frame is ``other-node``.
+
+    The host key does not tell the nodes apart: clones share one, and known_hosts may have several for an address.
+    """
+    if not address.node_file:
+        return script
+    return b"{ set -- " + quote([nonce, address.node_file, address.name]) + SAME_NODE.encode() + b"}\n" + script
 
 
 def ask(nonce: str, commands: Sequence[Command]) -> bytes:

@@ -10,12 +10,15 @@ from io import FileIO
 from types import TracebackType
 from typing import Self
 
-from runbook.base.text import duration
+from runbook.base.text import duration, printable
 from runbook.hosts import remote_script, runtime, sudo_records
+from runbook.hosts.address import Address
 from runbook.hosts.channel import Channel
 from runbook.hosts.connection import Link
 from runbook.hosts.framing import Frames
+from runbook.hosts.login import Again, Unreachable
 from runbook.hosts.ssh_channel import SshChannel
+from runbook.model.trouble import Cause, Trouble
 
 PULSE = 2.0
 ERRORS = 4 * 1024 * 1024
@@ -133,6 +136,8 @@ class Session:
 
         A reused shell needs no time to start. It is considered lost if its first answer does not come at once, or if it
         ends instead, because then it was dead before it received the script.
+
+        Raises :class:`Unreachable` if the address leads to another node.
         """
         used, self._used = self._used, False
         patience = min(patience, self._link.address.connect_timeout) if used else patience
@@ -151,6 +156,8 @@ class Session:
                 raise (Lost if used else Silent)(f"no answer for {duration(patience)}")
             if self._link.pulse_lost():
                 raise Lost("the host stopped answering")
+        if frame.name == "other-node":
+            raise _other_node(self._link.address, printable(frame.code))
         streams, _, endpoint = frame.code.partition(" ")
         runtime.note(self._link.address, endpoint)
         if streams == sudo_records.RECORDED:
@@ -182,6 +189,12 @@ class Session:
 
 Opening = Callable[[Link, str, str, int], Session]
 """Opens a session with a link, a command, a nonce, and the number of bytes to keep."""
+
+
+def _other_node(address: Address, recorded: str) -> Unreachable:
+    text = f"{address.host} now leads to the host that this run has locked as {recorded}, and not to {address.name}"
+    check = f"that the plan has {address.name}'s own address, and no virtual IP"
+    return Unreachable(address, Trouble(text, Cause.OTHER_NODE, check), Again.NEVER)
 
 
 @contextlib.contextmanager

@@ -13,5 +13,7 @@ STATIC_POD = "static-pod"
 """The value of ``runsAs`` for services that the kubelet runs from manifests."""
 SYSTEMD = "systemd"
 """The value for services that are units."""
-ADDRESS_HOLDERS = ("kube-vip", "keepalived")
+KUBE_VIP = "kube-vip"
+KEEPALIVED = "keepalived"
+ADDRESS_HOLDERS = (KUBE_VIP, KEEPALIVED)
 """The programs that hold a virtual IP for the API servers."""

@@ -281,6 +281,9 @@ class RunInputs:
     crictl_sha256: str = ""
     gathers_tools: bool = False
     """The run has etcdctl and etcdutl in its own directory. Runs of 0.2.0 have only uploaded tools there."""
+    records_nodes: bool = True
+    """Locking records each node's name on its host. A run of 0.5.0 or earlier cannot begin with that when it locks
+    again, because an address may have moved by then."""
     workers: WorkersBefore = field(default_factory=WorkersBefore)
     """Filled in only for the checks."""
     alarms: frozenset[str] | None = None

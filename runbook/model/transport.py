@@ -16,6 +16,8 @@ REFUSALS = LATER_FORMAT, NO_DIRECTORY, STILL_RUNS, SUPERSEDED, LOCKED = 93, 95, 
 """Exit codes of the wrapper's refusals, see :meth:`Hosts.act`."""
 LOCK = "/var/lib/etcd-runbook.lock"
 """The only lock on a host: one line of JSON with the run, its holder, the start time, and the format."""
+NODE_FILE = "node"
+"""The file in a run's directory that names the node as which the host was locked. Runs up to 0.5.0 have none."""
 
 
 @dataclass(frozen=True)

@@ -26,6 +26,7 @@ class Cause(StrEnum):
     SHELL_UNUSABLE = "shell-unusable"
     SETTINGS = "ssh-settings-unusable"
     """A file on the responder's machine: the identity, ``~/.ssh/config`` or known_hosts."""
+    OTHER_NODE = "host-is-another-node"
     LOST = "connection-lost"
     QUORUM_LOST = "quorum-lost"
 
@@ -79,6 +80,10 @@ MEANINGS: Mapping[Cause, tuple[str, str]] = {
     Cause.SETTINGS: (
         "A file with SSH settings or keys on this machine cannot be used.",
         "Check the file's path, permissions and content.",
+    ),
+    Cause.OTHER_NODE: (
+        "A node's address now leads to another node of the run, so nothing is run there in its name.",
+        "Write the node's own address into a copy of the plan, and type `runbook resume --plan FILE`.",
     ),
     Cause.LOST: ("The connection was lost.", "Check the network, then repeat the command."),
 }

@@ -152,6 +152,7 @@ def _begin(
         "etcdutl_sha256": bound.etcdutl_sha256,
         "crictl_sha256": bound.crictl_sha256,
         "gathers_tools": bound.gathers_tools,
+        "records_nodes": bound.records_nodes,
         "preview_digest": "" if late else digest or restore.digest,
         **this_build(restore.plan, restore.procedure),
         "holder": bound.holder,

@@ -74,7 +74,9 @@ FORMS: Forms = {
     ),
     kubelet.Daemon: Form("unit load state at_boot age restarts failure last_words frozen"),
     kubelet.Complaint: Form("line service ago"),
-    machine.Machine: Form("hostname addresses clock memory memory_available swap_on swap_at_boot kernel_log"),
+    machine.Machine: Form(
+        "hostname addresses clock memory memory_available swap_on swap_at_boot kernel_log keepalived_ips"
+    ),
     machine.Disks: Form("disks database former"),
     machine.Disk: Form("use directory mount size free inodes free_inodes read_only error device number"),
     machine.Database: Form("directory size ago"),

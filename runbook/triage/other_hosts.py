@@ -10,9 +10,8 @@ from runbook.base.errors import UsageError
 from runbook.base.text import columns, listed, printable
 from runbook.discovery import worker_logins
 from runbook.discovery.init import Request, ask_hosts
-from runbook.discovery.named_hosts import addresses_of
 from runbook.hosts import this_machine
-from runbook.hosts.host_argument import as_configured
+from runbook.hosts.host_argument import addresses_of, as_configured
 from runbook.model.login_options import destination
 from runbook.model.network_address import host_of
 from runbook.planfile.locations import host as host_fault

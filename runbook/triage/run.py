@@ -178,6 +178,7 @@ def _notes(cluster: Cluster, draft: Draft, seen: Sequence[HostFacts]) -> Iterato
         yield "host-ignored", f"{s.name} is no known member: {s.silent or why}"
     if membership.lacks_nodes(seen) and not all(s.silent for s in strangers):
         yield "nodes-unread", "no API server listed the Nodes, which show whether that host should join again"
+    yield from (("virtual-ip", s.setup.virtual_login) for s in seen if s.setup.virtual_login)
     yield from (("api-host-missing", text) for text in draft.notes("api hosts"))
     versions = [
         *(s.setup.member.version for s in seen if s.setup.member),

@@ -338,7 +338,7 @@ def _script(n: Target, text: str, arguments: Sequence[str]) -> str:
         *(etcd_tools.MISSING, etcd_tools.OPTIONS, setup.READ_LOCK, kubelets.OWNER, new_directory.CONTENT),
         *(api.READ_SECRETS, routes.THROUGH_PROXY, services.RECENT_ERRORS, writes.DRY_RUN, data.SECRET_NAMES, SEARCH),
         *(
-            api_servers.ADDRESSES,
+            api_servers.RESOLVE,
             below_prefix.GET,
             connectivity.RESOLVE,
             data_location.LOOK,

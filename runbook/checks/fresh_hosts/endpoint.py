@@ -7,7 +7,6 @@ from dataclasses import replace
 
 from runbook.base.text import listed
 from runbook.checks.facts.host import plane_of
-from runbook.checks.preflight.api_servers import ADDRESSES
 from runbook.checks.scripts import shell
 from runbook.cluster.outside_members import addresses_of
 from runbook.cluster.ports import CONNECT_TIMEOUT, REACH
@@ -19,6 +18,7 @@ from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.supervisors.kubeadm import new_machine
 from runbook.survey.collectors.certificates import is_issued
+from runbook.survey.virtual_ips import RESOLVE
 
 SERVED = shell("served_certificate", "fresh.SERVED")
 
@@ -39,7 +39,7 @@ class EndpointServed(Check, id="EndpointServed"):
         """The endpoint's addresses, and whether it takes a connection."""
         host, port = _endpoint(n.plan)
         knock = replace(script(REACH, str(CONNECT_TIMEOUT), host, str(port)), parallel=True)
-        return [script(ADDRESSES, host), knock] if is_node(n) else ()
+        return [script(RESOLVE, host), knock] if is_node(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A load balancer without a healthy backend may be silent, so silence elsewhere only warns."""

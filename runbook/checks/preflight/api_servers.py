@@ -15,7 +15,6 @@ from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.node_names import api_places, is_at
 from runbook.checks.preflight.snapshot_content import Unread
-from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import api_leases
 from runbook.cluster.host_config import ApiServerConfig, MemberConfig
@@ -28,11 +27,11 @@ from runbook.model.network_address import Address, host_and_port, host_key, url_
 from runbook.model.plan import ApiServer, Node, Plan
 from runbook.model.services import API_SERVER
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.survey.virtual_ips import RESOLVE
 
 CLIENT_PORT = 2379
 LOCAL = ("127.0.0.1", "localhost", "::1")
 
-ADDRESSES = shell("resolve_names", "apiservers.ADDRESSES")
 ADD = "add its host to spec.controlPlane.hosts"
 STOP = "move its kube-apiserver.yaml out of the manifests directory until this rollback has ended"
 
@@ -52,13 +51,13 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         at = [host_and_port(url, CLIENT_PORT) for url in api.urls("etcd-servers")] if api and api.readable else []
         names = dict.fromkeys(a[0] for a in at if a and a[0] not in LOCAL and not url_address(a[0]))
         knocks = [] if _stacked(n.plan, n.node) else [word for a in at if a for word in (a[0], str(a[1]))]
-        return [*([script(ADDRESSES, *names)] if names else []), *([_knock(*knocks)] if knocks else [])]
+        return [*([script(RESOLVE, *names)] if names else []), *([_knock(*knocks)] if knocks else [])]
 
     def may_follow(self, n: Target) -> Sequence[Command]:
         """Return the same commands for names that only the manifest has."""
         if not is_node(n):
             return ()
-        return [script(ADDRESSES, "$NAMES"), *([] if _stacked(n.plan, n.node) else [_knock("$HOST", "$PORT")])]
+        return [script(RESOLVE, "$NAMES"), *([] if _stacked(n.plan, n.node) else [_knock("$HOST", "$PORT")])]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Block on another port than the plan's, and on an etcd that the plan does not restore."""

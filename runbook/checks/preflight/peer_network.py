@@ -105,6 +105,8 @@ class ApiAddress(Surveyed, id="ApiAddress"):
             own |= {place.name, place.host}
         for node in plan.nodes:
             own |= {urlsplit(u).hostname or "" for u in (*node.peer_urls, *node.client_urls)}
+        for config in CONFIG.of(answers).values():
+            own -= {*config.virtual_ips}
         fronts: dict[str, list[str]] = {}
         read, holders = False, set[str]()
         for node, servers in API_URLS.of(answers).items():

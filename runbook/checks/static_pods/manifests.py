@@ -127,7 +127,7 @@ class OtherManifests(OnManifests, id="OtherManifests"):
             yield say(node.name, saw, do)
         if extra:
             saw = f"{node.paths.manifests} has other files, which the restore does not touch: {listed(extra.values())}"
-            do = "make sure that these pods need neither etcd nor the API server, which are down during the restore"
+            do = "expect these pods to fail during the restore if they need etcd or the API server; check them after it"
             yield self.warns(node.name, saw, do)
         if not second and not extra:
             yield self.ok(node.name, "no copy of a manifest" if plan.repair else "no other static pod")

@@ -28,6 +28,7 @@ from runbook.checks.preflight.distribution import Distribution
 from runbook.checks.preflight.encryption import Encryption
 from runbook.checks.preflight.etcd_tools import EtcdTools, EtcdVersion, NewerVersions, Tools
 from runbook.checks.preflight.host_locks import Locks, OtherJobs
+from runbook.checks.preflight.login_address import LoginAddress
 from runbook.checks.preflight.members import ControlPlaneNodes, Members
 from runbook.checks.preflight.newest_data import BackupsCluster, FollowedLogEnd, SnapshotChoice
 from runbook.checks.preflight.peer_network import ApiAddress, PeerPorts
@@ -94,6 +95,7 @@ PREFLIGHT = CheckList(
         ApiServersListed(),
         Peers(),
         ApiAddress(),
+        LoginAddress(),
         KubeletActive(),
         Listeners(),
         Runtime(),
@@ -161,6 +163,7 @@ RETURN = CheckList(
     "return",
     (
         Reachable(),
+        LoginAddress(),
         Members(),
         Peers(),
         ApiServersListed(),

@@ -10,7 +10,7 @@ from runbook.cluster.commands import in_generation, in_run, look, script
 from runbook.model.host_lock import foreign
 from runbook.model.reason import Reason
 from runbook.model.step import Action, Command, Probe, Result, Target, Upload, probe
-from runbook.model.transport import LOCK
+from runbook.model.transport import LOCK, NODE_FILE
 from runbook.procedures.etcd import scripts
 
 
@@ -38,8 +38,10 @@ def make_dir(n: Target, name: str) -> Command:
 
 
 def lock(n: Target) -> Command:
-    """Lock the host for this run; fail if another run has locked it."""
-    words = (LOCK, n.bound.run, n.bound.holder, n.run_dir, str(formats.HOST_LOCK))
+    """Lock the host for this run, and record which node it is; fail if another run has locked it."""
+    words = [LOCK, n.bound.run, n.bound.holder, n.run_dir, str(formats.HOST_LOCK)]
+    if n.bound.records_nodes:
+        words += [in_run(n, NODE_FILE), n.name]
     return script(scripts.LOCK, *words, timeout=n.plan.timeouts.command)
 
 

@@ -1,8 +1,8 @@
-"""Find the static pods that hold a virtual IP, for a fence. Each function reads ``manifest_files.READ``'s output."""
+"""Find the static pods that hold a virtual IP. A ``text`` is the output of ``manifest_files.READ``."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from itertools import pairwise
 
 from runbook.model.services import ADDRESS_HOLDERS
@@ -14,9 +14,8 @@ VARIABLES, FLAGS = ("address", "vip_address"), ("--address", "--vip")
 """Where kube-vip is told its address. That may be a DNS name, or two addresses with a comma."""
 
 
-def _holders(text: str) -> list[tuple[str, Container]]:
-    files = manifest_files.files(text).values()
-    pods = {file.name: file.pod for file in files if file.pod and file.name not in manifest_files.FOUR}
+def _holders(files: Mapping[str, manifest_files.File]) -> list[tuple[str, Container]]:
+    pods = {file.name: file.pod for file in files.values() if file.pod and file.name not in manifest_files.FOUR}
     return [
         (name, container)
         for name, pod in pods.items()
@@ -27,18 +26,23 @@ def _holders(text: str) -> list[tuple[str, Container]]:
 
 def manifests(text: str) -> list[str]:
     """Return the names of their files."""
-    return [name for name, _ in _holders(text)]
+    return [name for name, _ in _holders(manifest_files.files(text))]
 
 
 def containers(text: str) -> list[str]:
     """Return the names of their containers."""
-    return [container.name for _, container in _holders(text)]
+    return [container.name for _, container in _holders(manifest_files.files(text))]
 
 
 def addresses(text: str) -> list[str]:
     """Return the addresses that they name. keepalived has its own in a configuration file."""
+    return addresses_in(manifest_files.files(text))
+
+
+def addresses_in(files: Mapping[str, manifest_files.File]) -> list[str]:
+    """Return the same for manifests that are parsed already."""
     found = []
-    for _, container in _holders(text):
+    for _, container in _holders(files):
         words = [part for word in container.command for part in word.split("=", 1)]
         found += [value for flag, value in pairwise(words) if flag in FLAGS]
         found += [value.text for name, value in container.variables.items() if name in VARIABLES]

@@ -8,7 +8,7 @@ from typing import Any
 from runbook.cluster.host_config import ApiServerConfig, HostConfig, MemberConfig, ServiceConfig
 from runbook.model.services import API_SERVER, ETCD
 from runbook.supervisors.dangers import NEEDED_OF_API
-from runbook.supervisors.static_pods import etcd_pod
+from runbook.supervisors.static_pods import address_holders, etcd_pod
 from runbook.supervisors.static_pods.manifest_files import File
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
@@ -22,6 +22,7 @@ def of_files(found: Mapping[str, File], directory: str, moved: StaticPod | None 
         api_server(api, directory) if api else None,
         tuple(pod.name for pod in pods.values() if pod),
         fenced=any(file.fenced for name, file in found.items() if name in ("etcd.yaml", "kube-apiserver.yaml")),
+        virtual_ips=tuple(address_holders.addresses_in(found)),
     )
 
 

@@ -9,6 +9,7 @@ from runbook.base.shell import load
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, shown, whole
 from runbook.hosts.commands import script
+from runbook.model.network_address import url_address
 from runbook.supervisors.observing import rows
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.facts.machine import Machine, clock_offset
@@ -35,6 +36,7 @@ def _collect(_visit: Visit) -> Collecting[Machine]:
         swap_on=found.get("swap", ()),
         swap_at_boot=() if "swap-masked" in found else found.get("fstab", ()),
         kernel_log=None if "unread" in found else tuple(map(redact, found.get("kernel", ()))),
+        keepalived_ips=tuple(word for word in found.get("keepalived", ()) if url_address(word)),
     )
 
 

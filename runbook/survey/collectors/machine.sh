@@ -1,10 +1,14 @@
 # Read-only. Prints the host's time, name, addresses, memory and swap, and the kernel's warnings of the last ten minutes.
+# Of keepalived's configuration, which has a password, it prints only the virtual IPs.
 
 export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin"
 echo "now $(date +%s.%N)"
 echo "hostname $(uname -n)"
 ! command -v ip > /dev/null || must ip -o addr show |
   must sed -n -e '/ kube-ipvs0 /d' -e '/ scope link /d' -e 's/.* inet6* \([^ /]*\).*/address \1/p'
+[ ! -r /etc/keepalived/keepalived.conf ] || must awk '{ sub(/[#!].*/, "") }
+  sub(/.*virtual_ipaddress[a-z_]*/, "") { inside = 1 }
+  inside { inside = !sub(/[}].*/, ""); gsub("[{/]", " "); if (NF) print "keepalived", $1 }' /etc/keepalived/keepalived.conf
 for file in /proc/swaps /etc/fstab; do [ ! -r "$file" ] || set -- "$@" "$file"; done
 awk '/^Mem(Total|Available):/ { print $1, $2 } FILENAME ~ /swaps$/ && FNR > 1 { print "swap", $1 }
   $1 !~ /^#/ && $3 == "swap" && $4 !~ /(^|,)noauto(,|$)/ { print "fstab", $1, $2, $3 }' /proc/meminfo "$@" || no_answer awk

@@ -134,6 +134,8 @@ class Machine:
     """The lines of /etc/fstab that turn swap on."""
     kernel_log: tuple[str, ...] | None = ()
     """The warnings and errors of the last ten minutes; None if the log cannot be read."""
+    keepalived_ips: tuple[str, ...] = ()
+    """The virtual IPs in keepalived's configuration, whichever host has them now."""
 
     @property
     def own_addresses(self) -> tuple[str, ...]:

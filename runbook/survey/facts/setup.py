@@ -58,6 +58,10 @@ class HostSetup:
     rejection: str = ""
     has_other_pair: bool = False
     """Why etcd refuses its own certificate from a client, and whether ``paths`` has one that it accepts."""
+    virtual_login: str = ""
+    """The warning if the command line names the host by a virtual IP."""
+    own_address: str = ""
+    """Its own address in that case, if no login works there yet."""
     answered: Mapping[Command, Result] = field(default_factory=dict)
     read_at: float = 0.0
     """The answers that a later collector needs too, and their ``time.monotonic()``."""

@@ -50,6 +50,8 @@ Listeners:
   fence: It stops what it can at once, and then halts if a port stays open.
 ListenersAfterUpload:
   repairs: Without crictl, Listeners judges by the names of the processes.
+LoginAddress:
+  newMachines: NewMachines requires hosts without manifests, so no pod holds an address there.
 ApiAddress:
   newMachines: The plan names the endpoint, and the hosts have no kubeconfig yet.
   repairs: It concerns the outage of all API servers. Quorum warns if a repair stops the last one.

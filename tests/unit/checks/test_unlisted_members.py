@@ -173,7 +173,7 @@ def servers(urls: str) -> Change:
 
 
 def resolves(*rows: str) -> Change:
-    return where(api_servers.ADDRESSES, says("".join(f"{row}\n" for row in rows)))
+    return where(api_servers.RESOLVE, says("".join(f"{row}\n" for row in rows)))
 
 
 MEMBERS = ",".join(n.client_urls[0] for n in NODES)

@@ -10,6 +10,7 @@ from runbook.checks.preflight.data_directory import DataDirectory
 from runbook.checks.preflight.data_disk import DataDisk, DisksWork
 from runbook.checks.preflight.etcd_tools import NewerVersions
 from runbook.checks.preflight.host_locks import Locks, OtherJobs
+from runbook.checks.preflight.login_address import LoginAddress
 from runbook.checks.preflight.peer_network import PeerPorts
 from runbook.checks.preflight.services_start import ServicesStart
 from runbook.checks.preflight.sudo_records import SudoRecords
@@ -44,6 +45,7 @@ REPAIR = CheckList(
         OtherJobs(),
         PeerNames(),
         PeerPorts(),
+        LoginAddress(),
         Listeners(),
         OtherManifests(),
         PodNames(),
@@ -105,6 +107,7 @@ REVERT = CheckList(
         *(Reachable(), Locks(), Clocks(), OtherJobs(), OtherManifests(), DisksWork(), StaysFenced(), FormerManifests()),
         *(OwnData(), Quorum(), DataDisk(), WorkspaceOwner(), WorkspacePrograms(), Webhooks(), NewerVersions()),
         ToolArchitecture(),
+        LoginAddress(),
         WholeLog(),
         AlarmsBefore(),
         SudoRecords(),

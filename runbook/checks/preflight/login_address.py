@@ -1,0 +1,62 @@
+"""Check that the run cannot take away the address through which it reaches a host."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from runbook.checks import concerns
+from runbook.checks.facts.host import CONFIG, MACHINE
+from runbook.checks.surveyed import Surveyed
+from runbook.hosts.commands import is_node, script
+from runbook.model.check import Answers
+from runbook.model.finding import Finding
+from runbook.model.plan import Node, Plan, Worker
+from runbook.model.step import Command, RunInputs, Target
+from runbook.survey import virtual_ips
+from runbook.survey.facts.machine import Machine
+
+
+class LoginAddress(Surveyed, id="LoginAddress"):
+    """No host is reached through a virtual IP."""
+
+    advice = "Set the node's `host` in the plan to an address of its own."
+    collectors = (CONFIG, MACHINE)
+    unchanging = "The plan names the address, and which address is virtual is a part of the cluster's design."
+
+    def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
+        """The addresses of names, only on a host that may hold a virtual IP."""
+        if not is_node(n) or n.node not in CONFIG.of(answers):
+            return ()
+        machine = MACHINE.of(answers).get(n.node, Machine())
+        question = virtual_ips.question(n.node, CONFIG.of(answers)[n.node], machine)
+        return [question] if question else ()
+
+    def may_follow(self, n: Target) -> Sequence[Command]:
+        """The same for the preview."""
+        return [script(virtual_ips.RESOLVE, "$NAMES")] if is_node(n) else ()
+
+    def unknown(self, plan: Plan, place: Node | Worker, why: str) -> Finding | None:
+        """Other checks report a fact that is missing, and it proves no virtual IP."""
+        return None
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """A pod gives its address up when the API server stops. Whether a service does so is not known.
+
+        A rollback only warns, because it takes no other plan until it has begun.
+        """
+        stops_services = any(concerns.stopped(plan, node) for node in plan.nodes)
+        for node, config in CONFIG.of(answers).items():
+            resolved = "".join(result.out for result in answers.get(node.name, ()))
+            login = virtual_ips.of_login(node, config, MACHINE.of(answers).get(node, Machine()), resolved)
+            if not login:
+                yield self.ok(node.name, f"{node.host} is no address of kube-vip or keepalived")
+                continue
+            address = f"the host's own address, {login.own_address}" if login.own_address else "the host's own address"
+            do = f"in the plan, set spec.{plan.key_of(node)}.host to {address}"
+            if bound.back.number:
+                do = f"if the rollback halts for that reason, {do}, and give that file to runbook resume --plan"
+            if login.is_pod and stops_services and not bound.back.number:
+                saw = f"{login}; the host loses it when the API server stops, so the run would cut its own connection"
+                yield self.blocks(node.name, saw, do)
+            else:
+                yield self.warns(node.name, f"{login}; if it leaves this host, the run halts", do)

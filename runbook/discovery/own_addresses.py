@@ -1,0 +1,51 @@
+"""Reach each host at an address of its own, also if the command line names the cluster's virtual IP."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from runbook.discovery import surveying
+from runbook.discovery.draft import Draft
+from runbook.discovery.validation import one_machine
+from runbook.hosts import new_keys
+from runbook.model.step import Target
+from runbook.model.transport import Claim, Hosts
+from runbook.survey import virtual_ips
+from runbook.survey.facts import HostFacts
+from runbook.survey.facts.machine import Machine
+
+Connect = Callable[[Sequence[Target], Claim], Hosts]
+
+
+def preferred(host: HostFacts, hosts: Hosts, connect: Connect) -> HostFacts:
+    """Return the host with its own address instead of a virtual one, if a login there finds the same machine."""
+    config = host.setup.config
+    machine = host.machine or Machine()
+    resolved = ""
+    if question := virtual_ips.question(host.node, config, machine):
+        resolved = hosts.ask({host.name: [question]})[host.name][0].out
+    login = virtual_ips.of_login(host.node, config, machine, resolved)
+    if not login:
+        return host
+    if not login.own_address:
+        return replace(host, setup=replace(host.setup, virtual_login=f"{login}, and the host shows no other address"))
+    moved = replace(host, place=replace(host.node, host=login.own_address))
+    with contextlib.closing(connect([surveying.target(moved)], Claim(0))) as direct, new_keys.asking():
+        (answer,) = surveying.survey(direct, [moved.node])
+    note = f"{login}, so a run needs the host's own address, {login.own_address}"
+    if one_machine(host, answer):
+        note = f"{login}, so runbook uses the host's own address, {login.own_address}"
+        return replace(moved, setup=replace(host.setup, virtual_login=note))
+    if not answer.silent:
+        return replace(host, setup=replace(host.setup, virtual_login=f"{note}; from here, that is another machine"))
+    note += f"; the login there fails: {answer.silent}"
+    return replace(host, setup=replace(host.setup, virtual_login=note, own_address=login.own_address))
+
+
+def write_into(draft: Draft, seen: Sequence[HostFacts]) -> None:
+    """Give a restore the own addresses at which no login works yet, too. Its dry run says how to mend the login."""
+    addresses = {host.place.host: host.setup.own_address for host in seen if host.setup.own_address}
+    for nodes in (draft.nodes, draft.api_hosts):
+        nodes[:] = [replace(node, host=addresses.get(node.host, node.host)) for node in nodes]

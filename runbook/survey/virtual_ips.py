@@ -1,0 +1,98 @@
+"""Find out whether the login to a host goes to a virtual IP, which the host may lose in the middle of a run."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Mapping
+from dataclasses import dataclass
+from functools import partial
+
+from runbook.base.background import beside
+from runbook.base.shell import load
+from runbook.cluster.host_config import HostConfig
+from runbook.hosts.commands import script
+from runbook.hosts.host_argument import addresses_of
+from runbook.model.network_address import host_key, host_of, url_address
+from runbook.model.plan import Node
+from runbook.model.services import KEEPALIVED, KUBE_VIP
+from runbook.model.step import Command
+from runbook.survey.facts.machine import Machine
+
+RESOLVE = load(__file__, "resolve_names", "apiservers.ADDRESSES")
+LOOKUP = 2.0
+"""Seconds to resolve a name on this machine."""
+
+
+@dataclass(frozen=True)
+class VirtualLogin:
+    """``host`` is the destination as it was written, and ``own_address`` is "" if the host shows none."""
+
+    host: str
+    address: str
+    holder: str
+    is_pod: bool
+    own_address: str
+
+    def __str__(self) -> str:
+        leads = "is" if host_key(self.host) == self.address else f"leads to {self.address},"
+        return f"{self.host} {leads} a virtual IP that {self.holder} holds"
+
+
+def question(node: Node, config: HostConfig, machine: Machine) -> Command | None:
+    """Return the command that resolves names on the host; None if the addresses alone give the answer."""
+    holders = _holders(config, machine)
+    if not holders or node.ssh.is_local or host_key(node.host) in _peer_hosts(config):
+        return None
+    names = [name for name in holders if not url_address(name)]
+    destinations = _destinations(node)
+    if not any(map(url_address, destinations)):  # behind a jump host, only the far side may know the name
+        names += sorted(destinations)
+    return script(RESOLVE, *names, timeout=10) if names else None
+
+
+def of_login(node: Node, config: HostConfig, machine: Machine, resolved: str) -> VirtualLogin | None:
+    """Return the virtual IP through which the node is reached. ``resolved`` is the output of :func:`question`."""
+    holders = _holders(config, machine)
+    if not holders or node.ssh.is_local:
+        return None
+    destinations = _destinations(node)
+    for line in resolved.splitlines():
+        name, _, address = line.partition(" ")
+        if name in holders:
+            holders[host_key(address)] = holders[name]
+        if name in destinations:
+            destinations.add(host_key(address))
+    virtual = destinations & holders.keys()
+    if not virtual:
+        return None
+    address = min(virtual, key=lambda name: (not url_address(name), name))
+    holder = holders[address]
+    is_pod = holder == KUBE_VIP or any(holder in service for service in config.services)
+    return VirtualLogin(node.host, address, holder, is_pod, _own_address(config, machine, holders))
+
+
+def _own_address(config: HostConfig, machine: Machine, virtual: Mapping[str, str]) -> str:
+    """Return an address that the host has itself, if possible the one that its services advertise."""
+    for address in (*_peer_hosts(config), config.api.flag("advertise-address") if config.api else ""):
+        if address in machine.own_addresses and address not in virtual:
+            return address
+    return next((address for address in machine.own_addresses if address not in virtual), "")
+
+
+def _peer_hosts(config: HostConfig) -> list[str]:
+    """Return the hosts in the member's peer URLs, which belong to one machine."""
+    return [host_of(url) for url in config.member.peer_urls] if config.member else []
+
+
+def _holders(config: HostConfig, machine: Machine) -> dict[str, str]:
+    """Return the program that holds each virtual IP. kube-vip may be given a DNS name for its address."""
+    holders = {host_key(address): KEEPALIVED for address in machine.keepalived_ips}
+    return holders | {host_key(address): KUBE_VIP for address in config.virtual_ips if address}
+
+
+def _destinations(node: Node) -> set[str]:
+    """Return the name and the addresses to which the SSH configuration and DNS lead, as far as they answer."""
+    names = {node.host}
+    with contextlib.suppress(TimeoutError):
+        names = beside(partial(addresses_of, node.host, node.ssh)).result(LOOKUP) or names
+    return set(map(host_key, names))
