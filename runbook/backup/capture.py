@@ -62,6 +62,11 @@ class Order:
     tools: tuple[Tool, ...] = ()
     found: Mapping[str, str] = field(default_factory=dict)
 
+    @property
+    def has_etcdutl(self) -> bool:
+        """Whether the host can read the snapshot's revision. Otherwise this machine does, once the file is here."""
+        return "etcdutl" in self.found or any(tool.name == "etcdutl" for tool in self.tools)
+
 
 class Taking:
     """Takes one snapshot in one session. A context manager; at its end nothing is left on the host."""
@@ -73,7 +78,7 @@ class Taking:
         self.size = 0
         """Bytes of the snapshot, once it is saved."""
         self.status = ""
-        """Output of ``etcdutl snapshot status -w json``."""
+        """Output of ``etcdutl snapshot status -w json``; "" on a host without that program."""
 
     def __enter__(self) -> Taking:
         return self
@@ -165,7 +170,7 @@ class Taking:
             limit,
             str(WAITS.heartbeat),
             str(STALL),
-            self.tool("etcdutl"),
+            self.tool("etcdutl") if order.has_etcdutl else "true",
             " ".join(t.word for t in order.tools),
             *etcdctl,
         ]

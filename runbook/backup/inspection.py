@@ -6,6 +6,7 @@ import contextlib
 from collections.abc import Iterable, Iterator
 
 from runbook.base import scratch
+from runbook.base.errors import Refused
 from runbook.sources.opening.flaws import EMPTY_CLUSTER, NO_OBJECTS, Flaw, Flawed, Use
 from runbook.sources.opening.opener import open_snapshot
 
@@ -13,13 +14,16 @@ from runbook.sources.opening.opener import open_snapshot
 class Inspection:
     """Pass on the pieces of a snapshot. At their end, its ``flaws`` are known, or ``unchecked`` says why they are not.
 
-    No trouble with this machine's disk stops the backup. With ``off_disk``, the copy is in memory if it fits there.
+    No trouble with this machine's disk stops the backup, unless the look is ``required``, because nothing else shows
+    the ``revision``. With ``off_disk``, the copy is in memory if it fits there.
     """
 
-    def __init__(self, pieces: Iterable[bytes], size: int, *, off_disk: bool = False) -> None:
+    def __init__(self, pieces: Iterable[bytes], size: int, *, off_disk: bool = False, required: bool = False) -> None:
+        self._required = required
         self._pieces, self._size, self._off_disk = iter(pieces), size, off_disk
         self.flaws: tuple[Flaw, ...] = ()
         self.unchecked = ""
+        self.revision = 0
 
     def __iter__(self) -> Iterator[bytes]:
         in_memory = scratch.in_memory(self._size) if self._off_disk else None
@@ -37,7 +41,9 @@ class Inspection:
                 yield piece
             with self._judging():
                 if not self.unchecked:
-                    self.flaws = open_snapshot(copy, Use.READ, name="the snapshot").flaws
+                    snapshot = open_snapshot(copy, Use.READ, name="the snapshot")
+                    self.flaws = snapshot.flaws
+                    self.revision = snapshot.facts.revision
         finally:
             with contextlib.suppress(OSError):
                 copy.close()
@@ -62,4 +68,11 @@ class Inspection:
             self._give_up(error)
 
     def _give_up(self, error: OSError) -> None:
+        if self._required:
+            raise Refused(
+                f"the host has no etcdutl, and this machine cannot read the snapshot in its place: {error}",
+                reference="snapshot-save-failed",
+                true="no snapshot was stored, and nothing is left on the host",
+                means="the previous snapshot is still the newest; make room in TMPDIR, or install etcdutl on the host",
+            ) from error
         self.unchecked = f"only the snapshot's checksum was verified, and not its content: {error}"

@@ -199,7 +199,6 @@ def _judged(target: Target, results: Sequence[Result]) -> _Heard:
     _, config, certs, status, health, tls, _, place, *inventory = results
     uploads = offered(target.plan)
     found.tools = {name: it.path for name, it in tools.found(inventory[-1]).items() if it.path}
-    missing = [name for name in tools.ETCD_TOOLS if name not in (*found.tools, *uploads)]
     api = supervisor(target).parse_config(config).api
     found.kubernetes, found.prefix = _kubernetes(api), api.etcd_prefix if api else ""
     path = target.node.paths.workspace
@@ -209,12 +208,10 @@ def _judged(target: Target, results: Sequence[Result]) -> _Heard:
     elif loose:  # root runs etcdctl from there
         found.why = f"users other than root can change programs that run as root in {path}: {', '.join(loose)}"
         found.do = workspace.MAKE_PRIVATE
-    elif missing:
+    elif "etcdctl" not in (*found.tools, *uploads):
         where = " on the host" if target.plan.runs_as.etcd_unit else ", neither on the host nor in etcd's image"
-        found.why = f"{' and '.join(missing)} not found{where}"
-        found.do = (
-            "install the package etcd-client on the host, or set spec.tools.etcdctl and etcdutl, or spec.tools.upload"
-        )
+        found.why = f"etcdctl not found{where}"
+        found.do = "install the package etcd-client on the host, or set spec.tools.etcdctl or spec.tools.upload"
     elif (expired := _certificates(found, certs))[0]:
         found.why, found.do = expired
     else:

@@ -5,8 +5,10 @@ from __future__ import annotations
 import shlex
 import time
 from collections.abc import Callable, Sequence
+from concurrent.futures import Future
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from functools import cache
 
 from runbook.backup import bundling, metrics, pruning
 from runbook.backup.capture import Damaged, Order, Taking
@@ -158,13 +160,20 @@ def _taken(
     order = Order(chosen.target, f"{backup.name}-{int(at.timestamp())}", chosen.status.db_size, bring, chosen.tools)
     with Taking(Link(Address.of(chosen.target)), order) as taking:
         taking.save()
-        status = _status(taking.status, chosen)
-        tell(f"storing {size(taking.size)} at revision {status.revision} in {store.url}")
-        reading = beside(lambda: _content(chosen, taking.tool("etcdctl"), status.revision))
+        revision = _status(taking.status, chosen).revision if order.has_etcdutl else 0
+        at_revision = f" at revision {revision}" if revision else ""
+        tell(f"storing {size(taking.size)}{at_revision} in {store.url}")
+
+        @cache
+        def reading() -> Future[tuple[Identity | None, dict[str, int], str]]:
+            return beside(lambda: _content(chosen, taking.tool("etcdctl"), revision or inspection.revision))
+
+        if revision:  # the member counts while the file travels
+            reading()
         facts = upload.Facts(
             cluster=backup.name,
             at=at,
-            revision=status.revision,
+            revision=revision,
             etcd=chosen.status.version,
             kubernetes=chosen.kubernetes,
             member=chosen.target.name,
@@ -172,12 +181,13 @@ def _taken(
             fingerprints=dict(chosen.fingerprints),
         )
 
-        inspection = Inspection(taking.pieces(), taking.size, off_disk=bool(backup.recipients))
+        inspection = Inspection(taking.pieces(), taking.size, off_disk=bool(backup.recipients), required=not revision)
 
         def completed() -> upload.Facts:
-            identity, kinds, uncounted = reading.result()
+            identity, kinds, uncounted = reading().result()
+            known = replace(facts, revision=revision or inspection.revision)
             return baseline.judged(
-                replace(facts, kinds=kinds, identity=identity, damaged=inspection.damage), counted=not uncounted
+                replace(known, kinds=kinds, identity=identity, damaged=inspection.damage), counted=not uncounted
             )
 
         sidecar = upload.ship(
@@ -199,7 +209,7 @@ def _taken(
         endings = ("", BUNDLE, SUFFIX) if sidecar.bundle else ("", SUFFIX)
         error.stored = tuple(sidecar.name + ending for ending in endings)
         raise error
-    identity, _, uncounted = reading.result()
+    identity, _, uncounted = reading().result()
     unknown = f"etcd on {chosen.target.name} did not say which Kubernetes cluster it holds"
     warnings = (uncounted, "" if identity else unknown, *files.warnings, *inspection.warnings(sidecar.name))
     return sidecar, [text for text in warnings if text], unbundled[-1]

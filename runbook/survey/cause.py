@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from enum import Enum, IntEnum, StrEnum, auto
@@ -95,6 +96,12 @@ class Log(Enum):
     """The error with which a dry run of a write has ended."""
 
 
+IMAGE = r'image \\*"([^"\\\s]+)'
+FILE = r"(?<![\w/:.])(/[\w.@+-]+(?:/[\w.@+-]+)+)"
+FLAG = r"(?<![\w-])(--?[a-z][\w-]+)"
+"""The usual values of ``Cause.subject``."""
+
+
 @dataclass(frozen=True, kw_only=True)
 class Cause:
     """One reason why a control plane fails, or soon will. Its ``id`` is public."""
@@ -116,6 +123,8 @@ class Cause:
     """Rules for whole kinds of problems, on any host. Each gets a problem of this cause, and then the other one."""
     pattern: str = ""
     """The regular expression by which another program's log or answer shows it."""
+    subject: str = ""
+    """The regular expression whose group is the name in that line which the remedy needs. It is never cut."""
     found_in: tuple[Log, ...] = ()
     """The logs in which the pattern is searched, without an analyzer of its own. The innermost layer wins."""
     symptoms: tuple[str, ...] = ()
@@ -188,6 +197,12 @@ class Problem:
     def quoting(self, quote: str) -> Problem:
         """Return the problem with this part of its evidence marked as another program's words."""
         return replace(self, quote=quote)
+
+    @property
+    def subject(self) -> str:
+        """The image, file or flag that the quote names; "" if it names none."""
+        match = re.search(self.cause.subject, self.quote) if self.cause.subject else None
+        return match[1] if match else ""
 
     @property
     def id(self) -> str:

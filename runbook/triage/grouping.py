@@ -59,10 +59,18 @@ def evidence_of(finding: Finding, *, all_figures: bool = True) -> list[str]:
 
     Without ``all_figures`` that holds for our own sentences too, unless they describe a fault of etcd or its data.
     """
+    finding = [alike[0] for alike in grouped(finding, _statement)]
     if all_figures or (finding[0].is_fault and finding[0].cause.layer is Layer.ETCD):
         return [text for alike in grouped(finding, _without_quoted_figures) for text in _one_of(alike, "likewise")]
     groups = grouped(finding, _without_figures)
     return [text for alike in groups for text in _one_of(alike, "with other figures also")]
+
+
+def _statement(problem: Problem) -> Hashable:
+    """Problems that say the same of one subject are one, in whichever pod's words."""
+    if not problem.subject:
+        return problem
+    return problem.host, problem.subject, problem.evidence.replace(problem.quote, "")
 
 
 def _one_of(alike: Sequence[Problem], how: str) -> list[str]:

@@ -199,8 +199,12 @@ class Answer:
 
     def _evidence(self, finding: Finding) -> list[str]:
         seen = evidence_of(finding, all_figures=self.saving < Saving.FIGURES)
-        for quote in (printable(one.quote) for one in finding):
-            seen = [text.replace(quote, _cut(quote, _LONGEST_QUOTE.get(self.saving, 4000))) for text in seen]
+        for problem in finding:
+            quote = printable(problem.quote)
+            short = _cut(quote, _LONGEST_QUOTE.get(self.saving, 4000))
+            if problem.subject not in problem.evidence.replace(problem.quote, short):
+                short += f" (about {problem.subject})"
+            seen = [text.replace(quote, short) for text in seen]
         return seen
 
     def _remedies(self, finding: Finding) -> tuple[str, ...]:

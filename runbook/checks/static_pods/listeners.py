@@ -32,7 +32,14 @@ SETTLING = 15.0
 
 LOOK = load(__file__, "listening_processes", "listeners.LOOK")
 
-RUNTIMES = ("containerd.service", "docker.service", "crio.service", "cri-docker.service", "kubelet.service")
+RUNTIMES = (
+    "containerd.service",
+    "docker.service",
+    "crio.service",
+    "cri-docker.service",
+    "cri-dockerd.service",
+    "kubelet.service",
+)
 
 _PROCESS = re.compile(r'\("([^"]*)",pid=(\d+),')
 _UNIT = re.compile(r"/([^/ ]+\.service)(?=[/ ]|$)")

@@ -212,9 +212,16 @@ def rotation(facts: Facts) -> Iterator[Problem]:
         age = found.now - BACKDATED - (own.not_before if own else 0)
         recent = (one.line for one in reversed(kubelet.complaints) if one.ago < min(age, _ASKS_AGAIN))
         failed = [line for line in recent if re.search(causes.CANNOT_ROTATE.pattern, line)]
-        if line := next((logs.quoted(line) for line in failed if "kubelet-serving" not in line), ""):
-            says = f"the kubelet on {host.name} works, but cannot rotate its certificate: {line}"
-            yield causes.CANNOT_ROTATE.seen(host.name, says, service=KUBELET).quoting(line)
+        failed = [line for line in failed if "kubelet-serving" not in line]
+        # Its Node is Ready, so it reaches the API now. An error of the network is over, as after a boot.
+        lasting = [logs.quoted(line) for line in failed if logs.weight(line) is not logs.Weight.NETWORK]
+        says = f"the kubelet on {host.name} works, but cannot rotate its certificate"
+        if lasting:
+            yield causes.CANNOT_ROTATE.seen(host.name, f"{says}: {lasting[0]}", service=KUBELET).quoting(lasting[0])
+        elif failed and own and (own.lost or own.unreadable):
+            state = "is still missing" if own.lost else "is still unusable"
+            says = f"the kubelet on {host.name} has asked for a certificate, and {own.path} {state}"
+            yield causes.CANNOT_ROTATE.seen(host.name, says, service=KUBELET)
 
 
 @Analyzer

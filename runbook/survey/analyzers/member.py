@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from runbook.base.ip_versions import with_port
 from runbook.base.text import duration, listed, size
 from runbook.hosts.commands import ssh_command
+from runbook.model.network_address import loops_back
 from runbook.model.services import ETCD
 from runbook.survey import peers
 from runbook.survey.analyzing import Analyzer
@@ -58,6 +59,23 @@ def peer_urls(facts: Facts) -> Iterator[Problem]:
         severity = Severity.RISK if host and host.member and host.member.has_leader else Severity.FAULT
         said = f"etcd on {one.name} has {one.new} in its settings, but the member list has {one.old}"
         yield causes.PEER_URL_OUTDATED.seen(one.name, said, service=ETCD, severity=severity)
+
+
+@Analyzer
+def loopback_peer_url(facts: Facts) -> Iterator[Problem]:
+    """A restore by hand leaves such a URL, unless it is given the right one. The member's settings do not change it."""
+    for entry in facts.etcd.roster if facts.etcd else ():
+        host = facts.host(entry.name)
+        if not (host and host.member and host.member.has_leader and entry.peer_urls):
+            continue
+        if all(map(loops_back, entry.peer_urls)) and not all(map(loops_back, host.node.peer_urls)):
+            configured = ",".join(host.node.peer_urls)
+            evidence = (
+                f"etcd on {host.name} has the peer URL {configured} in its settings, but the member list has "
+                f"{listed(entry.peer_urls)}, so no other member can join"
+            )
+            remedy = f"{causes.PEER_URL_LOOPBACK.remedy}; the arguments are {entry.id:x} --peer-urls={configured}"
+            yield causes.PEER_URL_LOOPBACK.seen(host.name, evidence, service=ETCD, remedy=remedy)
 
 
 @Analyzer

@@ -93,6 +93,10 @@ def _refused(view: ServiceView, refusal: Match) -> Problem:
     what = f"the image {own.image}" if refusal.cause is causes.IMAGE_MISSING else own.name
     says = f"the kubelet on {view.host.name} cannot start {what}: {refusal.line}"
     found = view.fault(refusal.cause, says, in_kubelet_log=True).quoting(refusal.line)
+    if refusal.cause is causes.SANDBOX_IMAGE_MISSING:  # it is the runtime's, and the same for each pod
+        image = f"the sandbox image {found.subject}".strip()
+        says = f"no pod starts on {view.host.name} without {image}: {refusal.line}"
+        found = replace(found, evidence=says, remedy=f"on {view.host.name}, {refusal.cause.remedy}")
     if _is_over(view, refusal):
         says = f"{own.name} on {view.host.name} did not start, for a reason that is gone: {refusal.line}"
         return replace(view.fault(causes.POD_STOPPED, says).quoting(refusal.line), steps=found.steps)

@@ -6,7 +6,7 @@ etcd's messages are those of 3.5 to 3.7 (``etcdmain/etcd.go``, ``etcdserver/boot
 
 from __future__ import annotations
 
-from runbook.survey.cause import TO_START, Cause, Cure, Layer, Log
+from runbook.survey.cause import FILE, FLAG, TO_START, Cause, Cure, Layer, Log
 
 CERTIFICATE_UNUSABLE = Cause(
     id="certificate-unusable",
@@ -15,6 +15,7 @@ CERTIFICATE_UNUSABLE = Cause(
     remedy="put the certificate and its key back, or issue them with `kubeadm init phase certs` or the cluster's "
     "installer",
     prevents=TO_START,
+    subject=FILE,
     pattern=r"tls: |x509: |\.(?:crt|key|pem|pub)\W*: no such file|failed to (?:set up TLS|create TLS listener)"
     "|does not contain (?:any|a) valid RSA or ECDSA",
     found_in=(Log.SERVICE,),
@@ -93,6 +94,7 @@ FLAG_INVALID = Cause(
     title="A service refuses one of its flags",
     remedy="correct that flag",
     prevents=TO_START,
+    subject=FLAG,
     pattern="flag provided but not defined|unknown (?:shorthand )?flag|invalid (?:boolean )?value "
     "|failed to verify flags"
     f"|{OF_FIRST_START}|conflicting environment variable"

@@ -43,3 +43,10 @@ PEER_URL_OUTDATED = Cause(
     remedy="give the host its old address and settings back, or finish the move with the repair `readdress`",
     explains=("certificate-names", "peer-unreachable", *OF_ETCD),
 )
+PEER_URL_LOOPBACK = Cause(
+    id="peer-url-loopback",
+    layer=Layer.ETCD,
+    title="etcd's member list has a peer URL on the loopback, so no other member can join",
+    remedy="give the member its own peer URL with `etcdctl member update`",
+    severity=Severity.RISK,
+)

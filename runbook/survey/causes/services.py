@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from runbook.survey.cause import TO_START, Cause, Cure, Layer, Log, Need, Severity
+from runbook.survey.cause import FILE, IMAGE, TO_START, Cause, Cure, Layer, Log, Need, Severity
 from runbook.survey.causes.consequences import OF_ETCD
 
 MANIFEST_MISSING = Cause(
@@ -55,6 +55,7 @@ VOLUME_MISSING = Cause(
     prevents=TO_START,
     pattern="hostPath type check failed|cannot find volume|error mounting",
     found_in=(Log.POD, Log.SERVICE),
+    subject=FILE,
     symptoms=("MountVolume.SetUp failed", "hostPath type check failed"),
 )
 SANDBOX_IMAGE_MISSING = Cause(
@@ -64,6 +65,7 @@ SANDBOX_IMAGE_MISSING = Cause(
     remedy="load that image, or correct the sandbox image in /etc/containerd/config.toml",
     prevents=TO_START,
     pattern="failed to get sandbox image",
+    subject=IMAGE,
     found_in=(Log.POD,),
     symptoms=("failed to get sandbox image",),
 )

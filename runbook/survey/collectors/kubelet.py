@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import base64
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -27,6 +27,9 @@ SETTINGS = kubelet_settings.before(load(__file__, "kubelet_settings", "survey.KU
 ERRORS = Script("survey.KUBELET_ERRORS", TELLING + load(__file__, "kubelet_errors"))
 PLUGIN_ERRORS = load(__file__, "plugin_errors", "survey.PLUGIN_ERRORS")
 UNIT = "kubelet.service"
+_DOCKER = "docker.service"
+_SHIM = "cri-docker"
+"""How the name of its shim's unit begins. Kubespray calls that cri-dockerd."""
 _NAME = f"({'|'.join(COMPONENTS)})"
 _CONCERNS = re.compile(rf'pod="kube-system/{_NAME}-|pod \\?"{_NAME}-|/{_NAME}\.yaml\\?"')
 _OF_THE_API = re.compile(r"mirror|event\.go|status_manager\.go")
@@ -56,12 +59,27 @@ def _collect(visit: Visit) -> Collecting[Kubelet | None]:
     path, manifests = kubelet.static_pod_path, visit.target.place.paths.manifests
     if path and path != manifests and (yield {"link": _is_same(path, manifests)})["link"].ok:
         kubelet = replace(kubelet, static_pod_path=manifests)
-    units = found.get("runtime", [])
-    if units := [unit for unit in units if unit in found.get("named", ())] or units:
-        answers = yield {unit: state.question(unit) for unit in units}
-        runtimes = (daemon_of(unit, answers[unit]) for unit in units)
-        kubelet = replace(kubelet, runtime=max(runtimes, key=lambda one: (one.is_active, one.at_boot == "enabled")))
-    return kubelet
+    runtime = yield from _runtime(found.get("runtime", []), found.get("named", []))
+    return replace(kubelet, runtime=runtime)
+
+
+def _runtime(installed: Sequence[str], named: Sequence[str]) -> Collecting[Daemon | None]:
+    """Return the unit that serves the kubelet. Docker's shim needs Docker, so that is returned if it is down."""
+    units = [unit for unit in installed if unit != _DOCKER]
+    units = [unit for unit in units if unit in named] or units
+    if not units:
+        return None
+    questions = {unit: state.question(unit) for unit in units}
+    if _DOCKER in installed and any(unit.startswith(_SHIM) for unit in units):
+        questions[_DOCKER] = state.question(_DOCKER)
+    answers = yield questions
+    daemons = [daemon_of(unit, answers[unit]) for unit in units]
+    runtime = max(daemons, key=lambda daemon: (daemon.is_active, daemon.at_boot == "enabled"))
+    if _DOCKER in questions and runtime.unit.startswith(_SHIM):
+        docker = daemon_of(_DOCKER, answers[_DOCKER])
+        if docker.frozen or not docker.is_active:
+            return docker
+    return runtime
 
 
 def _is_same(one: str, other: str) -> Command:

@@ -11,10 +11,11 @@ printf '%s\n' "$flags"
 config=$(kubelet_config)
 echo "file $config"
 [ ! -f "$config" ] || echo "text $(config_text "$config")"
-systemctl show -p Id -p LoadState crio.service cri-docker.service containerd.service 2> /dev/null |
+systemctl show -p Id -p LoadState crio.service cri-docker.service cri-dockerd.service docker.service containerd.service 2> /dev/null |
   must awk -F = '$1 == "Id" { id = $2 } $1 == "LoadState" { state = $2 }
     id && state { if (state != "not-found") print "runtime", id; id = state = "" }'
 echo "named ${KUBELET_RUNTIME-}.service"
+[ "${KUBELET_RUNTIME-}" != cri-docker ] || echo "named cri-dockerd.service"
 ! read_process || echo process
 # From containerd 2 on, the kubelet takes the runtime's cgroup driver. With cgroup v1, two drivers get along.
 if [ -e /sys/fs/cgroup/cgroup.controllers ] && timeout 5 containerd --version 2> /dev/null | grep -q -E ' v?1\.'; then

@@ -177,7 +177,7 @@ def warnings(past: RunState) -> list[dict[str, str]]:
     return [
         {
             "reference": reference(check),
-            "on": listed(found.host for found in alike if found.host),
+            "on": listed(dict.fromkeys(found.host for found in alike if found.host)),
             "saw": saw,
             "do": alike[0].do,
             "seen": seen,

@@ -110,3 +110,20 @@ def test_a_repair_starts_docker_although_its_containerd_runs():
     }
     """
     assert subprocess.run(["sh", "-c", host + repair_scripts.RUNTIME], check=False).returncode == 0
+
+
+@pytest.mark.parametrize("named", ["", "cri-docker"])
+def test_a_repair_starts_dockers_shim_by_the_name_that_kubespray_gives_it(named):
+    host = """
+    sleep() { :; }
+    crictl() { [ "$started" = "start docker cri-dockerd" ]; }
+    systemctl() {
+      case $* in
+        show*cri-dockerd*) echo LoadState=loaded; echo UnitFileState=enabled ;;
+        start*) started=$* ;;
+        is-active*cri-docker*) return 3 ;;
+      esac
+    }
+    """
+    script = f"KUBELET_RUNTIME={named}{host}{repair_scripts.RUNTIME}"
+    assert subprocess.run(["sh", "-c", script], check=False).returncode == 0

@@ -12,11 +12,16 @@ answers 1 2 3
 # A host that was reset has no settings for its kubelet. Docker brings a containerd along, so that comes last.
 is_enabled() { systemctl show -p UnitFileState "$@" | grep -qx UnitFileState=enabled; }
 if [ -n "${KUBELET_RUNTIME-}" ]; then set -- "$KUBELET_RUNTIME"
-elif is_enabled cri-docker.socket cri-docker.service; then set -- cri-docker
+elif is_enabled cri-docker.socket cri-docker.service cri-dockerd.socket cri-dockerd.service; then set -- cri-docker
 elif is_enabled crio.service; then set -- crio
 else set -- containerd
 fi
-[ "$1" != cri-docker ] || set -- docker cri-docker
+# The packages call Docker's shim cri-docker, and Kubespray calls it cri-dockerd.
+is_loaded() { systemctl show -p LoadState "$1" | grep -qx LoadState=loaded; }
+if [ "$1" = cri-docker ]; then
+  set -- docker cri-docker
+  if is_loaded cri-dockerd.service && ! is_enabled cri-docker.socket cri-docker.service; then set -- docker cri-dockerd; fi
+fi
 for unit; do
   ! systemctl is-active --quiet "$unit" || continue
   systemctl stop kubelet
