@@ -195,6 +195,8 @@ class NotFound(Refused):
     def __init__(self, message: str, *, reference: str, wanted: str, nearest: Sequence[str]) -> None:
         super().__init__(message, reference=reference)
         self.wanted, self.nearest = wanted, tuple(nearest)
+        self.instead: NextStep | None = None
+        """The command for a namespace that exists, but has lost objects."""
 
 
 class Halted(RunbookError):

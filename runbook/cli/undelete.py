@@ -101,7 +101,9 @@ def undelete(
 
 def _corrected(asked: Request, error: NotFound) -> Iterator[NextStep]:
     """Yield the command with the nearest name, and with another source. A guess never gets ``--yes``."""
-    if error.nearest and error.wanted in asked.arguments:
+    if error.instead:
+        yield error.instead
+    elif error.nearest and error.wanted in asked.arguments:
         words = tuple(error.nearest[0] if word == error.wanted else word for word in asked.arguments)
         yield NextStep(replace(asked, arguments=words).typed(), "if you meant this name")
     yield NextStep(

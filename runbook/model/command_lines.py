@@ -33,11 +33,16 @@ def init(plan: Plan, source: str) -> str:
     return _on_nodes("init", plan, "restore.yaml", source) + " --start-kubelet"
 
 
-def _on_nodes(verb: str, plan: Plan, out: str, snapshot: str) -> str:
+def undelete(plan: Plan, names: Sequence[str], source: str = "") -> str:
+    """Return the command that brings these objects back, through the plan's hosts."""
+    return _on_nodes("undelete", plan, "", source, names)
+
+
+def _on_nodes(verb: str, plan: Plan, out: str, snapshot: str, arguments: Sequence[str] = ()) -> str:
     remote = min(plan.nodes, key=lambda node: node.ssh.is_local)
     hosts = [word for node in plan.nodes for word in _named(node)]
     options = {**_login(remote), "--tools": str(plan.tools.upload or ""), "-o": out, "--snapshot": snapshot}
-    return command(("runbook", verb, *hosts), options)
+    return command(("runbook", verb, *arguments, *hosts), options)
 
 
 def after_lost_quorum(plan: Plan) -> NextStep:

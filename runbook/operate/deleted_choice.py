@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from functools import cached_property
 from typing import NamedTuple
 
-from runbook.base.errors import Refused
+from runbook.base.errors import NotFound, Refused
 from runbook.base.state_directory import DELETIONS_DAYS
 from runbook.base.text import plural, utc
 from runbook.etcd_files.objects.cleaning import at
@@ -21,9 +21,10 @@ from runbook.members.recovery.early_copy import COMPACTED
 from runbook.model.object_name import parse_object
 from runbook.model.repairs import Undelete
 from runbook.model.step import Command
+from runbook.operate.deleted_recently import RecentDeletions
 from runbook.operate.deleted_source import OWN_HISTORY, Sources
 from runbook.sources.selection import aged
-from runbook.undelete import choice, parcel, roles, selection, sight, volumes
+from runbook.undelete import choice, parcel, recent, roles, selection, sight, volumes
 from runbook.undelete.choice import Candidate
 from runbook.undelete.deletion import Deletion
 from runbook.undelete.item import POD, Item, controller_of, digest, id_of, some
@@ -47,6 +48,7 @@ class Choosing:
     def __init__(self, sources: Sources, ask: sight.Ask, secret: bytes, *, keep: bool) -> None:
         self._sources, self._ask, self._secret, self._keep = sources, ask, secret, keep
         self._plan, self._read = sources.plan, sources.reader.object
+        self._recent = RecentDeletions(sources, secret, keep=keep)
         self._later: list[Refused] = []
         self._tried: set[KeptCopy] = set()
         self._saved: list[Candidate] = []
@@ -83,9 +85,14 @@ class Choosing:
                 choices.append(self._choose(entry, agreed.get(entry.target)))
             except Refused as error:
                 refusals.append(error)
+                if isinstance(error, NotFound) and not entry.source:
+                    self._recent.suggest(error, entry)
         chosen = {one.meant.deletion for one in choices}
         for one in choices:
             one.notes.extend(self._other(one.entry, one.meant, other, chosen) for other in one.others)
+        of_history = [one.meant for one in choices if not one.entry.source]
+        if of_history:
+            choices[0].notes.extend(self._recent.notes(of_history))
         if refusals:
             raise refusals[0]
         return choices
@@ -140,7 +147,7 @@ class Choosing:
 
     def _candidate(self, entry: Undelete, copy: KeptCopy, deletion: Deletion) -> Candidate:
         index, keys = deletion.index(self._sources.keys, str(copy.path)), deletion.roots
-        if deletion.about.target != entry.target:
+        if deletion.about.target not in (entry.target, recent.target(recent.namespace_in(entry.target))):
             (named,) = resolved([index.of(Wanted((parse_object(entry.target),)))])
             keys = named.named(*named.wanted.names)
         body, name, created = selection.readable(self._read, index, keys[0]), label(keys[0]), 0.0
@@ -153,7 +160,9 @@ class Choosing:
     def _source(self, entry: Undelete, meant: Candidate) -> Note:
         about = meant.deletion.about
         saw = f"{entry.target} as of revision {about.revision}, from {about.source or OWN_HISTORY}"
-        if not about.revision:
+        if about.is_recent:
+            saw = f"{entry.target} from the saved recent deletions, each object as it was before it was deleted"
+        elif not about.revision:
             saw = f"{entry.target} from {meant.copy.path}"
         elif about.source and about.written:
             written = datetime.fromtimestamp(about.written, UTC)
@@ -265,6 +274,8 @@ def _fits(entry: Undelete, copy: KeptCopy, deletion: Deletion, old: KeptCopy) ->
     about, name = deletion.about, parse_object(entry.target)
     if about.is_aside:
         return False
+    if about.is_recent:  # it must not pass for the deletion of its namespace
+        return not entry.source and name.single and deletion.has(name)
     if (about.source, about.target) == (entry.source, entry.target):
         return True
     if copy == old:

@@ -65,7 +65,10 @@ def secured(
         is_late = error.reference in COMPACTED and not all(one.source for one in sight.entries(plan))
         error.true, error.next = "nothing was changed", (NextStep(again, "after fixing the problem"),)
         error.means = _NEEDS_BACKUP if is_late else " ".join(references()[error.reference])
-        if isinstance(error, NotFound):
+        if isinstance(error, NotFound) and error.instead:
+            error.means = "these objects can come back without a backup"
+            error.next = (error.instead,)
+        elif isinstance(error, NotFound):
             edit = f"$EDITOR {shlex.quote(str(plan.file))}"
             error.next = (NextStep(edit, f"correct the name {error.wanted}, or its `from:`"), *error.next)
         raise

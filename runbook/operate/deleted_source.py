@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from pathlib import Path
@@ -31,7 +32,7 @@ from runbook.model.repairs import Undelete
 from runbook.model.step import RunInputs, Target
 from runbook.operate import recovered_copy
 from runbook.planfile import load as planfile
-from runbook.undelete import parcel, selection, sight
+from runbook.undelete import parcel, recent, selection, sight
 from runbook.undelete.deletion import Deletion, captured
 from runbook.undelete.history import History
 from runbook.undelete.parcel import Note
@@ -59,6 +60,18 @@ class Sources:
     _open: dict[str, History] = field(default_factory=dict)
     _doubts: dict[History, list[Note]] = field(default_factory=dict)
     _taken: dict[tuple[int, bytes], Deletion] = field(default_factory=dict)
+    _searched: History | None = None
+    """The members' own data that reaches furthest back among those that were used."""
+
+    def recent(self, namespace: str, chosen: Sequence[Deletion]) -> Deletion | None:
+        """Return a namespace's deletions, if etcd's history was read and has more than these. Raises Refused."""
+        if not self._searched:
+            return None
+        with readable():
+            deletion = recent.captured(namespace, chosen, self._searched, self.reader.object)
+        if deletion:
+            deletion.about.notes = self._notes(self._searched)
+        return deletion
 
     def find(self, entry: Undelete) -> list[Deletion]:
         """Return the deletions that have an entry's objects, the newest first. Raises Refused and UsageError."""
@@ -123,6 +136,7 @@ class Sources:
         """All entries share one copy of the members' data. The last resort also tries what runs have kept."""
         early = self._early
         history = self._history(_MEMBERS, entry)
+        self._searched = self._searched or history
         if revision := history.before(entry.target):
             return history, revision
         if early and early.compacted() < history.database.compacted():
@@ -130,6 +144,7 @@ class Sources:
             if revision := history.before(entry.target):
                 saw = f"etcd has just compacted, so {entry.target} is from one member alone, and was not compared"
                 self._doubts[history] = [Note("early-copy", saw, _MAKE_SURE)]
+                self._searched = history
                 return history, revision
         return self._history(f"{_MEMBERS}?until={quote(BEFORE_DELETE + entry.target, safe=':/')}", entry), 0
 

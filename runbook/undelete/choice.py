@@ -47,12 +47,20 @@ def distinct(candidates: Iterable[Candidate]) -> list[Candidate]:
     over = [one for one in found if one.name in one.record.settled]
     found = [*(one for one in found if one not in over), *reversed(over)]
     lives: dict[str, Candidate] = {}
-    # A backup is older than the deletion itself, and a copy of 0.4.0 has only a part of it.
-    for one in sorted(found, key=lambda one: bool(one.deletion.about.source or one.deletion.parcel)):
+    for one in sorted(found, key=_distance):
         life = one.deletion.objects[one.keys[0]].uid or one.deletion.id
         if not lives.setdefault(life, one).record.chosen and one.is_awaited:
             lives[life] = replace(lives[life], record=one.record)
     return sorted(lives.values(), key=lambda one: one.deletion.about.revision, reverse=True)
+
+
+def _distance(candidate: Candidate) -> tuple[bool, bool]:
+    """A backup is older than the deletion itself, and a copy of 0.4.0 has only a part of it.
+
+    The copy of a namespace's recent deletions lacks what was written while one was under way.
+    """
+    about = candidate.deletion.about
+    return bool(about.source or candidate.deletion.parcel), about.is_recent
 
 
 def meant(candidates: Sequence[Candidate]) -> Candidate:

@@ -67,6 +67,8 @@ class About:
     """The objects that were written after ``revision``, and the revision of the last such write."""
     is_aside: bool = False
     """It has the other states of such objects, and is a source only for whoever names it."""
+    is_recent: bool = False
+    """It has all recent deletions of the namespace in ``target``, each object as of its own moment."""
 
 
 @dataclass(eq=False)
@@ -149,14 +151,11 @@ def captured(index: Index, roots: Collection[bytes], read: selection.Read, histo
     about = About([key.decode("latin-1") for key in sorted(roots)], index.revision, _last_written(index))
     found = Deletion(about)
     for key in sorted(chosen.keys):
-        _add(found, index, key, read)
+        add(found, index, key, read)
     if history:
         for revision, key in late_writes.of(chosen, index, read, history):
             _add_late(found, index, Later(index, history, revision), key, read)
-    every = [*found.objects, *(found.aside.objects if found.aside else ())]
-    for kind in {kind for kind in map(kind_of, every) if "." in kind}:
-        versions = at(selection.readable(read, index, selection.definition_key(kind)), ("spec", "versions")) or ()
-        about.status_apart[kind] = {one["name"]: at(one, ("subresources", "status")) is not None for one in versions}
+    note_subresources(found, index, read)
     within = selection.content(chosen.keys)
     gone = (key for key, _ in index.live.deletions() if within(key) and not key.startswith(RESTLESS))
     earlier = {key for key in gone if kind_of(key) not in COME_AND_GO}
@@ -165,7 +164,17 @@ def captured(index: Index, roots: Collection[bytes], read: selection.Read, histo
     return found
 
 
-def _add(deletion: Deletion, index: Index, key: bytes, read: selection.Read) -> None:
+def note_subresources(deletion: Deletion, index: Index, read: selection.Read) -> None:
+    """Record which of its custom kinds have their status as a subresource."""
+    about = deletion.about
+    every = [*deletion.objects, *(deletion.aside.objects if deletion.aside else ())]
+    for kind in {kind for kind in map(kind_of, every) if "." in kind}:
+        versions = at(selection.readable(read, index, selection.definition_key(kind)), ("spec", "versions")) or ()
+        about.status_apart[kind] = {one["name"]: at(one, ("subresources", "status")) is not None for one in versions}
+
+
+def add(deletion: Deletion, index: Index, key: bytes, read: selection.Read) -> None:
+    """Save one object, and with a claim its volume."""
     deletion.objects[key], body = _saved(index, key, read)
     if kind_of(key) != _CLAIMS or not (name := at(body, ("spec", "volumeName"))):
         return
@@ -187,14 +196,14 @@ def _add_late(deletion: Deletion, index: Index, later: Later, key: bytes, read: 
     about.last_write = later.revision
     counts = kind_of(key) in _LAST_COUNTS and last.is_read and (not first or first.uid == last.uid)
     if counts:
-        _add(deletion, later, key, read)
+        add(deletion, later, key, read)
     if counts and (not first or key not in index.live):
         return
     if not deletion.aside:
         deletion.aside = Deletion(About([], about.revision, status_apart=about.status_apart, is_aside=True))
     if key not in deletion.aside.objects:
         deletion.aside.about.roots.append(key.decode("latin-1"))
-    _add(deletion.aside, index if counts else later, key, read)
+    add(deletion.aside, index if counts else later, key, read)
 
 
 def _content(body: Json) -> tuple[dict[str, str], str]:

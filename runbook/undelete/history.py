@@ -14,7 +14,7 @@ from runbook.etcd_files.format.object_names import RESTLESS, parts_of
 from runbook.etcd_files.format.protobuf import terminating
 from runbook.etcd_files.objects.decoding import Json, decode
 from runbook.etcd_files.objects.encryption import EncryptionKey, decrypt
-from runbook.etcd_files.objects.index import entries
+from runbook.etcd_files.objects.index import Index, Wanted, entries
 from runbook.etcd_files.objects.key_table import EntryLocation
 from runbook.etcd_files.wal.records import MOST
 from runbook.members.recovery import moment
@@ -62,6 +62,20 @@ class History:
         if any(not one.place or terminating(self._value(key, one.place)) for one in writes):
             return self.before(key.decode(errors="replace"), last)
         return 0
+
+    def before_deletion_of(self, key: bytes) -> int:
+        """Return the revision before a key's newest deletion, or its mark; 0 for none. It reads no other key."""
+        began = 0
+        for write in self._writes.get(key, ()):
+            if not write.place or terminating(self._value(key, write.place)):
+                began = write.revision
+            elif began:
+                break
+        return max(0, began - 1)
+
+    def index(self, revision: int) -> Index:
+        """Return all keys as of a revision. Raises Refused."""
+        return Index("etcd's data", self.database, Wanted(), self._keys, revision)
 
     def keys_of(self, reference: Json, namespace: str) -> list[bytes]:
         """Return the written keys that a reference to an owner may mean. Only a built-in kind shows its plural."""

@@ -14,7 +14,7 @@ from runbook.etcd_files.objects.decoding import Json
 from runbook.etcd_files.objects.encryption import EncryptionKey
 from runbook.etcd_files.objects.index import Index, label
 from runbook.etcd_files.objects.order import Wave, wave_of
-from runbook.undelete import managers, roles, rollouts, selection
+from runbook.undelete import helm, managers, roles, rollouts, selection
 from runbook.undelete.deletion import About, Deletion
 from runbook.undelete.item import (
     ACCOUNT,
@@ -170,6 +170,8 @@ class Packing:
     def _pack(self, about: About, key: bytes, body: Json, pods: rollouts.Rollouts, *, part: bool) -> Item:
         item, kind = _item(key, body), kind_of(key)
         item.part = part
+        if note := helm.rollback_note(body):
+            self.packer.note(note)
         _mind_rollout(item, body, pods)
         if key in pods.at_odds and item.id.kind == CLAIM:
             item.over_limit = True

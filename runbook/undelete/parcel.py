@@ -56,6 +56,8 @@ class Note:
     names: list[str] = field(default_factory=list)
     copies: list[str] = field(default_factory=list)
     """The files in which this machine keeps them."""
+    command: str = ""
+    """It carries out ``do``, and the result of the run repeats it."""
 
 
 class Packer:

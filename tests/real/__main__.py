@@ -18,6 +18,7 @@ from tests.targets import REAL
 FILES = (
     *("wrong_data.py", "recoveries.py", "repairs.py", "undelete.py", "schedules.py", "stock_hosts.py", "scenarios.py"),
     "undelete_seeds.py",
+    "helm.py",
     "on_the_host.py",
     "upgrades.py",
     "histories.py",

@@ -49,6 +49,8 @@ VOLUMES = {
 NO_WORK = {"no_work": True}
 """The ``data`` of the finding that no step would change anything."""
 EXISTING = "existing"
+TASK = "task"
+"""In the data of a finding: the reason and the command of work by hand that is left after the run."""
 OLD_ONE = (
     "for an old one, delete the new one and undelete it, or read it from the saved copy with `runbook snapshot extract`"
 )
@@ -140,7 +142,11 @@ class Undeletable(Check, id="Undeletable"):
             yield self.warns("", "there is no object to create", do, {} if patches else NO_WORK)
         for note in parcel.notes(plan.deleted_objects):
             data = {"about": note.id, "names": note.names[:_NAMES], **({"copies": note.copies} if note.copies else {})}
-            yield self.warns("", note.saw, note.do, data) if note.do else self.ok("", note.saw, data)
+            do = note.do
+            if note.command:
+                data[TASK] = [f"{note.saw}; {note.do}", note.command]
+                do += f": {note.command}"
+            yield self.warns("", note.saw, do, data) if note.do else self.ok("", note.saw, data)
 
     def _existing(self, seen: Sight, found: account.Account | ParseError) -> Iterator[Finding]:
         if isinstance(found, ParseError):

@@ -20,6 +20,7 @@ from runbook.checks.preflight.restore_needed import RestoreNeeded
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.static_pods.kubelets import KubeletObeys, Runtime
 from runbook.checks.undelete.afterwards import NOT_BACK
+from runbook.checks.undelete.beforehand import TASK
 from runbook.checks.verify.work_by_hand import WorkByHand
 from runbook.cluster import cluster_api, tools
 from runbook.etcd_files.changes import some
@@ -60,7 +61,7 @@ def to_do(past: RunState, plan: Plan | None) -> list[dict[str, str]]:
     """
     if not restored(past):
         tasks = [{"why": why, "on": "", "command": "", "when": ""} for why in _after_a_repair(past, plan)]
-        return [*tasks, *_unpause(past)]
+        return [*tasks, *_after_an_undelete(past), *_unpause(past)]
     bound = tools.as_journalled(RunInputs(past.run, absent=tuple(past.absent), back=past.back), past.header)
     always = follow_up(plan, bound, _found(past)) if plan else []
     return [*_after_a_salvage(past), *_revoke_again(past), *always, *_grow(past), *_from_checks(past), *_unpause(past)]
@@ -106,6 +107,16 @@ def _after_a_repair(past: RunState, plan: Plan | None) -> Iterator[str]:
             how = f"type `systemctl restart {quote(unit)}`" if unit else "stop its container, and the kubelet starts it"
             yield f"restart each API server, one at a time: it may have cached the data of {listed(hosts)}; {how}"
         yield restart_clients(hosts)
+
+
+def _after_an_undelete(past: RunState) -> list[dict[str, str]]:
+    """The checks may have run twice. The objects come back before Helm is told of them, so the last note is first."""
+    tasks = {}
+    for finding in past.findings if past.state in UNDELETE_ENDED and not past.closed else ():
+        match finding.data.get(TASK):
+            case [str(why), str(command)]:
+                tasks[command] = {"why": printable(why), "on": "", "command": printable(command), "when": ""}
+    return list(reversed(tasks.values()))
 
 
 def _salvage_notes(past: RunState, *ids: str) -> list[Mapping[str, Any]]:

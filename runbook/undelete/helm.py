@@ -1,0 +1,24 @@
+"""All that an undelete knows of Helm: the record of a release is marked before anything is deleted."""
+
+from __future__ import annotations
+
+import shlex
+
+from runbook.etcd_files.objects.decoding import Json
+from runbook.undelete.parcel import Note
+
+
+def rollback_note(body: Json) -> Note | None:
+    """Return the way on if this object is the record of a release that was being uninstalled."""
+    metadata = body["metadata"]
+    labels = metadata.get("labels") or {}
+    if (labels.get("owner"), labels.get("status")) != ("helm", "uninstalling"):
+        return None
+    if not (labels.get("name") and labels.get("version") and metadata.get("namespace")):
+        return None
+    return Note(
+        "helm-uninstalling",
+        f"the Helm release {labels['name']} comes back as uninstalling, and Helm upgrades no such release",
+        "once its objects are back, make it deployed again",
+        command=shlex.join(("helm", "rollback", labels["name"], labels["version"], "-n", metadata["namespace"])),
+    )

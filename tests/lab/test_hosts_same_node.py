@@ -1,0 +1,41 @@
+"""Over real SSH, no kind of request is carried out on a host that the run has locked as another node."""
+
+import hashlib
+from dataclasses import replace
+
+import pytest
+
+from runbook.model.step import RunInputs, Upload
+from runbook.model.transport import Copy
+from runbook.model.trouble import Cause
+from runbook.procedures.etcd import host
+from tests.lab import hosts_kit
+from tests.lab.hosts_kit import RUN, RUN_DIR, Witness, ask, do
+
+pytestmark = pytest.mark.lab
+bench = hosts_kit.bench
+quiet_lab = hosts_kit.quiet_lab
+
+
+def test_an_address_that_leads_to_another_node(bench, tmp_path):
+    run = RunInputs(run=RUN, holder="ops@desk")
+    m1 = replace(bench.target("m1"), bound=run)
+    moved = replace(bench.target("m9", host=m1.node.host), bound=run)
+    hosts = bench.fleet(m1, moved)
+    assert hosts.act({"m1": [host.lock(m1), host.unlock(m1)]}, bench.key(), Witness())["m1"].ok
+    trace = f"{RUN_DIR}/trace"
+    content = bytes(5_000_000)
+    (tmp_path / "file").write_bytes(content)
+    upload = Upload(trace, hashlib.sha256(content).hexdigest(), str(tmp_path / "file"))
+
+    results = [
+        hosts.ask({"m9": [ask(f"touch {trace}")]})["m9"][0],
+        hosts.keep({"m9": [Copy("trace", 0, b"x" * 300_000)]})["m9"],
+        hosts.settle(["m9"], 1)["m9"],
+    ]
+    for action in (do(f"touch {trace}"), do(f"touch {trace}", bare=True), upload):
+        results.append(hosts.act({"m9": [action]}, bench.key(), Witness())["m9"])
+
+    assert "trace" not in bench.sh(f"ls {RUN_DIR}")
+    assert [(result.code, result.trouble.cause) for result in results] == [(None, Cause.OTHER_NODE)] * 6
+    assert hosts.act({"m1": [upload]}, bench.key(), Witness())["m1"].ok
