@@ -14,7 +14,7 @@ from runbook.model.plan import Paths
 
 KEPT = frozenset(
     {
-        *("commands", "epoch", "journal.jsonl", "manifests", "plan.yaml", "plan.yaml.proven"),
+        *("commands", "epoch", "journal.jsonl", "manifests", "node", "plan.yaml", "plan.yaml.proven"),
         *("api-answered", "api-unready", "etcd-answered", "kubelet-refuses", "kubelet-restarted", "kubelet-woken"),
     }
 )

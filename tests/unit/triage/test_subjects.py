@@ -10,20 +10,22 @@ from tests.support.survey_cases import facts_of
 FILLER = "rpc error: code = Unknown desc = " * 3
 
 
-def shortest_verdict(error, pods):
-    complaints = [{"service": pod, "line": f"{pod}-m1: {FILLER}{error}: {FILLER}"} for pod in pods]
-    stopped = {pod: {"running": False} for pod in pods}
-    host = {"kubelet": {"complaints": complaints}, "services": {"services": stopped}}
+def shortest_verdict(host):
     situation = Situation.of(facts_of({"hosts": {"m1": host}}))
     return " ".join(Answer(situation, decide(situation), (), (), Screen.current(), Saving.QUOTES).verdict())
 
 
 def test_the_sandbox_image_and_its_remedy_stand_once():
-    verdict = shortest_verdict('failed to get sandbox image "mirror.example:5000/pause:3.0"', COMPONENTS)
+    error = f'{FILLER}failed to get sandbox image "mirror.example:5000/pause:3.0": {FILLER}'
+    complaints = [{"service": pod, "line": f"{pod}-m1: {error}"} for pod in COMPONENTS]
+    stopped = {pod: {"running": False} for pod in COMPONENTS}
+    verdict = shortest_verdict({"kubelet": {"complaints": complaints}, "services": {"services": stopped}})
     assert verdict.count("mirror.example:5000/pause:3.0") == 1
     assert verdict.count("/etc/containerd/config.toml") == 1
 
 
-def test_a_file_outlasts_the_cut():
-    error = "MountVolume.SetUp failed: hostPath type check failed: /etc/audit/policy.yaml is not a file"
-    assert "/etc/audit/policy.yaml" in shortest_verdict(error, ["kube-scheduler"])
+def test_a_flag_outlasts_the_cut():
+    scheduler = {"running": False, "exit": {"code": 1, "fatal": [f"{FILLER}unknown flag: --old-option {FILLER}"]}}
+    verdict = shortest_verdict({"services": {"services": {"kube-scheduler": scheduler}}})
+    assert "--old-option" in verdict
+    assert FILLER not in verdict
