@@ -19,7 +19,7 @@ from runbook.model.transport import Hosts
 from runbook.runs.run_state import RunState
 from runbook.undelete import account, parcel, sight, volumes
 from runbook.undelete.item import some
-from runbook.undelete.kept_copy import KeptCopy
+from runbook.undelete.kept_copy import RECENT, KeptCopy
 from runbook.undelete.scopes import Purpose
 from runbook.view.report.aftercare import UNDELETE_ENDED
 
@@ -129,6 +129,8 @@ def _tidied(copies: Collection[KeptCopy], findings: Sequence[Finding]) -> Iterat
             why = "its objects are not known to be back"
             if any(copy == one.aside for one in copies):
                 why = "it has other states of what was written during the deletion"
+            elif copy not in copies and copy.path.stem.endswith(RECENT):
+                why = "it has what else the namespace has lost, which this run did not bring back"
             elif copy not in copies:
                 why = "it is of another deletion"
             elif record.owed:

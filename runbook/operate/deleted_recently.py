@@ -16,11 +16,10 @@ from runbook.undelete import recent
 from runbook.undelete.choice import Candidate
 from runbook.undelete.deletion import Deletion
 from runbook.undelete.item import some
-from runbook.undelete.kept_copy import KeptCopy
+from runbook.undelete.kept_copy import RECENT, KeptCopy
 from runbook.undelete.parcel import Note
 
 NOTE = "also-deleted"
-_ENDING = "-recent"
 
 
 class RecentDeletions:
@@ -80,7 +79,7 @@ class RecentDeletions:
         if not (self._keep and self._secret):
             return None
         plan = self._sources.plan
-        copy = KeptCopy.called(f"{plan.name}-{lost.id}{_ENDING}")
+        copy = KeptCopy.called(f"{plan.name}-{lost.id}{RECENT}")
         try:
             with copy.recording() as record:
                 copy.write(lost.dumped(), self._secret)
@@ -93,7 +92,7 @@ class RecentDeletions:
 
     def _kept(self, target: str) -> Iterator[tuple[KeptCopy, Deletion]]:
         """Yield this cluster's copies of a namespace's recent deletions, the newest first."""
-        copies = [copy for copy in KeptCopy.every() if copy.path.stem.endswith(_ENDING)]
+        copies = [copy for copy in KeptCopy.every() if copy.path.stem.endswith(RECENT)]
         for copy in sorted(copies, key=lambda copy: copy.saved, reverse=True):
             with contextlib.suppress(Refused):  # a later release's copy has its own warning
                 kept = copy.opened(self._secret)

@@ -34,6 +34,8 @@ from runbook.undelete.item import AVAILABLE, Item
 from runbook.undelete.sight import Resource, entries
 
 SUFFIX = ".sealed"
+RECENT = "-recent"
+"""How the name of a copy ends if it has a namespace's recent deletions."""
 
 
 @dataclass

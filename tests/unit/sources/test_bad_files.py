@@ -121,7 +121,9 @@ def saved(file):
     store, data, taking = Files(Path("out").absolute()), file.read_bytes(), MagicMock()
     taking.__enter__.return_value = Mock(size=len(data), pieces=lambda: [data])
     backup = Mock(bundle=None, sign=None, recipients=(), compress=True)
-    chosen = Mock(kubernetes="", fingerprints={}, tools={"etcdutl": "etcdutl"}, status=Mock(version="3.5.16", cluster_id=1))
+    chosen = Mock(
+        kubernetes="", fingerprints={}, tools={"etcdutl": "etcdutl"}, status=Mock(version="3.5.16", cluster_id=1)
+    )
     backup.name, chosen.target.name = "prod", "m1"
     answers = {
         "Taking": taking,
