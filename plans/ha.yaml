@@ -12,6 +12,9 @@ kind: EtcdRestore
 metadata:
   name: prod-eu1                # for the run, its directories and its token: a-z, 0-9, -; at most 40 characters
   ticket: INC-4711              # free text for the journal and the report; default: none
+  description: ""               # for readers and your own tools, like the next two
+  labels: {}
+  annotations: {}
 
 spec:
   snapshot:
@@ -36,7 +39,7 @@ spec:
 
   cluster:
     token: $RUN                 # the run ID: different for each run, so that old and new members never mix
-    bumpRevision: 1000000000    # revisions to skip, so that no watch sees one twice; refused if too small
+    bumpRevision: 1000000000    # revisions to skip, so that no watch sees one twice; leave it out to let it grow
     markCompacted: true         # false only together with bumpRevision: 0
 
   nodes:                        # all control planes of the cluster

@@ -306,6 +306,7 @@ def run_here(command: Command) -> Result:
     try:
         child = subprocess.Popen(
             command.words(),
+            cwd=command.directory,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,

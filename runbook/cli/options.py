@@ -57,6 +57,22 @@ def namespace_option(says: str) -> Callable[[Any], Any]:
     return click.option("--namespace", "-n", default="", callback=_namespace, metavar="NAME", help=says)
 
 
+def _source(_ctx: click.Context, _param: click.Parameter, text: str | None) -> str:
+    """An empty value is refused: it is an unset variable, and must not fall back on the plan's source."""
+    from runbook.planfile import snapshot_option
+
+    try:
+        return "" if text is None else snapshot_option.fixed(text)
+    except ValueError as error:
+        raise click.BadParameter(f"this source {error}") from None
+
+
+SNAPSHOT = click.option(
+    "--snapshot",
+    metavar="SOURCE",
+    callback=_source,
+    help="Restore this file or URL instead of spec.snapshot.from. A path begins at the current directory.",
+)
 PLAN = click.argument("plan", type=click.Path(path_type=Path))
 RUN = click.argument("run", required=False, shell_complete=_names)
 YES = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")

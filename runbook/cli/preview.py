@@ -12,7 +12,7 @@ import click
 from runbook.base.text import as_json, visible
 from runbook.cli.colour import coloured
 from runbook.cli.log_options import logged
-from runbook.cli.options import OUTPUT, PLAN, WITHOUT
+from runbook.cli.options import OUTPUT, PLAN, SNAPSHOT, WITHOUT
 from runbook.operate import approval, preflight
 from runbook.operate.prepare import for_preview
 from runbook.planfile import load as planfile
@@ -26,11 +26,19 @@ from runbook.view.preview import document as preview_view
 @click.option("--scripts", is_flag=True, help="Show every command and every script, including the read-only ones.")
 @click.option("--check", is_flag=True, help="Also connect to the hosts and run all checks (read-only).")
 @click.option("--explain", is_flag=True, help="With --check: also show the checks that passed, and each step's undo.")
+@SNAPSHOT
 @WITHOUT
 @OUTPUT
 @logged
 def preview(
-    plan: Path, commands: bool, scripts: bool, check: bool, explain: bool, without: tuple[str, ...], output: str
+    plan: Path,
+    commands: bool,
+    scripts: bool,
+    check: bool,
+    explain: bool,
+    snapshot: str,
+    without: tuple[str, ...],
+    output: str,
 ) -> None:
     """Show every step of a plan with its hosts and its undo. Nothing is changed.
 
@@ -39,7 +47,9 @@ def preview(
     """
     if explain and not check:
         raise click.UsageError("--explain shows the checks that passed, so it needs --check.")
-    show_preview(plan, without, output, commands=commands, scripts=scripts, check=check, explain=explain)
+    show_preview(
+        plan, without, output, commands=commands, scripts=scripts, check=check, explain=explain, snapshot=snapshot
+    )
 
 
 def show_preview(
@@ -51,9 +61,10 @@ def show_preview(
     commands: bool = False,
     scripts: bool = False,
     explain: bool = False,
+    snapshot: str = "",
 ) -> None:
     """Load the plan, and print its preview. Raises the error of a check that blocks."""
-    loaded, warnings = planfile.load_with_warnings(plan, repairs=True)
+    loaded, warnings = planfile.load_with_warnings(plan, repairs=True, snapshot=snapshot)
     for warning in warnings:
         click.echo(visible(str(warning)), err=True)
     restore = for_preview(loaded, without, check=check)

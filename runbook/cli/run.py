@@ -11,7 +11,7 @@ from runbook.base.process import polite_end
 from runbook.base.text import visible
 from runbook.cli.confirm import confirm
 from runbook.cli.log_options import logged
-from runbook.cli.options import OUTPUT, PLAN, WITHOUT, YES
+from runbook.cli.options import OUTPUT, PLAN, SNAPSHOT, WITHOUT, YES
 from runbook.cli.output import ended, listener_for, without_a_run
 from runbook.cli.preview import show_preview
 from runbook.operate import approval
@@ -24,12 +24,15 @@ from runbook.undelete import sight
 @click.command(epilog="Example: runbook run plan.yaml")
 @PLAN
 @YES
+@SNAPSHOT
 @WITHOUT
 @click.option("--approve", metavar="DIGEST", help="Run only if this is the digest that `preview` printed.")
 @click.option("--dry-run", is_flag=True, help="Change nothing: the same as `runbook preview --check`.")
 @OUTPUT
 @logged
-def run(plan: Path, yes: bool, approve: str | None, dry_run: bool, without: tuple[str, ...], output: str) -> None:
+def run(
+    plan: Path, yes: bool, approve: str | None, dry_run: bool, snapshot: str, without: tuple[str, ...], output: str
+) -> None:
     """Carry out a plan: restore a cluster, or repair its members.
 
     Checks all hosts, shows what you would lose, and asks you before anything is changed. Nothing is stopped before
@@ -38,18 +41,24 @@ def run(plan: Path, yes: bool, approve: str | None, dry_run: bool, without: tupl
     if dry_run:
         unused = " It does not compare the digest of --approve." if approve is not None else ""
         click.echo(f"This dry run is `runbook preview --check`.{unused}", err=True)
-        show_preview(plan, without, output, check=True)
+        show_preview(plan, without, output, check=True, snapshot=snapshot)
         return
     process.outlive_terminal()
     with polite_end():  # also cancels the download of a snapshot before the run starts
-        run_plan(plan, yes, approve, without, output)
+        run_plan(plan, yes, approve, without, output, snapshot=snapshot)
 
 
 def run_plan(
-    plan: Path, yes: bool, approve: str | None, without: tuple[str, ...], output: str, again: str = ""
+    plan: Path,
+    yes: bool,
+    approve: str | None,
+    without: tuple[str, ...],
+    output: str,
+    again: str = "",
+    snapshot: str = "",
 ) -> None:
     """Load the plan, ask, and carry it out. ``again`` is the command that was typed, if that is not `run`."""
-    loaded, warnings = planfile.load_with_warnings(plan, repairs=True)
+    loaded, warnings = planfile.load_with_warnings(plan, repairs=True, snapshot=snapshot)
     for warning in warnings:
         click.echo(visible(str(warning)), err=True)
     restore = prepare(loaded, without, agreed=yes and approve is None)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import fields
 from datetime import UTC, datetime
 from typing import Any
 
@@ -12,8 +11,8 @@ from runbook.discovery.draft import Draft, preview_command, run_command
 from runbook.discovery.settings import etcd_version
 from runbook.model.durations import format_duration
 from runbook.model.plan import ApiServer, FreshHosts, NewerCopy, Node, StoreLocation, Worker
+from runbook.model.plan_keys import by_key
 from runbook.model.snapshot_url import is_reference
-from runbook.planfile.builder import FIELDS
 from runbook.planfile.formats import line
 from runbook.planfile.schema import RESTORE, path_of
 from runbook.planfile.writer import MODELINE, Noted, document, one_line
@@ -21,7 +20,6 @@ from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import Source
 from runbook.survey.requests import NO_TOOL
 
-KEYS = {field: key for key, field in FIELDS.items()}
 _MOST_COPIES = 99
 """As in the schema."""
 PLACEHOLDER = "name-the-snapshot-here.db"
@@ -269,7 +267,7 @@ def _worker(draft: Draft, worker: Worker) -> Noted:
 
 def _settings(value: Any) -> dict[str, Any]:
     """Return a settings object with the keys of a plan."""
-    return {KEYS.get(f.name, f.name): _plain(getattr(value, f.name)) for f in fields(value)}
+    return {key: _plain(setting) for key, setting in by_key(value).items()}
 
 
 def _plain(value: Any) -> Any:

@@ -13,6 +13,7 @@ from runbook.discovery import plan_writer
 from runbook.discovery.draft import Draft
 from runbook.discovery.init import Request, ask_hosts, plan_from
 from runbook.model.plan import Node
+from runbook.model.plan_keys import by_key
 from runbook.model.recovery_url import with_fixed_times
 from runbook.model.repair import Repair
 from runbook.model.repairs import Undelete
@@ -49,7 +50,7 @@ def render(repairs: Sequence[Repair], draft: Draft, comment: str, *, stacked: bo
 
 
 def _entry(repair: Repair) -> dict[str, Any]:
-    values = {plan_writer.KEYS.get(field, field): value for field, value in vars(repair).items() if value}
+    values = {key: value for key, value in by_key(repair).items() if value}
     return {repair.verb: repair.target, **{key: value for key, value in values.items() if key in repair.options}}
 
 

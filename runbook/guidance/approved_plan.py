@@ -10,17 +10,19 @@ from pathlib import Path
 
 from runbook.base.errors import Halted, NextStep, RunbookError, UsageError
 from runbook.base.files import contents, replace_file
+from runbook.checks.preflight.revision_bump import with_grown_bump
 from runbook.cluster import tools
 from runbook.guidance import lost_plan
 from runbook.model.events import Event
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.step import RunInputs
 from runbook.planfile import load as planfile
+from runbook.planfile import snapshot_option
 from runbook.planfile.sources import packed_on_its_node
 from runbook.runs import directory as runs
 from runbook.runs import local_checks
 from runbook.runs.journal import Journal, damaged
-from runbook.runs.run_state import FOUND, LEFT_OUT, RunState
+from runbook.runs.run_state import FOUND, LEFT_OUT, SNAPSHOT_GIVEN, RunState
 
 
 class PlanMissing(Halted):
@@ -60,6 +62,7 @@ def bound_plan(run: runs.Run, past: RunState, typed: str, *, settings: bool = Tr
         _as_journalled(run, past)
         newer = planfile.load(run.settings_path, base=Path(past.settings_base))
         plan = local_checks.held_back(_with_settings(plan, newer), past)
+    plan = with_grown_bump(plan, past)
     # "" if the last engine ended before its first checks did. Nothing was changed then, and the next engine determines
     # it.
     sha256 = _required(run, header, "snapshot_sha256") or ("" if plan.repair else RunInputs.sha256)
@@ -143,8 +146,16 @@ def newer_settings(plan: Plan, file: Path, past: RunState) -> Plan:
 
     Local checks from an adopted plan stay held back if the file has the same ones: it may be a copy.
     """
-    newer = _as_found(_with_settings(plan, planfile.load(file, base=file.parent)), past)
+    newer = _as_found(_with_settings(plan, with_grown_bump(_settings_in(file, plan, past), past)), past)
     return local_checks.held_back(newer, past) if local_checks.digest(newer) == past.withheld else newer
+
+
+def _settings_in(file: Path, plan: Plan, past: RunState) -> Plan:
+    """Load the file of ``resume --plan``. The run's ``--snapshot`` holds for it too."""
+    source = ""
+    if past.header.get(SNAPSHOT_GIVEN):
+        source = (plan.restore.snapshot.literal or plan.restore.snapshot).source
+    return planfile.load_with_warnings(file, base=file.parent, snapshot=source)[0]
 
 
 def keep_settings(run: runs.Run, file: Path, journal: Journal, plan: Plan, past: RunState) -> None:
@@ -153,6 +164,8 @@ def keep_settings(run: runs.Run, file: Path, journal: Journal, plan: Plan, past:
     ``plan`` is the parsed file.
     """
     text = file.read_bytes()
+    if plan.snapshot_option:
+        text = snapshot_option.text_with(text, plan.snapshot_option)
     replace_file(run.settings_path, text)
     absolute, sha256 = file.absolute(), hashlib.sha256(text).hexdigest()
     withheld = past.withheld if local_checks.digest(plan) == past.withheld else ""

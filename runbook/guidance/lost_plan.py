@@ -16,6 +16,7 @@ from runbook.base import files
 from runbook.base.errors import NextStep, RunbookError
 from runbook.model.command_lines import adoption
 from runbook.planfile import load as planfile
+from runbook.runs.run_state import SNAPSHOT_GIVEN
 
 if TYPE_CHECKING:
     from runbook.model.plan import Node
@@ -26,6 +27,13 @@ if TYPE_CHECKING:
 def plan_file(past: RunState) -> str:
     """The path of the plan that the run began with, quoted for a shell."""
     return shlex.quote(str(past.header.get("plan_file") or "PLAN"))
+
+
+def plan_and_source(past: RunState) -> str:
+    """The same with the run's ``--snapshot``, for a command that starts it anew."""
+    if not past.header.get(SNAPSHOT_GIVEN):
+        return plan_file(past)
+    return f"{plan_file(past)} --snapshot {shlex.quote(str(past.header.get('snapshot')))}"
 
 
 def missing(run: Run, past: RunState, typed: str) -> tuple[str, ...]:

@@ -15,7 +15,7 @@ from runbook import __version__
 from runbook.base import formats
 from runbook.base.errors import NextStep, UsageError
 from runbook.guidance import next_steps, repairs, run_commands
-from runbook.guidance.lost_plan import plan_file
+from runbook.guidance.lost_plan import plan_and_source
 from runbook.model.absent import refuse_for_fresh_hosts
 from runbook.model.generation import OLD, RESTORED
 from runbook.runs import first_release, program_source
@@ -134,7 +134,7 @@ def _to_restored(past: RunState, run: str, *, discard: bool) -> str:
         if past.fresh_hosts:
             why = "on new machines, a rollback brings no old data back, and cannot be taken back"
         elif past.state == "rolled-back":
-            sentences["next"] = (NextStep(f"runbook run {plan_file(past)}", "restores the snapshot"),)
+            sentences["next"] = (NextStep(f"runbook run {plan_and_source(past)}", "restores the snapshot"),)
             why = "clients never used the restored data, so there is nothing to return to"
         else:
             why = "this run had no such rollback"

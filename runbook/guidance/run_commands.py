@@ -12,7 +12,7 @@ from runbook.checks.preflight.admission_webhooks import UNTIL, AdmissionWebhooks
 from runbook.cluster import admission
 from runbook.guidance import fresh_hosts, host_facts, repairs
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
-from runbook.guidance.lost_plan import plan_file
+from runbook.guidance.lost_plan import plan_and_source, plan_file
 from runbook.model.generation import OLD, RESTORED
 from runbook.model.plan import Paths
 from runbook.model.reason import BUMP_TOO_SMALL, NEWER_WRITES
@@ -149,7 +149,7 @@ def _stuck(past: RunState, run: str) -> tuple[NextStep, ...]:
 
 
 def _anew(past: RunState) -> tuple[NextStep, ...]:
-    words = " ".join([plan_file(past), *(f"--without {name}" for name in past.absent)])
+    words = " ".join([plan_and_source(past), *(f"--without {name}" for name in past.absent)])
     return NextStep(f"runbook preview --check {words}"), NextStep(f"runbook run {words}")
 
 

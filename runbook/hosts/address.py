@@ -29,6 +29,8 @@ class Address:
     sudo: str = "auto"
     connect_timeout: float = 10.0
     transport: str = "auto"
+    user_is_default: bool = False
+    """The user may still change; see :mod:`runbook.hosts.own_login`."""
     named_by: str = "`host` in the plan"
     """The place where a person wrote ``host``, for messages."""
     node_file: str = field(default="", compare=False, repr=False)
@@ -58,6 +60,7 @@ class Address:
             sudo=ssh.sudo,
             connect_timeout=ssh.connect_timeout,
             transport=ssh.transport,
+            user_is_default=ssh.user_is_default,
         )
 
     def hop(self, word: str) -> Address:

@@ -10,6 +10,7 @@ from runbook.base import invocation
 from runbook.hosts import runtime
 from runbook.hosts.known_hosts import known_hosts_option
 from runbook.hosts.sudo import wants_password
+from runbook.model.login_options import login_of
 from runbook.model.plan import Node, Ssh, Worker
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Command, Target
@@ -58,7 +59,7 @@ def runtime_command(place: Node | Worker, *words: str) -> str:
 
 def ssh_command(place: Node | Worker, *words: str) -> str:
     """Return a command line for the responder: runs ``words`` as root on that host, with the plan's SSH settings."""
-    ssh, usual = place.ssh, Ssh()
+    ssh, usual = login_of(place), Ssh()
     if ssh.is_local:
         return shlex.join(_with_sudo(words) if os.geteuid() or invocation.has_sudo() else words)
     # The usual file is never named, because that would hide one that the SSH configuration names.

@@ -87,6 +87,17 @@ class Link:
 
         threading.Thread(target=work, name=f"dial-{self.address.name}", daemon=True).start()
 
+    def log_in_as(self, user: str) -> None:
+        """Use this login from now on. A connection of another user ends, and a refusal of that user is forgotten."""
+        if user != self.address.user:
+            if self._begun:
+                with contextlib.suppress(Unreachable):
+                    self._begun.result()
+            self._hang_up()
+            self._begun = self._refusal = self._last_master = None
+        self.address = replace(self.address, user=user, user_is_default=False)
+        self.prolong()
+
     @property
     def alive(self) -> bool:
         """True if connected, as far as can be known without asking the host."""

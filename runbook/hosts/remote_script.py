@@ -74,6 +74,11 @@ def streaming_shell(elevates: bool, size: int) -> str:
     return f"{_start(elevates)} -c 'eval \"$({read})\"'"
 
 
+def elevated(command: str) -> str:
+    """Return the command line of one of these shells with sudo."""
+    return command.replace(_start(elevates=False), _start(elevates=True), 1)
+
+
 def _start(elevates: bool) -> str:
     return f"{SUDO if elevates else 'exec '}/bin/sh -c '{CLEAN}' sh"
 

@@ -11,7 +11,7 @@ from types import TracebackType
 from typing import Self
 
 from runbook.base.text import duration, printable
-from runbook.hosts import remote_script, runtime, sudo_records
+from runbook.hosts import own_login, remote_script, runtime, sudo_records
 from runbook.hosts.address import Address
 from runbook.hosts.channel import Channel
 from runbook.hosts.connection import Link
@@ -75,6 +75,7 @@ class Session:
         self._link = link
         self._out, self._err = Frames(nonce, cap), Frames(nonce, min(cap, ERRORS))
         link.prolong()
+        command = own_login.settle(link, command)
         left = link.left(command if again else "")
         self._command, self._over, self._used = command, False, bool(left)
         self._channel = left or self._start()

@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Sequence
 
 from runbook.base.errors import NextStep, command
-from runbook.model.login_options import LoginOptions, as_options, destination
+from runbook.model.login_options import LoginOptions, as_options, destination, login_of
 from runbook.model.plan import Node, Paths, Plan, RepairPlan, Worker
 from runbook.model.step import RunInputs
 
@@ -52,7 +52,7 @@ def after_lost_quorum(plan: Plan) -> NextStep:
 
 
 def _named(place: Node | Worker) -> tuple[str, ...]:
-    ssh = place.ssh
+    ssh = login_of(place)
     if ssh.is_local:
         return ("--local",)
     return "--host", destination(place.host, ssh.user, 0 if ssh.port == 22 else ssh.port)
@@ -66,8 +66,9 @@ def _login(place: Node | Worker) -> dict[str, str]:
 
 
 def typed(plan: Plan, bound: RunInputs) -> str:
-    """Return the plan file and a ``--without`` for each absent node, as part of a command line."""
-    return shlex.join([str(plan.file), *(word for name in bound.absent for word in ("--without", name))])
+    """Return the plan file, its ``--snapshot``, and a ``--without`` for each absent node, as part of a command line."""
+    snapshot = ("--snapshot", plan.snapshot_option) if plan.snapshot_option else ()
+    return shlex.join([str(plan.file), *snapshot, *(word for name in bound.absent for word in ("--without", name))])
 
 
 def again(verb: str, run: str, without: Sequence[str] = (), *options: str) -> str:

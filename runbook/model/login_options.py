@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, fields, replace
 from pathlib import Path
 from typing import Any
 
 from runbook.base.ip_versions import with_port
 from runbook.model.durations import format_duration
-from runbook.model.plan import Ssh, Transport
+from runbook.model.plan import Node, Ssh, Transport, Worker
 
 OPTIONS = {
     "identityFile": "--identity-file",
@@ -19,6 +19,15 @@ OPTIONS = {
     "transport": "--ssh-transport",
 }
 """The option for each key of ``spec.ssh`` that has one."""
+CHOSEN_USERS: dict[tuple[str, int | None, str | None], str] = {}
+"""By host, port and jump host: who this process logs in as where the plan names nobody. So root is tried only once."""
+
+
+def login_of(place: Node | Worker) -> Ssh:
+    """Return a host's settings with the user who has really logged in, for a command that a person shall type."""
+    ssh = place.ssh
+    user = CHOSEN_USERS.get((place.host, ssh.port, ssh.jump))
+    return replace(ssh, user=user) if user and ssh.user_is_default else ssh
 
 
 @dataclass(frozen=True)

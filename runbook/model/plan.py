@@ -7,18 +7,17 @@ absolute and refer to the *hosts'* file systems unless a field says otherwise.
 from __future__ import annotations
 
 import hashlib
-import json
 from collections.abc import Callable, Sequence
-from dataclasses import asdict, dataclass, field, fields, replace
+from dataclasses import dataclass, field, fields, replace
 from pathlib import Path
 from typing import Any, Literal, Self
 from urllib.parse import urlsplit
 
 from runbook.base.ip_versions import with_port
-from runbook.base.plain_data import to_plain
 from runbook.model.bundle import Bundle
 from runbook.model.network_address import host_and_port, host_key
 from runbook.model.own_step import OwnStep
+from runbook.model.plan_keys import follows, key
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.repair import Repair
 from runbook.model.services import API_SERVER, CLIENTS, COMPONENTS, ETCD, STATIC_POD, SYSTEMD
@@ -41,8 +40,10 @@ class Ssh:
     sudo: Sudo = "auto"
     connect_timeout: float = 10.0
     transport: Transport = "auto"
-    machine_id: str = ""
+    machine_id: str = field(default="", metadata=key("machineID"))
     """With the transport ``local``: the /etc/machine-id of the only machine that may use the plan; "" for any."""
+    user_is_default: bool = field(default=False, compare=False, metadata=follows("user"))
+    """The plan names no user. If the host refuses root, the ``User`` of the SSH configuration logs in."""
 
     @property
     def is_local(self) -> bool:
@@ -74,7 +75,7 @@ class Paths:
     manifests: str = "/etc/kubernetes/manifests"
     data_dir: str = "/var/lib/etcd"
     wal_dir: str = ""
-    etcd_ca: str = "/etc/kubernetes/pki/etcd/ca.crt"
+    etcd_ca: str = field(default="/etc/kubernetes/pki/etcd/ca.crt", metadata=key("etcdCA"))
     etcd_cert: str = "/etc/kubernetes/pki/etcd/server.crt"
     etcd_key: str = "/etc/kubernetes/pki/etcd/server.key"
     kubeconfig: str = "/etc/kubernetes/admin.conf"
@@ -117,12 +118,12 @@ class Node:
 
     name: str
     host: str
-    peer_urls: tuple[str, ...]
-    client_urls: tuple[str, ...]
+    peer_urls: tuple[str, ...] = field(metadata=key("peerURLs"))
+    client_urls: tuple[str, ...] = field(metadata=key("clientURLs"))
     ssh: Ssh = Ssh()
     paths: Paths = Paths()
     api_server: ApiServer = ApiServer()
-    services: tuple[str, ...] = COMPONENTS
+    services: tuple[str, ...] = field(default=COMPONENTS, metadata=follows("spec.controlPlane.hosts"))
     """What runs on the host. With kubeadm's stacked etcd, that is everything."""
 
     @property
@@ -267,9 +268,9 @@ class Snapshot:
     from the sidecar.
     """
 
-    source: str
-    path: Path
-    node: str | None = None
+    source: str = field(metadata=key("from"))
+    path: Path = field(metadata=follows("from"))
+    node: str | None = field(default=None, metadata=follows("from"))
     sha256: str | None = None
     allow_missing_trailer: bool = False
     store: StoreLocation | None = None
@@ -352,6 +353,8 @@ class Cluster:
     token: str = "$RUN"  # noqa: S105 - an etcd cluster token is a name, not a secret
     bump_revision: int = 1_000_000_000
     mark_compacted: bool = True
+    bump_may_grow: bool = field(default=False, compare=False, metadata=follows("bumpRevision"))
+    """The plan names no bump, and the run has not begun to use one."""
 
 
 @dataclass(frozen=True)
@@ -405,9 +408,9 @@ class Verify:
 class RunsAs:
     """The names of the supervisors; see ``runbook.supervisors.registry``."""
 
-    etcd: str = STATIC_POD
-    control_plane: str = STATIC_POD
-    etcd_unit: str = ""
+    etcd: str = field(default=STATIC_POD, metadata=key("spec.etcd.runsAs"))
+    control_plane: str = field(default=STATIC_POD, metadata=key("spec.controlPlane.runsAs"))
+    etcd_unit: str = field(default="", metadata=key("spec.etcd.unit"))
     """The name of etcd's unit, with ``.service``; "" for a static pod."""
 
     def unit_of(self, service: str) -> str:
@@ -424,10 +427,10 @@ class Plan:
     ``file`` is the path that it was read from, ``text`` its bytes.
     """
 
-    name: str
+    name: str = field(metadata=key("metadata.name"))
     nodes: tuple[Node, ...]
     """All control-plane hosts. A run locks every one of them."""
-    ticket: str = ""
+    ticket: str = field(default="", metadata=key("metadata.ticket"))
     workers: tuple[Worker, ...] = ()
     tools: Tools = Tools()
     timeouts: Timeouts = Timeouts()
@@ -436,6 +439,10 @@ class Plan:
     runs_as: RunsAs = RunsAs()
     file: Path = field(default=Path("plan.yaml"), compare=False)
     text: bytes = field(default=b"", compare=False, repr=False)
+    directory: Path = field(default=Path(), compare=False)
+    """Where its relative paths begin. For a run's copy of the plan, that is the directory of the original."""
+    snapshot_option: str = field(default="", compare=False)
+    """The value of ``--snapshot``, which commands that name ``file`` must repeat. ``text`` has it already."""
 
     @property
     def members(self) -> tuple[Node, ...]:
@@ -546,8 +553,8 @@ class Plan:
         """Return the plan as its file has it, without anything that was fetched for it."""
         return self
 
-    def pinned(self) -> dict[str, Any]:
-        """Return everything that a resume may not change, as canonical JSON data.
+    def pinned(self) -> Plan:
+        """Return the plan with only what a resume may not change.
 
         That is all except connections, timeouts, ``verify`` and ``notify``. A node's ``host`` is part of its
         connection, because the node has the member's name. A worker's host is its name, and so pinned.
@@ -559,12 +566,7 @@ class Plan:
             notify=(),
             nodes=tuple(replace(n, ssh=Ssh(), host="") for n in self.nodes),
             workers=tuple(replace(w, ssh=Ssh()) for w in self.workers),
-        )._plain()
-
-    def _plain(self) -> dict[str, Any]:
-        plain: dict[str, Any] = json.loads(json.dumps(asdict(replace(self, text=b"")), default=str))
-        del plain["file"], plain["text"]
-        return plain
+        )
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -573,12 +575,12 @@ class RestorePlan(Plan):
 
     snapshot: Snapshot
     cluster: Cluster = Cluster()
-    owner: str = "keep"
-    strategy: Literal["swap", "new-directory"] = "swap"
-    start_kubelet: bool = False
-    fresh_hosts: FreshHosts | None = None
-    newer_copies: tuple[NewerCopy, ...] = ()
-    readdress: tuple[Move, ...] = ()
+    owner: str = field(default="keep", metadata=key("spec.restore.owner"))
+    strategy: Literal["swap", "new-directory"] = field(default="swap", metadata=key("spec.restore.strategy"))
+    start_kubelet: bool = field(default=False, metadata=key("spec.restore.startKubelet"))
+    fresh_hosts: FreshHosts | None = field(default=None, metadata=key("spec.restore.freshHosts"))
+    newer_copies: tuple[NewerCopy, ...] = field(default=(), metadata=key("spec.snapshot.newerCopies"))
+    readdress: tuple[Move, ...] = field(default=(), metadata=key("spec.restore.readdress"))
     steps: tuple[OwnStep, ...] = ()
     endpoint: str = ""
 
@@ -597,7 +599,7 @@ class RestorePlan(Plan):
         """Return the plan as it was before its snapshot was fetched from a store."""
         return replace(self, snapshot=self.snapshot.as_written())
 
-    def pinned(self) -> dict[str, Any]:
+    def pinned(self) -> Plan:
         """Access to a store and the key that decrypts its snapshots are connections; the value of ``from`` is not."""
         written = self.snapshot.literal or self.snapshot.as_written()
         bare = replace(written, store=None, identity_file=None, recovery=None, base=None)
@@ -611,13 +613,13 @@ class RepairPlan(Plan):
 
     repair: tuple[Repair, ...] = ()
     endpoint: str = ""
-    triage_snapshot: str = ""
+    triage_snapshot: str = field(default="", metadata=key("spec.triage.snapshot"))
     """The snapshot for the next triage. Only advice depends on it, so it is neither pinned nor digested."""
     deleted_objects: bytes = field(default=b"", compare=False, repr=False)
 
-    def _plain(self) -> dict[str, Any]:
-        entries = [{"verb": one.verb, **to_plain(one)} for one in self.repair]
-        return {**Plan(**self.shared())._plain(), "repair": entries, "endpoint": self.endpoint}
+    def pinned(self) -> Plan:
+        """The snapshot for the next triage is only advice."""
+        return Plan.pinned(replace(self, triage_snapshot=""))
 
 
 def usual_peer_url(address: str) -> str:

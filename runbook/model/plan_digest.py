@@ -16,22 +16,25 @@ from runbook.model.repairs import as_journalled
 from runbook.model.webhook import SecretFrom, Webhook
 
 _OF_ANY_PLAN = "name nodes ticket workers tools timeouts verify"
+_OF_ITS_FILE = "file text directory snapshot_option"
 FORMS: Forms = {
-    model.Plan: Form(_OF_ANY_PLAN, when_set="notify runs_as", left_out="file text"),
+    model.Plan: Form(_OF_ANY_PLAN, when_set="notify runs_as", left_out=_OF_ITS_FILE),
     model.RestorePlan: Form(
         f"{_OF_ANY_PLAN} snapshot cluster owner",
         when_set="notify runs_as strategy start_kubelet fresh_hosts readdress endpoint newer_copies steps",
-        left_out="file text",
+        left_out=_OF_ITS_FILE,
     ),
     model.RepairPlan: Form(
         _OF_ANY_PLAN,
         when_set="notify runs_as endpoint",
-        left_out="file text triage_snapshot deleted_objects repair",  # the repairs count as the journal has them
+        left_out=f"{_OF_ITS_FILE} triage_snapshot deleted_objects repair",  # repairs count as the journal has them
     ),
     model.Node: Form("name host peer_urls client_urls ssh paths", when_set="api_server services"),
     model.Worker: Form("host ssh paths"),
     model.Ssh: Form(
-        "user port identity_file known_hosts_file jump sudo connect_timeout", when_set="transport machine_id"
+        "user port identity_file known_hosts_file jump sudo connect_timeout",
+        when_set="transport machine_id",
+        left_out="user_is_default",
     ),
     model.Paths: Form("manifests data_dir wal_dir etcd_ca etcd_cert etcd_key kubeconfig workspace"),
     model.ApiServer: Form("bind_address secure_port"),
@@ -55,7 +58,7 @@ FORMS: Forms = {
         left_out="decrypt",
     ),
     model.NewerCopy: Form("source revision last_write"),
-    model.Cluster: Form("token bump_revision mark_compacted"),
+    model.Cluster: Form("token bump_revision mark_compacted", left_out="bump_may_grow"),
     model.FreshHosts: Form("endpoint old_endpoint files remove_nodes old_servers taint"),
     model.Move: Form("node old_address"),
 }

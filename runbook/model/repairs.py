@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, fields, replace
+from dataclasses import dataclass, field, fields, replace
 from os.path import expanduser
 from pathlib import Path
 from typing import Any
@@ -12,6 +12,7 @@ from urllib.parse import unquote
 from runbook.base.plain_data import Form, Forms, to_plain
 from runbook.base.text import listed
 from runbook.model.object_name import parse_object
+from runbook.model.plan_keys import follows, key
 from runbook.model.repair import ItsPlan, Repair
 from runbook.model.repair_order import discarded, fenced
 from runbook.model.services import CLIENTS, COMPONENTS, CONTROLLERS, ETCD
@@ -73,7 +74,7 @@ class Renew(_OfCertificates):
 class Reissue(_OfCertificates):
     """Give a host new keys and certificates with its own names, from the cluster's CAs."""
 
-    redirects: bool = False
+    redirects: bool = field(default=False, metadata=follows("spec.endpoint"))
 
     verb, title = "reissueCertificates", "issue new certificates for {target}"
     reissues = True
@@ -91,7 +92,7 @@ class Readdress(Repair):
     """Move a control plane to the address that its node has in the plan. It keeps its data and its Node."""
 
     old_address: str = ""
-    has_peers: bool = False
+    has_peers: bool = field(default=False, metadata=follows("spec.nodes"))
     """The plan has other members. A lone one changes the member list itself, once it runs again."""
 
     verb, options = "readdress", ("oldAddress", "keepHistory")
@@ -247,13 +248,13 @@ class Fence(Repair):
 class Undelete(Repair):
     """Create a deleted object again through the API, with all that was deleted with it."""
 
-    source: str = ""
+    source: str = field(default="", metadata=key("from"))
     """Where the object is; "" for the history that etcd keeps until its next compaction."""
     encryption_config: str = ""
     store_endpoint: str = ""
     store_region: str = ""
     partial: bool = False
-    via: str = ""
+    via: str = field(default="", metadata=follows("spec.nodes"))
     """The plan's first host with an API server."""
 
     verb, options = "undelete", ("from", "encryptionConfig", "storeEndpoint", "storeRegion", "partial")
@@ -295,7 +296,7 @@ class Undelete(Repair):
 class RevertManifests(Repair):
     """Put former manifests of a host's static pods back, after a failed upgrade or edit."""
 
-    source: str = ""
+    source: str = field(default="", metadata=key("from"))
     """A directory or a file on the host, or the URL of a file on this machine, which ``sha256`` pins."""
     components: tuple[str, ...] = ()
     data_dir: str = ""

@@ -129,6 +129,8 @@ class Command:
     """Returns the question that completes an answer, if it needs one; see ``runbook.model.sequels``."""
     shared: str = ""
     """Of questions with the same text here, one host's answer counts for all; see ``runbook.model.sequels``."""
+    directory: str = "."
+    """Where a command on the responder's machine starts. No digest covers it."""
 
     def words(self) -> tuple[str, ...]:
         """Return the real arguments, secrets included. Only for sending to a host."""

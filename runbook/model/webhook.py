@@ -7,10 +7,12 @@ environment or in a file.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
 from pathlib import Path
 from typing import Literal
+
+from runbook.model.plan_keys import key
 
 EVENTS = ("outage", "halted", "complete", "unverified", "rolled-back")
 """The events that a webhook can get."""
@@ -40,7 +42,7 @@ class Webhook:
 
     url_from: SecretFrom
     on: tuple[str, ...] = EVENTS
-    form: Literal["generic", "slack", "pagerduty"] = "generic"
+    form: Literal["generic", "slack", "pagerduty"] = field(default="generic", metadata=key("as"))
     headers_from: SecretFrom = SecretFrom()
     routing_key_from: SecretFrom = SecretFrom()
 

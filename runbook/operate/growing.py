@@ -13,10 +13,11 @@ from runbook.checks.verify.workloads import OUTSIDE
 from runbook.model.plan import Plan, usual_peer_url
 from runbook.model.repairs import Add
 from runbook.planfile import load as planfile
-from runbook.planfile.builder import local
+from runbook.planfile.destinations import editable
 from runbook.planfile.schema import REPAIR, path_of
+from runbook.planfile.sources import local
 from runbook.planfile.writer import MODELINE, Noted, document
-from runbook.planfile.yaml_tree import Scalar, as_text, parse, text_at
+from runbook.planfile.yaml_tree import Scalar, text_at
 from runbook.runs.directory import Run
 from runbook.runs.run_state import RunState
 from runbook.view.report import aftercare
@@ -50,7 +51,7 @@ def write_plan(run: Run, past: RunState, plan: Plan) -> None:
 
 def render(restore: bytes, base: Path, outside: Mapping[str, str]) -> str:
     """Return the plan that adds these Nodes, by name and address, to the nodes of a restore plan."""
-    old = _absolute(as_text(parse(restore)[0]), base)
+    old = _absolute(editable(restore), base)
     spec = old["spec"]
     login = {key: spec["nodes"][0][key] for key in ("ssh", "paths") if key in spec["nodes"][0]}
     if (text_at(login, "ssh", "transport") or text_at(spec, "ssh", "transport")) == "local":

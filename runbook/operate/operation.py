@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from runbook.base.errors import Halted
+from runbook.checks.preflight.revision_bump import with_grown_bump
 from runbook.checks.preflight.snapshot_integrity import summed_up
 from runbook.engine.live_run import LiveRun
 from runbook.engine.operation import Operation
@@ -51,6 +52,10 @@ class EtcdOperation(Operation):
             known = self.learn()
             live.journal.append(Event.BOUND, known)
             live.bound = replace(live.bound, sha256=known["snapshot_sha256"])
+            live.executor.bind(live.bound)
+        if Effect.STAGES_SNAPSHOT in step.effects and not live.back.number:
+            live.approved = with_grown_bump(live.approved, live.past, final=True)
+            live.plan = live.executor.plan = with_grown_bump(live.plan, live.past, final=True)
             live.executor.bind(live.bound)
 
     def learn(self) -> Mapping[str, str]:

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from runbook.model.command_lines import again, typed
+from runbook.model.command_lines import typed
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.step import RunInputs
@@ -55,7 +55,7 @@ def prepare(plan: Plan, without: Sequence[str] = (), *, agreed: bool = False) ->
 
     Raises UsageError if too many nodes are left out, and Refused if the snapshot cannot be found, or is damaged.
     """
-    plan = supply.located(plan, again("run", str(plan.file), without), sys.stderr)
+    plan = supply.located(plan, f"runbook run {typed(plan, RunInputs(absent=tuple(without)))}", sys.stderr)
     with waiting.busy(sys.stderr, HASHING):
         bound, note = bound_meanwhile(plan, agreed=agreed)
     return Restore(plan, leaving_out(plan, bound, without) if without else bound, note, agreed)

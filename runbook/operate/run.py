@@ -26,7 +26,7 @@ from runbook.operate.final_count import list_salvage
 from runbook.operate.preflight import checked, require_files, way_out
 from runbook.operate.session import EngineSession, carry_out, this_build
 from runbook.runs import directory as runs
-from runbook.runs.run_state import FOUND, LEFT_OUT, RECOVERED, RunState
+from runbook.runs.run_state import FOUND, LEFT_OUT, RECOVERED, SNAPSHOT_GIVEN, RunState
 from runbook.view.preview import consent as consent_view
 from runbook.view.preview import repair as repair_view
 
@@ -188,6 +188,7 @@ def _snapshot_fields(plan: Plan) -> dict[str, object]:
     account = plan.snapshot.account
     return {
         "snapshot": plan.snapshot.source,
+        **({SNAPSHOT_GIVEN: True} if plan.snapshot_option else {}),
         **({FOUND: plan.snapshot.shown} if plan.snapshot.store else {}),
         **({RECOVERED: account.journalled()} if account else {}),
     }

@@ -80,7 +80,7 @@ def carry_out(on: EngineSession, work: Callable[[Engine, Journal], None]) -> Run
         progress(line)
         notifier(line)
 
-    failure = None
+    failure: RunbookError | None = None
     with polite_end():
         journal.epoch += 1
         journal.listener = heard

@@ -14,10 +14,11 @@ from runbook.model.durations import parse_age, parse_duration
 from runbook.model.plan import Plan, Timeouts
 from runbook.model.retention import Keep
 from runbook.model.services import SYSTEMD
-from runbook.planfile.builder import Values, built_node, built_runs_as, built_tools, local
+from runbook.planfile.builder import Values, built_node, built_runs_as, built_tools
 from runbook.planfile.layout import needless_unit
 from runbook.planfile.problems import shown
 from runbook.planfile.rules import ETCD_RUNS_AS, SPEC, Complaint, View, choice, host_errors, node_names, warn_sudo
+from runbook.planfile.sources import local
 
 STORE = (*SPEC, "store")
 _SCHEDULE = {"etcdImage": "etcd_image"}

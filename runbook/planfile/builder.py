@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 from dataclasses import replace
 from pathlib import Path
@@ -38,60 +37,15 @@ from runbook.model.plan import (
     default_client_urls,
     with_services,
 )
+from runbook.model.plan_keys import by_field
 from runbook.model.recovery_url import parse_recovery
 from runbook.model.repair import Repair
 from runbook.model.services import ETCD, STATIC_POD, SYSTEMD
 from runbook.model.snapshot_url import is_reference, parse_reference
 from runbook.model.webhook import EVENTS, SECRET_KEYS, SecretFrom, Webhook
-from runbook.planfile.sources import through_store
+from runbook.planfile.sources import local, through_store
 
 Values = dict[str, Any]
-
-FIELDS = {
-    "identityFile": "identity_file",
-    "knownHostsFile": "known_hosts_file",
-    "connectTimeout": "connect_timeout",
-    "machineID": "machine_id",
-    "startKubelet": "start_kubelet",
-    "freshHosts": "fresh_hosts",
-    "oldEndpoint": "old_endpoint",
-    "oldAddress": "old_address",
-    "oldServers": "old_servers",
-    "removeNodes": "remove_nodes",
-    "dataDir": "data_dir",
-    "walDir": "wal_dir",
-    "etcdCA": "etcd_ca",
-    "etcdCert": "etcd_cert",
-    "etcdKey": "etcd_key",
-    "apiServer": "api_server",
-    "bindAddress": "bind_address",
-    "securePort": "secure_port",
-    "nodesReady": "nodes_ready",
-    "bumpRevision": "bump_revision",
-    "markCompacted": "mark_compacted",
-    "peerURLs": "peer_urls",
-    "clientURLs": "client_urls",
-    "from": "source",
-    "allowMissingTrailer": "allow_missing_trailer",
-    "lastWrite": "last_write",
-    "signedBy": "signed_by",
-    "manifestFrom": "manifest_from",
-    "configFile": "config_file",
-    "compactTo": "compact_to",
-    "thenStart": "then_start",
-    "keepHistory": "keep_history",
-    "encryptionConfig": "encryption_config",
-    "storeEndpoint": "store_endpoint",
-    "storeRegion": "store_region",
-    "discardWrites": "discard_writes",
-    "filesOnly": "files_only",
-    "urlFrom": "url_from",
-    "headersFrom": "headers_from",
-    "routingKeyFrom": "routing_key_from",
-    "as": "form",
-    "onFailure": "on_failure",
-}
-"""Plan keys with a different name than their dataclass field."""
 
 
 def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
@@ -104,12 +58,13 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
         nodes=_nodes(spec, base),
         workers=tuple(_worker(worker, ssh, paths, base) for worker in spec.get("workers", [])),
         tools=built_tools(spec.get("tools", {}), base),
-        timeouts=Timeouts(**{k: parse_duration(v) for k, v in _fields(spec.get("timeouts", {})).items()}),
+        timeouts=Timeouts(**{k: parse_duration(v) for k, v in by_field(Timeouts, spec.get("timeouts", {})).items()}),
         verify=_verify(spec.get("verify", {})),
         notify=tuple(built_webhook(entry, base) for entry in spec.get("notify", [])),
         runs_as=built_runs_as(spec),
         file=file,
         text=text,
+        directory=base,
     ).shared()
     if "repair" in spec:
         snapshot = spec.get("triage", {}).get("snapshot", "")
@@ -118,16 +73,17 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Plan:
         if not any(one.redirects for one in entries):  # the rules have warned of these keys
             hosts = replace(hosts, workers=(), endpoint="")
         return replace(hosts, triage_snapshot=snapshot, repair=entries)
-    cluster = Cluster(**_fields(spec.get("cluster", {})))
-    how = _fields(spec.get("restore", {}))
+    settings = by_field(Cluster, spec.get("cluster", {}))
+    cluster = Cluster(**settings, bump_may_grow="bump_revision" not in settings)
+    how = by_field(RestorePlan, spec.get("restore", {}))
     if fresh := how.pop("fresh_hosts", None):
         lists: Values = {key: tuple(value) for key, value in fresh.items() if isinstance(value, list)}
-        how["fresh_hosts"] = FreshHosts(**_fields(fresh | lists))
-    how["readdress"] = tuple(Move(**_fields(one)) for one in how.get("readdress", ()))
+        how["fresh_hosts"] = FreshHosts(**by_field(FreshHosts, fresh | lists))
+    how["readdress"] = tuple(Move(**by_field(Move, one)) for one in how.get("readdress", ()))
     how["endpoint"] = spec.get("endpoint", "")
     how["steps"] = tuple(_own_step(values) for values in spec.get("steps", ()))
     source = dict(spec["snapshot"])
-    how["newer_copies"] = tuple(NewerCopy(**_fields(one)) for one in source.pop("newerCopies", ()))
+    how["newer_copies"] = tuple(NewerCopy(**by_field(NewerCopy, one)) for one in source.pop("newerCopies", ()))
     return RestorePlan(**shared, snapshot=snapshot_of(source, base), cluster=cluster, **how)
 
 
@@ -144,15 +100,6 @@ def _nodes(spec: Values, base: Path) -> tuple[Node, ...]:
     return with_services(*([built_node(values, ssh, paths, base) for values in part] for part in entries))
 
 
-def _fields(values: Values) -> Values:
-    return {FIELDS.get(key, key): value for key, value in values.items()}
-
-
-def local(path: str, base: Path) -> Path:
-    """Return a path on the responder's machine as absolute, with ``~/`` expanded. Symbolic links are not resolved."""
-    return base / os.path.expanduser(path)
-
-
 def snapshot_of(values: Values, base: Path) -> Snapshot:
     """Build the snapshot from valid values of ``spec.snapshot``. Relative paths begin at ``base``."""
     literal = _snapshot(values, base)
@@ -162,7 +109,7 @@ def snapshot_of(values: Values, base: Path) -> Snapshot:
 
 
 def _snapshot(values: Values, base: Path) -> Snapshot:
-    fields = _fields(values)
+    fields = by_field(Snapshot, values)
     source: str = fields["source"]
     if recovery := parse_recovery(source):
         older = _snapshot({**values, "from": recovery.base}, base) if recovery.base else None
@@ -195,19 +142,19 @@ def _snapshot(values: Values, base: Path) -> Snapshot:
 def built_repair(values: Values) -> Repair:
     """Build one entry of ``spec.repair``, which has exactly one verb."""
     (verb,) = (verb for verb in repairs.KINDS if values.get(verb))
-    options = _fields({key: value for key, value in values.items() if key not in repairs.KINDS})
+    options = by_field(repairs.KINDS[verb], {key: value for key, value in values.items() if key not in repairs.KINDS})
     return repairs.built(verb, {**options, "target": values[verb]})
 
 
 def _ssh(values: Values, base: Path) -> Ssh:
-    fields = _fields(values)
+    fields = by_field(Ssh, values)
     fields["known_hosts_file"] = local(fields.get("known_hosts_file") or "~/.ssh/known_hosts", base)
     identity = fields.get("identity_file")
     fields["identity_file"] = local(identity, base) if identity else None
     fields["jump"] = fields.get("jump") or None
     if "connect_timeout" in fields:
         fields["connect_timeout"] = parse_duration(fields["connect_timeout"])
-    return Ssh(**fields)
+    return Ssh(**fields, user_is_default="user" not in values)
 
 
 def built_node(values: Values, ssh: Values, paths: Values, base: Path) -> Node:
@@ -219,7 +166,7 @@ def built_node(values: Values, ssh: Values, paths: Values, base: Path) -> Node:
         peer_urls=peers,
         client_urls=tuple(values["clientURLs"]) if "clientURLs" in values else default_client_urls(peers),
         ssh=_ssh({**ssh, **values.get("ssh", {})}, base),
-        paths=Paths(**_fields({**paths, **values.get("paths", {})})),
+        paths=Paths(**by_field(Paths, {**paths, **values.get("paths", {})})),
         api_server=_api_server(values.get("apiServer", {})),
     )
 
@@ -227,12 +174,14 @@ def built_node(values: Values, ssh: Values, paths: Values, base: Path) -> Node:
 def _api_server(values: Values) -> ApiServer:
     address = url_address(values.get("bindAddress", ""))
     bound = "" if address is None or address.is_unspecified else str(address)
-    return ApiServer(**{**_fields(values), "bind_address": bound})
+    return ApiServer(**{**by_field(ApiServer, values), "bind_address": bound})
 
 
 def _worker(values: str | Values, ssh: Values, paths: Values, base: Path) -> Worker:
     own: Values = {"host": values} if isinstance(values, str) else values
-    return Worker(host=own["host"], ssh=_ssh({**ssh, **own.get("ssh", {})}, base), paths=Paths(**_fields(paths)))
+    return Worker(
+        host=own["host"], ssh=_ssh({**ssh, **own.get("ssh", {})}, base), paths=Paths(**by_field(Paths, paths))
+    )
 
 
 def built_tools(values: Values, base: Path) -> Tools:
@@ -242,7 +191,7 @@ def built_tools(values: Values, base: Path) -> Tools:
 
 
 def _verify(values: Values) -> Verify:
-    fields = _fields(values)
+    fields = by_field(Verify, values)
     fields["secrets"] = tuple(map(secret_path, fields.get("secrets", ())))
     fields["rbac"] = tuple(map(rbac_path, fields.get("rbac", ())))
     fields["checks"] = tuple(_check(check) for check in fields.get("checks", ()))
@@ -257,7 +206,7 @@ def _check(values: Values) -> OwnCheck:
 
 
 def _own_step(values: Values) -> OwnStep:
-    fields = _fields(values)
+    fields = by_field(OwnStep, values)
     if timeout := fields.pop("timeout", ""):
         fields["timeout"] = parse_duration(timeout)
     return OwnStep(**fields)

@@ -12,9 +12,10 @@ from runbook.model.durations import parse_age
 from runbook.model.object_name import rbac_path, secret_path
 from runbook.model.plan import OwnCheck, StoreLocation
 from runbook.model.recovery_url import fixed_until
-from runbook.planfile.builder import Values, local
+from runbook.planfile.builder import Values
 from runbook.planfile.moments import deletion_errors
 from runbook.planfile.rules import SPEC, Complaint, View
+from runbook.planfile.sources import local
 
 NO_HOSTS = "a drill never logs in to a host; use file://, s3://, gs:// or az://"
 

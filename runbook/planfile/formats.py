@@ -237,7 +237,7 @@ def or_empty(check: Check) -> Check:
 
 _NAME = "letters, digits, . _ - (starting with a letter or digit)"
 _PATH = "an absolute path without .., //, trailing / or special characters, such as /var/lib/etcd"
-_LOCAL = "a path: absolute, ~/…, or relative to the plan file, without .."
+_LOCAL = "a path: absolute, ~/…, or relative to the plan file"
 
 
 def quantity(text: str) -> str:
@@ -299,7 +299,7 @@ FORMATS: dict[str, Format] = {
     "member-name": Format(f"{_NAME}", member_name),
     "member-name-or-empty": Format(f'{_NAME}; "" for none', or_empty(member_name)),
     "member-or-place": Format("local, all, or a node's name", MEMBER),
-    "host": Format("a host name or an IP address", host),
+    "host": Format("a host name or an IP address, also as user@host:port", host),
     "api-endpoint-or-empty": Format('HOST:PORT; "" for none', or_empty(lambda text: etcd_url(f"https://{text}"))),
     "address": Format("an IPv4 or IPv6 address, without brackets", address),
     "endpoint": Format("HOST:PORT", lambda text: etcd_url(f"https://{text}")),

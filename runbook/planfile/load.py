@@ -7,6 +7,7 @@ and do not check whether the snapshot exists. Only ``validate(…, here=True)`` 
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -15,13 +16,24 @@ from runbook.model.backup_plan import Backup
 from runbook.model.drill_plan import Drill
 from runbook.model.fleet_plan import Inventory
 from runbook.model.plan import Plan
-from runbook.planfile import backup, blanks, drill, fleet, layout, moments, repair, webhooks
+from runbook.planfile import (
+    backup,
+    blanks,
+    destinations,
+    drill,
+    fleet,
+    layout,
+    moments,
+    repair,
+    snapshot_option,
+    webhooks,
+)
 from runbook.planfile.builder import build
 from runbook.planfile.kind import kind_of
 from runbook.planfile.pinned import pinned_differences as pinned_differences
 from runbook.planfile.problems import PlanErrors as PlanErrors
 from runbook.planfile.problems import Problem, file_name, in_order, written
-from runbook.planfile.rules import View, errors, host_errors, signer_errors, warnings
+from runbook.planfile.rules import View, errors, host_errors, signer_errors, warn_placeholders, warnings
 from runbook.planfile.schema import BACKUP, DRILL, FLEET, REPAIR, RESTORE, faults, validator
 from runbook.planfile.writer import without_notes
 from runbook.planfile.yaml_tree import MAX_BYTES, Fault, Spot, Unreadable, odd_spaces, parse, position
@@ -44,10 +56,18 @@ def load(path: Path, *, base: Path | None = None, repairs: bool = False) -> Plan
 
 
 def load_with_warnings(
-    path: Path, *, base: Path | None = None, repairs: bool = False
+    path: Path, *, base: Path | None = None, repairs: bool = False, snapshot: str = ""
 ) -> tuple[Plan, tuple[Problem, ...]]:
-    """Load a restore plan like ``load``, and return its warnings too, in file order."""
-    return read(_bytes(path), path, base=base, repairs=repairs)
+    """Load a restore plan like ``load``, and return its warnings too, in file order.
+
+    ``snapshot`` replaces ``spec.snapshot.from``, also in the plan's text. Problems keep their places in the file.
+    """
+    data = _bytes(path)
+    if not snapshot:
+        return read(data, path, base=base, repairs=repairs)
+    values, hints = _checked(data, path, RESTORE, REPAIR, started=base is not None, snapshot=snapshot)
+    plan = build(values, path, snapshot_option.text_with(data, snapshot), (base or path.parent).absolute())
+    return replace(plan, snapshot_option=snapshot), hints
 
 
 def load_backup(path: Path) -> tuple[Backup, tuple[Problem, ...]]:
@@ -123,25 +143,25 @@ def has_valid_hosts(spec: dict[str, Any]) -> bool:
 
 
 def _checked(
-    data: bytes, file: Path, *wanted: str, started: bool = False
+    data: bytes, file: Path, *wanted: str, started: bool = False, snapshot: str = ""
 ) -> tuple[dict[str, Any], tuple[Problem, ...]]:
     """Return a plan's checked values and its warnings. ``wanted`` are the kinds; none for any. Raises PlanErrors."""
     try:
-        return _judged(data, file, wanted, started)
+        return _judged(data, file, wanted, started, snapshot)
     except PlanErrors:
         if not (odd := odd_spaces(data)):
             raise
     # One such character causes errors anywhere, so the others are those of the text as it looks.
     problems = [_problem(file, Fault(Spot(odd.lines[0], odd.column), (), odd.message))]
     try:
-        _judged(blanks.with_spaces(decoded(data)).encode(), file, wanted, started)
+        _judged(blanks.with_spaces(decoded(data)).encode(), file, wanted, started, snapshot)
     except PlanErrors as others:
         problems += [problem for problem in others.problems if problem.line not in odd.lines]
     raise PlanErrors(problems)
 
 
 def _judged(
-    data: bytes, file: Path, wanted: tuple[str, ...], started: bool
+    data: bytes, file: Path, wanted: tuple[str, ...], started: bool, snapshot: str
 ) -> tuple[dict[str, Any], tuple[Problem, ...]]:
     try:
         tree, broken = parse(data)
@@ -150,6 +170,13 @@ def _judged(
     kind = kind_of(tree, wanted)
     if isinstance(kind, Fault):
         raise PlanErrors([_problem(file, f) for f in (*broken, kind)])
+    if snapshot and kind == RESTORE:
+        snapshot_option.put(tree, snapshot)
+    elif snapshot:
+        broken.append(
+            Fault(position(tree, ("kind",)), ("kind",), f"found {kind}, but --snapshot is only for {RESTORE}")
+        )
+    broken += destinations.split(tree)
     moments.fix(tree, started=started)
     values, shapeless = faults(tree, kind)
     found = broken + shapeless
@@ -165,6 +192,7 @@ def _judged(
     found += wrong
     if kind in (RESTORE, REPAIR):
         found += [Fault(position(tree, where), where, says) for where, says in layout.errors(view)]
+        odd += [Fault(position(tree, where), where, says) for where, says in warn_placeholders(view)]
     if kind in (RESTORE, DRILL):
         found += [Fault(position(tree, where), where, says) for where, says in signer_errors(view)]
     if kind == RESTORE and not started:

@@ -13,6 +13,7 @@ from runbook.model.network_address import url_address
 from runbook.model.recovery_url import parse_recovery
 from runbook.model.snapshot_url import SCHEMES, is_reference, parse_reference
 from runbook.planfile.characters import MEMBER, USER, strange
+from runbook.planfile.placeholders import misread
 
 
 def host(text: str) -> str:
@@ -22,7 +23,7 @@ def host(text: str) -> str:
     if text.startswith("-"):
         return "starts with -, like a command option"
     if "@" in text:
-        return "contains a user; set ssh.user instead"
+        return "is not USER@HOST or USER@HOST:PORT"
     if ":" in text or text.startswith("["):
         return _ipv6(text)
     if odd := strange(text, r"A-Za-z0-9._\-"):
@@ -69,9 +70,9 @@ def host_path(text: str) -> str:
     return _components(text) or ("ends with /; remove it" if text.endswith("/") else "")
 
 
-def _components(text: str) -> str:
+def _components(text: str, *, may_go_up: bool = False) -> str:
     parts = text.rstrip("/").split("/")[1:] if text.startswith("/") else text.rstrip("/").split("/")
-    if ".." in parts:
+    if ".." in parts and not may_go_up:
         return "contains .."
     if "" in parts:
         return "contains //"
@@ -92,7 +93,7 @@ def local_path(text: str) -> str:
         return "is a URL"
     if len(text.encode()) > 1024 or any(len(part.encode()) > 255 for part in text.split("/")):
         return "is too long; the limit is 255 bytes for a name and 1024 for a path"
-    return _components(text)
+    return _components(text, may_go_up=True)
 
 
 def etcd_url(text: str) -> str:
@@ -129,6 +130,12 @@ def snapshot_url(text: str) -> str:
     """Check the location of a snapshot: a file here or on a node, a store, or a member's data."""
     if not text.isprintable():
         return "contains a control character"
+    fault = _source(text)
+    # In a URL, the options have messages of their own.
+    return fault and (misread(text.partition("?")[0]) or fault)
+
+
+def _source(text: str) -> str:
     try:
         recovery = parse_recovery(text)
     except ValueError as error:
@@ -177,7 +184,7 @@ def store_url(text: str) -> str:
     if "?" in rest or "#" in rest:
         return "contains ?, which is only for spec.snapshot.from of a restore plan" if "?" in rest else "contains #"
     if scheme == "file":
-        return _file_url(text, unquote(rest))
+        return _file_url(text, unquote(rest)) or _components(unquote(rest))
     first, slash, path = rest.partition("/")
     if scheme == "host":
         fault = host_path((slash + path).rstrip("/"))

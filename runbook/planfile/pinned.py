@@ -3,26 +3,12 @@
 from __future__ import annotations
 
 import re
+from dataclasses import fields, is_dataclass
 from typing import Any
 
 from runbook.model.plan import Plan
-from runbook.planfile.builder import FIELDS
-
-_KEYS = {field: key for key, field in FIELDS.items()}
-_PLACES = {
-    "name": "metadata.name",
-    "ticket": "metadata.ticket",
-    "fresh_hosts": "spec.restore.freshHosts",
-    "readdress": "spec.restore.readdress",
-    "newer_copies": "spec.snapshot.newerCopies",
-    "owner": "spec.restore.owner",
-    "strategy": "spec.restore.strategy",
-}
-_RUNS_AS = {
-    "spec.runs_as.etcd": "spec.etcd.runsAs",
-    "spec.runs_as.etcd_unit": "spec.etcd.unit",
-    "spec.runs_as.control_plane": "spec.controlPlane.runsAs",
-}
+from runbook.model.plan_keys import key_of
+from runbook.model.repair import Repair
 
 
 def pinned_differences(old: Plan, new: Plan) -> list[str]:
@@ -33,13 +19,7 @@ def pinned_differences(old: Plan, new: Plan) -> list[str]:
     """
     if type(old) is not type(new):
         return ["kind"]
-    before, after = old.pinned(), new.pinned()
-    found: list[str] = []
-    for field in before:
-        place = _PLACES.get(field, f"spec.{_KEYS.get(field, field)}")
-        found += _differences(before[field], after[field], place)
-    found = [_RUNS_AS.get(place, place) for place in _common(found, len(old.nodes))]
-    found = ["spec.controlPlane.hosts" if place.endswith("].services") else place for place in found]
+    found = _common(_differences(old.pinned(), new.pinned(), "spec"), len(old.nodes))
     for index, node in enumerate(old.nodes):
         found = [place.replace(f"spec.nodes[{index}]", f"spec.{old.key_of(node)}") for place in found]
     if len(old.api_only) != len(new.api_only):
@@ -60,18 +40,16 @@ def _common(found: list[str], nodes: int) -> list[str]:
 def _differences(old: Any, new: Any, place: str) -> list[str]:
     if old == new:
         return []
-    if isinstance(old, dict) and isinstance(new, dict):
-        keys = [key for key in old if key in new]  # repairs with different verbs have different options
-        return [found for key in keys for found in _differences(old[key], new[key], _below(place, key))]
-    records = isinstance(old, list) and isinstance(new, list) and all(isinstance(x, dict) for x in old + new)
-    if records and len(old) == len(new):
-        pairs = enumerate(zip(old, new, strict=True))
-        return [found for index, (a, b) in pairs for found in _differences(a, b, f"{place}[{index}]")]
-    return [place]
-
-
-def _below(place: str, field: str) -> str:
-    """Return the plan key of a field. The fields derived from a snapshot's source belong to ``from``."""
-    if place == "spec.snapshot" and field in ("path", "node", "name", "trouble"):
-        return "spec.snapshot.from"
-    return f"{place}.{_KEYS.get(field, field)}"
+    if isinstance(new, Repair) and (old.verb, old.target) != (new.verb, new.target):
+        return [f"{place}.{new.verb}"]
+    places = []
+    if is_dataclass(old) and is_dataclass(new):
+        for field in fields(new):
+            key = key_of(field)
+            below = key if "." in key else f"{place}.{key}"
+            if field.compare:
+                places += _differences(getattr(old, field.name), getattr(new, field.name), below)
+    elif isinstance(new, tuple) and len(old) == len(new) and all(map(is_dataclass, new)):
+        for index, entry in enumerate(new):
+            places += _differences(old[index], entry, f"{place}[{index}]")
+    return places or [place]

@@ -17,6 +17,7 @@ from runbook.model.services import SYSTEMD
 from runbook.model.snapshot_url import OBJECTS, is_reference
 from runbook.model.webhook import SECRET_KEYS
 from runbook.planfile import locations as places
+from runbook.planfile.placeholders import misread
 from runbook.planfile.problems import Where, nearest, shown, written
 from runbook.planfile.schema import resolved, schema
 
@@ -189,6 +190,7 @@ def _one_local(view: View) -> Iterator[Complaint]:
         yield local[1], f"found local for {len(local)} hosts; allowed: only in the `ssh` of the node that runs runbook"
 
 
+CLIENT_PORT = "2379 is the port for clients, and peers usually have 2380; if your peers do use 2379, set clientURLs"
 LOOPBACK = (
     "a loopback address reaches only the host itself; use the host's own address, and advertise it in the host's "
     "etcd.yaml (--advertise-client-urls, --initial-advertise-peer-urls)"
@@ -206,6 +208,10 @@ def _urls(view: View) -> Iterator[Complaint]:
             found += [(places.endpoint(url), where, url) for url, where in own.items()]
         if view.get((*at, "clientURLs"), "default") == "default":
             peers = {where: default_client_urls((url,))[0] for where, url in view.texts((*at, "peerURLs"))}
+            for where, url in view.texts((*at, "peerURLs")):
+                if places.endpoint(url) == places.endpoint(peers[where]):
+                    del peers[where]
+                    yield where, f"found {shown(url)}; {CLIENT_PORT}"
             own = {url: where for where, url in reversed(peers.items())}
             found += [(places.endpoint(url), where, f"{url} (clientURLs by default)") for url, where in own.items()]
     # Loopback is a different address on each host. Within one node's URLs it counts like any other address.
@@ -403,6 +409,19 @@ def warnings(view: View) -> Iterator[Complaint]:
     text = view.get(where, "120s")
     if isinstance(text, str) and parse_duration(text) < GRACE:
         yield where, f"{text} is shorter than the {GRACE:g} s that the kubelet gives a pod to stop; use a longer time"
+
+
+def warn_placeholders(view: View) -> Iterator[Complaint]:
+    """Warn about a source that would be taken for the name of a local file."""
+    nodes: dict[str, str] = {}
+    for at in view.entries(NODES):
+        if name := view.get((*at, "name")):
+            nodes |= {name: name, view.get((*at, "host")): name}
+    undeletes = [at for at in view.entries((*SPEC, "repair")) if view.given((*at, "undelete"))]
+    for at in ((*SPEC, "snapshot"), *undeletes):
+        source = view.get((*at, "from"))
+        if source and (looks := misread(source, nodes)):
+            yield (*at, "from"), f"{shown(source)} {looks}"
 
 
 def warn_sudo(view: View) -> Iterator[Complaint]:

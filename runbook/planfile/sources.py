@@ -20,12 +20,24 @@ _OF_KUBESPRAY = re.compile(r"etcd-\d{4}-\d\d-\d\d_\d\d:\d\d:\d\d")
 """Beside ``snapshot.db``, such a folder may have a ``member`` with only etcd's v2 data."""
 
 
+def local(path: str, base: Path) -> Path:
+    """Return a path on the responder's machine as absolute, with ``~/`` expanded.
+
+    Symbolic links are resolved only to get rid of ``..``, which stores and systemd refuse.
+    """
+    whole = base / os.path.expanduser(path)
+    if ".." not in path.split("/"):
+        return whole
+    last = max(index for index, part in enumerate(whole.parts) if part == "..")
+    return Path(os.path.realpath(Path(*whole.parts[: last + 1])), *whole.parts[last + 1 :])
+
+
 def through_store(source: str, base: Path) -> str:
     """Return the URL for such a path on this machine, and any other source as it is. A path begins at ``base``."""
     place, _, query = source.partition("?")
     if not place or ("://" in place and not place.startswith("file:///")):
         return source
-    path = Path(unquote(place.removeprefix("file://"))) if "://" in place else base / os.path.expanduser(place)
+    path = Path(unquote(place.removeprefix("file://"))) if "://" in place else local(place, base)
     options = {pair.partition("=")[0] for pair in query.split("&") if pair}
     if options & {"latest", "at", "name"}:
         url = source if "://" in place or not os.path.isdir(path) else f"{path.resolve().as_uri()}?{query}"

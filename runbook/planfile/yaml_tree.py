@@ -151,7 +151,10 @@ def _broken(text: str, error: yaml.MarkedYAMLError) -> Unreadable:
         context += f" that starts at {_spot(begun)}"
     says = ", ".join(filter(None, (context, error.problem)))
     if "mapping values are not allowed" in says:  # the parser's wording; it may notice one line late
-        says += "; is a space missing after a colon, here or in the line above?"
+        if ": " in _BREAK.split(text)[at.line - 1][: at.column - 1]:
+            says += "; this value has a colon and a space, so put the whole value in single quotes"
+        else:
+            says += "; is a space missing after a colon, here or in the line above?"
     return Unreadable(at, f"this is not valid YAML: {says}")
 
 
@@ -226,6 +229,7 @@ class _Builder:
         return node
 
     def _fill(self, node: Mapping | Sequence, where: Where, depth: int) -> None:
+        merged: list[Tree] = []
         while not isinstance(event := next(self._events), yaml.CollectionEndEvent):
             if isinstance(node, Sequence):
                 node.items.append(value := self._value(event, (*where, len(node.items)), depth))
@@ -233,12 +237,27 @@ class _Builder:
                 key = self._value(event, where, depth)
                 name = self._key(node, key, self._at(event), where)
                 value = self._value(next(self._events), where if name is None else (*where, name), depth)
-                if name is not None:
+                if name == "<<" and isinstance(key, Scalar) and key.plain:
+                    merged = value.items if isinstance(value, Sequence) else [value]
+                elif name is not None:
                     node.items[name] = value
                 node.size += key.size
                 node.height = max(node.height, key.height + 1)
             node.size += value.size
             node.height = max(node.height, value.height + 1)
+        if isinstance(node, Mapping):
+            self._merge(node, merged, where)
+
+    def _merge(self, node: Mapping, others: list[Tree], where: Where) -> None:
+        """Add the keys of ``<<``. As YAML defines it, the mapping's own keys win, and then the earlier mappings."""
+        for other in others:
+            if not isinstance(other, Mapping):
+                message = "the merge key << takes a mapping, such as *name, or a list of mappings"
+                self.faults.append(Fault(node.keys["<<"], where, message))
+                return
+            for name, value in other.items.items():
+                node.items.setdefault(name, value)
+                node.keys.setdefault(name, other.keys[name])
 
     def _alias(self, name: str, at: Spot, where: Where) -> Tree:
         if name not in self._anchors:
@@ -257,8 +276,8 @@ class _Builder:
         """Return the text of a key, None if its value must be dropped."""
         if not isinstance(node, Scalar):
             message = "found a list or mapping as a key; a key must be text"
-        elif node.plain and node.text == "<<":
-            message = "found the merge key <<, which is not allowed: write the keys out"
+            if isinstance(node, Mapping) and at == Spot(mapping.at.line, mapping.at.column + 1):
+                message = "found {{, which looks like a variable, but runbook expands none; write the value itself"
         elif node.text in mapping.keys:
             where = (*where, node.text)
             message = f"duplicate key, first at {mapping.keys[node.text]}; remove one of them"

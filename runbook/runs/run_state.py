@@ -27,6 +27,8 @@ LEFT_OUT = "left_out"
 """Field of the first line: the nodes that a repair does without. Unlike absent nodes, they have no pending steps."""
 RECOVERED = "recovered"
 """The field of the first line that says how the snapshot was built from a write-ahead log."""
+SNAPSHOT_GIVEN = "snapshot_given"
+"""In the first line: ``--snapshot`` has replaced the source in the plan's file."""
 FOUND = "snapshot_found"
 """Field of the first line: the URL of the snapshot found in a store. Later engines use the same snapshot."""
 

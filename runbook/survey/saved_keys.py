@@ -110,7 +110,10 @@ FORMS: Forms = {
     Setup: Form("name key"),
     Written: Form("name peer_urls client_urls"),
     plan.Node: Form("name host peer_urls client_urls ssh paths api_server services"),
-    plan.Ssh: Form("user port identity_file known_hosts_file jump sudo connect_timeout transport machine_id"),
+    plan.Ssh: Form(
+        "user port identity_file known_hosts_file jump sudo connect_timeout transport machine_id",
+        left_out="user_is_default",
+    ),
     plan.Paths: Form("manifests data_dir wal_dir etcd_ca etcd_cert etcd_key kubeconfig workspace"),
     plan.ApiServer: Form("bind_address secure_port"),
     plan.Worker: Form("host ssh paths"),

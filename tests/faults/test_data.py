@@ -281,6 +281,7 @@ def test_the_same_snapshot_twice(row: Row) -> None:
     first = run_of(row)
     for number in range(5):
         row.put("between", str(number))
+    row.write_plan(cluster={"bumpRevision": 1_000_000_000})  # only the default would grow
     said = row.runbook("run", row.plan, "--yes", code=3)
     _, found, rest = said.stderr.partition("spec.cluster.bumpRevision: ")
     assert found, said.stderr

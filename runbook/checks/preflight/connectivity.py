@@ -17,6 +17,7 @@ from runbook.hosts.commands import ask, is_member, script, ssh_command
 from runbook.model import repair_order
 from runbook.model.check import Answers, Check, heard, places
 from runbook.model.finding import DEAD_WORKER, Finding, Severity, TriageAdvice
+from runbook.model.login_options import login_of
 from runbook.model.network_address import url_address
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, RunInputs, Target
@@ -29,7 +30,7 @@ def _advice(place: Node | Worker, trouble: Trouble) -> str:
     known, attempt = place.ssh.known_hosts_file, ssh_command(place, "true")
     match trouble.cause:
         case Cause.SUDO_REFUSED if not trouble.check:
-            allow = sudo_remedy(place.ssh.user, trouble.text)
+            allow = sudo_remedy(login_of(place).user, trouble.text)
             return f"on {place.host}, {allow}, or log in as root: spec.ssh.user: root"
         case Cause.KEY_CERTIFIED:
             return f"add the host's own key to {known}: {trouble.fix}"
@@ -108,7 +109,7 @@ def _reached(check: Check, plan: Plan, answers: Answers, absent: Sequence[str]) 
                 )
                 yield replace(say(place.name, saw, do), code=SUDO.cause)
             else:
-                yield check.ok(place.name, f"{place.ssh.user}@{place.host} answers, and runs commands as root")
+                yield check.ok(place.name, f"{login_of(place).user}@{place.host} answers, and runs commands as root")
 
 
 class Reachable(Check, id="Reachable"):

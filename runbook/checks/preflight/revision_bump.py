@@ -13,22 +13,31 @@ from runbook.base.text import listed
 from runbook.checks.facts.cluster import STATUS, answering
 from runbook.checks.preflight.snapshot_content import fetched
 from runbook.checks.preflight.snapshot_integrity import status_there
-from runbook.checks.surveyed import Surveyed, looked
+from runbook.checks.surveyed import Surveyed, examined, looked
 from runbook.cluster import etcd
 from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.hosts.commands import is_member
+from runbook.hosts.parallel import Fleet
 from runbook.members.recovery.account import BUILT_EARLIER
+from runbook.members.recovery.disks import host_disks
 from runbook.model.check import Answers, heard
 from runbook.model.finding import NO_ACTION, Finding
 from runbook.model.generation import HIGHEST
-from runbook.model.plan import Plan
-from runbook.model.step import Command, RunInputs, Target
+from runbook.model.plan import Cluster, Plan, RestorePlan
+from runbook.model.step import Command, Effect, RunInputs, Target
+from runbook.model.transport import Hosts
+from runbook.runs.entries import CheckResult
+from runbook.runs.run_state import RunState
 from runbook.sources.opening.flaws import Flawed
 
 UNREAD = "snapshot-revision-unknown"
 """The code of the finding that the snapshot's revision could not be read."""
 MARGIN = 1_000_000_000
 """etcd's own advice: enough for a week at under 1,500 writes per second."""
+HEADROOM = 10_000_000
+"""Revisions that a busy cluster may make between the checks and the outage."""
+GROWN = "grown_bump"
+"""In a finding's data: the bump that the run takes instead of the default."""
 
 
 FRESH = 3600 * 1_000_000
@@ -39,6 +48,27 @@ def enough(living: int, snapshot: int) -> int:
     """Return a bump that lifts the snapshot above the current revision, with a margin for writes until the outage."""
     exact = living - snapshot + MARGIN
     return -(-exact // 1_000_000) * 1_000_000
+
+
+def billions(living: int, snapshot: int) -> int:
+    """Return the bump of a plan that names none: as many billions as it takes to stay above the current revision."""
+    return max(1, (living + HEADROOM - snapshot) // MARGIN + 1) * MARGIN
+
+
+def with_grown_bump(plan: Plan, past: RunState, *, final: bool = False) -> Plan:
+    """Return a run's plan with the bump that its checks have journalled.
+
+    The bump is ``final`` once the snapshot goes to the hosts, because all of them must restore it with the same number.
+    """
+    if not isinstance(plan, RestorePlan) or not plan.cluster.bump_may_grow:
+        return plan
+    bump = Cluster.bump_revision
+    for result in past.entries(CheckResult):
+        grown = result.data.get(GROWN)
+        if result.check == Bump.id() and isinstance(grown, int) and grown <= HIGHEST:
+            bump = max(bump, grown)
+    final = final or bool(past.back.number) or past.began(Effect.STAGES_SNAPSHOT)
+    return replace(plan, cluster=replace(plan.cluster, bump_revision=bump, bump_may_grow=not final))
 
 
 def beyond(now: float) -> int:
@@ -86,6 +116,19 @@ class Bump(Surveyed, id="Bump"):
         except (Flawed, ValueError, OSError):
             return None
 
+    def examine(self, plan: Plan, bound: RunInputs, answers: Answers, hosts: Hosts) -> int:
+        """The highest revision in the databases of a dead cluster, if the bump depends on it; else 0.
+
+        An earlier restore may have raised it. Only a few pages are read, over connections of their own.
+        """
+        if not plan.restore.cluster.bump_may_grow or answering(answers) or _on_disks(plan):
+            return 0
+        nodes = [Target(plan, bound, node) for node in STATUS.of(answers)]
+        if not (nodes and isinstance(hosts, Fleet)):
+            return 0
+        with host_disks(nodes) as disks:
+            return max((disk.revision for disk in disks if disk.settled and disk.revision <= HIGHEST), default=0)
+
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """With a lower revision, watches would continue at revisions that now have another meaning."""
         snapshot = _snapshot_revision(plan, answers)
@@ -97,6 +140,11 @@ class Bump(Surveyed, id="Bump"):
             return
         revisions = {node.name: one.revision for node, one in answering(answers).items() if one.revision <= HIGHEST}
         bump = plan.restore.cluster.bump_revision
+        highest = max(_on_disks(plan), examined(self.examine, answers) or 0, *revisions.values())
+        if plan.restore.cluster.bump_may_grow and billions(highest, snapshot) > Cluster.bump_revision:
+            bump = max(bump, billions(highest, snapshot))
+            saw = f"the cluster has reached revision {highest}, so the bump grows to {bump}"
+            yield self.warns("", saw, "no action needed: the plan names no bump", {**NO_ACTION, GROWN: bump})
         restored = snapshot + bump
         if bump == 0:
             do = "set spec.cluster.bumpRevision: 1000000000 in the plan"

@@ -10,6 +10,7 @@ from urllib.parse import quote
 
 from runbook.base import untrusted
 from runbook.base.text import listed, plural
+from runbook.checks.local_scripts import directory_of_check
 from runbook.checks.preflight.node_names import is_at, kube_name, told_by_runtime, workers_of
 from runbook.checks.preflight.snapshot_content import names as some
 from runbook.checks.scripts import shell
@@ -403,7 +404,8 @@ class OwnChecks(OnCluster, id="OwnChecks"):
 
     def local(self, plan: Plan, bound: RunInputs) -> Sequence[Command]:
         """The plan's checks for the responder's machine."""
-        return [_own(c.run, c.within) for c in plan.verify.checks if c.on == "local"]
+        checks = (check for check in plan.verify.checks if check.on == "local")
+        return [replace(_own(c.run, c.within), directory=str(directory_of_check(plan, c.run))) for c in checks]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Judge by the exit code."""

@@ -12,7 +12,8 @@ from runbook.hosts import this_machine
 from runbook.hosts.host_argument import as_configured, targets_of
 from runbook.model.plan import Node, Plan, Ssh, Worker
 from runbook.planfile import writer
-from runbook.planfile.yaml_tree import as_text, parse, text_at
+from runbook.planfile.destinations import editable
+from runbook.planfile.yaml_tree import text_at
 
 
 def from_here(plan: Plan, words: Sequence[str]) -> bytes:
@@ -23,7 +24,7 @@ def from_here(plan: Plan, words: Sequence[str]) -> bytes:
     own = next(filter(_is_this_machine, plan.nodes), None) if any(one.ssh.is_local for one in typed) else None
     if own == was:
         return plan.text
-    plain = as_text(parse(plan.text)[0])
+    plain = editable(plan.text)
     spec = plain["spec"]
     entries = (*spec["nodes"], *spec.get("controlPlane", {}).get("hosts", []), *spec.get("workers", []))
     for entry in (entry for entry in (spec, *entries) if isinstance(entry, dict)):

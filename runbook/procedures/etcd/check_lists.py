@@ -5,6 +5,7 @@ from __future__ import annotations
 from runbook.checks.fresh_hosts.bundle import BundleFits
 from runbook.checks.fresh_hosts.endpoint import EndpointServed, OldClusterGone
 from runbook.checks.fresh_hosts.machines import MachinePrograms, NewMachines
+from runbook.checks.local_scripts import LocalScripts
 from runbook.checks.moving.addresses import NewAddresses, Signing
 from runbook.checks.moving.outcome import Moved
 from runbook.checks.preflight.admission_webhooks import AdmissionWebhooks
@@ -131,6 +132,7 @@ PREFLIGHT = CheckList(
         WorkspacePrograms(),
         ToolArchitecture(),
         Webhooks(),
+        LocalScripts(),
         SudoRecords(),
         ClusterApiRestore(),
     ),
@@ -197,7 +199,17 @@ ON_FRESH_HOSTS = CheckList(
     (
         *(Reachable(), Locks(), Clocks(), NewMachines(), MachinePrograms(), EtcdTools(), PeerPorts(), OldClusterGone()),
         *(FollowedLogEnd(), SnapshotChoice(), SnapshotWhole(), SnapshotContent(), KnownObjects(), BundleFits()),
-        *(Token(), Bump(), WhatIsLost(), DataDisk(), DiskSpace(), WorkspaceOwner(), Webhooks(), NewerVersions()),
+        *(
+            Token(),
+            Bump(),
+            WhatIsLost(),
+            DataDisk(),
+            DiskSpace(),
+            WorkspaceOwner(),
+            Webhooks(),
+            LocalScripts(),
+            NewerVersions(),
+        ),
         *(Peers(), EndpointServed(), AdmissionWebhooks(), WorkspacePrograms(), ToolArchitecture()),
         *(DisksWork(), Quota(), OtherJobs(), OwnerExists(), SudoRecords(), ClusterApiRestore()),
     ),

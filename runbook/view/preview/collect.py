@@ -145,6 +145,7 @@ def digest(outlook: RunOutline) -> str:
         "version": __version__,
         "plan": plan_digest(portable(outlook.plan, content_known=bound.known)),
         "snapshot": bound.sha256,
+        "bump_may_grow": isinstance(outlook.plan, RestorePlan) and outlook.plan.cluster.bump_may_grow,
         "stored": bound.stored_sha256,
     }
     offline = _sha256(plain | _steps(outlook))

@@ -10,6 +10,7 @@ from runbook.cluster import add_ons, api_leases
 from runbook.cluster.clients import etcdctl
 from runbook.hosts.commands import as_root
 from runbook.model import data_places
+from runbook.model.login_options import login_of
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
 from runbook.view.preview.quoting import quote
@@ -43,7 +44,7 @@ def sentence(todo: Mapping[str, str]) -> str:
 
 
 def _kubectl(n: Target, *words: str) -> str:
-    return " ".join(map(quote, as_root(n.node.ssh, ("kubectl", "--kubeconfig", n.node.paths.kubeconfig, *words))))
+    return " ".join(map(quote, as_root(login_of(n.node), ("kubectl", "--kubeconfig", n.node.paths.kubeconfig, *words))))
 
 
 def _typed(command: Command) -> str:

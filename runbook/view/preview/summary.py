@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from runbook.base.layout import Screen
 from runbook.base.text import columns, listed, printable, visible
 from runbook.model import data_places
+from runbook.model.login_options import login_of
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.step import Phase, RunInputs, Target
@@ -75,7 +76,7 @@ def render(
 
 
 def _hosts(whole: RunOutline) -> list[str]:
-    rows = [(n.name, f"{n.ssh.user}@{n.host}", " ".join(n.peer_urls) or "API server") for n in whole.plan.nodes]
+    rows = [(n.name, f"{login_of(n).user}@{n.host}", " ".join(n.peer_urls) or "API server") for n in whole.plan.nodes]
     rows += [(w.name, f"{w.ssh.user}@{w.host}", "worker") for w in whole.plan.workers[:AT_ONCE]]
     if more := len(further(whole.plan)):
         rows.append((f"and {more} more", "", "workers"))

@@ -140,6 +140,8 @@ def _restore_rows(whole: RunOutline, note: str, checked: Checked | None) -> list
     plan, cluster = whole.plan.restore, whole.plan.restore.cluster
     seen = checked.sha256 if checked else ""
     bump = f"every revision raised by {cluster.bump_revision}" if cluster.bump_revision else "revisions not raised"
+    if cluster.bump_may_grow:
+        bump += " or more"
     marked = "older revisions marked as compacted" if cluster.mark_compacted else "older revisions not marked"
     return [
         ("snapshot", printable(plan.snapshot.source)),

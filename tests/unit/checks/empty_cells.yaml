@@ -29,7 +29,7 @@ KubeletActive Runtime RuntimeAfterUpload KubeletObeys:
 ServicesStart:
   newMachines: The run writes the manifests and sets the kubelet up. NewMachines looks at the kernel.
   clearAlarm prepareRestore: It waits for no service to start.
-KubeletObeys ApiAddress Webhooks:
+KubeletObeys ApiAddress Webhooks LocalScripts:
   rollback: It only informs, and the run's question has done so.
 WorkspacePrograms ToolArchitecture:
   rollback: It runs its programs in that directory while it prepares, before anything is stopped.

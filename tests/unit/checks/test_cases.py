@@ -24,6 +24,7 @@ VARIES = re.compile(r"\b[0-9a-f]{12}…|(?<=bumpRevision: )\d{16}|while parsing 
 """Fingerprints of keys that the tests generate, a bump that comes from the time, and PyYAML's words."""
 SCALE = [Severity.OK, Severity.WARNS, Severity.BLOCKS, Severity.HELD]
 ELSEWHERE = {
+    "local-scripts",
     "snapshot-content",
     "admission-webhooks",
     "sudo-records",

@@ -83,7 +83,7 @@ def test_the_schema_is_good_closed_and_its_formats_known() -> None:
 
     def visit(part: Any) -> None:
         if isinstance(part, dict):
-            if part.get("type") == "object":
+            if "properties" in part:  # labels and annotations have free keys
                 assert part["additionalProperties"] is False
             if isinstance(form := part.get("format"), str):
                 assert form in FORMATS

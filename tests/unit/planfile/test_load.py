@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import subprocess
 import sys
-from dataclasses import fields, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -27,8 +27,8 @@ from runbook.model.plan import (
     Verify,
 )
 from runbook.model.plan_digest import plan_digest
+from runbook.model.plan_keys import keys_of
 from runbook.model.webhook import SecretFrom, Webhook
-from runbook.planfile.builder import FIELDS
 from runbook.planfile.formats import FORMATS
 from runbook.planfile.load import (
     load,
@@ -201,11 +201,10 @@ def test_the_schema_comes_with_the_package() -> None:
 
 def test_every_field_has_a_key() -> None:
     """Each of the dataclasses' fields can be said in a plan, but for those that are worked out."""
-    keys = {key for key, _, _ in every_key()} | {"services"}  # follows from the list that has the host
-    names = {field: key for key, field in FIELDS.items()}
+    keys = {key for key, _, _ in every_key()}
     for kind in (Ssh, Tools, Paths, Timeouts, Cluster, Verify, OwnCheck, Node, Webhook, SecretFrom):
-        for field in fields(kind):
-            assert names.get(field.name, field.name) in keys, f"{kind.__name__}.{field.name}"
+        for field, key in keys_of(kind).items():
+            assert key in keys, f"{kind.__name__}.{field}"
 
 
 def test_everything_given(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import re
 import string
-from dataclasses import asdict
+from dataclasses import is_dataclass
 from pathlib import Path
 from typing import Any
 
@@ -34,8 +34,8 @@ from runbook.model.plan import (
     default_client_urls,
 )
 from runbook.model.plan_digest import plan_digest
+from runbook.model.plan_keys import by_key
 from runbook.model.webhook import EVENTS, SecretFrom, Webhook
-from runbook.planfile.builder import FIELDS
 from runbook.planfile.formats import FORMATS
 from runbook.planfile.load import PlanErrors, Problem, pinned_differences, read
 from runbook.planfile.problems import nearest, shown
@@ -131,7 +131,6 @@ def test_no_edit_is_too_strange(at: int, drop: int, put: bytes) -> None:
 
 # --- good plans, there and back ---------------------------------------------------------------------------------
 
-NAMES = {field: key for key, field in FIELDS.items()}
 words = st.from_regex(r"[a-z0-9]([a-z0-9._-]{0,8}[a-z0-9])?", fullmatch=True)
 labels = st.from_regex(r"[a-z]([a-z0-9-]{0,8}[a-z0-9])?", fullmatch=True)
 paths = st.lists(words, min_size=1, max_size=3).map(lambda parts: "/top/" + "/".join(parts))
@@ -216,20 +215,19 @@ def as_file(plan: Plan) -> str:
             return str(v)
         if v is None:
             return ""
-        if isinstance(v, dict):
-            return {NAMES.get(k, k): value(k, x) for k, x in v.items()}
+        if is_dataclass(v):
+            return {k: value(k, x) for k, x in by_key(v).items()}
         return [value(field, x) for x in v] if isinstance(v, (tuple, list)) else v
 
-    plain = value("", asdict(plan))
+    plain = value("", plan)
     spec = {key: plain[key] for key in ("cluster", "nodes", "workers", "tools", "timeouts", "verify", "notify")}
     runtime = ("path", "node", "name", "trouble", "fingerprints", "recovery", "base", "account", "warnings", "bundle")
-    runtime += ("by_date", "literal")
+    runtime += ("byDate", "literal")
     spec["snapshot"] = {k: v for k, v in plain["snapshot"].items() if k not in runtime}
     place = spec["snapshot"].pop("store") or {}
     spec["snapshot"]["store"] = {k: v for k, v in place.items() if k in ("endpoint", "region")}
     spec["restore"] = {"owner": plain["owner"]}
-    spec["nodes"] = [{k: v for k, v in node.items() if k != "services"} for node in spec["nodes"]]
-    spec["paths"] = value("", asdict(plan.nodes[0].paths))
+    spec["paths"] = value("", plan.nodes[0].paths)
     spec["workers"] = [{k: v for k, v in w.items() if k != "paths"} for w in spec["workers"]]
     metadata = {"name": plan.name, "ticket": plan.ticket}
     return yaml.safe_dump(
@@ -411,11 +409,12 @@ def test_nothing_leaves_its_place_in_a_command_line(name: str) -> None:
             assert ".." not in text.split("/") or name == "kms-key-or-empty", text  # a key's name is not a path
 
 
-@given(st.sampled_from(["host-path", "local-path", "snapshot-url"]), st.lists(st.sampled_from(["..", ".", "", "a"])))
-def test_no_path_goes_up(name: str, parts: list[str]) -> None:
+@given(st.sampled_from(["host-path", "store-url"]), st.lists(st.sampled_from(["..", ".", "", "a"])))
+def test_no_path_of_a_host_or_a_store_goes_up(name: str, parts: list[str]) -> None:
     for text in ("/".join(parts), "/" + "/".join(parts), "file:///" + "/".join(parts), "~/" + "/".join(parts)):
         if ".." in parts:
             assert FORMATS[name].fault(text)
+            assert FORMATS["snapshot-url"].fault(f"host://m1/{text}")
 
 
 @given(st.sampled_from(sorted(FREE)), st.text(st.sampled_from("a\n\t\r\0\x1b\x7f\x85\u2028\u202e /.-"), max_size=8))

@@ -55,17 +55,21 @@ def test_a_command_that_needs_a_snapshot_refuses_a_repair() -> None:
 
 
 @pytest.mark.parametrize(
-    ("entry", "key"), [("replace: m1, discardWrites: true", "discardWrites"), ("reissueCertificates: m1", "verb")]
+    ("entry", "key", "back"),
+    [
+        ("replace: m1, discardWrites: true", "discardWrites", "discardWrites"),
+        ("reissueCertificates: m1", "reissueCertificates", "replace"),
+    ],
 )
-def test_a_resume_may_not_change_a_verb_or_the_consent_to_lose_writes(entry: str, key: str) -> None:
+def test_a_resume_may_not_change_a_verb_or_the_consent_to_lose_writes(entry: str, key: str, back: str) -> None:
     one, other = plan("replace: m1"), plan(entry)
     assert planfile.pinned_differences(one, other) == [f"spec.repair[0].{key}"]
-    assert planfile.pinned_differences(other, one) == [f"spec.repair[0].{key}"]
+    assert planfile.pinned_differences(other, one) == [f"spec.repair[0].{back}"]
 
 
 def test_the_repairs_are_pinned() -> None:
     one, other = plan("replace: m1"), plan("replace: m2")
-    assert planfile.pinned_differences(one, other) == ["spec.repair[0].target"]
+    assert planfile.pinned_differences(one, other) == ["spec.repair[0].replace"]
     assert plan_digest(one) != plan_digest(other)
 
 

@@ -44,7 +44,7 @@ def changed(value: Any) -> Iterator[tuple[str, Any]]:
     """The value with one thing in it changed, for each thing in it."""
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         for field in dataclasses.fields(value):
-            if isinstance(value, Plan) and field.name in ("file", "text"):
+            if not field.compare:  # where the plan came from, and which keys it leaves out
                 continue
             if isinstance(value, Snapshot):
                 if field.name in ("name", "trouble", "account", "bundle", "by_date"):  # only fetching sets these

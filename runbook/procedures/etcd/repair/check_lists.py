@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from runbook.checks.local_scripts import LocalScripts
 from runbook.checks.moving.addresses import NewAddresses, Signing
 from runbook.checks.moving.outcome import Moved, WorkersFollow
 from runbook.checks.preflight.cluster_api import ClusterApi
@@ -77,6 +78,7 @@ REPAIR = CheckList(
         WorkspacePrograms(),
         ToolArchitecture(),
         Webhooks(),
+        LocalScripts(),
         NewerVersions(),
         SudoRecords(),
         ClusterApi(),
@@ -105,7 +107,16 @@ REVERT = CheckList(
     "revert",
     (
         *(Reachable(), Locks(), Clocks(), OtherJobs(), OtherManifests(), DisksWork(), StaysFenced(), FormerManifests()),
-        *(OwnData(), Quorum(), DataDisk(), WorkspaceOwner(), WorkspacePrograms(), Webhooks(), NewerVersions()),
+        *(
+            OwnData(),
+            Quorum(),
+            DataDisk(),
+            WorkspaceOwner(),
+            WorkspacePrograms(),
+            Webhooks(),
+            LocalScripts(),
+            NewerVersions(),
+        ),
         ToolArchitecture(),
         LoginAddress(),
         WholeLog(),
@@ -117,7 +128,8 @@ REVERT = CheckList(
 """Before manifests are reverted. The other checks of a repair would judge the faulty manifests that it replaces."""
 
 UNDELETE = CheckList(
-    "undelete", (Reachable(), Locks(), Undeletable(), AlarmsBefore(), WorkspaceOwner(), Webhooks(), SudoRecords())
+    "undelete",
+    (Reachable(), Locks(), Undeletable(), AlarmsBefore(), WorkspaceOwner(), Webhooks(), LocalScripts(), SudoRecords()),
 )
 UNDELETED = CheckList(
     "undeleted",

@@ -1,0 +1,128 @@
+"""The scripts that a plan runs on the responder's machine: where they start, and whether they are there."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+from runbook.checks.surveyed import looked
+from runbook.model.check import Answers, Check
+from runbook.model.finding import Finding, Severity
+from runbook.model.own_step import LOCAL
+from runbook.model.plan import Plan, RestorePlan
+from runbook.model.step import RunInputs
+
+_INTERPRETER = re.compile(r"(ba|da|z|k)?sh|python[\d.]*|perl|ruby|node|source|\.")
+_INLINE = re.compile(r"-[a-z]*[cms]|-")
+"""After such an option, an interpreter reads no script from a file."""
+_BEFORE_A_PROGRAM = re.compile(
+    r"\w+=.*|-.*|[\d.]+[smh]?|env|exec|sudo|time|timeout|nice|if|then|else|do|while|until|!|\{"
+)
+_LITERAL = re.compile(r"[\w./~+@ -]+")
+_SEPARATORS = ";&|()\n"
+
+
+class Script(NamedTuple):
+    """A file that a shell text runs. It need not be executable if an interpreter reads it."""
+
+    path: str
+    is_interpreted: bool
+
+
+def scripts_in(text: str) -> Iterator[Script]:
+    """Yield the scripts that a shell text plainly runs. What only a shell can work out is passed over."""
+    for words in _commands(text):
+        while words and _BEFORE_A_PROGRAM.fullmatch(words[0]):
+            del words[0]
+        if not words:
+            continue
+        program, *arguments = words
+        if program in ("cd", "pushd"):
+            return
+        if "/" in program and _LITERAL.fullmatch(program):
+            yield Script(program, is_interpreted=False)
+        if _INTERPRETER.fullmatch(program.rpartition("/")[2]):
+            yield from _interpreted(arguments)
+
+
+def _interpreted(arguments: list[str]) -> Iterator[Script]:
+    for word in arguments:
+        if _INLINE.fullmatch(word) or not _LITERAL.fullmatch(word):
+            return
+        if not word.startswith("-") and word != "pipefail":
+            yield Script(word, is_interpreted=True)
+            return
+
+
+def _commands(text: str) -> list[list[str]]:
+    before_documents = text.replace("\\\n", "").partition("<<")[0]
+    lexer = shlex.shlex(before_documents.replace("\n", "\n\n"), posix=True, punctuation_chars=_SEPARATORS)
+    lexer.whitespace = " \t"  # the line breaks are doubled, because a comment swallows one
+    lexer.whitespace_split = True
+    commands: list[list[str]] = [[]]
+    try:
+        for word in lexer:
+            if word and not word.strip(_SEPARATORS):
+                commands.append([])
+            else:
+                commands[-1].append(word)
+    except ValueError:  # a quote is not closed
+        return []
+    return commands
+
+
+def directory_of_check(plan: Plan, text: str) -> Path:
+    """Return where a local check starts: here, or beside the plan if its script exists only there."""
+    for script in scripts_in(text):
+        if not script.path.startswith(("/", "~")):
+            if os.path.exists(script.path):
+                break
+            if os.path.exists(plan.directory / script.path):
+                return plan.directory
+    return Path()
+
+
+def _local_commands(plan: Plan) -> Iterator[tuple[str, str, Path]]:
+    """Yield each command's key in the plan, its text, and where it starts."""
+    for index, check in enumerate(plan.verify.checks):
+        if check.on == LOCAL:
+            yield f"spec.verify.checks[{index}].run", check.run, directory_of_check(plan, check.run)
+    for index, step in enumerate(plan.steps if isinstance(plan, RestorePlan) else ()):
+        if step.on == LOCAL:
+            yield f"spec.steps[{index}].run", step.run, plan.directory
+            yield f"spec.steps[{index}].undo", step.undo, plan.directory
+
+
+class LocalScripts(Check, id="LocalScripts"):
+    """This machine has the scripts of the plan's checks and steps."""
+
+    advice = "Put the script beside the plan and make it executable, or correct its path in the plan."
+    severity = Severity.WARNS
+
+    def applies(self, plan: Plan) -> bool:
+        """Only if a local command runs a script."""
+        return any(any(scripts_in(text)) for _, text, _ in _local_commands(plan))
+
+    def look(self, plan: Plan, bound: RunInputs) -> list[str]:
+        """The scripts that would not start, each with the reason. None is run."""
+        faults = []
+        for key, text, directory in _local_commands(plan):
+            for script in scripts_in(text):
+                file = (directory / os.path.expanduser(script.path)).absolute()
+                if not os.path.exists(file):
+                    faults.append(f"{key}: cannot find the script {script.path}: there is no {file}")
+                elif not script.is_interpreted and not os.access(file, os.X_OK):
+                    faults.append(f"{key}: the script {file} is not executable")
+        return faults
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """This only warns, because an earlier command may create the script."""
+        faults = looked(self.look, answers) or []
+        for fault in faults:
+            yield self.warns("", fault, f"put an executable script into {plan.directory}, or correct the plan")
+        if not faults:
+            yield self.ok("", "the plan's local scripts are there")
