@@ -83,6 +83,12 @@ WITHOUT = click.option(
     shell_complete=_names,
     help="Continue without an unreachable node (minority only; repeatable).",
 )
+SKIP_STEP = click.option(
+    "--skip-step", "skip", multiple=True, metavar="NAME", help="Leave out this step of spec.steps. Repeatable."
+)
+APPROVE_LOCAL = click.option(
+    "--approve-local", default="", metavar="DIGEST", help="Run local steps and checks that `adopt` took from a host."
+)
 ACCEPT_MANIFEST = click.option(
     "--accept-manifest",
     "accepting",

@@ -9,7 +9,7 @@ import click
 from runbook.base import process
 from runbook.cli.confirm import confirm
 from runbook.cli.log_options import logged
-from runbook.cli.options import ACCEPT_MANIFEST, OUTPUT, RUN, WITHOUT, YES
+from runbook.cli.options import ACCEPT_MANIFEST, APPROVE_LOCAL, OUTPUT, RUN, WITHOUT, YES
 from runbook.cli.output import ended, listener_for
 from runbook.guidance import run_selection
 from runbook.model.generation import OLD, RESTORED, Options
@@ -37,6 +37,7 @@ from runbook.operate import rollback as use_case
 @click.option("--accept-older", is_flag=True, help="Allow old data that is older than the restored snapshot.")
 @click.option("--from", "source", metavar="NODE", help="Take the data of this node, even if another has newer data.")
 @click.option("--give-up", is_flag=True, help="End a repair half-way, although a step without an undo has run.")
+@APPROVE_LOCAL
 @WITHOUT
 @ACCEPT_MANIFEST
 @YES
@@ -51,6 +52,7 @@ def rollback(
     accept_older: bool,
     source: str | None,
     give_up: bool,
+    approve_local: str,
     without: tuple[str, ...],
     accepting: tuple[str, ...],
     yes: bool,
@@ -63,7 +65,9 @@ def rollback(
     """
     found = run_selection.find(run, "rollback")
     options = Options(keep_uncertain, above or 0, accept_older, source or "")
-    back = use_case.GoBack(RESTORED if to_restored else OLD, discard_writes, without, accepting, options, give_up)
+    back = use_case.GoBack(
+        RESTORED if to_restored else OLD, discard_writes, without, accepting, options, give_up, approve_local
+    )
     # Without a terminal, --discard-writes itself is the consent.
     agreed = None if yes or not sys.stdin.isatty() else confirm(False, back.typed(found.id))
     process.outlive_terminal()

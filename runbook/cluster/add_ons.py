@@ -1,9 +1,10 @@
-"""Recognise the add-ons that need attention after a restore: kube-proxy, network plugins and GitOps controllers."""
+"""Recognise the add-ons that need attention in a restore: kube-proxy, network plugins, GitOps and autoscalers."""
 
 from __future__ import annotations
 
+import itertools
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 
 from runbook.base.untrusted import Untrusted
 from runbook.cluster.kubernetes import items
@@ -13,6 +14,22 @@ GITOPS = {"argocd": "Argo CD", "flux": "Flux"}
 """By the label that their manifests and Helm charts put on their Deployments."""
 DAEMON_SETS = "/apis/apps/v1/daemonsets"
 GITOPS_DEPLOYMENTS = f"/apis/apps/v1/deployments?labelSelector={PART_OF}+in+({','.join(GITOPS)})"
+
+AUTOSCALERS = {
+    "Cluster Autoscaler": ("cluster-autoscaler",),
+    "Karpenter": ("karpenter",),
+    "KEDA": ("keda-operator", "kedacore/keda"),
+    "Vertical Pod Autoscaler": ("vpa-updater",),
+}
+CONTROLLERS = {
+    "Argo CD": ("argocd", "argo-cd"),
+    "Flux": ("fluxcd", "kustomize-controller"),
+    "Rancher Fleet": ("rancher/fleet",),
+    **AUTOSCALERS,
+}
+"""The tools that change a cluster by themselves, with the words by which a name or an image shows each."""
+SIGNS = [word.encode() for word in itertools.chain(GITOPS, *CONTROLLERS.values())]
+"""A stored workload without any of these is none of them."""
 
 _CNI_DIRECTORY = re.compile(r"/cni(/net\.d|/bin)?/?$")
 """A network plugin installs its configuration or its program there on each host."""
@@ -48,3 +65,18 @@ def gitops(text: str) -> list[str]:
         for namespace, _, item in _named(text, "DeploymentList")
     )
     return sorted({f"{namespace}/{tool}" for namespace, tool in found if tool in GITOPS})
+
+
+def controller(name: str, labels: Mapping[str, str], images: Sequence[str]) -> str:
+    """Return which of :data:`CONTROLLERS` a workload belongs to, or "".
+
+    Only labels that name the workload count: a GitOps tool puts others on everything that it manages.
+    """
+    if tool := GITOPS.get(labels.get(PART_OF, "")):
+        return tool
+    naming = [labels.get(key, "") for key in (PART_OF, "app.kubernetes.io/name", "app", "k8s-app")]
+    names = " ".join([name, *naming, *images])
+    for tool, words in CONTROLLERS.items():
+        if re.search(rf"\b({'|'.join(words)})\b", names):
+            return tool
+    return ""

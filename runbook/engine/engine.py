@@ -6,6 +6,7 @@ actual state, and the state tables decide. The engine can be killed at any point
 
 from __future__ import annotations
 
+from itertools import takewhile
 from typing import NoReturn
 
 from runbook.base.errors import Halted, Refused, Unverified
@@ -17,7 +18,8 @@ from runbook.engine.live_run import LiveRun
 from runbook.engine.undoing import may_undo, safe_to_undo, undo
 from runbook.model.check import CheckStep
 from runbook.model.finding import Severity
-from runbook.model.reason import CHECK, HOST_LOCKED, PREPARING_FAILED, Reason
+from runbook.model.generation import OLD
+from runbook.model.reason import CHECK, HOST_LOCKED, NOT_APPROVED, PAUSED, PREPARING_FAILED, Reason
 from runbook.model.states import FINISHED, NOT_BEGUN, StepState, Verdict, first_code, objections
 from runbook.model.step import Phase, Scope
 
@@ -54,9 +56,16 @@ class Engine(LiveRun):
         for current in self.steps:
             if current.state in FINISHED:
                 continue
+            if doubts and current.step.on is Scope.PLAN:  # it follows only a verification that has passed
+                break
             self._review(current)
             self._enter(current.step.phase)
             self.operation.before(current.step)
+            if current.step.on is Scope.PLAN:
+                self._own_step(current)
+                continue
+            if current.step.phase is Phase.VERIFY and self.back.to == OLD:
+                self.operation.undo_own_steps()
             current.carry_out()
             if current.state not in FINISHED and current.step.on is Scope.WORKERS:
                 doubts.append(f"{current.step.title()}: {objections(current.views)}")
@@ -131,6 +140,35 @@ class Engine(LiveRun):
                 )
         if phase is Phase.VERIFY and self.run.state in ("outage", "repairing"):
             self.run.go("verify")
+
+    def _own_step(self, current: StepRun) -> None:
+        """Carry out one of the plan's own steps. A pause or a failure halts the run, and undoes nothing."""
+        record = self.past.own[current.step.id()]
+        if record.is_to_skip:
+            current.skip()
+        else:
+            current.carry_out()
+        if current.state in FINISHED:
+            return
+        if current.step.phase is Phase.VERIFY:
+            self.operation.conclude()
+        code = first_code(current.views)
+        if code == PAUSED:
+            (view,) = current.views.values()
+            why = f"paused at `{record.step.name}`: {view.saw}"
+            self.run.go("halt", why, code)
+            raise Halted(why, reference="paused", **self.situation())
+        why = f"your step `{record.step.name}` has not succeeded: {objections(current.views)}"
+        if code == NOT_APPROVED:
+            self.run.go("halt", why, code)
+            raise Halted(why, reference="local-not-approved", **self.situation())
+        if current.step.phase is Phase.VERIFY and current.state == StepState.FAILED:
+            why = "; ".join(filter(None, (why, self.lock.release())))
+            self.run.go("doubt", why, code)
+            message = f"{self.procedure.achieved} and verified, but {why}"
+            raise Unverified(message, reference="own-step-failed", **self.situation())
+        self.run.go("halt", why, code)
+        raise Halted(why, reference="own-step-failed", **self.situation())
 
     def _stopped_at(self, current: StepRun) -> None:
         objected = objections(current.views)
@@ -250,14 +288,17 @@ class Engine(LiveRun):
             return
         self.lock.not_anothers()
         past = self.past
-        begun = [s for s in self.steps if s.state not in NOT_BEGUN and not past.leaves(s.step.until)]
+        begun = [s for s in self.built_in_steps if s.state not in NOT_BEGUN and not past.leaves(s.step.until)]
         begun = safe_to_undo(self, begun)
         may_undo(self, begun)
         self.not_over(self.lock.claim())
         self._unseen()
         self.run.go("resume" if self.run.state == "stuck" else "rollback", why, reason)
         self.lock.hold()
-        undo(self, begun)
+        prepared = list(takewhile(lambda s: s.step.phase is Phase.PREPARE, begun))
+        undo(self, begun[len(prepared) :])
+        self.operation.undo_own_steps()
+        undo(self, prepared)
         self._tidy()
         self.run.go("undone")
         self._catch_up(patient=True, back=True)

@@ -5,7 +5,7 @@ The executor decides nothing. It returns the hosts' views, and the state tables 
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.base import formats
@@ -33,10 +33,11 @@ from runbook.model.step import (
     Target,
     recorded_words,
 )
-from runbook.model.transport import LATER_FORMAT, NO_DIRECTORY, SUPERSEDED
+from runbook.model.transport import LATER_FORMAT, NO_DIRECTORY, SUPERSEDED, Witness
 from runbook.runs import host_records
 from runbook.runs.journal import Journal
 
+Act = Callable[[Mapping[str, Sequence[Action]], str, Witness], dict[str, Result]]
 FRESH = 2.0
 """Seconds for which a confirmed postcondition also counts as the same precondition of the next step."""
 
@@ -321,8 +322,13 @@ class Executor:
             ),
         )
 
-    def carry_out(self, step: Step, actions: Mapping[str, Sequence[Action]], what: str) -> dict[str, Result]:
-        """Run and journal actions; failures go into ``trouble``. Raises HostLocked if a newer engine has the run."""
+    def carry_out(
+        self, step: Step, actions: Mapping[str, Sequence[Action]], what: str, act: Act | None = None
+    ) -> dict[str, Result]:
+        """Run and journal actions; failures go into ``trouble``. Raises HostLocked if a newer engine has the run.
+
+        ``act`` runs them instead of the hosts.
+        """
         if not actions:
             return {}
         self.recent_answers.forget()
@@ -332,7 +338,7 @@ class Executor:
         which = f"{step.id()}@{number}" if number else step.id()
         key = f"{which}.{what}.{self.journal.epoch}.{len(self.journal.lines)}"
         witness = _Witness(self.journal, step.id(), self.idle_hosts, self._generation(), self.operation.unjournalled)
-        results = self.hosts.act(self.operation.route(actions), key, witness)
+        results = (act or self.hosts.act)(self.operation.route(actions), key, witness)
         for host, result in results.items():
             if result.ok:
                 self.copies.deaf.discard(host)

@@ -15,7 +15,7 @@ from typing import Any, Protocol
 from transitions import EventData, Machine
 
 from runbook.model.generation import RESTORED, Generation
-from runbook.model.states import FINISHED, RUN_STATES, STEP_STATES, UNDER_WAY, StepState, Verdict, Views
+from runbook.model.states import FINISHED, NOT_BEGUN, RUN_STATES, STEP_STATES, UNDER_WAY, StepState, Verdict, Views
 from runbook.model.step import Phase, Scope, Step
 
 logging.getLogger("transitions").setLevel(logging.ERROR)
@@ -53,6 +53,7 @@ STEP_TRANSITIONS: list[Row] = [
         ((StepState.ACTING, StepState.FAILED, StepState.UNKNOWN), StepState.ACTING, ""),
         ((StepState.UNDOING, StepState.STUCK), StepState.UNDOING, ""),
     ),
+    *_rows("skip", ((*NOT_BEGUN, StepState.ACTING, StepState.FAILED, StepState.UNKNOWN), StepState.SKIPPED, "")),
     *_rows("rollback", (tuple(s for s in STEP_STATES if s != StepState.UNDONE), StepState.UNDOING, "")),
 ]
 """The step: one state for the whole cluster. The first row with a passing guard wins."""
@@ -165,6 +166,10 @@ class StepRun:
     def resume(self) -> bool:
         """Continue the step after a failure, or after an earlier engine."""
         return bool(self.trigger("resume"))  # type: ignore[attr-defined]
+
+    def skip(self) -> bool:
+        """Leave the step unfinished, because the responder has asked for that."""
+        return bool(self.trigger("skip"))  # type: ignore[attr-defined]
 
     def rollback(self) -> bool:
         """Undo the step."""

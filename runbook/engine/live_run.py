@@ -17,7 +17,7 @@ from runbook.model.events import Event
 from runbook.model.generation import Generation, Options
 from runbook.model.reason import COMMAND_FAILED
 from runbook.model.states import FINISHED, StepState, Verdict, Views, objections
-from runbook.model.step import Phase, RunInputs, Target
+from runbook.model.step import Phase, RunInputs, Scope, Target
 from runbook.runs.run_state import RunState
 
 ENDS = ("complete", "halted", "unverified", "rolled-back", "stuck")
@@ -43,6 +43,11 @@ class LiveRun:
         """The run's current state, replayed from the journal."""
         return self.context.past
 
+    @property
+    def built_in_steps(self) -> list[StepRun]:
+        """The steps without the plan's own, which are never repeated, and not undone in their turn."""
+        return [s for s in self.steps if s.step.on is not Scope.PLAN]
+
     def take_up(self) -> None:
         """Load the steps of the newest generation, and their states, from the journal."""
         past = self.past
@@ -53,7 +58,9 @@ class LiveRun:
         self.run = RunMachine(self, past.state, past.halted_from)
         # Until the snapshot is known, a run has only made checks, perhaps of another file. So it checks again.
         done = past.steps if self.first.known else {}
-        self.steps = [StepRun(step, self.executor, done.get(step.id(), StepState.PENDING)) for step in self.kinds]
+        self.steps = [
+            StepRun(step, self.operation.crew_of(step), done.get(step.id(), StepState.PENDING)) for step in self.kinds
+        ]
         self.lock = RunLock(next(s for s in self.steps if s.step is self.procedure.lock), self.executor)
 
     def _bind_to(self, back: Generation) -> None:

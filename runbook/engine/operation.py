@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Protocol
 
 from runbook.base.errors import Halted
+from runbook.engine.lifecycle import Crew
 from runbook.model.check import CheckList, CheckStep
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
@@ -36,6 +37,12 @@ class Operation(Protocol):
 
     def before(self, step: Step) -> None:
         """Find out and journal what the step needs to know. Raises Refused, Halted."""
+
+    def crew_of(self, step: Step) -> Crew:
+        """Return who carries the step out: the executor, unless it is one of the plan's own."""
+
+    def undo_own_steps(self) -> None:
+        """Run the undos of the plan's own steps that are still owed, now that the old cluster runs. Raises Halted."""
 
     def conclude(self) -> None:
         """Wait for the work that has run beside the verification."""

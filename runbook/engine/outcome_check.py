@@ -45,7 +45,7 @@ def settle(live: LiveRun) -> Sequence[StepRun]:
     """
     if not live.past.unproven:
         return ()
-    outage = [s for s in live.steps if s.step.phase is Phase.OUTAGE and s.state in FINISHED]
+    outage = [s for s in live.built_in_steps if s.step.phase is Phase.OUTAGE and s.state in FINISHED]
     undone, views = _not_shown(live, outage)
     for current in undone:
         live.executor.record_step(current.step, current.state, StepState.UNKNOWN, ADOPTED, views)
@@ -95,7 +95,7 @@ def backward(live: LiveRun) -> None:
     """
     if not live.past.unproven:
         return
-    undone = [s for s in live.steps if s.state == StepState.UNDONE]
+    undone = [s for s in live.built_in_steps if s.state == StepState.UNDONE]
     views: Mapping[str, View] = {}
     for current in (s for s in undone if "undone" in s.step.lasts):
         step = current.step

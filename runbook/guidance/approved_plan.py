@@ -130,7 +130,7 @@ def _with_settings(plan: Plan, newer: Plan) -> Plan:
             f"{newer.file}: these fields cannot change during a run: {', '.join(changed)}",
             reference="plan-pinned",
             true="this command changed nothing",
-            means="--plan can change only connection, timeout, verify and notify settings",
+            means="--plan can change only connection, timeout, verify and notify settings, and commands of steps",
             next=(
                 NextStep(
                     f"diff {shlex.quote(str(newer.file))} {shlex.quote(str(plan.file))}",
@@ -147,7 +147,7 @@ def newer_settings(plan: Plan, file: Path, past: RunState) -> Plan:
     Local checks from an adopted plan stay held back if the file has the same ones: it may be a copy.
     """
     newer = _as_found(_with_settings(plan, with_grown_bump(_settings_in(file, plan, past), past)), past)
-    return local_checks.held_back(newer, past) if local_checks.digest(newer) == past.withheld else newer
+    return local_checks.held_back(newer, past) if local_checks.withheld_of(newer, past) else newer
 
 
 def _settings_in(file: Path, plan: Plan, past: RunState) -> Plan:
@@ -168,6 +168,6 @@ def keep_settings(run: runs.Run, file: Path, journal: Journal, plan: Plan, past:
         text = snapshot_option.text_with(text, plan.snapshot_option)
     replace_file(run.settings_path, text)
     absolute, sha256 = file.absolute(), hashlib.sha256(text).hexdigest()
-    withheld = past.withheld if local_checks.digest(plan) == past.withheld else ""
+    withheld = local_checks.withheld_of(plan, past)
     fields = {"file": str(absolute), "base": str(absolute.parent), "sha256": sha256, "withheld": withheld}
     journal.append(Event.SETTINGS, fields)

@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Mapping
 from typing import Any
 
-from runbook.guidance import fresh_hosts, repairs
+from runbook.guidance import fresh_hosts, own_steps, repairs
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.outage import last_seen, serving, stopped
 from runbook.guidance.run_commands import awaited, catch_up_command
@@ -27,6 +27,7 @@ SUPERSEDED = "; ".join(TAKEN_OVER)
 CLOSED = "closed: the run's files were removed from all hosts"
 UNCHANGED = "the old cluster was not changed"
 NOT_STOPPED = f"{UNCHANGED} or stopped"
+BESIDE_OWN_STEPS = "the old cluster was not stopped, and only your plan's own steps may have changed it"
 IN_PLACE = "etcd's data directory has the {kept} data"
 ASIDE = "the {kept} data is kept in a hidden directory next to the new data"
 EITHER = "each host has the {kept} data, either as etcd's current data or in a hidden directory next to it"
@@ -108,6 +109,14 @@ def meaning(past: RunState) -> str:
 
 def statements(past: RunState) -> list[str]:
     """Return what the run's state means for the cluster, for a view that shows one statement on each line."""
+    stays = own_steps.what_stays(past) if past.state == "rolled-back" else ""
+    if not any(record.is_in_effect for record in past.own.values()):
+        return _statements(past)
+    lines = [BESIDE_OWN_STEPS if line in (UNCHANGED, NOT_STOPPED) else line for line in _statements(past)]
+    return [*lines, stays] if stays else lines
+
+
+def _statements(past: RunState) -> list[str]:
     if past.elsewhere:
         return [*ELSEWHERE]
     if past.superseded:

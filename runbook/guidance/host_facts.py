@@ -9,6 +9,7 @@ from runbook.checks.preflight.workers import Workers
 from runbook.model.check import CheckStep
 from runbook.model.events import Event
 from runbook.model.generation import FORWARD, Generation
+from runbook.model.own_step import LOCAL
 from runbook.model.procedure import Procedure
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.states import FINISHED, StepState, journalled_view
@@ -100,6 +101,7 @@ class _Reader:
     ) -> None:
         self.only, self.workers = only, set(workers)
         self.procedure, self.facts, self.back, self.undoing = procedure, facts, FORWARD, False
+        self.own_steps = {step.id() for step in procedure.steps if step.on is Scope.PLAN}
         self.before: list[tuple[Generation, dict[str, Fact]]] = []
 
     def take(self, entry: Entry) -> None:
@@ -111,6 +113,8 @@ class _Reader:
         elif isinstance(entry, StateChange) and entry.abandoned and self.before:
             self.back, earlier = self.before.pop()
             self.facts = {host: _still_true(fact, facts[host]) for host, fact in earlier.items()}
+        elif entry.step in self.own_steps:
+            self._take_own_step(entry)
         elif isinstance(entry, StepChange):
             self.undoing = entry.to == StepState.UNDOING
             self._take_step(entry)
@@ -125,6 +129,14 @@ class _Reader:
             _take_removal(entry, facts.setdefault(entry.host, Fact()))
         elif isinstance(entry, HostCommand) and entry.host:
             self._take_action(entry, facts.setdefault(entry.host, Fact()))
+
+    def _take_own_step(self, entry: Entry) -> None:
+        """A plan's own step shows only whether a host answers."""
+        answers = entry.saw if isinstance(entry, StepChange) else {}
+        for host in answers.keys() - {LOCAL}:
+            fact = self.facts.setdefault(host, Fact())
+            fact.silent = journalled_view(answers[host])[0] == "unknown"
+            fact.at = fact.at if fact.silent else entry.at
 
     def _take_step(self, entry: StepChange) -> None:
         step, to = entry.step, entry.to
@@ -171,7 +183,7 @@ def _still_true(earlier: Fact, latest: Fact) -> Fact:
 def _verified(past: RunState, procedure: Procedure) -> bool:
     """True if the whole cluster was verified: one host's yes proves nothing about the others."""
     last = (step.id() for step in procedure.steps_of(past.back) if step.phase is Phase.VERIFY)
-    return all(past.steps.get(step, StepState.DONE) in FINISHED for step in last)
+    return all(past.steps.get(step, StepState.DONE) in FINISHED for step in last if step not in past.own)
 
 
 def told_by(lines: Sequence[Line], past: RunState) -> dict[str, str]:
@@ -214,7 +226,7 @@ def after(step: str, procedure: Procedure, back: Generation, only: str = "") -> 
 
 def before(step: str, procedure: Procedure, back: Generation, only: str = "") -> State:
     """The state of a host on which the step was undone: the same as after the step before it."""
-    order = [one for one in procedure.steps_of(back) if one.on is not Scope.WORKERS]
+    order = [one for one in procedure.steps_of(back) if one.on not in (Scope.WORKERS, Scope.PLAN)]
     order = [one for one in order if not only or one.service in ("", only)]
     ids = [one.id() for one in order]
     if step not in ids:

@@ -72,7 +72,7 @@ def serving(past: RunState) -> str:
     seen = last_seen(past)
     if past.steps.get(past.step_that(Effect.STARTS_CONTROLLERS)) in FINISHED:
         doubt = ", but a check failed, so the cluster may not be healthy" if past.state == "unverified" else ""
-        return seen + doubt
+        return seen if past.current in past.own else seen + doubt
     return f"{seen}, but the scheduler and the controller-manager are stopped: nothing is scheduled or repaired"
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import shlex
 from collections.abc import Iterable, Sequence
 
 from runbook.base.errors import NextStep
@@ -10,7 +11,7 @@ from runbook.base.pasting import Prose
 from runbook.base.untrusted import ParseError, Untrusted
 from runbook.checks.preflight.admission_webhooks import UNTIL, AdmissionWebhooks
 from runbook.cluster import admission
-from runbook.guidance import fresh_hosts, host_facts, repairs
+from runbook.guidance import fresh_hosts, host_facts, own_steps, repairs
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.lost_plan import plan_and_source, plan_file
 from runbook.model.generation import OLD, RESTORED
@@ -113,6 +114,10 @@ def _open(past: RunState, run: str) -> tuple[NextStep, ...]:
         return (gives, report, closes, *([back(past, run)] if complete else []))
     if past.back.number and past.state in ("rolling-back", "stuck"):
         return _generation(past, run)
+    if (record := own_steps.stopped_at(past)) and not awaited(past):
+        corrected = _with_plan(past, run, "if the command is wrong: first correct it in that file")
+        ways = own_steps.ways_on(record, run, corrected, _approval(past, run))
+        return *ways, back(past, run)
     discarded = "the discarded data and " if past.discarded_on or past.back.number or past.fresh_hosts else ""
     by_state: dict[str, tuple[NextStep, ...]] = {
         "complete": (
@@ -150,7 +155,8 @@ def _stuck(past: RunState, run: str) -> tuple[NextStep, ...]:
 
 def _anew(past: RunState) -> tuple[NextStep, ...]:
     words = " ".join([plan_and_source(past), *(f"--without {name}" for name in past.absent)])
-    return NextStep(f"runbook preview --check {words}"), NextStep(f"runbook run {words}")
+    start = f"runbook run {words} {shlex.join(own_steps.options_of(past))}".rstrip()
+    return NextStep(f"runbook preview --check {words}"), NextStep(start)
 
 
 def _generation(past: RunState, run: str) -> tuple[NextStep, ...]:
@@ -207,7 +213,8 @@ def _forward(past: RunState, run: str) -> tuple[NextStep, ...]:
 
 def _approval(past: RunState, run: str) -> tuple[NextStep, ...]:
     """The command that allows local checks from an adopted plan to run on this machine."""
-    allows = "runs the plan's local checks on this machine: read them first, they came from a host"
+    what = "commands" if past.own else "checks"
+    allows = f"runs the plan's local {what} on this machine: read them first, they came from a host"
     return (NextStep(f"runbook resume {run} --approve-local {past.withheld}", allows),) if past.withheld else ()
 
 

@@ -71,6 +71,16 @@ def typed(plan: Plan, bound: RunInputs) -> str:
     return shlex.join([str(plan.file), *snapshot, *(word for name in bound.absent for word in ("--without", name))])
 
 
+def step_options(pause_at: Sequence[str], skip: Sequence[str]) -> list[str]:
+    """Return the options that pause a run at these points, and skip the steps with these names."""
+    words = []
+    for point in pause_at:
+        words += ["--pause-at", point]
+    for name in skip:
+        words += ["--skip-step", name]
+    return words
+
+
 def again(verb: str, run: str, without: Sequence[str] = (), *options: str) -> str:
     """Return the same command, to be typed again. Empty ``options`` are left out."""
     left_out = (word for name in without for word in ("--without", name))

@@ -36,6 +36,7 @@ class Event(StrEnum):
     RUN = "run"
     SERVING = "serving"
     SETTINGS = "settings"
+    SKIP = "skip"
     SOURCE = "source"
     STATE = "state"
     STEP = "step"

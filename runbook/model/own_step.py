@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Literal
+from typing import Any, Literal
 
 BEFORE_OUTAGE = "before-outage"
 BEFORE_CONTROLLERS = "before-controllers"
@@ -14,6 +16,13 @@ POINTS = (BEFORE_OUTAGE, BEFORE_CONTROLLERS, AFTER_VERIFY)
 LOCAL = "local"
 """The responder's machine. No node may have this name."""
 ALL = "all"
+
+OWN_STEPS = "own_steps"
+"""The field of a journal's first line that lists the run's own steps."""
+SKIPPED_STEPS = "skipped_steps"
+"""The field of a journal's line with the IDs of the steps that ``--skip-step`` has named."""
+_OF_PLAN = "OwnStep-"
+_ID = re.compile(r"(OwnStep|Pause)-[1-9][0-9]{0,2}")
 
 
 @dataclass(frozen=True)
@@ -34,3 +43,56 @@ class OwnStep:
     def pinned(self) -> OwnStep:
         """Return the step without the keys that ``resume --plan`` may correct."""
         return OwnStep(self.name, self.at, self.on, pause=self.pause)
+
+
+@dataclass(frozen=True)
+class ListedStep:
+    """An own step as the journal's first line lists it, for readers without the plan. Only the plan has commands."""
+
+    id: str
+    name: str
+    at: str
+    is_pause: bool
+
+    @property
+    def is_in_plan(self) -> bool:
+        """False for a pause that ``--pause-at`` has added."""
+        return self.id.startswith(_OF_PLAN)
+
+    def entry(self, steps: Sequence[OwnStep]) -> OwnStep:
+        """Return the step as a plan with these steps defines it."""
+        if not self.is_in_plan:
+            return OwnStep(self.name, self.at, pause="you asked for it with --pause-at")
+        return steps[int(self.id.removeprefix(_OF_PLAN)) - 1]
+
+
+def listing(steps: Sequence[OwnStep], pause_at: Collection[str] = ()) -> tuple[ListedStep, ...]:
+    """Return the own steps of a run in their order, with a pause before the steps of each point in ``pause_at``."""
+    listed = []
+    for point_number, point in enumerate(POINTS, start=1):
+        if point in pause_at:
+            listed.append(ListedStep(f"Pause-{point_number}", point, point, is_pause=True))
+        for number, step in enumerate(steps, start=1):
+            if step.at == point:
+                listed.append(ListedStep(f"{_OF_PLAN}{number}", step.name, point, bool(step.pause)))
+    return tuple(listed)
+
+
+def listed_in(header: Mapping[str, Any]) -> tuple[ListedStep, ...]:
+    """Return the own steps that a journal's first line lists."""
+    return tuple(
+        ListedStep(step["id"], step["name"], step["at"], bool(step.get("is_pause")))
+        for step in header.get(OWN_STEPS, ())
+    )
+
+
+def is_listing(value: object) -> bool:
+    """Return True if :func:`listed_in` can read this value of a journal's field."""
+    return isinstance(value, list) and all(map(_is_listed, value))
+
+
+def _is_listed(value: object) -> bool:
+    match value:
+        case {"id": str(step_id), "name": str(), "at": str(point)}:
+            return bool(_ID.fullmatch(step_id)) and point in POINTS
+    return False

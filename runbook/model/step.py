@@ -50,6 +50,8 @@ class Scope(StrEnum):
     """The nodes that a repair concerns."""
     WITNESS = "witness"
     """A serving member, through which a repair talks to etcd. Any other one would do as well."""
+    PLAN = "plan"
+    """One of the plan's own steps, which names its nodes, or the responder's machine."""
 
 
 class Effect(Enum):

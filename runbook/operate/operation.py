@@ -9,20 +9,23 @@ from pathlib import Path
 from runbook.base.errors import Halted
 from runbook.checks.preflight.revision_bump import with_grown_bump
 from runbook.checks.preflight.snapshot_integrity import summed_up
+from runbook.engine.lifecycle import Crew
 from runbook.engine.live_run import LiveRun
 from runbook.engine.operation import Operation
 from runbook.engine.probing import ask_once
+from runbook.hosts.local_command import run_locally
 from runbook.model.check import CheckStep
 from runbook.model.events import Event
 from runbook.model.plan import Plan
 from runbook.model.states import Verdict, Views
-from runbook.model.step import Action, Effect, Phase, Step, Target
+from runbook.model.step import Action, Command, Effect, Phase, Result, Step, Target
 from runbook.model.workers import further
-from runbook.operate import changed_manifests, newer_writes, removal, workers
+from runbook.operate import changed_manifests, newer_writes, own_steps, removal, workers
 from runbook.operate.checking import Agreed, Checking, record
 from runbook.operate.final_count import Counting
 from runbook.operate.relay import relayed
 from runbook.operate.rollback_data import RollbackData
+from runbook.procedures.etcd.steps.own import PlanStep
 from runbook.view.preview.document import digest
 
 
@@ -65,6 +68,18 @@ class EtcdOperation(Operation):
         """
         whole = replace(self.live.bound, sha256=summed_up(self.checks.findings))
         return {"snapshot_sha256": whole.sha256, "preview_digest": digest(self.live.plan, whole, self.live.procedure)}
+
+    def crew_of(self, step: Step) -> Crew:
+        if isinstance(step, PlanStep):
+            return own_steps.OwnCrew(self.live, step, self.run_here)
+        return self.live.executor
+
+    def undo_own_steps(self) -> None:
+        own_steps.undo_all(self.live, self.run_here)
+
+    def run_here(self, command: Command, directory: Path) -> Result:
+        """Run an own step's command on this machine."""
+        return run_locally(command, directory)
 
     def conclude(self) -> None:
         self._counting.end()

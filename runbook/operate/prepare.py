@@ -12,6 +12,7 @@ from runbook.model.procedure import Procedure
 from runbook.model.step import RunInputs
 from runbook.operate import snapshot_supply as supply
 from runbook.operate.binding import binding_for_checks, bound_meanwhile, leaving_out, preview_binding
+from runbook.operate.step_options import NO_OPTIONS, StepOptions
 from runbook.procedures.registry import for_plan
 from runbook.view.preview import document as preview
 from runbook.view.progress import waiting
@@ -33,6 +34,7 @@ class Restore:
     agreed: bool = False
     approved: str = ""
     """The digest of ``--approve``, once its steps have been compared; see :mod:`runbook.operate.approval`."""
+    step_options: StepOptions = NO_OPTIONS
 
     @property
     def typed(self) -> str:

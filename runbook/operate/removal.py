@@ -61,16 +61,24 @@ def _removed(
 ) -> dict[str, Result]:
     """Remove the run from all hosts on which none of its commands is running; return each host's result.
 
-    If the run was closed without some hosts, remove its locks there too.
+    If the run was closed without some hosts, remove its locks there too. A halted run has all its locks.
     """
     free = {
         h: n
         for h, n in targets.items()
         if settled[h].ok and not (past.closed and h in live.executor.hosts_without_run_dir)
     }
-    locks = {h: live.procedure.lock.undo(n) for h, n in free.items() if past.closed}
+    locks = {
+        h: live.procedure.lock.undo(n)
+        for h, n in free.items()
+        if (past.closed or past.state == "halted") and _has_lock(live, n)
+    }
     todo = {h: [*locks.get(h, ()), *live.procedure.sweep(n)] for h, n in free.items()}
     return {**settled, **live.executor.carry_out(live.procedure.lock, todo, "sweep")}
+
+
+def _has_lock(live: LiveRun, n: Target) -> bool:
+    return isinstance(n.place, Node) and n.name not in live.executor.hosts_without_run_dir
 
 
 def _touched_workers(live: LiveRun) -> Sequence[Target]:

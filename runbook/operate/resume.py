@@ -5,18 +5,21 @@ from __future__ import annotations
 import shlex
 import sys
 from collections.abc import Sequence
+from dataclasses import dataclass
 from pathlib import Path
 
 from runbook.base.errors import Refused, UsageError
 from runbook.engine.engine import Engine
 from runbook.guidance import next_steps, preconditions, run_commands
 from runbook.guidance.approved_plan import bound_plan, keep_settings, newer_settings
-from runbook.model.command_lines import again
+from runbook.model.command_lines import again, step_options
 from runbook.model.events import Event
+from runbook.model.own_step import SKIPPED_STEPS
 from runbook.model.reason import PREPARING_FAILED
 from runbook.operate import changed_manifests, deleted_objects
 from runbook.operate import snapshot_supply as supply
 from runbook.operate.session import EngineSession, carry_out
+from runbook.operate.step_options import require_correctable, skipped_ids
 from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay
 from runbook.runs import directory as runs
@@ -26,42 +29,55 @@ from runbook.runs.run_state import RunState
 from runbook.view.progress.listener import Progress
 
 
+@dataclass(frozen=True)
+class GoOn:
+    """What the responder has decided about the things that have halted the run."""
+
+    accepting: Sequence[str] = ()
+    """Nodes whose changed manifests are accepted."""
+    approve_local: str = ""
+    """The digest of an adopted run's local commands, which run from now on."""
+    skip: Sequence[str] = ()
+    """Names of the plan's own steps to leave out."""
+
+
 def resume(
     run: runs.Run,
     plan_file: Path | None,
     progress: Progress,
-    without: Sequence[str] = (),
-    accepting: Sequence[str] = (),
-    approve_local: str = "",
+    without: Sequence[str],
+    go_on: GoOn,
 ) -> tuple[RunState, str]:
-    """Continue a run. Return its state, and a message if there was nothing to do.
-
-    ``accepting``: nodes with changed manifests that the responder accepts. ``approve_local``: the digest of an adopted
-    run's local checks; they run from now on.
-    """
+    """Continue a run. Return its state, and a message if there was nothing to do."""
 
     def work(engine: Engine, journal: Journal) -> None:
         if plan_file:
             keep_settings(run, plan_file, journal, engine.plan, replay(journal.lines))
+        if skipped:
+            journal.append(Event.SKIP, {SKIPPED_STEPS: skipped})
         _go_on(engine, journal)
 
     with run.locked() as journal:
         past = replay(journal.lines)
-        if approve_local and local_checks.approved(past, approve_local, run.id):
-            journal.append(Event.LOCAL, {"digest": approve_local, "holder": runs.holder()})
+        if go_on.approve_local and local_checks.approved(past, go_on.approve_local, run.id):
+            journal.append(Event.LOCAL, {"digest": go_on.approve_local, "holder": runs.holder()})
             past = replay(journal.lines)
         if word := preconditions.resume(past, run.id):
             return past, word
         preconditions.may_do_without(past, run.id, without)
-        typed_ = again("resume", run.id, without)
+        typed_ = again("resume", run.id, without, *step_options((), go_on.skip))
         plan, bound = bound_plan(run, past, typed_, settings=plan_file is None)
-        changed_manifests.named(plan, accepting, typed_)
+        changed_manifests.named(plan, go_on.accepting, typed_)
         if plan_file:
-            plan, typed_ = newer_settings(plan, plan_file, past), f"{typed_} --plan {shlex.quote(str(plan_file))}"
+            newer = newer_settings(plan, plan_file, past)
+            require_correctable(run, past, plan, newer)
+            plan = newer
+            typed_ += f" --plan {shlex.quote(str(plan_file))}"
+        skipped = skipped_ids(plan, go_on.skip)
         plan = deleted_objects.for_resume(plan, past, typed_, sys.stderr)
         with supply.Supply(past, bound.sha256, typed_) as bring:
             plan = bring.at_first(plan, of_run(past.header).steps, sys.stderr)
-            on = EngineSession("resume", run, journal, plan, bound, progress, without, bring, accepting=accepting)
+            on = EngineSession("resume", run, journal, plan, bound, progress, without, bring, accepting=go_on.accepting)
             return carry_out(on, work), ""
 
 

@@ -15,7 +15,7 @@ from runbook.checks.preflight import cluster_api
 from runbook.checks.preflight.running_keys import listing, living, written
 from runbook.engine.engine import Engine
 from runbook.etcd_files.changes import Changes, by_kind
-from runbook.guidance import preconditions
+from runbook.guidance import own_steps, preconditions
 from runbook.guidance.approved_plan import bound_plan
 from runbook.hosts.commands import is_member
 from runbook.hosts.connecting import hosts_of, targets
@@ -30,6 +30,7 @@ from runbook.operate.session import EngineSession, carry_out
 from runbook.procedures.kept_data import restored_revision
 from runbook.procedures.replay import replay
 from runbook.runs import directory as runs
+from runbook.runs import local_checks
 from runbook.runs.journal import Journal
 from runbook.runs.run_state import RunState
 from runbook.stores.copying import shared_copy
@@ -45,7 +46,7 @@ etcd's data is kept on each host until `runbook finish`."""
 class GoBack:
     """Options of ``runbook rollback``: target data, consent, absent nodes.
 
-    ``accepting`` as in :func:`resume`.
+    ``accepting`` and ``approve_local`` as for `resume`.
     """
 
     to: str = OLD
@@ -54,11 +55,13 @@ class GoBack:
     accepting: Sequence[str] = ()
     options: Options = field(default_factory=Options)
     give_up: bool = False
+    approve_local: str = ""
 
     def typed(self, run: str) -> str:
         """Return the same command."""
         words = ["--to-restored"] * (self.to == RESTORED) + ["--discard-writes"] * self.discard
         words += ["--give-up"] * self.give_up
+        words += ["--approve-local", self.approve_local] if self.approve_local else []
         return again("rollback", run, self.without, *words, *self.options.words())
 
 
@@ -72,6 +75,8 @@ def rollback(
     """
 
     def work(engine: Engine, journal: Journal) -> None:
+        if back.approve_local:
+            journal.append(Event.LOCAL, {"digest": back.approve_local, "holder": runs.holder()})
         if engine.plan.repair:
             if back.give_up:
                 journal.append(Event.CONSENT, {"text": "--give-up: the repair ends half-way"})
@@ -86,10 +91,14 @@ def rollback(
         if word := preconditions.rollback(past, run.id, discard=back.discard, to=back.to, give_up=back.give_up):
             return past, word
         _check_source(past, back, run.id)
+        if back.approve_local:
+            local_checks.approved(past, back.approve_local, run.id)
     pauses = [
         f"{cluster_api.DANGER}; {cluster_api.pausing(one, restores=not past.repairs)}"
         for one in cluster_api.clusters_in(past.findings)
     ]
+    if left_out := _own_steps_left_out(run, past, back):
+        pauses.append(left_out)
     if confirm and past.shown and past.back.to != back.to:
         writes = count_discarded(*bound_plan(run, past, back.typed(run.id)), past)
         confirm("\n".join([_thrown_away(past, writes), *pauses]))
@@ -103,10 +112,20 @@ def rollback(
         if journal.lines[-1:] != asked:
             raise preconditions.moved_on(past, run.id)
         typed_ = back.typed(run.id)
-        plan, bound = bound_plan(run, past, typed_)
+        plan, bound = bound_plan(run, replace(past, withheld="") if back.approve_local else past, typed_)
         changed_manifests.named(plan, back.accepting, typed_)
         on = EngineSession("rollback", run, journal, plan, bound, progress, back.without, accepting=back.accepting)
         return carry_out(on, work), ""
+
+
+def _own_steps_left_out(run: runs.Run, past: RunState, back: GoBack) -> str:
+    """Say which of the plan's own commands this rollback does not run; "" if it runs all that are owed."""
+    if back.to == RESTORED:
+        return own_steps.not_repeated(past)
+    if not past.own or back.approve_local:
+        return ""
+    plan, _ = bound_plan(run, past, back.typed(run.id))
+    return own_steps.unapproved_undos(past, plan)
 
 
 def _check_source(past: RunState, back: GoBack, run: str) -> None:

@@ -161,6 +161,7 @@ def _begin(
         **_unit_fields(plan),
         **({"fresh_hosts": True} if plan.fresh_hosts else {}),
         "workers": [w.name for w in plan.workers],
+        **restore.step_options.header(plan),
     }
     if agreed and not agreed.any_loss:
         header[LOSS_AGREED] = True

@@ -32,6 +32,7 @@ from runbook.operate import deleted_copies, growing, kept_moment
 from runbook.operate.absent_hosts import declare
 from runbook.operate.checking import Agreed
 from runbook.operate.operation import EtcdOperation
+from runbook.operate.own_steps import telling_of_undos
 from runbook.planfile import load as planfile
 from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay
@@ -88,7 +89,7 @@ def carry_out(on: EngineSession, work: Callable[[Engine, Journal], None]) -> Run
         with contextlib.suppress(OSError):  # restore even if the debug log cannot be written
             debug_log.open_log(run.path / debug_log.NAME)
         try:
-            with _engine(on, procedure, progress) as engine:
+            with _engine(on, procedure, progress) as engine, telling_of_undos(engine):
                 work(engine, journal)
         except TerminalClosed as error:
             past = _record_halt(journal, "the run has a question, but its terminal was closed")

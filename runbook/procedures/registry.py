@@ -9,12 +9,14 @@ from typing import Any
 from runbook.base import formats
 from runbook.base.errors import UsageError
 from runbook.model.check import Check
+from runbook.model.own_step import listed_in, listing
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.repair import Repair
 from runbook.model.repairs import RevertManifests, Undelete, of_header
 from runbook.procedures.etcd.procedure import AT_NEW_ADDRESSES, ON_FRESH_HOSTS, PROCEDURE, WITH_UNITS
 from runbook.procedures.etcd.repair import renewal, sequence
+from runbook.procedures.etcd.steps.own import with_own_steps
 
 RESTORE = PROCEDURE
 
@@ -25,6 +27,8 @@ def for_plan(plan: Plan, absent: Collection[str] = ()) -> Procedure:
     restore = ON_FRESH_HOSTS if plan.fresh_hosts else WITH_UNITS if plan.runs_as.etcd_unit else RESTORE
     if plan.readdress:
         restore = AT_NEW_ADDRESSES
+    if plan.steps:
+        restore = with_own_steps(restore, listing(plan.steps))
     return _of_repairs(plan.repair, present, plan.is_stacked) if plan.repair else restore
 
 
@@ -34,6 +38,8 @@ def of_run(header: Mapping[str, Any]) -> Procedure:
     restore = next(
         (one for one in (WITH_UNITS, ON_FRESH_HOSTS, AT_NEW_ADDRESSES) if one.name == header.get("procedure")), RESTORE
     )
+    if own_steps := listed_in(header):
+        restore = with_own_steps(restore, own_steps)
     stacked = not (header.get("api_hosts") or header.get("etcd_unit"))
     found = _of_repairs(repairs, tuple(header.get("nodes", ())), stacked) if repairs else restore
     if (name := str(header.get("procedure", found.name))) != found.name:

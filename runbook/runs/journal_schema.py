@@ -13,6 +13,7 @@ from typing import Any
 from runbook.base.untrusted import shown
 from runbook.model.events import Event
 from runbook.model.generation import OLD, RESTORED
+from runbook.model.own_step import OWN_STEPS, SKIPPED_STEPS, is_listing
 from runbook.model.repairs import is_journalled
 from runbook.model.states import RUN_STATES, STEP_STATES
 from runbook.runs.signing import PUBLIC, is_public
@@ -100,6 +101,7 @@ NEEDS: Mapping[str, Mapping[str, Kind]] = {
     Event.MANIFEST: {"host": _text, "file": _text, "was": _text, "is": _text},
     Event.EVIDENCE: {"step": _text, "hosts": _names},
     Event.LOCAL: {"digest": _sum},
+    Event.SKIP: {SKIPPED_STEPS: _names},
     Event.BUILD: {"previewed": _mapping, "running": _mapping},
 }
 """Fields that each event must have, because the replay reads them without a check."""
@@ -124,6 +126,10 @@ MAY: Mapping[str, Kind] = {
     "etcd_unit": _text,
     "workers": _names,
     "left_out": _names,
+    OWN_STEPS: is_listing,
+    SKIPPED_STEPS: _names,
+    "absent_on": _names,
+    "failed_on": _told_by_host,
     "repair": is_journalled,
     "generation": _number,
     "base": _base,

@@ -1,7 +1,7 @@
-"""Withhold the `on: local` checks of an adopted run: nothing from a host runs on the responder's machine.
+"""Withhold the `on: local` checks and steps of an adopted run: nothing from a host runs on the responder's machine.
 
 Their text came from a host, so it may be forged. The checks are skipped and reported as pending until the responder has
-read them and approved their digest (``resume --approve-local DIGEST``).
+read them and approved their digest (``resume --approve-local DIGEST``). A step halts the run until then.
 """
 
 from __future__ import annotations
@@ -10,13 +10,14 @@ import hashlib
 import json
 from collections.abc import Sequence
 from dataclasses import replace
+from pathlib import Path
 
 from runbook.base.errors import NextStep, UsageError
 from runbook.model.events import Event
+from runbook.model.own_step import LOCAL, OwnStep
 from runbook.model.plan import OwnCheck, Plan
 from runbook.runs.run_state import RunState
 
-LOCAL = "local"
 WITHHELD = "withheld"
 """The place where a withheld check runs: none."""
 
@@ -26,9 +27,31 @@ def local(plan: Plan) -> Sequence[OwnCheck]:
     return [check for check in plan.verify.checks if check.on in (LOCAL, WITHHELD)]
 
 
+def local_steps(plan: Plan) -> Sequence[OwnStep]:
+    """Return the plan's own steps with a command for the responder's machine."""
+    return [step for step in plan.steps if step.run and step.on == LOCAL]
+
+
+def step_directory(past: RunState) -> Path:
+    """Return where these commands start: in the plan's directory or, once the run was adopted, in the current one."""
+    is_adopted = any(line["event"] == Event.ADOPTED for line in past.lines)
+    return Path() if is_adopted else Path(past.header.get("plan_base", ""))
+
+
+def withheld_of(newer: Plan, past: RunState) -> str:
+    """Return the digest that still needs approval after ``resume --plan``, whose file may be a copy of a host's.
+
+    Other checks are the responder's own. But correcting one step does not show that the others were read.
+    """
+    if past.withheld and (local_steps(newer) or digest(newer) == past.withheld):
+        return digest(newer)
+    return ""
+
+
 def digest(plan: Plan) -> str:
-    """Return the digest of these checks: names, shell texts and time limits; "" if the plan has none."""
+    """Return the digest of these checks and steps, with their names and shell texts; "" if the plan has none."""
     checks = [[check.name, check.run, check.within] for check in local(plan)]
+    checks += [[step.name, step.run, step.undo] for step in local_steps(plan)]
     return hashlib.sha256(json.dumps(checks).encode()).hexdigest() if checks else ""
 
 
@@ -52,6 +75,9 @@ def approved(past: RunState, wanted: str, run: str) -> bool:
     """Return True if this digest approves withheld checks. Raises UsageError if theirs is different."""
     if wanted == past.withheld:
         return bool(wanted)
+    approvals = [line["digest"] for line in past.lines if line["event"] == Event.LOCAL]
+    if not past.withheld and wanted in approvals:  # the same command is typed again
+        return False
     if not past.withheld:
         reason, then = "no check of this run waits for approval", f"runbook resume {run}"
     else:

@@ -7,10 +7,13 @@ from dataclasses import replace
 
 from runbook.model.events import Event
 from runbook.model.generation import OLD, Generation
+from runbook.model.own_step import SKIPPED_STEPS
+from runbook.model.reason import PAUSED
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect
 from runbook.runs import first_release
 from runbook.runs.journal import Line
+from runbook.runs.own_steps import first_records
 from runbook.runs.run_state import ADOPTED, Earlier, RunState, at
 
 
@@ -24,6 +27,8 @@ def replay_by(effects: Mapping[Effect, str], lines: Sequence[Line]) -> RunState:
 
 def update(past: RunState, line: Line) -> None:
     """Apply one more line of the journal."""
+    if past.own:
+        _own_steps(past, line)
     match line["event"]:
         case Event.STEP:
             _step(past, line)
@@ -31,6 +36,7 @@ def update(past: RunState, line: Line) -> None:
             _begin(past, line)
         case Event.RUN:
             past.header, past.run = dict(line), line["run"]
+            past.own = first_records(line)
         case Event.BOUND:
             # Take values that were unknown at the first line.
             past.header |= {key: line[key] for key in ("snapshot_sha256", "preview_digest")}
@@ -81,6 +87,16 @@ def update(past: RunState, line: Line) -> None:
             past.by_hand = tuple(line["lines"])
         case Event.SUPERSEDED:
             past.superseded, past.superseded_at = line["adopt"], past.superseded_at or at(line)
+
+
+def _own_steps(past: RunState, line: Line) -> None:
+    if record := past.own.get(str(line.get("step"))):
+        record.take(line)
+    elif line["event"] == Event.STATE and line.get("reason") == PAUSED and past.current in past.own:
+        past.own[past.current].has_paused = True
+    elif line["event"] == Event.SKIP:
+        for step in past.own.keys() & line[SKIPPED_STEPS]:
+            past.own[step].is_to_skip = True
 
 
 def _step(past: RunState, line: Line) -> None:

@@ -19,6 +19,7 @@ from runbook.model.step import Effect
 from runbook.runs import first_release
 from runbook.runs.entries import CheckResult, EngineStart, Kind, StepChange, entries_of, entry_of
 from runbook.runs.journal import Line
+from runbook.runs.own_steps import OwnRecord
 
 ADOPTED = "adopt"
 """Trigger of a step's line that was written from the hosts' own records."""
@@ -63,6 +64,8 @@ class RunState:
     rollback_why: str = ""
     rollback_reason: str = ""
     steps: dict[str, StepState] = field(default_factory=dict)
+    own: dict[str, OwnRecord] = field(default_factory=dict)
+    """The plan's own steps by ID, in the order of the run."""
     header: dict[str, Any] = field(default_factory=dict)
     closed: bool = False
     finishing: bool = False
@@ -110,7 +113,7 @@ class RunState:
     settings_sha256: str = ""
     """SHA-256 of the settings' text; a text with another one does not belong to this run."""
     withheld: str = ""
-    """Digest of an adopted run's `on: local` checks that are not approved yet; "" if there are none."""
+    """Digest of an adopted run's `on: local` checks and steps that are not approved yet; "" if there are none."""
     unproven: str = ""
     """The run's final state according to a copy of the journal; "" once the hosts have been asked again."""
     loss: dict[str, Any] = field(default_factory=dict)
@@ -268,8 +271,10 @@ class RunState:
     def refused(self) -> bool:
         """True if a check or the preparation failed, and the prepared files were removed before any outage.
 
-        The state is ``rolled-back``, but the run is displayed as refused.
+        The state is ``rolled-back``, but the run is displayed as refused, unless an own step has left a change.
         """
+        if any(record.is_in_effect for record in self.own.values()):
+            return False
         return self.state == "rolled-back" and self.rollback_reason == PREPARING_FAILED
 
     def begun(self, step: str) -> bool:
@@ -328,7 +333,8 @@ class RunState:
     def undoing(self) -> bool:
         """True if the newest generation of a rollback is being undone."""
         undone = (StepState.UNDOING, StepState.UNDONE, StepState.STUCK)
-        return bool(self.back.number) and any(state in undone for state in self.steps.values())
+        states = (state for step, state in self.steps.items() if step not in self.own)
+        return bool(self.back.number) and any(state in undone for state in states)
 
     def holds(self, absent: str) -> bool:
         """Return True if an absent node may have something of the run: the lock step was at least started there."""

@@ -12,7 +12,7 @@ from runbook.base.clock import between
 from runbook.base.errors import Halted, NextStep, last_screen
 from runbook.base.layout import LABEL, Screen
 from runbook.base.text import columns, duration, printable, stamp, visible
-from runbook.guidance import explanation, host_facts, run_commands
+from runbook.guidance import explanation, host_facts, own_steps, run_commands
 from runbook.guidance.outage import so_far, total
 from runbook.guidance.run_selection import unreadable
 from runbook.model.events import Event
@@ -76,6 +76,7 @@ def document(
         "step": past.current,
         "step_state": past.steps.get(past.current, ""),
         "steps": dict(past.steps),
+        "own_steps": own_steps.document(past),
         "outage_seconds": past.outage_seconds(),
         "outage_running": past.in_outage,
         "superseded": past.outdated,
@@ -126,6 +127,7 @@ def text(document: Mapping[str, Any], past: RunState) -> str:
         ("state", _state(document, past)),
         *_labelled("waiting", silent_hosts(document["engine"], past)),
         ("step", _step(document, past)),
+        *_labelled("own steps", own_steps.overview(past)),
         *_labelled("repair", [str(repair) for repair in past.repairs]),
         *_labelled("outage", [] if past.repairs or past.fresh_hosts else [_outage(document, past)]),
         *_host_rows(past),
@@ -210,6 +212,8 @@ def _step(document: Mapping[str, Any], past: RunState) -> str:
         return document["step"] or "none started"
     numbers = [s.id() for s in procedure.steps]
     place = f" ({numbers.index(step.id()) + 1} of {len(numbers)})" if step.id() in numbers else ""
+    if record := past.own.get(step.id()):
+        return f"{step.name()}{place}: {own_steps.outcome(record).replace('-', ' ')}"
     return f"{step.short or step.name()}{place}: {STEP_WORDS.get(document['step_state'], document['step_state'])}"
 
 

@@ -19,7 +19,7 @@ KEPT = frozenset(
     }
 )
 """The files in the run's directory that a rollback leaves until ``finish``: those that another machine needs to take
-the run over, and notes about the cluster's start."""
+the run over, and notes about the cluster's start. The markers of a plan's own steps stay too."""
 CUT_OFF = re.compile(r"\.(restoring|part)(/|$)")
 """A restore or an upload that did not end."""
 
@@ -45,7 +45,7 @@ def leftovers(new: Collection[str], paths: Paths, run: str, generation: int) -> 
         aside = hidden.match(path)
         if path.startswith(f"{run_dir}/"):
             number, name = _generation(path.removeprefix(f"{run_dir}/"))
-            allowed = number <= generation or not name or name in KEPT
+            allowed = number <= generation or not name or name in KEPT or name.startswith("OwnStep-")
         elif aside:
             allowed = aside["what"] == "discarded" or int(aside["number"] or 0) <= generation
         else:

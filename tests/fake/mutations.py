@@ -17,6 +17,7 @@ from runbook.model.states import Verdict
 from runbook.model.step import Result
 from runbook.procedures.etcd import data, scripts
 from runbook.procedures.etcd.steps.outage import StartEtcd, SwapData
+from runbook.runs.own_steps import OwnRecord
 from runbook.supervisors.static_pods import crictl
 from runbook.supervisors.static_pods import scripts as pod_scripts
 from runbook.supervisors.static_pods.supervisor import StaticPods
@@ -32,6 +33,16 @@ def no_settling() -> None:
 def no_marker() -> None:
     """A restore that was cut off is taken for a whole one."""
     _cut("RESTORED", 'grep -qxF -- "$5" "$1/restored"', lines=1)
+
+
+def local_success_forgotten() -> None:
+    """A resume does not look whether a plan's local command has succeeded."""
+    OwnRecord.succeeded_on = lambda self, host: False  # type: ignore[method-assign]
+
+
+def own_beginning_not_durable() -> None:
+    """A power cut takes back the marker that a plan's command has begun."""
+    _cut("OWN_RUN", 'sync -d -- "$step.began"', lines=1)
 
 
 def no_aside_marker() -> None:

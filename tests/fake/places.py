@@ -15,7 +15,7 @@ from typing import NamedTuple
 from runbook.base.shell import Script
 from runbook.model.step import Action, Upload
 from tests import seeds
-from tests.fake import sweep
+from tests.fake import own_steps, sweep
 from tests.fake.hosts import Fuse, Job
 from tests.fake.moving_host import MOUNTED, PLAIN
 from tests.fake.sessions import Life
@@ -35,6 +35,9 @@ LAYOUTS = {
     "undo": (UNDO, EARLY_UNDO, *(replace(one, what="undo") for one in (USUAL, *_SINGLE))),
     "rollback": tuple(replace(one, what="backward") for one in (USUAL, OWN_WAL, *_SINGLE)),
     "return": tuple(replace(one, what="restored") for one in (USUAL, OWN_WAL, *_SINGLE)),
+    "own-steps": (replace(USUAL, own_steps=True),),
+    "own-steps-undo": tuple(replace(UNDO, own_steps=True, after=step) for step in ("OwnStep-2", "StartEtcd")),
+    "own-steps-rollback": (replace(USUAL, own_steps=True, what="backward"),),
     "crash-loop": (replace(USUAL, broken=True),),
     "etcd-put-back": (replace(USUAL, meddle="etcd.yaml"),),
     "api-put-back": (replace(USUAL, meddle="kube-apiserver.yaml"),),
@@ -94,6 +97,8 @@ class _Census(Fuse):
         last = next((line for line in reversed(self.life.lines) if line["event"] == "step"), {})
         step = last.get("step", "")
         if self.steps and step not in self.steps:
+            return
+        if self.layout.own_steps and step not in own_steps.IDS:  # the other stories have those places
             return
         place = Place(step, last.get("to", ""), caller.f_locals.get("event") or caller.f_code.co_name)
         if job := caller.f_locals.get("job"):

@@ -17,16 +17,19 @@ from runbook.guidance.engine_advice import EngineAdvice
 from runbook.model.generation import FORWARD, OLD, RESTORED
 from runbook.model.plan import Node, Paths, Plan, RestorePlan, Snapshot, default_client_urls
 from runbook.model.services import CLIENTS, ETCD
-from runbook.model.step import RunInputs, Target
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.transport import LOCK
 from runbook.operate.absent_hosts import declare
 from runbook.operate.operation import EtcdOperation
+from runbook.operate.step_options import NO_OPTIONS
 from runbook.procedures.etcd.procedure import PROCEDURE
+from runbook.procedures.registry import for_plan
 from runbook.procedures.replay import replay
 from runbook.runs.journal import ZEROS, Journal, Line, now
 from tests.fake.hosts import EngineKilled, FakeHosts, Fuse
 from tests.fake.leftovers import created, leftovers
 from tests.fake.moving_host import MovingHost
+from tests.fake.own_steps import Ledger
 from tests.fake.world import OWNER, FakeHost, World
 
 RUN = "fake-20260409t140000z-0001"
@@ -74,11 +77,17 @@ class Written(Line):
     text = functools.cached_property(encoded)
 
 
+@dataclass
 class FakeOperation(EtcdOperation):
-    """No check reads the fake's snapshot."""
+    """No check reads the fake's snapshot, and no command runs on this machine."""
+
+    ledger: Ledger | None = None
 
     def learn(self) -> Mapping[str, str]:
         return LEARNED
+
+    def run_here(self, command: Command, directory: Path) -> Result:
+        return self.ledger.run_here(command, self.live.hosts.fuse)
 
 
 class MemoryJournal(Journal):
@@ -129,10 +138,15 @@ class Life:
     """By host, the paths of all files and directories before the run."""
     error: RunbookError | None = None
     moments: int = 0
+    ledger: Ledger | None = None
+    """What the plan's own commands have done, if it has any."""
 
     def __post_init__(self) -> None:
         self.world = World(self.plan)
         self.before = {host.name: frozenset(host.nodes) for host in self.world.hosts.values()}
+        if self.plan.steps:
+            self.ledger = Ledger(self.world)
+            MemoryJournal(Fuse(), self.lines).append("run", {"run": RUN, **NO_OPTIONS.header(self.plan)})
         if self.broken:
             self.world.fall_apart()
 
@@ -171,6 +185,9 @@ class Life:
         except EngineKilled:
             return "killed"
         except RunbookError as error:
+            if error.reference == "paused":  # the responder resumes, and the accident may still come
+                still_silent = [host.name for host in self.world.hosts.values() if not host.reachable]
+                return self.session(what, fuse, silent=still_silent)
             self.error = error
             return f"{type(error).__name__}: {error.message}"
         finally:
@@ -204,8 +221,18 @@ class Life:
         self.world.absent = set(replay(self.lines).absent)
         hosts = FakeHosts(self.world, targets, journal.epoch, fuse)
         return Engine(
-            RunContext(self.plan, bound, PROCEDURE, hosts, journal, self.world, EngineAdvice(), dict, without),
-            lambda live: FakeOperation(live, accepting=accepting),
+            RunContext(
+                self.plan,
+                bound,
+                for_plan(self.plan) if self.plan.steps else PROCEDURE,
+                hosts,
+                journal,
+                self.world,
+                EngineAdvice(),
+                dict,
+                without,
+            ),
+            lambda live: FakeOperation(live, accepting=accepting, ledger=self.ledger),
         )
 
     def adopt(self) -> bool:
@@ -270,6 +297,8 @@ class Life:
                 aside = host.glob(f"{host.hidden}/.{RUN}*.old")
                 kept = [host.read(f"{path}/member/snap/db") for path in aside]
                 found += [] if f"old {host.name}" in kept else [f"{host.name}: kept is {kept}, not the old data"]
+        if self.ledger:
+            found += self.ledger.faults(self.plan, replay(self.lines))
         return found + [v for v in self.world.violations if v not in found]
 
     def after_finish(self) -> list[str]:

@@ -164,6 +164,7 @@ class _AndOr:
             if index and ((self.operators[index - 1] == "&&") != (code == 0)):
                 continue
             code = yield from node.run(shell, tested or index < last)
+            shell.names["?"] = str(code)  # no script reads it anywhere else
         return code
 
 

@@ -24,6 +24,7 @@ from pathlib import Path
 
 import runbook.operate.checking
 from runbook.procedures.replay import replay
+from tests.fake import own_steps
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import Life, plan
 from tests.fake.world import MANIFEST, FakeHost
@@ -63,6 +64,8 @@ class Case:
     """Hosts that have only an API server; the nodes then have only etcd."""
     after: str = "StartEtcd"
     """For ``undo``: the last step of the run."""
+    own_steps: bool = False
+    """The plan has commands at each point, and a pause."""
     where: str = field(default="", compare=False)
     """The step and the command of ``at``, for the reader of a failure."""
 
@@ -79,11 +82,22 @@ class Case:
     @property
     def prefix(self) -> tuple[object, ...]:
         """What the case has in common with others until its accident."""
-        return self.nodes, self.wal, self.pace, self.broken, self.what, self.moves, self.apis, self.after
+        return (
+            self.nodes,
+            self.wal,
+            self.pace,
+            self.broken,
+            self.what,
+            self.moves,
+            self.apis,
+            self.after,
+            self.own_steps,
+        )
 
     def life(self) -> Life:
         """A new life for it, up to the session that has the accident."""
-        life = Life(plan(self.nodes, wal=self.wal, moves=self.moves, apis=self.apis), broken=self.broken)
+        restore = plan(self.nodes, wal=self.wal, moves=self.moves, apis=self.apis)
+        life = Life(replace(restore, steps=own_steps.STEPS) if self.own_steps else restore, broken=self.broken)
         if self.what == "undo":
             life.until(self.after)
             return life
@@ -111,6 +125,8 @@ def moments(*, wal: bool = False, nodes: int = 3, pace: int = -1, broken: bool =
 
 def judge(life: Life, case: Case, ended: str) -> list[str]:
     """What comes after the accident; what is wrong at the end, or [] where all is as it must be."""
+    if life.ledger:
+        life.ledger.after_accident(life.lines, machine_lost=case.kind == "laptop")
     if case.meddle:
         return _meddled(life, case)
     if case.kind == "laptop" and not life.adopt():

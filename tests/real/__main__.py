@@ -19,6 +19,7 @@ FILES = (
     *("wrong_data.py", "recoveries.py", "repairs.py", "undelete.py", "schedules.py", "stock_hosts.py", "scenarios.py"),
     "undelete_seeds.py",
     "helm.py",
+    "gitops.py",
     "on_the_host.py",
     "upgrades.py",
     "histories.py",

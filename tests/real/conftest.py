@@ -27,19 +27,22 @@ def desk(tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[RealDesk]:
     """A responder at the cluster that is up, which has what any cluster has; a new one after a scenario that failed."""
     lab, marker = Lab(NAME), request.node.get_closest_marker("nodes")
     nodes = marker.args[0] if marker else 3
+    workers = marker.kwargs.get("workers", 0) if nodes == 1 else 1
     api_hosts = 2 if request.node.get_closest_marker("external_etcd") else 0
     units = bool(request.node.get_closest_marker("etcd_units"))
     spares = 3 if request.node.get_closest_marker("spare_machines") else 0
     wrong = "new machines are wanted" if spares else unusable(lab, nodes, api_hosts, units)
     if not wrong and request.node.get_closest_marker("never_restored"):
         wrong = restored(lab)
+    if not wrong and nodes == 1 and sum(host.worker for host in lab.hosts) != workers:
+        wrong = f"{workers} workers are wanted"
     if wrong:
         print(f"real: a new cluster is made, because {wrong}")
         kubernetes, series = lab.spec["kubernetes"].removeprefix("v"), lab.spec["etcd"].rpartition(".")[0]
         down()
         lab = up(
             nodes=nodes,
-            workers=0 if nodes == 1 else 1,
+            workers=workers,
             api_hosts=api_hosts,
             units=units,
             spares=spares,

@@ -98,6 +98,8 @@ class Content:
     """The revision of the last compaction that has begun."""
     kept: Mapping[str, str] = field(default_factory=dict, compare=False, repr=False)
     """A few values by key; see :mod:`runbook.etcd_files.format.tally`."""
+    controllers: Mapping[str, str] = field(default_factory=dict, repr=False)
+    """The GitOps controllers and autoscalers that have replicas: the name of the tool, by NAMESPACE/NAME."""
     authorities: tuple[str, ...] = field(default=(), repr=False)
     """The CAs that the cluster's API servers trust, in PEM."""
     prefix: str = ETCD_PREFIX
@@ -204,6 +206,7 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         inventory=tuple(found.inventory),
         deleted=tuple(found.deleted),
         compacting=database.compacted(),
+        controllers=found.controllers,
         kept=found.kept(database),
     )
 

@@ -13,7 +13,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 from runbook.cluster.identity import KUBE_SYSTEM, KUBEADM_CONFIG, PUBLISHED
-from runbook.etcd_files.format import inventory, kept_values
+from runbook.etcd_files.format import controllers, inventory, kept_values
 from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.etcd_files.format.protobuf import job_ended, renewed, value_at, varint
 from runbook.etcd_files.format.verification import Revisions
@@ -27,7 +27,9 @@ _ALIKE = 20_000
 """At most this many names of the wanted kinds are compared with the wanted keys."""
 _IDENTIFYING = (KUBE_SYSTEM.encode(), KUBEADM_CONFIG.encode(), PUBLISHED.encode())
 _NAMESPACE_BYTES = 1 << 15
-_SPECIAL = frozenset([b"leases", b"jobs", b"persistentvolumes", b"namespaces", *kept_values.PLACES])
+_SPECIAL = frozenset(
+    [b"leases", b"jobs", b"persistentvolumes", b"namespaces", *kept_values.PLACES, *controllers.PLACES]
+)
 ENCRYPTED = re.compile(rb"k8s:enc:([a-z0-9-]{1,32}):(v[0-9]{1,2}):([^:\x00-\x1f\x7f]{1,253}):")
 """The beginning of a value that an API server encrypted: provider, version, and the name of the key or KMS plugin."""
 
@@ -63,6 +65,7 @@ class Tally:
     inventory: list[str] = field(default_factory=list)
     deleted: list[str] = field(default_factory=list)
     unfinished_jobs: list[str] = field(default_factory=list)
+    controllers: dict[str, str] = field(default_factory=dict)
     identifying: dict[bytes, bytes] = field(default_factory=dict)
     """The values of the keys that may identify the cluster, below any prefix."""
     candidates: dict[bytes, tuple[int, int]] = field(default_factory=dict)
@@ -80,6 +83,7 @@ class Tally:
         self.unfinished_jobs += other.unfinished_jobs[: _NAMES - len(self.unfinished_jobs)]
         self.alike += other.alike[: _ALIKE - len(self.alike)]
         self.renewed = max(self.renewed, other.renewed)
+        self.controllers |= other.controllers
         self.identifying |= other.identifying
         self.candidates |= other.candidates
         self.lacks = other.lacks
@@ -200,6 +204,12 @@ class _Pass:
         if place in kept_values.PLACES:
             if len(self.tally.candidates) < _NAMES:
                 self.tally.candidates[key] = where
+            return
+        if place in controllers.PLACES:
+            workload = plain(key).split("/", 3)[-1]
+            tool = controllers.tool_of(workload.rpartition("/")[2], _value(self.database.read(*where), 0))
+            if tool and len(self.tally.controllers) < _KINDS:
+                self.tally.controllers[workload] = tool
             return
         if place == b"jobs":
             rest = self.database.read(*where)

@@ -31,6 +31,7 @@ def adopt(hosts: Sequence[str], login: LoginOptions, workspace: str, wanted: str
     document |= {"informed": list(done.informed), "not_informed": dict(done.silent)}
     document |= {"uncorroborated": list(done.choice.alone), "unproven": done.past.unproven}
     document |= {"local_checks": [{"name": c.name, "run": c.run} for c in done.held_back]}
+    document |= {"local_steps": [{"name": s.name, "run": s.run, "undo": s.undo} for s in done.local_steps]}
     document |= {"local_checks_digest": done.past.withheld}
     lines = [f"{done.run.id}: taken over, with the journal from {done.choice.source}"]
     lines += [f"not confirmed: {text}" for text in done.choice.alone]
@@ -43,11 +44,15 @@ def adopt(hosts: Sequence[str], login: LoginOptions, workspace: str, wanted: str
 
 
 def _pending(done: Adopted) -> list[str]:
-    """List the withheld local checks in full: the responder must read them before they run."""
-    if not done.held_back:
+    """List the withheld local commands in full: the responder must read them before they run."""
+    if not (done.held_back or done.local_steps):
         return []
     shown = [f"  {check.name}: {check.run}" for check in done.held_back]
+    for step in done.local_steps:
+        shown.append(f"  {step.name}: {step.run}")
+        shown += [f"  undo of {step.name}: {step.undo}"] if step.undo else []
+    what = "commands" if done.local_steps else "checks"
     return [
-        "not approved: these checks of the plan would run on this machine, but came from a host; read them first:",
+        f"not approved: these {what} of the plan would run on this machine, but came from a host; read them first:",
         *shown,
     ]

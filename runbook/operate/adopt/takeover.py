@@ -15,6 +15,7 @@ from runbook.base.files import contents, replace_file
 from runbook.hosts.host_argument import targets_of
 from runbook.model.command_lines import adoption
 from runbook.model.events import Event
+from runbook.model.own_step import OwnStep
 from runbook.model.plan import OwnCheck, Plan, Ssh
 from runbook.model.states import StepState, complaint
 from runbook.model.step import Phase, Result, RunInputs, Step, Target
@@ -45,7 +46,7 @@ class Adopted:
     """Result of a takeover: the run, its state, the chosen journal, and the hosts that know the new epoch.
 
     ``silent``: the other hosts, with reasons. ``again``: the command that informs them too. ``held_back``: the plan's
-    local checks, which do not run here until the responder approves them.
+    local checks, which do not run here until the responder approves them; nor do its ``local_steps``.
     """
 
     run: runs.Run
@@ -55,6 +56,7 @@ class Adopted:
     silent: Mapping[str, str]
     again: str
     held_back: tuple[OwnCheck, ...] = ()
+    local_steps: Sequence[OwnStep] = ()
 
 
 def take_over(typed: AdoptRequest, ssh: Ssh, connect: Connect) -> Adopted:
@@ -85,7 +87,9 @@ def take_over(typed: AdoptRequest, ssh: Ssh, connect: Connect) -> Adopted:
     silent = {t.name: _why(shared.get(t.name)) for t in everyone if t.name not in informed}
     answered = next((t for t in everyone if isinstance(copies.get(t.name), HostCopy)), everyone[0])
     held_back = tuple(local_checks.local(plan)) if past.withheld else ()
-    return Adopted(run, past, choice, informed, silent, adoption(answered.place, run_id), held_back)
+    return Adopted(
+        run, past, choice, informed, silent, adoption(answered.place, run_id), held_back, local_checks.local_steps(plan)
+    )
 
 
 def _everyone(run: runs.Run, copies: Mapping[str, HostCopy | str], typed: AdoptRequest) -> list[Target]:
@@ -146,6 +150,7 @@ def _unproven(choice: Choice, steps: Sequence[Step]) -> list[host_records.Found]
     if choice.source == LOCAL or over or past.state not in ends:
         return []
     last = [s.id() for s in steps if s.phase is Phase.VERIFY and past.steps.get(s.id(), StepState.PENDING) in ENDED]
+    last = [step for step in last if step not in past.own]  # an own step never runs twice
     why = "a copy of the journal says that the run ended; the hosts must confirm it"
     fields = {"to": StepState.UNKNOWN, "trigger": ADOPTED, "saw": {}}
     to = "rolling-back" if past.back.number else "verifying"

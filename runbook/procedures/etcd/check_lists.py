@@ -34,6 +34,7 @@ from runbook.checks.preflight.members import ControlPlaneNodes, Members
 from runbook.checks.preflight.newest_data import BackupsCluster, FollowedLogEnd, SnapshotChoice
 from runbook.checks.preflight.peer_network import ApiAddress, PeerPorts
 from runbook.checks.preflight.restore_needed import RestoreNeeded
+from runbook.checks.preflight.restored_controllers import RestoredControllers
 from runbook.checks.preflight.revision_bump import Bump
 from runbook.checks.preflight.rollback_requirements import KeptServer, WayBack
 from runbook.checks.preflight.services_start import ServicesStart
@@ -106,6 +107,7 @@ PREFLIGHT = CheckList(
         SnapshotContent(),
         KnownObjects(),
         AdmissionWebhooks(),
+        RestoredControllers(),
         Encryption(),
         Token(),
         Bump(),
@@ -212,6 +214,7 @@ ON_FRESH_HOSTS = CheckList(
         ),
         *(Peers(), EndpointServed(), AdmissionWebhooks(), WorkspacePrograms(), ToolArchitecture()),
         *(DisksWork(), Quota(), OtherJobs(), OwnerExists(), SudoRecords(), ClusterApiRestore()),
+        RestoredControllers(),
     ),
 )
 """Before a restore on new machines changes anything."""

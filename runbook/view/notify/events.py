@@ -11,6 +11,7 @@ from datetime import datetime
 from typing import Any
 
 from runbook.base.text import duration
+from runbook.model.reason import PAUSED
 from runbook.model.step import Effect
 from runbook.runs.entries import Entry, StateChange, entry_of
 from runbook.runs.journal import Line
@@ -103,5 +104,18 @@ class Events:
         down = f"; API outage {'so far ' if self._past.in_outage else ''}{duration(seconds)}" if seconds else ""
         means = MEANS | OF_REPAIR if self._past.repairs else MEANS
         means = means | {"rolled-back": "the new machines were emptied again"} if self._past.fresh_hosts else means
+        means = means | _with_own_steps(self._past, means)
         message = f"{self._plan}: {means[event]}{down}. Details: runbook status {self._run}"
         return Notification(event, self._plan, self._run, entry.at, seconds, message)
+
+
+def _with_own_steps(past: RunState, usual: Mapping[str, str]) -> dict[str, str]:
+    """Return the messages that differ because of a plan's own steps. They have no name and no output of a step."""
+    messages = {}
+    if past.reason == PAUSED:
+        messages["halted"] = "the run has paused as planned, until somebody resumes it"
+    if past.current in past.own:
+        messages["unverified"] = "the cluster is restored and verified, but one of the plan's own steps failed"
+    if any(record.undo_left for record in past.own.values()):
+        messages["rolled-back"] = f"{usual['rolled-back']}, but the undo of one of the plan's steps is work by hand"
+    return messages

@@ -14,6 +14,7 @@ from runbook.model.plan import Plan, RestorePlan
 from runbook.model.plan_digest import plan_digest
 from runbook.model.portable_plan import portable
 from runbook.model.step import Action, Command, Effect, Probe, RunInputs, Step, Target, Upload
+from runbook.procedures.etcd.steps.own import PlanStep
 
 if TYPE_CHECKING:
     from runbook.model.check import Check
@@ -79,6 +80,8 @@ def gather(plan: Plan, bound: RunInputs, procedure: Procedure) -> RunOutline:
     workers = [Target(plan, bound, w) for w in plan.workers]
     steps = []
     for step in procedure.steps:
+        if isinstance(step, PlanStep) and not step.listed.is_in_plan:
+            continue  # --pause-at changes no command, so it changes no digest
         asked = step.hosts(nodes, workers)
         checks = _checks(step.checks, plan, bound, asked) if isinstance(step, CheckStep) else ()
         steps.append(StepPart(step, {n.name: _part(step, n) for n in asked}, checks))

@@ -5,6 +5,7 @@ The digest is the same as in the text for people; ``run --approve`` compares it.
 
 from __future__ import annotations
 
+from dataclasses import asdict
 from typing import Any
 
 from runbook import __version__
@@ -121,6 +122,7 @@ def _plan(whole: RunOutline) -> dict[str, Any]:
         **({"api_hosts": [{"name": n.name, "host": n.host} for n in plan.api_only]} if plan.api_only else {}),
         **({"drop_ins": holding(plan)} if holding(plan) else {}),
         **({"fresh_hosts": fresh_hosts.document(plan)} if plan.fresh_hosts else {}),
+        **({"own_steps": [asdict(step) for step in plan.steps]} if plan.steps else {}),
         "workers": [w.host for w in plan.workers],
     }
 

@@ -13,9 +13,9 @@ from runbook.model import data_places
 from runbook.model.login_options import login_of
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
-from runbook.model.step import Phase, RunInputs, Target
+from runbook.model.step import Phase, RunInputs, Scope, Target
 from runbook.model.workers import AT_ONCE, further
-from runbook.view.preview import collect, fresh_hosts, repair
+from runbook.view.preview import collect, fresh_hosts, own_steps, repair
 from runbook.view.preview.collect import RunOutline, StepPart
 from runbook.view.preview.document import OUTAGE_COVERS, holding, never_restored
 from runbook.view.preview.estimate import UNKNOWN
@@ -65,6 +65,7 @@ def render(
         "",
         *(row for line in _hosts(whole) for row in screen.wrapped(line)),
         *_steps(whole, screen),
+        *own_steps.definitions(plan),
         "",
         *(row for line in notes for row in screen.wrapped(line)),
         *(checked.last_lines() if checked else []),
@@ -119,4 +120,6 @@ def where(whole: RunOutline, s: StepPart) -> str:
 
 
 def _undo(s: StepPart) -> str:
+    if s.step.on is Scope.PLAN and any(part.do for part in s.hosts.values()):
+        return "your undo command" if any(part.undo for part in s.hosts.values()) else "NO UNDO"
     return "NO UNDO" if s.step.stays else s.step.undo_short or NO_UNDO

@@ -14,9 +14,9 @@ from runbook.model.finding import Finding
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.procedure import Procedure
 from runbook.model.services import API_SERVER
-from runbook.model.step import Action, Command, Effect, Phase, Probe, RunInputs
+from runbook.model.step import Action, Command, Effect, Phase, Probe, RunInputs, Scope
 from runbook.model.webhook import EVENTS, Webhook
-from runbook.view.preview import addresses, fresh_hosts, repair
+from runbook.view.preview import addresses, fresh_hosts, own_steps, repair
 from runbook.view.preview import collect as outlook
 from runbook.view.preview import document as preview
 from runbook.view.preview.collect import CheckPart, RunOutline, StepPart
@@ -91,6 +91,7 @@ def render(
         *_hosts(whole.plan, whole.bound.absent),
         *_covers(plan),
         *_steps(whole, scripts),
+        *own_steps.definitions(plan),
         *_ends(whole, scripts),
     ]
     lines += [*_read_only(whole, scripts), *_scripts(scripts), ""] if appendix else [""]
@@ -241,7 +242,8 @@ def _steps(whole: RunOutline, scripts: Scripts) -> list[str]:
 
 
 def _step(number: int, s: StepPart, scripts: Scripts) -> list[str]:
-    hosts = ", ".join(s.hosts) or "no host: the plan names no workers"
+    is_own = s.step.on is Scope.PLAN
+    hosts = ", ".join(s.hosts) or f"no host: {'its node is absent' if is_own else 'the plan names no workers'}"
     lines = [f"{number:2}. {s.step.title()}", f"{PAD}[{s.step.id()} · {s.step.phase} · on {hosts}]"]
     if not s.hosts:
         return lines
@@ -256,7 +258,7 @@ def _step(number: int, s: StepPart, scripts: Scripts) -> list[str]:
     lines += [f"{PAD}no undo: {s.step.stays}"] if s.step.stays else []
     undo = _listed("undone by", undos, scripts)
     if not (undo or s.step.stays):
-        undo = [f"{PAD}undo: nothing to undo"]
+        undo = [f"{PAD}undo: {'the plan has none' if is_own else 'nothing to undo'}"]
     return [*lines, *undo, *_says("undone when", [p.undone for p in s.hosts.values()])]
 
 

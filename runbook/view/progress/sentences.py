@@ -5,19 +5,32 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from runbook.base.clock import between
-from runbook.base.text import duration
+from runbook.base.text import duration, together
 from runbook.base.waits import WAITS
 from runbook.guidance.findings import FEW, grouped, to_read, well
 from runbook.model.check import CheckStep
 from runbook.model.finding import Finding
 from runbook.model.plan import Worker
-from runbook.model.states import StepState
+from runbook.model.states import FINISHED, StepState, journalled_view
 from runbook.model.step import Effect, Phase
 from runbook.runs.entries import StepChange
+from runbook.runs.own_steps import OwnRecord
 from runbook.runs.run_state import ADOPTED, RunState
 from runbook.view.progress.rows import Row, objections
 
 STOPS = "this run stops"
+_OF_PAUSE = {StepState.BLOCKED: "paused", StepState.DONE: "the pause is over"}
+_OF_COMMAND = {
+    StepState.ACTING: "your step",
+    StepState.DONE: "done",
+    StepState.SKIPPED: "already done",
+    StepState.BLOCKED: "cannot start",
+    StepState.FAILED: "FAILED",
+    StepState.UNKNOWN: "result UNKNOWN",
+    StepState.UNDOING: "the undo of your step",
+    StepState.UNDONE: "undone",
+    StepState.STUCK: "not undone",
+}
 
 
 def silence(hosts: Mapping[str, float], *, acting: bool, then: str = STOPS) -> str:
@@ -77,6 +90,27 @@ def of_step(row: Row, entry: StepChange, label: str, title: str, *, with_absent:
     }
     sentence = sentences.get(row.state, f"{label} {row.state}: {title}")
     return [*([sentence] if sentence else []), *([] if isinstance(row.step, CheckStep) else objections(row, saw))]
+
+
+def of_own_step(record: OwnRecord, entry: StepChange, label: str) -> list[str]:
+    """Return the messages about the new state of one of the plan's own steps."""
+    words = (_OF_PAUSE if record.step.is_pause else _OF_COMMAND).get(entry.to)
+    notes = {host: journalled_view(view)[1] for host, view in entry.saw.items()}
+    if entry.to in FINISHED:
+        notes |= {**record.failures, **dict.fromkeys(record.missed_on, "absent, so the step is work by hand there")}
+        if record.was_skipped:
+            words = "skipped, as you asked"
+        elif record.failures:
+            words = "failed, and the plan lets the run go on"
+        elif not record.began:
+            words = "not run"
+    elif entry.to == StepState.STUCK:
+        notes |= record.undo_left
+    if not words:
+        return []
+    reasons = together((host, why) for host, why in notes.items() if why and not record.step.is_pause)
+    warnings = [f"  ! {record.step.name}, on {reason}" for reason in reasons]
+    return [f"{label}{words}: {record.step.name}", *warnings]
 
 
 def of_findings(found: Sequence[Finding], others: Sequence[Finding] = (), *, brief: bool) -> list[str]:

@@ -38,7 +38,7 @@ from runbook.runs.replay import update
 from runbook.runs.run_state import RunState
 from runbook.runs.signing import MECHANICS
 from runbook.view.progress.rows import EVERYWHERE, SAW, Mark, Row, waits
-from runbook.view.progress.sentences import of_findings, of_outage, of_step, patience
+from runbook.view.progress.sentences import of_findings, of_outage, of_own_step, of_step, patience
 
 _SLOW = 10.0
 """Seconds from which on a single command gets a message."""
@@ -53,6 +53,7 @@ SENTENCES: Mapping[str, str] = {
     Event.LOCAL: "the plan's local checks, which came from a host, were approved",
     Event.MANIFEST: "{host}: the changed {file} is accepted (sha256 {is}, was {was})",
     Event.PROVEN: "the hosts were asked how the run ended",
+    Event.SKIP: "",  # each of these steps says so in its turn
     Event.SUPERSEDED: "the hosts refuse commands from this machine: {said}",
 }
 
@@ -254,6 +255,8 @@ class Tracker:
             row.finished[host] = entry.time
             if code != 0 and not entry.optional:
                 row.marks[host] = Mark.UNKNOWN if code is None else Mark.NO
+        if entry.step in self.past.own:  # the step's next line reports a failure
+            return [f"  {host}: {entry.said}"] if code == 0 and entry.said else []
         action = _short(begun.action) if begun else "a command"
         why = entry.cause or entry.said
         said = f": {why}" if why else ""
@@ -272,6 +275,9 @@ class Tracker:
 
     def _step(self, entry: StepChange) -> list[str]:
         row = self.rows.get(entry.step)
+        record = self.past.own.get(entry.step)
+        if record and row is None:  # a generation has no rows for the undos
+            return of_own_step(record, entry, "")
         if row is None:
             return [f"{entry.step}: {entry.from_} → {entry.to}"]
         row.state, self.lacking, self.met, self.joining = entry.to, {}, set(), entry.joining
@@ -280,6 +286,11 @@ class Tracker:
             row.began, row.ended, row.finished, row.said, self.open = entry.time, None, {}, {}, {}
         else:
             row.ended = entry.time
+        if record:
+            row.marks |= dict.fromkeys(record.failures, Mark.NO)
+            if record.was_skipped:
+                row.marks = dict.fromkeys(row.marks, Mark.NONE)
+            return of_own_step(record, entry, f"{self.label(row)} ")
         label, title = self.label(row), row.step.name() if self.brief else row.step.title()
         return of_step(row, entry, label, title, with_absent=bool(self.past.absent))
 

@@ -24,7 +24,7 @@ from runbook.checks.undelete.beforehand import TASK
 from runbook.checks.verify.work_by_hand import WorkByHand
 from runbook.cluster import cluster_api, tools
 from runbook.etcd_files.changes import some
-from runbook.guidance import explanation
+from runbook.guidance import explanation, own_steps
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.findings import OF_ROLLBACK
 from runbook.guidance.outage import last_seen
@@ -61,10 +61,18 @@ def to_do(past: RunState, plan: Plan | None) -> list[dict[str, str]]:
     """
     if not restored(past):
         tasks = [{"why": why, "on": "", "command": "", "when": ""} for why in _after_a_repair(past, plan)]
-        return [*tasks, *_after_an_undelete(past), *_unpause(past)]
+        return [*own_steps.by_hand(past, plan), *tasks, *_after_an_undelete(past), *_unpause(past)]
     bound = tools.as_journalled(RunInputs(past.run, absent=tuple(past.absent), back=past.back), past.header)
     always = follow_up(plan, bound, _found(past)) if plan else []
-    return [*_after_a_salvage(past), *_revoke_again(past), *always, *_grow(past), *_from_checks(past), *_unpause(past)]
+    return [
+        *own_steps.by_hand(past, plan),
+        *_after_a_salvage(past),
+        *_revoke_again(past),
+        *always,
+        *_grow(past),
+        *_from_checks(past),
+        *_unpause(past),
+    ]
 
 
 def _unpause(past: RunState) -> Iterator[dict[str, str]]:
@@ -185,7 +193,8 @@ def warnings(past: RunState) -> list[dict[str, str]]:
         if found.severity == "warns" and not (found.has(LATER) or found.has(SETTLED) or found.check in left_out):
             seen = "after" if result.step == past.step_that(Effect.VERIFIES) else "before"
             hosts.setdefault((found.check, found.saw, seen), []).append(found)
-    return [
+    of_steps = list(own_steps.warnings(past)) if restored(past) else []
+    return of_steps + [
         {
             "reference": reference(check),
             "on": listed(dict.fromkeys(found.host for found in alike if found.host)),

@@ -8,7 +8,7 @@ from typing import Any
 
 from runbook.base import invocation
 from runbook.base.clock import between
-from runbook.guidance import explanation, host_facts, repairs, run_commands
+from runbook.guidance import explanation, host_facts, own_steps, repairs, run_commands
 from runbook.guidance.before_the_run import had_no_data, was_salvaged
 from runbook.model import data_places
 from runbook.model.events import Event
@@ -74,6 +74,7 @@ def document(lines: Sequence[Line], past: RunState, plan: Plan | None = None) ->
         "other_steps": bool(past.other_steps),
         "states": [_pick(entry, "at", "epoch", "from", "to", "why") for entry in past.entries(StateChange)],
         "steps": [_plain(a, of_run(past.header)) for a in work.attempts],
+        "own_steps": own_steps.document(past),
         "commands": [_command(c) for c in work.commands],
         "hosts": _hosts(past, work.commands),
         "findings": [

@@ -49,6 +49,8 @@ def text(report: Mapping[str, Any]) -> str:
         *_left(report),
     ]
     lines += _section("Steps", table(("step", "", "result", "began", "took", "waited", "commands"), _steps(report)))
+    own_steps = [(step["name"], step["at"], step["outcome"]) for step in report["own_steps"]]
+    lines += _section("The plan's own steps", table(("step", "point", "outcome"), own_steps))
     lines += _section("Hosts", table(("host", "state", "commands", "failed"), _hosts(report)))
     lines += _section("Findings", table(("time", "host", "severity", "check", "seen", "do"), _findings(report)))
     lines += _section(

@@ -139,6 +139,9 @@ ClusterApiRestore:
   repairs: It restores no snapshot. ClusterApi asks the API servers.
 ClusterApi ClusterApiRestore:
   rollback: Its prompt comes before its checks, and names the Cluster that the run has found.
+RestoredControllers:
+  rollback: It brings back the controllers as they were before the restore, with the data that they had worked on.
+  repairs: It restores no snapshot, so a controller that was paused stays paused.
 AdmissionWebhooks:
   rollback: It brings back the webhooks that the cluster had before the restore.
   repairs: It restores no snapshot, so the webhooks and their pods stay as they are.

@@ -27,6 +27,7 @@ ELSEWHERE = {
     "local-scripts",
     "snapshot-content",
     "admission-webhooks",
+    "restored-controllers",
     "sudo-records",
     "encryption",
     "api-servers-listed",

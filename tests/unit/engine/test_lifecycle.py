@@ -131,6 +131,8 @@ def test_a_step_resumes_and_rolls_back_as_the_design_says(state: str) -> None:
         assert step_goes(state, "resume") == RESUME[state]
     if state != "UNDONE":
         assert step_goes(state, "rollback") == "UNDOING"
+    if state in ("PENDING", "BLOCKED", "ACTING", "FAILED", "UNKNOWN"):
+        assert step_goes(state, "skip") == "SKIPPED"
 
 
 @pytest.mark.parametrize("rows", [STEP_TRANSITIONS, RUN_TRANSITIONS], ids=["step", "run"])

@@ -360,6 +360,7 @@ SAFE = {
     "sha256": r"[0-9a-fA-F]*",
     "machine-id": r"[0-9a-f]{32}",
     "duration-go": r"[0-9.][0-9. a-zµμ]*",
+    "duration-or-empty": r"([0-9.][0-9. a-zµμ]*)?",
     "age": r"[0-9.][0-9. a-zµμ]*",
     "quantity": r"[0-9][0-9.mMGTi]*",
     "network": r"[0-9a-f.:]+/[0-9]+",
@@ -379,6 +380,8 @@ SAFE = {
 }
 FREE = {"line", "title", "shell", "snapshot-url", "local-path", "local-path-or-empty", "store-url", "recipient"}
 FREE |= {"source-or-empty", "deleted-object", "time-or-empty"}
+SEVERAL_LINES = {"shell", "shell-or-empty", "text-or-empty"}
+FREE |= SEVERAL_LINES
 GOOD = ["m1", "prod-eu1", "https://10.0.0.1:2380", "https://[fd00::1]:2380", "/var/lib/etcd", "root:root", "keep",
         "90s", "ops@b.internal:22", "clusterrole/a:b", "role/ns/x", "default/known", "fd00::1", "10.0.0.1", "x$RUN",
         "a" * 32,
@@ -420,7 +423,7 @@ def test_no_path_of_a_host_or_a_store_goes_up(name: str, parts: list[str]) -> No
 @given(st.sampled_from(sorted(FREE)), st.text(st.sampled_from("a\n\t\r\0\x1b\x7f\x85\u2028\u202e /.-"), max_size=8))
 def test_free_text_is_printable(name: str, text: str) -> None:
     if not FORMATS[name].fault(text):
-        assert (text.replace("\n", "").replace("\t", "") if name == "shell" else text).isprintable()
+        assert (text.replace("\n", "").replace("\t", "") if name in SEVERAL_LINES else text).isprintable()
 
 
 @given(st.data())

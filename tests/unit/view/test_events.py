@@ -18,7 +18,7 @@ from tests.support.events import faults
 from tools.event_reference import fields, kinds, part, schema, signatures
 
 ROOT = Path(__file__).parents[3]
-BEFORE = {"run", "adopted", "local"}
+BEFORE = {"run", "adopted"}
 """Journal lines that are written before a command shows its events."""
 PRINTED = {"format", "start", "dropped", "result"}
 """Events that are not in the journal."""

@@ -1,0 +1,83 @@
+# A restore that holds Argo CD and the cluster autoscaler until a person has corrected Git.
+# Adapt the workers' names, and the controllers' names, labels and replicas.
+#
+# Scaling them to 0 beforehand is not enough. The snapshot has their pods, and a kubelet starts those as soon as the
+# API answers, even while the scheduler and the controller-manager are stopped. So this plan keeps the workers'
+# kubelets stopped until it has removed those pods from the restored data. All other containers keep running.
+#
+# That holds a controller if it runs on the workers named here, both now and in the snapshot. It does not hold one on a
+# control plane, whose kubelet the restore needs: that one may act until the third step has ended.
+# An Argo CD in another cluster has to be paused there, with a local step.
+apiVersion: runbook/v1
+kind: EtcdRestore
+metadata:
+  name: prod-eu1
+spec:
+  snapshot:
+    from: etcd-snapshot.db
+  nodes:
+    - {name: m1, host: cp1.internal, peerURLs: ["https://192.0.2.10:2380"]}
+    - {name: m2, host: cp2.internal, peerURLs: ["https://192.0.2.11:2380"]}
+    - {name: m3, host: cp3.internal, peerURLs: ["https://192.0.2.12:2380"]}
+  workers: [w1.internal, w2.internal]
+  steps:
+    - name: scale down in the old cluster
+      at: before-outage
+      on: m1
+      onFailure: warn           # a dead cluster cannot be scaled; the next step works without the API
+      run: |
+        set -e
+        kubectl -n argocd scale statefulset argocd-application-controller --replicas=0
+        kubectl -n kube-system scale deployment cluster-autoscaler --replicas=0
+      undo: &scale-up |
+        set -e
+        kubectl -n argocd scale statefulset argocd-application-controller --replicas=1
+        kubectl -n kube-system scale deployment cluster-autoscaler --replicas=1
+
+    # Put no pause between this step and the outage, and do not let a halt there last: a cluster that still serves
+    # evicts the pods of a node that has been silent for five minutes.
+    - name: stop the kubelets
+      at: before-outage
+      on: local
+      timeout: 3m
+      run: |
+        set -e
+        for worker in w1.internal w2.internal; do
+          ssh "root@$worker" 'set -e
+            systemctl stop kubelet
+            pods=$(crictl pods -q --name "^(argocd-application-controller|cluster-autoscaler)-")
+            [ -z "$pods" ] || crictl stopp $pods'
+        done
+      undo: &start-kubelets |
+        failed=0
+        for worker in w1.internal w2.internal; do
+          ssh "root@$worker" systemctl start kubelet || failed=1
+        done
+        exit $failed
+
+    # No controller-manager runs yet, so scaling alone would remove no pod. A rollback discards this data: no undo.
+    - name: scale down in the restored data
+      at: before-controllers
+      on: m1
+      run: |
+        set -e
+        kubectl -n argocd scale statefulset argocd-application-controller --replicas=0
+        kubectl -n argocd delete pods -l app.kubernetes.io/name=argocd-application-controller --force
+        kubectl -n kube-system scale deployment cluster-autoscaler --replicas=0
+        kubectl -n kube-system scale replicasets -l app=cluster-autoscaler --replicas=0
+        kubectl -n kube-system delete pods -l app=cluster-autoscaler --force
+
+    - name: start the kubelets
+      at: before-controllers
+      on: local
+      timeout: 3m
+      run: *start-kubelets
+
+    - name: Git is corrected
+      at: after-verify
+      pause: Revert the commit that caused the damage. After this pause, Argo CD applies Git again.
+
+    - name: scale up
+      at: after-verify
+      on: m1
+      run: *scale-up

@@ -1,0 +1,42 @@
+"""Check for GitOps controllers and autoscalers that the restored data will start."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from runbook.base.text import some
+from runbook.checks.preflight.snapshot_content import OfContent
+from runbook.cluster.add_ons import AUTOSCALERS
+from runbook.etcd_files.format.content import Content
+from runbook.model.check import Answers
+from runbook.model.finding import SETTLED, Finding, Severity
+from runbook.model.own_step import BEFORE_CONTROLLERS
+from runbook.model.plan import Plan
+
+
+class RestoredControllers(OfContent, id="RestoredControllers"):
+    """The snapshot starts no GitOps controller or autoscaler."""
+
+    advice = "Correct Git first, or hold the controller with `spec.steps`, as `plans/gitops.yaml` does."
+    severity = Severity.WARNS
+
+    def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
+        """The live cluster does not matter: a pause that was made there is in the data that the restore replaces."""
+        hold = "hold it with spec.steps, as the example plans/gitops.yaml does"
+        if any(step.run and step.at == BEFORE_CONTROLLERS for step in plan.steps):
+            hold = "check that your steps hold it: kubelets start its pods as soon as the API answers"
+        controllers: dict[str, list[str]] = {}
+        for workload, tool in sorted(content.controllers.items()):
+            controllers.setdefault(tool, []).append(workload)
+        for tool, workloads in controllers.items():
+            saw = f"the restored data starts {tool} ({some(workloads, 2)}), even if you have paused it since"
+            data = {**SETTLED, "tool": tool, "workloads": workloads[:20]}
+            if tool in AUTOSCALERS:
+                yield self.warns("", f"{saw}: this autoscaler may remove nodes or pods by outdated facts", hold, data)
+            else:
+                yield self.warns("", f"{saw}: GitOps may repeat the accident", f"correct Git first, or {hold}", data)
+        if any(group.kind in ("deployments", "statefulsets") for group in content.encrypted):
+            saw = "the snapshot's workloads are encrypted, so it is unknown whether it starts GitOps or an autoscaler"
+            yield self.warns("", saw, f"if you use one, {hold}", SETTLED)
+        elif not controllers:
+            yield self.ok("", "the snapshot starts no GitOps controller or autoscaler that runbook knows")

@@ -1,0 +1,62 @@
+"""Recognise a GitOps controller or an autoscaler in a stored workload, while a snapshot is read.
+
+A cluster has thousands of workloads, and each may have a secret in its environment. So none is decoded whole, or kept.
+"""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+from runbook.cluster import add_ons
+from runbook.etcd_files.format.protobuf import fields
+
+PLACES = (b"deployments", b"statefulsets")
+_PROTOBUF = b"k8s\0"
+# The numbers of the fields, which are the same for both kinds (k8s.io/api/apps/v1/generated.proto).
+_LABELS = (2, 1, 11)
+_REPLICAS = (2, 2, 1)
+_IMAGES = (2, 2, 3, 2, 2, 2)
+
+_Workload = tuple[dict[str, str], int, list[str]]
+"""Labels, replicas and images."""
+
+
+def tool_of(name: str, value: bytes) -> str:
+    """Return the tool that this workload runs; "" for any other, one without replicas, or one that is unreadable."""
+    if not any(sign in value for sign in add_ons.SIGNS):
+        return ""
+    try:
+        labels, replicas, images = _of_protobuf(value) if value.startswith(_PROTOBUF) else _of_json(value)
+        return add_ons.controller(name, labels, images) if replicas else ""
+    except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        return ""
+
+
+def _of_json(value: bytes) -> _Workload:
+    workload = json.loads(value)
+    spec = workload.get("spec", {})
+    containers = spec.get("template", {}).get("spec", {}).get("containers", [])
+    images = [container.get("image", "") for container in containers]
+    return workload["metadata"].get("labels", {}), spec.get("replicas", 1), images
+
+
+def _of_protobuf(value: bytes) -> _Workload:
+    envelope = value.removeprefix(_PROTOBUF)
+    labels = {}
+    for entry in _at(envelope, _LABELS):
+        pair = dict(fields(entry))
+        labels[pair[1].decode()] = pair.get(2, b"").decode()
+    replicas = next(iter(_at(envelope, _REPLICAS)), 1)
+    return labels, replicas, [image.decode() for image in _at(envelope, _IMAGES)]
+
+
+def _at(message: Any, path: tuple[int, ...]) -> list[Any]:
+    """Return all values at a path of field numbers."""
+    if not path:
+        return [message]
+    values = []
+    for number, value in fields(message):
+        if number == path[0]:
+            values += _at(value, path[1:])
+    return values

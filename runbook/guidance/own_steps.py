@@ -1,0 +1,182 @@
+"""What to tell of a plan's own steps: where each stands, the ways past one, and the work that is left by hand."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator
+
+from runbook.base.errors import NextStep, Sentences, Unverified
+from runbook.base.redaction import redact
+from runbook.base.text import listed, printable, together
+from runbook.hosts.commands import as_root
+from runbook.model.command_lines import again, step_options
+from runbook.model.own_step import LOCAL
+from runbook.model.plan import Plan
+from runbook.model.reason import COMMAND_FAILED, NOT_APPROVED, NOT_DONE, PAUSED
+from runbook.model.states import StepState
+from runbook.model.step import RunInputs, Target
+from runbook.procedures.etcd.steps.own import THIS_MACHINE, shell_of
+from runbook.runs.local_checks import step_directory
+from runbook.runs.own_steps import OwnRecord
+from runbook.runs.run_state import RunState
+
+
+def outcome(record: OwnRecord) -> str:
+    """Return where a step stands, as a stable word."""
+    if record.undo_left:
+        return "undo-by-hand"
+    if record.state == StepState.UNDONE:
+        return "undone"
+    if record.state in (StepState.UNDOING, StepState.STUCK):
+        return "undoing"
+    if record.was_skipped:
+        return "skipped"
+    if record.failures or record.state == StepState.FAILED:
+        return "failed"
+    if record.missed_on:
+        return "by-hand"
+    if record.is_finished:
+        return "done"
+    if record.has_paused:
+        return "paused"
+    return "begun" if record.began else "not-run"
+
+
+def document(past: RunState) -> list[dict[str, str]]:
+    """Return all own steps, for programs."""
+    return [
+        {"id": record.step.id, "name": record.step.name, "at": record.step.at, "outcome": outcome(record)}
+        for record in past.own.values()
+    ]
+
+
+def overview(past: RunState) -> list[str]:
+    """Return a line for each outcome, with its steps."""
+    return together((record.step.name, outcome(record).replace("-", " ")) for record in past.own.values())
+
+
+def stopped_at(past: RunState) -> OwnRecord | None:
+    """Return the own step at which the run has stopped on its way forward, if there is one."""
+    if past.reason not in ("", PAUSED, COMMAND_FAILED, NOT_APPROVED, NOT_DONE):
+        return None  # a later halt has a cause of its own
+    record = past.own.get(past.current)
+    if record and not record.is_finished and past.state in ("halted", "unverified") and not past.back.number:
+        return record
+    return None
+
+
+def ways_on(record: OwnRecord, run: str, with_plan: NextStep, approval: tuple[NextStep, ...]) -> tuple[NextStep, ...]:
+    """Return the commands that lead past the step. ``approval`` allows the local commands of an adopted run."""
+    if record.step.is_pause:
+        return *approval, NextStep(f"runbook resume {run}", "goes on after the pause")
+    skip = NextStep(again("resume", run, (), "--skip-step", record.step.name), "goes on without the step")
+    if approval and record.state == StepState.BLOCKED:
+        return *approval, skip
+    return *approval, NextStep(f"runbook resume {run}", "tries the step again"), with_plan, skip
+
+
+def options_of(past: RunState) -> list[str]:
+    """Return the options with which a new run pauses and skips as this one did."""
+    pause_at = [record.step.at for record in past.own.values() if not record.step.is_in_plan]
+    return step_options(pause_at, [record.step.name for record in past.own.values() if record.is_to_skip])
+
+
+def never_ran(past: RunState) -> str:
+    """Name the commands that never ran, or not on all their nodes; "" if there are none."""
+    names = []
+    for record in past.own.values():
+        if record.missed_on:
+            names.append(f"{record.step.name} (on {listed(record.missed_on)})")
+        elif record.step.is_in_plan and not (record.began or record.has_paused):
+            names.append(record.step.name)
+    return printable(f"These steps of the plan never ran: {', '.join(names)}.") if names else ""
+
+
+def not_repeated(past: RunState) -> str:
+    """Name the steps that a return to the restored data leaves out; "" if the plan has none."""
+    names = [f"{record.step.name} ({record.step.at})" for record in past.own.values() if record.step.is_in_plan]
+    if not names:
+        return ""
+    return printable(f"The plan's own steps do not run; do by hand what you need of them: {', '.join(names)}.")
+
+
+def unapproved_undos(past: RunState, plan: Plan) -> str:
+    """Name the undos that a rollback without ``--approve-local`` leaves out; "" if there are none."""
+    names = []
+    for record in past.own.values():
+        entry = record.step.entry(plan.steps)
+        if past.withheld and record.began and entry.undo and entry.on == LOCAL and not record.is_undo_over:
+            names.append(entry.name)
+    if not names:
+        return ""
+    return f"Without --approve-local {past.withheld}, the undo of these steps is work by hand: {', '.join(names)}."
+
+
+def what_stays(past: RunState) -> str:
+    """After a rollback, name the steps whose changes remain; "" if there are none."""
+    names = [f"`{record.step.name}`" for record in past.own.values() if record.is_in_effect]
+    return f"what these steps of your plan have done was not undone: {', '.join(names)}" if names else ""
+
+
+def require_undone(past: RunState, sentences: Sentences, cause: str = "") -> None:
+    """Raise Unverified if a rollback has left an undo to a person. ``cause``: why it began by itself."""
+    names = [f"`{record.step.name}`" for record in past.own.values() if record.undo_left]
+    if names:
+        message = f"rolled back, but the undo of {listed(names)} is work by hand"
+        raise Unverified(f"{message}\n{cause}" if cause else message, reference="undo-by-hand", **sentences)
+
+
+def warnings(past: RunState) -> Iterator[dict[str, str]]:
+    """Yield an open warning for each failure that ``onFailure: warn`` has let pass."""
+    for record in past.own.values():
+        if record.failures and not past.back.number:
+            saw = f"your step `{record.step.name}` failed: {'; '.join(together(record.failures.items()))}"
+            do = "check whether its work is still needed"
+            yield {"reference": "own-step-failed", "on": "", "saw": saw, "do": do, "seen": "after"}
+
+
+def by_hand(past: RunState, plan: Plan | None) -> Iterator[dict[str, str]]:
+    """Yield the commands that are left to a person, in the order in which to type them."""
+    for record in reversed(past.own.values()):
+        for host, why in record.undo_left.items():
+            text = record.step.entry(plan.steps).undo if plan else ""
+            task = _task(past, plan, host, text, f"undo your step `{record.step.name}`: {why}")
+            yield {"id": "undo-own-step", **task}
+    if past.back.number or past.state in ("rolling-back", "stuck", "rolled-back"):
+        return
+    for record in past.own.values():
+        for host in record.missed_on:
+            text = record.step.entry(plan.steps).run if plan else ""
+            why = f"run your step `{record.step.name}`, which runbook never runs late"
+            when = f"once {host} is back, if it still makes sense"
+            yield {"id": "run-own-step", **_task(past, plan, host, text, why), "when": when}
+
+
+def _task(past: RunState, plan: Plan | None, host: str, text: str, why: str) -> dict[str, str]:
+    """Reports and pages show the task too, so a secret in its command is masked."""
+    masked = redact(text)
+    if masked != text:
+        why += "; the plan has the part of the command that is masked here"
+    command = _to_type(past, plan, host, masked) if plan else ""
+    return {"why": printable(why), "on": "this machine" if host == LOCAL else host, "command": command, "when": ""}
+
+
+def _to_type(past: RunState, plan: Plan, host: str, text: str) -> str:
+    place = THIS_MACHINE if host == LOCAL else plan.node(host)
+    words = as_root(place.ssh, shell_of(Target(plan, RunInputs(past.run), place)))
+    command = f"{shlex.join(words)} {_one_word(text.strip())}"
+    directory = step_directory(past)
+    return f"(cd {shlex.quote(str(directory))} && {command})" if host == LOCAL and directory.parts else command
+
+
+def _one_word(text: str) -> str:
+    """Quote shell text as one line, because a screen indents further lines, and a page joins them."""
+    if text == printable(text) and not {"#", "`"} & set(text):
+        is_plain = not set('"$\\!') & set(text)
+        return f'"{text}"' if "'" in text and is_plain else shlex.quote(text)
+    for plain, escaped in _ESCAPES.items():
+        text = text.replace(plain, escaped)
+    return f'"$(printf %b {shlex.quote(text)})"'
+
+
+_ESCAPES = {"\\": r"\\", "\n": r"\n", "\t": r"\t", "  ": r" \0040", "#": r"\0043", "`": r"\0140", "!": r"\0041"}

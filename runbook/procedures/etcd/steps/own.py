@@ -1,0 +1,109 @@
+"""A plan's own steps, and their places in a restore. ``runbook.operate.own_steps`` carries them out."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import cache
+
+from runbook.base.text import clipped
+from runbook.cluster.commands import in_run, script
+from runbook.model.own_step import AFTER_VERIFY, ALL, BEFORE_CONTROLLERS, BEFORE_OUTAGE, LOCAL, ListedStep, OwnStep
+from runbook.model.plan import Plan, Worker
+from runbook.model.procedure import Procedure
+from runbook.model.step import NOTHING, Command, Effect, Phase, Probe, Scope, Step, Target
+from runbook.procedures.etcd import host, scripts
+
+THIS_MACHINE = Worker(LOCAL)
+"""The place of a pause, and of a local command. Nothing connects to it."""
+
+
+class PlanStep(Step, base=True):
+    """A command or a pause from the plan. On a host, marker files say that its command began, and has succeeded."""
+
+    on = Scope.PLAN
+    after = ""  # only its author knows what it does to a host
+
+    def __init__(self, listed: ListedStep) -> None:
+        self.listed = listed
+        self.short = clipped(self.title(), 38)
+
+    def id(self) -> str:
+        return self.listed.id
+
+    def title(self) -> str:
+        return f"Pause: {self.listed.name}" if self.listed.is_pause else self.listed.name
+
+    def changes(self) -> str:
+        return "nothing" if self.listed.is_pause else "your command"
+
+    def entry(self, plan: Plan) -> OwnStep:
+        """Return the step's entry in the plan, with its time limit filled in."""
+        entry = self.listed.entry(plan.steps)
+        return replace(entry, timeout=entry.timeout or plan.timeouts.command)
+
+    def hosts(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
+        if not nodes:
+            return ()
+        place = self.entry(nodes[0].plan).on
+        if place == LOCAL:
+            return (replace(nodes[0], place=THIS_MACHINE),)
+        return tuple(n for n in nodes if place in (ALL, n.name))
+
+    def do(self, n: Target) -> Sequence[Command]:
+        return self._commands(n, scripts.OWN_RUN, self.entry(n.plan).run)
+
+    def done(self, n: Target) -> Probe:
+        return NOTHING if n.place is THIS_MACHINE else host.marked(n, self.id())
+
+    def undo(self, n: Target) -> Sequence[Command]:
+        return self._commands(n, scripts.OWN_UNDO, self.entry(n.plan).undo)
+
+    def undone(self, n: Target) -> Probe:
+        if n.place is THIS_MACHINE or not self.undo(n):
+            return NOTHING
+        return host.gone(n, "the undo has succeeded, or the step never began", in_run(n, f"{self.id()}.began"))
+
+    def _commands(self, n: Target, wrapper: str, text: str) -> list[Command]:
+        if not text:
+            return []
+        timeout = self.entry(n.plan).timeout
+        words = (*shell_of(n), text)
+        if n.place is THIS_MACHINE:
+            return [Command(words, timeout)]
+        return [script(wrapper, in_run(n, self.id()), *words, timeout=timeout)]
+
+
+class _BeforeOutage(PlanStep, base=True):
+    phase = Phase.PREPARE
+
+
+class _BeforeControllers(PlanStep, base=True):
+    phase = Phase.OUTAGE
+
+
+class _AfterVerify(PlanStep, base=True):
+    phase = Phase.VERIFY
+
+
+def shell_of(n: Target) -> tuple[str, ...]:
+    """Return the words before a step's shell text, with the variables that it gets there."""
+    variables = [f"RUNBOOK_RUN={n.bound.run}"]
+    if n.place is not THIS_MACHINE:
+        variables += [f"RUNBOOK_NODE={n.name}", f"KUBECONFIG={n.place.paths.kubeconfig}"]
+    return ("env", *variables, "sh", "-c")
+
+
+@cache
+def with_own_steps(restore: Procedure, listed: tuple[ListedStep, ...]) -> Procedure:
+    """Return the restore with these steps at their points. A rollback's generation has none of them."""
+    first_of_outage = next(step for step in restore.steps if step.phase is Phase.OUTAGE)
+    steps: list[Step] = []
+    for step in restore.steps:
+        if step is first_of_outage:
+            steps += [_BeforeOutage(entry) for entry in listed if entry.at == BEFORE_OUTAGE]
+        if Effect.STARTS_CONTROLLERS in step.effects:
+            steps += [_BeforeControllers(entry) for entry in listed if entry.at == BEFORE_CONTROLLERS]
+        steps.append(step)
+    steps += [_AfterVerify(entry) for entry in listed if entry.at == AFTER_VERIFY]
+    return replace(restore, steps=tuple(steps))

@@ -1,0 +1,91 @@
+"""What the journal knows of a plan's own steps. Unlike other steps, they belong to the run, and to no generation."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any
+
+from runbook.model.events import Event
+from runbook.model.own_step import SKIPPED_STEPS, ListedStep, listed_in
+from runbook.model.states import FINISHED, NOT_BEGUN, StepState, Verdict, journalled_view
+from runbook.runs.journal import Line
+
+SKIP = "skip"
+"""The trigger of a step's line after ``--skip-step``."""
+
+
+@dataclass
+class OwnRecord:
+    """One own step. Hosts are named as in the journal, where the responder's machine is ``local``."""
+
+    step: ListedStep
+    state: StepState = StepState.PENDING
+    is_to_skip: bool = False
+    was_skipped: bool = False
+    has_paused: bool = False
+    """The run has halted at this pause, so a resume goes on."""
+    began: bool = False
+    is_finished: bool = False
+    """The run has gone past the step."""
+    never_on: tuple[str, ...] = ()
+    """Its nodes that were absent when it began."""
+    missed_on: tuple[str, ...] = ()
+    """Its nodes that were absent when it finished, and had not succeeded by then."""
+    failures: Mapping[str, str] = field(default_factory=dict)
+    """By host, the failures that ``onFailure: warn`` has let pass."""
+    run_ends: dict[str, Line] = field(default_factory=dict)
+    """By host, the ``end`` line of the newest attempt, if it has one."""
+    undo_ends: dict[str, Line] = field(default_factory=dict)
+    is_undo_over: bool = False
+    undo_left: Mapping[str, str] = field(default_factory=dict)
+    """By host, why the undo is left to a person."""
+
+    def succeeded_on(self, host: str) -> bool:
+        """Return True if the journal shows that ``run`` has ended with 0 there."""
+        return self.run_ends.get(host, {}).get("code") == 0
+
+    @property
+    def has_succeeded(self) -> bool:
+        """True if ``run`` has ended well on all hosts that took part."""
+        return self.began and self.is_finished and not (self.was_skipped or self.failures)
+
+    @property
+    def is_in_effect(self) -> bool:
+        """True if the step's command may have changed something, and no undo has taken that back."""
+        return self.began and not self.step.is_pause and self.state != StepState.UNDONE
+
+    def take(self, line: Line) -> None:
+        """Apply a line that names this step."""
+        if line["event"] == Event.STEP:
+            self._change(line)
+        elif line["event"] in (Event.BEGIN, Event.END):
+            ends = self.undo_ends if ".undo." in line.get("key", "") else self.run_ends
+            ends.pop(line.get("host", ""), None)
+            if line["event"] == Event.END:
+                ends[line.get("host", "")] = line
+
+    def _change(self, line: Line) -> None:
+        self.state = StepState(line["to"])
+        views = line.get("saw") or {}
+        absent = tuple(line.get("absent_on", ()))
+        if line["trigger"] == SKIP:
+            self.was_skipped = True
+            self.is_finished = True
+            return
+        if views and self.state not in NOT_BEGUN and not self.began:
+            self.began = True
+            self.never_on = absent
+        if self.state in FINISHED:
+            self.is_finished = True
+            self.failures = line.get("failed_on", {})
+            self.missed_on = tuple(host for host in absent if not self.succeeded_on(host))
+        if self.state in (StepState.UNDONE, StepState.STUCK):
+            self.undo_left = line.get("failed_on", {})
+            self.is_undo_over = all(journalled_view(view)[0] != Verdict.UNKNOWN for view in views.values())
+
+
+def first_records(header: Mapping[str, Any]) -> dict[str, OwnRecord]:
+    """Return a record for each own step of a new run, by ID, in the order of the run."""
+    skipped = header.get(SKIPPED_STEPS, ())
+    return {step.id: OwnRecord(step, is_to_skip=step.id in skipped) for step in listed_in(header)}

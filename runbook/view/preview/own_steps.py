@@ -1,0 +1,43 @@
+"""A plan's own steps in the preview, and above the confirmation prompt."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from runbook.base.text import duration
+from runbook.model.own_step import listing
+from runbook.model.plan import Plan
+
+
+def definitions(plan: Plan) -> list[str]:
+    """Return each step with its text, in the order of the run. No line is wrapped: they are shell text."""
+    lines = []
+    for step in listing(plan.steps):
+        entry = step.entry(plan.steps)
+        facts = [entry.at]
+        if entry.run:
+            limit = duration(entry.timeout or plan.timeouts.command)
+            facts += [f"on {entry.on}", f"at most {limit}", f"a failure {entry.on_failure}s"]
+        lines.append(f"  {entry.name} ({', '.join(facts)})")
+        for key, text in (("run:", entry.run), ("undo:", entry.undo), ("pause:", entry.pause)):
+            for number, line in enumerate(text.expandtabs().splitlines()):
+                lines.append(f"    {'' if number else key:7}{line}")
+    if not lines:
+        return []
+    heading = "The plan's own steps are shell commands, which run unchanged:"
+    return ["", heading, *lines, "  The digest covers these texts, but not the files that they call."]
+
+
+def announcement(plan: Plan, pause_at: Collection[str], skip: Collection[str]) -> str:
+    """Return the lines that name the steps of this run by point, before its prompt; "" if it has none."""
+    by_point: dict[str, list[str]] = {}
+    for step in listing(plan.steps, pause_at):
+        name = step.name
+        if not step.is_in_plan:
+            name = "a pause"
+        elif name in skip:
+            name += " (skipped)"
+        elif step.is_pause:
+            name += " (a pause)"
+        by_point.setdefault(step.at, []).append(name)
+    return "".join(f"Your steps at {point}: {', '.join(names)}\n" for point, names in by_point.items())

@@ -1,0 +1,119 @@
+"""A plan's own commands on the fake hosts, and the judge of what they did in the crash sweep.
+
+Such a command is ``note WORDS``. The ledger keeps each one, with what ran on the hosts at that moment.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import partial
+
+from runbook.model.own_step import OwnStep, listing
+from runbook.model.plan import Plan
+from runbook.model.step import Command, Result
+from runbook.runs.journal import Line
+from runbook.runs.run_state import RunState
+from tests.fake.hosts import Fuse
+from tests.fake.shell import Step
+from tests.fake.world import FakeHost, World
+
+
+def _command(number: int, at: str, on: str) -> OwnStep:
+    return OwnStep(f"step {number}", at, on, f"note do OwnStep-{number}", f"note undo OwnStep-{number}")
+
+
+STEPS = (
+    _command(1, "before-outage", "local"),
+    _command(2, "before-outage", "all"),
+    _command(3, "before-controllers", "m2"),
+    OwnStep("ask", "before-controllers", pause="Ask."),
+    _command(5, "after-verify", "local"),
+)
+IDS = tuple(step.id for step in listing(STEPS))
+
+
+@dataclass(frozen=True)
+class Note:
+    host: str
+    words: str
+    data: frozenset[str]
+    """Where the data on the members came from."""
+    services: frozenset[str]
+    """The manifests that are in place on all hosts."""
+
+
+class Ledger:
+    """Gives a world's hosts the programs ``env`` and ``note``."""
+
+    def __init__(self, world: World) -> None:
+        self.world = world
+        self.notes: list[Note] = []
+        self.variables: dict[str, dict[str, str]] = {}
+        self.cut_off: set[tuple[str, str]] = set()
+        """The commands whose end the accident has wiped out. Only those may run a second time."""
+        for host in world.hosts.values():
+            host.own_programs["env"] = partial(self._env, host)
+            host.own_programs["note"] = partial(self._note, host)
+
+    def _env(self, host: FakeHost, argv: list[str], out: list[str], err: list[str]) -> Step:
+        start = argv.index("sh")
+        self.variables[host.name] = dict(word.split("=", 1) for word in argv[1:start])
+        return host.program(argv[start:], out, err)
+
+    def _note(self, host: FakeHost, argv: list[str], out: list[str], err: list[str]) -> Step:
+        yield
+        self.add(host.name, " ".join(argv[1:]))
+        yield
+        return 0
+
+    def run_here(self, command: Command, fuse: Fuse) -> Result:
+        """Stands in for the shell on the responder's machine."""
+        self.add("local", command.words()[-1].removeprefix("note "))
+        fuse.burn()
+        return Result(0)
+
+    def add(self, host: str, words: str) -> None:
+        data = {self.world.origin(member.lineage()) for member in self.world.members}
+        manifests = [{path.rpartition("/")[2] for path in fake.manifests()} for fake in self.world.hosts.values()]
+        self.notes.append(Note(host, words, frozenset(data), frozenset(set.intersection(*manifests))))
+
+    def after_accident(self, lines: Sequence[Line], *, machine_lost: bool) -> None:
+        """Find the commands of which nothing that is left shows the end."""
+        for note in self.notes:
+            what, step = note.words.split()
+            ends = [line for line in lines if line["event"] == "end" and line["host"] == note.host]
+            ends = [line for line in ends if line["step"] == step and f".{what}." in line["key"] and line["code"] == 0]
+            if note.host == "local":
+                is_shown = bool(ends) and not (machine_lost and ends[-1] is lines[-1])
+            else:
+                is_shown = bool(ends) or note.host in self.world.jobs or self._is_marked(note.host, step, what)
+            if not is_shown:
+                self.cut_off.add((note.host, note.words))
+
+    def _is_marked(self, host: str, step: str, what: str) -> bool:
+        names = {path.rpartition("/")[2] for path in self.world.hosts[host].nodes}
+        return f"{step}.done" in names if what == "do" else f"{step}.began" not in names
+
+    def faults(self, plan: Plan, past: RunState) -> list[str]:
+        """Return what is wrong, once the run is complete or rolled back."""
+        counts = Counter((note.host, note.words) for note in self.notes)
+        faults = [f"{key} ran {count} times" for key, count in counts.items() if count > 1 + (key in self.cut_off)]
+        order = list(dict.fromkeys(note.words for note in self.notes))
+        runs = sorted(words for words in order if words.startswith("do "))
+        if order != runs + sorted(set(order) - set(runs), reverse=True):
+            faults.append(f"the order was {order}")
+        for note in self.notes:
+            if note.words.startswith("undo ") and (note.data != {"old"} or len(note.services) < 4):
+                faults.append(f"{note} came before the old cluster was started")
+        if past.state == "rolled-back":
+            lost = [key for key in counts if key[1] in runs and (key[0], f"un{key[1]}") not in counts]
+            return faults + [f"the undo of {key} was lost" for key in lost]
+        for step in plan.steps:
+            for host in self.world.hosts if step.on == "all" else (step.on,):
+                if step.run and (host, step.run.removeprefix("note ")) not in counts:
+                    faults.append(f"{step.name} never ran on {host}")
+        if not any(line.get("reason") == "paused" for line in past.lines):
+            faults.append("the run never paused")
+        return faults

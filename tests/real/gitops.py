@@ -1,0 +1,147 @@
+"""What ``plans/gitops.yaml`` can guarantee, against a small controller that repeats a deletion as Argo CD would."""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tests.real.api import Json, deployment
+from tests.real.desk import RealDesk, config
+from tests.real.judge import eventually
+from tests.real.workloads import within
+
+pytestmark = [pytest.mark.real, pytest.mark.nodes(1, workers=1)]
+EXAMPLE = Path(__file__).parents[2] / "plans" / "gitops.yaml"
+ARGO = "argocd-application-controller"
+GIT = "/var/lib/git"
+"""On the worker. While the file `prune` is there, the ConfigMap `orders` is not wanted. `log` has each attempt."""
+SYNC = """
+account=/var/run/secrets/kubernetes.io/serviceaccount
+while sleep 1; do
+  [ ! -e /git/prune ] || curl -s -m 5 -o /dev/null -w '%{http_code}\\n' -X DELETE --cacert $account/ca.crt \
+    -H "Authorization: Bearer `cat $account/token`" \
+    "https://$KUBERNETES_SERVICE_HOST/api/v1/namespaces/argocd/configmaps/orders" >>/git/log
+done
+"""
+
+
+def controller(node: str) -> list[Json]:
+    """No image here has a shell, so the pod borrows the programs of its host."""
+    labels = {"app": ARGO, "app.kubernetes.io/name": ARGO, "app.kubernetes.io/part-of": "argocd"}
+    argo = deployment(ARGO, 1) | {"kind": "StatefulSet"}
+    argo["metadata"]["labels"] = labels
+    argo["spec"]["template"]["metadata"] = {"labels": labels}
+    mounts = {"usr": "/usr", "lib": "/usr/lib", "lib64": "/usr/lib64", "git": GIT}
+    pod = argo["spec"]["template"]["spec"]
+    pod |= {"nodeName": node, "hostNetwork": True, "automountServiceAccountToken": True}
+    pod["volumes"] = [{"name": name, "hostPath": {"path": path}} for name, path in mounts.items()]
+    pod["containers"][0] |= {
+        "command": ["/usr/bin/bash", "-c", SYNC],
+        "volumeMounts": [{"name": name, "mountPath": f"/{name}", "readOnly": name != "git"} for name in mounts],
+    }
+    rights = {
+        "apiVersion": "rbac.authorization.k8s.io/v1",
+        "kind": "RoleBinding",
+        "metadata": {"name": ARGO},
+        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "edit"},
+        "subjects": [{"kind": "ServiceAccount", "name": "default", "namespace": "argocd"}],
+    }
+    autoscaler = deployment("cluster-autoscaler", 1)
+    autoscaler["metadata"]["namespace"] = "kube-system"
+    autoscaler["spec"]["template"]["spec"]["nodeName"] = node
+    return [*within("argocd", rights, argo, config("orders", "42")), autoscaler]
+
+
+def on_worker(desk: RealDesk, text: str) -> str:
+    return desk.lab.exec(desk.lab.hosts[-1].name, ["sh", "-c", text], check=True).stdout
+
+
+def orders(desk: RealDesk) -> str:
+    return desk.api.kubectl("get", "configmap", "orders", "-n", "argocd", "--ignore-not-found", "-o", "name")
+
+
+def wait_for_argo(desk: RealDesk) -> None:
+    def wrong() -> str:
+        pods = desk.api.kubectl("get", "pods", "-n", "argocd", "--no-headers")
+        return "" if "1/1" in pods and "Running" in pods else pods or "no pod"
+
+    eventually("the controller runs", wrong, 180)
+
+
+def reference(desk: RealDesk, *words: str | Path) -> str:
+    """Type a command that halts."""
+    result = desk.runbook(*words, "--output", "json", code=4).stdout.splitlines()[-1]
+    return json.loads(result)["reference"]
+
+
+@pytest.fixture
+def accident(desk: RealDesk) -> Iterator[None]:
+    """A bad commit has deleted `orders` after the snapshot. The plan has the example's steps."""
+    lab, worker = desk.lab, desk.lab.hosts[-1]
+    on_worker(desk, f"mkdir -p {GIT}; rm -f {GIT}/prune")
+    desk.api.apply(*controller(worker.name))
+    wait_for_argo(desk)
+    desk.take_snapshot()
+    on_worker(desk, f"touch {GIT}/prune")
+    eventually("the controller deletes the object", lambda: orders(desk))
+    desk.init()
+    ssh = f"ssh -F /dev/null -i {lab.identity} -o UserKnownHostsFile={lab.known_hosts} "
+    example = EXAMPLE.read_text().replace("w1.internal w2.internal", worker.ip).replace("ssh ", ssh)
+    plan = yaml.safe_load(desk.plan.read_text())
+    plan["spec"]["steps"] = yaml.load(example, yaml.BaseLoader)["spec"]["steps"]  # noqa: S506 - all stays text
+    desk.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
+    yield
+    desk.api.delete("statefulset", ARGO, "-n", "argocd")
+    desk.api.delete("deployment", "cluster-autoscaler", "-n", "kube-system")
+
+
+@pytest.mark.usefixtures("accident")
+def test_gitops_is_held(desk: RealDesk) -> None:
+    """The run is paused at the worst moment, adopted on another machine, resumed, and rolled back."""
+    assert reference(desk, "run", desk.plan, "--yes", "--pause-at", "before-controllers") == "paused"
+    warned = [line["data"].get("tool") for line in desk.lines() if line.get("check") == "RestoredControllers"]
+    assert set(warned) == {"Argo CD", "Cluster Autoscaler"}
+    attempts = on_worker(desk, f"cat {GIT}/log")
+
+    (desk.home / "elsewhere").mkdir()
+    other = RealDesk(desk.lab, desk.home / "elsewhere")
+    digest = json.loads(other.runbook("adopt", *desk.hosts(), "--output", "json").stdout)["local_checks_digest"]
+    assert reference(other, "resume") == "local-not-approved"
+    assert reference(other, "resume", "--approve-local", digest) == "paused"
+    assert orders(desk)
+    assert on_worker(desk, f"cat {GIT}/log") == attempts, "the controller has not even tried"
+    assert not desk.api.items("/api/v1/namespaces/argocd/pods")
+
+    on_worker(desk, f"rm {GIT}/prune")
+    other.runbook("resume")
+    wait_for_argo(desk)
+    assert orders(desk)
+    assert desk.era() == "kept"
+
+    with other.outage("rollback"):
+        other.runbook("rollback", "--discard-writes")
+    assert not orders(desk)
+    assert desk.era() == "lost"
+    wait_for_argo(desk)  # the old data has it scaled to 0, so this is the undo's work
+    other.judge("rollback")
+    other.runbook("finish", "--yes")
+
+
+@pytest.mark.usefixtures("accident")
+def test_gitops_returns_with_a_running_kubelet(desk: RealDesk) -> None:
+    """Why the example stops the kubelets: they start the snapshot's pods without any controller."""
+    desk.api.kubectl("scale", "statefulset", ARGO, "-n", "argocd", "--replicas=0")
+    eventually("its pod is gone", lambda: desk.api.kubectl("get", "pods", "-n", "argocd", "-o", "name"))
+    options = ("--skip-step", "stop the kubelets", "--pause-at", "before-controllers")
+    assert reference(desk, "run", desk.plan, "--yes", *options) == "paused"
+    paused = time.monotonic()
+    eventually("the controller deletes the restored object", lambda: orders(desk), 240)
+    desk.figures["from the pause until the deletion is repeated"] = time.monotonic() - paused
+    assert desk.era() == "kept"
+    assert reference(desk, "resume") == "paused"
+    desk.runbook("finish", "--accept", "--yes")

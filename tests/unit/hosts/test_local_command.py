@@ -1,0 +1,59 @@
+"""A plan's own command on this machine."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from runbook.hosts.local_command import KEPT, NOT_STARTED, run_locally
+from runbook.model.step import Command, Result
+from runbook.model.timeouts import TIMED_OUT
+
+KILLED = """
+from pathlib import Path
+from runbook.hosts.local_command import run_locally
+from runbook.model.step import Command
+run_locally(Command(("sh", "-c", "exec >pipe; sleep 600 & kill -9 $PPID; wait")), Path())
+"""
+
+
+def shell(text: str, directory: Path, timeout: float = 60) -> Result:
+    return run_locally(Command(("sh", "-c", text), timeout), directory)
+
+
+def test_it_has_no_input_and_both_streams_are_kept(tmp_path: Path) -> None:
+    assert shell(r"cat; echo a; printf '\377' >&2; exit 3", tmp_path) == Result(3, err="a\n\ufffd")
+
+
+def test_only_the_end_of_a_long_output_is_kept(tmp_path: Path) -> None:
+    result = shell("yes | head -c 1000000; echo end", tmp_path)
+    assert result.err.endswith("y\nend\n")
+    assert len(result.err) < 2 * KEPT
+
+
+@pytest.mark.parametrize("text", ["sleep 600", "yes", "exec >&- 2>&-; sleep 600"])
+def test_it_is_ended_after_its_time(tmp_path: Path, text: str) -> None:
+    assert shell(text, tmp_path, timeout=0.05).code == TIMED_OUT
+
+
+def test_a_process_in_the_background_is_not_waited_for(tmp_path: Path) -> None:
+    result = shell("sleep 600 & echo $!", tmp_path)
+    os.kill(int(result.err), signal.SIGKILL)
+    assert result.ok
+
+
+def test_a_directory_that_is_gone_is_a_failure(tmp_path: Path) -> None:
+    assert shell("true", tmp_path / "gone").code == NOT_STARTED
+
+
+@pytest.mark.slow
+def test_it_ends_with_a_runbook_that_is_killed(tmp_path: Path) -> None:
+    os.mkfifo(tmp_path / "pipe")
+    with subprocess.Popen([sys.executable, "-c", KILLED], cwd=tmp_path) as runbook:
+        assert (tmp_path / "pipe").read_text() == ""  # it returns once no process has the pipe open
+    assert runbook.returncode == -signal.SIGKILL

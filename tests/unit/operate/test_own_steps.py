@@ -1,0 +1,394 @@
+"""A plan's own steps, typed on the fake hosts. Local commands run in a real shell."""
+
+from __future__ import annotations
+
+import io
+import json
+import shlex
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from runbook.hosts.local_command import run_locally
+from runbook.model.finding import Finding, Severity
+from runbook.model.step import Command, Result
+from runbook.model.transport import LOCK
+from runbook.operate import rollback
+from runbook.operate.operation import EtcdOperation
+from runbook.procedures.registry import RESTORE, for_plan, of_run
+from runbook.runs.directory import all_runs
+from runbook.view.notify.events import Events
+from runbook.view.progress.plain import Plain
+from tests.fake.desk import PLAN, Desk
+from tests.fake.hosts import FakeHosts
+from tests.fake.own_steps import Ledger
+from tests.fake.takeover import reachable_by_address
+
+pytestmark = pytest.mark.slow
+POINTS = ("before-outage", "before-controllers", "after-verify")
+API = {"etcd.yaml", "kube-apiserver.yaml"}
+EVERYTHING = API | {"kube-scheduler.yaml", "kube-controller-manager.yaml"}
+SNAPSHOT = "the plan's snapshot"
+
+
+def step(name: str, at: str = "before-outage", **keys: str) -> dict[str, str]:
+    return {"name": name, "at": at, "run": f"note {name}", "undo": f"note undo {name}", **keys}
+
+
+def pause(at: str) -> dict[str, str]:
+    return {"name": "ask", "at": at, "pause": "Ask the {team}."}
+
+
+class Team(Desk):
+    """``note`` is known on this machine too."""
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        self.ledger = Ledger(self.world)
+        self.patch.setattr(EtcdOperation, "run_here", self._run_here)
+
+    def _run_here(self, command: Command, directory: Path) -> Result:
+        *shell, text = command.words()
+        if text.startswith("note "):
+            words, _, text = text.removeprefix("note ").partition(";")
+            self.ledger.add("local", words)
+        return run_locally(replace(command, argv=(*shell, text)), directory) if text else Result(0)
+
+    def write(self, *steps: dict[str, str]) -> None:
+        self.plan_path.write_text(f"{PLAN}  steps: {json.dumps(steps)}\n")
+
+    def ends(self, *words: str, code: int) -> str:
+        """Type a command that fails, and return its reference."""
+        (result,) = self.results(self.type(*words, "--output", "json", code=code))
+        return result["reference"]
+
+    def stops(self, *options: str, code: int = 4) -> str:
+        """The same for a new run. It prints text, because its many events would take long to validate."""
+        printed = self.type("run", str(self.plan_path), "--yes", *options, code=code).err
+        return printed.partition("\nReference:")[2].split()[0]
+
+    def adopt(self) -> dict[str, Any]:
+        """Continue on another machine, in the directory ``elsewhere``."""
+        reachable_by_address(self.world)
+        self.patch.setattr("runbook.operate.adopt.command.connect", self.connect_to)
+        (self.home / "elsewhere").mkdir()
+        self.patch.chdir(self.home / "elsewhere")
+        self.patch.setenv("RUNBOOK_STATE_DIR", str(self.home / "other state"))
+        return json.loads(self.type("adopt", "--host", "10.0.1.10", "--output", "json").out)
+
+    def connect_to(self, targets, claim):
+        return FakeHosts(self.world, targets, claim.epoch, self.fuse)
+
+    @property
+    def ran(self) -> list[str]:
+        return [note.words if note.host == "local" else f"{note.words}@{note.host}" for note in self.ledger.notes]
+
+    @property
+    def status(self) -> dict[str, Any]:
+        return json.loads(self.type("status", "--output", "json").out)
+
+    @property
+    def by_hand(self) -> list[dict[str, str]]:
+        return [task for task in self.status["follow_up"] if task.get("id", "").endswith("own-step")]
+
+    @property
+    def locked(self) -> list[str]:
+        return [host.name for host in self.world.hosts.values() if host.exists(LOCK)]
+
+    @property
+    def data(self) -> set[str]:
+        return {self.world.origin(host.lineage()) for host in self.world.members}
+
+    @property
+    def is_prepared(self) -> bool:
+        return all(host.glob(f"{host.hidden}/.fake-*") for host in self.world.members)
+
+
+@pytest.fixture
+def team(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Team:
+    return Team(tmp_path, monkeypatch)
+
+
+def test_steps_run_at_their_points_and_are_undone_once_in_reverse_order(team: Team) -> None:
+    team.write(step("d", "after-verify"), step("a"), step("c", "before-controllers", on="m2"), step("b", on="all"))
+    team.restore()
+    assert team.ran == ["a", "b@m1", "b@m2", "b@m3", "c@m2", "d"]
+    assert {note.words: (note.data, note.services) for note in team.ledger.notes} == {
+        "a": ({"old"}, EVERYTHING),
+        "b": ({"old"}, EVERYTHING),
+        "c": ({SNAPSHOT}, API),
+        "d": ({SNAPSHOT}, EVERYTHING),
+    }
+    team.ledger.notes.clear()
+    team.type("rollback", "--discard-writes", "--output", "json")
+    assert team.ran == ["undo d", "undo c@m2", "undo b@m1", "undo b@m2", "undo b@m3", "undo a"]
+    assert all((note.data, note.services) == ({"old"}, EVERYTHING) for note in team.ledger.notes)
+    report = json.loads(team.type("report", "--output", "json").out)
+    assert [(entry["name"], entry["outcome"]) for entry in report["own_steps"]] == [(name, "undone") for name in "abcd"]
+    assert list(team.status["hosts"]) == ["m1", "m2", "m3"]
+
+
+def test_a_return_to_the_restored_data_lists_the_steps_and_runs_none(team: Team) -> None:
+    team.write(step("hold-argo"))
+    run = team.restore()
+    team.type("rollback", "--discard-writes")
+    questions: list[str] = []
+    team.patch.setattr(rollback, "count_discarded", lambda *_: rollback.DiscardedWrites())
+    rollback.rollback(run, rollback.GoBack("restored", discard=True), Plain(io.StringIO()), questions.append)
+    assert "hold-argo" in questions[0]
+    assert team.data == {SNAPSHOT}
+    team.type("rollback", "--discard-writes")
+    assert team.ran == ["hold-argo", "undo hold-argo"]
+
+
+def test_commands_get_their_variables_and_the_directory_of_the_plan(team: Team) -> None:
+    team.write(step("a", run='echo "$RUNBOOK_RUN,$RUNBOOK_NODE" >seen'), step("b", on="m3"), pause("before-outage"))
+    run = team.restore(code=4)
+    assert (team.home / "seen").read_text() == f"{run.id},\n"
+    wanted = {"RUNBOOK_RUN": run.id, "RUNBOOK_NODE": "m3", "KUBECONFIG": "/etc/kubernetes/admin.conf"}
+    assert team.ledger.variables == {"m3": wanted}
+
+
+def test_no_preview_runs_a_step_and_the_digest_covers_only_the_text(team: Team) -> None:
+    def digest(**keys: str) -> str:
+        team.write(step("a", **{"run": "note a; ./a.sh", **keys}), step("b", on="m1"), pause("after-verify"))
+        return json.loads(team.type("preview", str(team.plan_path), "--output", "json").out)["digest"]
+
+    first = digest()
+    for options in ((), ("--scripts",)):
+        shown = team.type("preview", str(team.plan_path), *options).out
+        assert all(text in shown for text in ("note a; ./a.sh", "note undo b", "Ask the {team}.", first))
+    team.type("run", str(team.plan_path), "--dry-run")
+    (team.home / "a.sh").write_text("other")
+    assert digest() == first
+    assert len({first, digest(run="x"), digest(undo="x"), digest(on="m1"), digest(onFailure="warn")}) == 5
+    assert team.ran == []
+
+
+@pytest.mark.parametrize(
+    ("at", "on", "code"), [("before-outage", "local", 4), ("before-controllers", "m1", 4), ("after-verify", "local", 7)]
+)
+def test_a_failed_step_is_tried_again_and_can_be_corrected(team: Team, at: str, on: str, code: int) -> None:
+    team.write(step("a"), step("b", at, on=on, run="note b; exit 97"))  # the wrapper's code for a newer engine
+    assert team.stops(code=code) == "own-step-failed"
+    assert team.is_prepared
+    assert len(team.locked) == (3 if code == 4 else 0)
+    assert team.ends("resume", code=code) == "own-step-failed"
+    team.write(step("a"), step("b", at, on=on, run="note corrected"))
+    team.type("resume", "--plan", str(team.plan_path))
+    assert [note.words for note in team.ledger.notes] == ["a", "b", "b", "corrected"]
+    assert (team.data, team.locked) == ({SNAPSHOT}, [])
+
+
+def test_a_host_that_has_succeeded_is_not_asked_again(team: Team) -> None:
+    team.world.hosts["m1"].put("/var/lib/ready", "")
+    team.write(step("a", on="all", run="note a; test -e /var/lib/ready"))
+    team.stops()
+    team.type("resume", code=4)
+    assert sorted(team.ran) == ["a@m1", "a@m2", "a@m2", "a@m3", "a@m3"]
+
+
+def test_only_a_command_that_has_not_succeeded_can_change(team: Team) -> None:
+    failing = step("b", run="false")
+    team.write(step("a"), failing)
+    team.stops()
+    for steps in (
+        (step("a", run="other"), failing),
+        (step("a", undo=""), failing),
+        (step("a"), {**failing, "on": "m1"}),
+        (step("a"), {**failing, "at": "after-verify"}),
+        (failing, step("a")),
+        (step("a"),),
+    ):
+        team.write(*steps)
+        assert team.ends("resume", "--plan", str(team.plan_path), code=2) == "plan-pinned"
+    team.write(step("a", undo="note better"), failing)
+    team.type("resume", "--plan", str(team.plan_path), code=4)
+    team.type("rollback")
+    assert team.ran == ["a", "undo b", "better"]
+
+
+def test_a_step_that_only_warns_lets_the_run_go_on_and_keeps_its_undo(team: Team) -> None:
+    slow = step("a", run="note a; sleep 600", timeout="10ms", onFailure="warn")
+    team.write(slow, step("b", on="m1", run="note b; exit 3", onFailure="warn"), pause("before-controllers"))
+    assert team.stops() == "paused"
+    team.type("resume")
+    assert [warning["reference"] for warning in team.status["open_warnings"]] == ["own-step-failed"] * 2
+    team.type("rollback", "--discard-writes")
+    assert team.ran == ["a", "b@m1", "undo b@m1", "undo a"]
+
+
+def test_a_local_step_that_was_cut_off_runs_again(team: Team) -> None:
+    team.write(step("a"), step("b", run="note b; mkdir once || exit 0; kill -INT $PPID; sleep 600"), pause(POINTS[0]))
+    team.restore(code=130)
+    assert team.ends("resume", code=4) == "paused"
+    assert team.ran == ["a", "b", "b"]
+
+
+def test_after_verify_waits_for_a_verification_that_has_passed(team: Team) -> None:
+    team.write(step("wake-argo", "after-verify"))
+    team.findings["verify"] = [Finding("Pods", "m1", Severity.BLOCKS, "a pod fails")]
+    assert team.stops(code=7) == "not-verified"
+    assert "wake-argo" in team.type("finish", "--accept", "--yes").err
+    assert team.ran == []
+
+
+def test_a_skipped_step_keeps_its_undo_only_if_it_began(team: Team) -> None:
+    team.write(step("it's bad", run="false"), step("never"), pause("before-outage"))
+    assert team.stops("--skip-step", "nevr", code=2) == "step-option"
+    team.stops("--skip-step", "never")
+    assert team.ends("resume", "--skip-step", "bad", code=2) == "step-option"
+    (advice,) = (command for command in team.status["next"] if "--skip-step" in command)
+    assert team.ends(*shlex.split(advice)[1:], code=4) == "paused"
+    assert [entry["outcome"] for entry in team.status["own_steps"]] == ["skipped", "skipped", "paused"]
+    team.type("rollback")
+    assert team.ran == ["undo it's bad"]
+
+
+def test_each_pause_halts_once_before_the_steps_of_its_point(team: Team) -> None:
+    team.write(*(step(point, point) for point in POINTS))
+    assert team.stops(*(f"--pause-at={point}" for point in POINTS)) == "paused"
+    assert (team.ran, team.data, team.is_prepared) == ([], {"old"}, True)
+    for done in (1, 2):
+        assert team.ends("resume", "--yes", code=4) == "paused"
+        assert (team.ran, len(team.locked)) == (list(POINTS[:done]), 3)
+    team.type("resume")
+    assert (team.ran, team.locked, team.status["other_steps"]) == (list(POINTS), [], False)
+
+
+def test_finish_at_the_last_pause_frees_the_locks(team: Team) -> None:
+    assert team.stops("--pause-at", "after-verify") == "paused"
+    team.type("finish", "--accept", "--yes")
+    assert team.locked == []
+
+
+def test_a_digest_approves_a_pause_but_no_skipped_step(team: Team) -> None:
+    team.write(step("a"))
+    digest = team.type("preview", str(team.plan_path)).out.split()[-1]
+    approved = ("run", str(team.plan_path), "--approve", digest)
+    assert team.ends(*approved, "--skip-step", "a", code=2) == "step-option"
+    assert team.ends(*approved, "--pause-at", "before-outage", code=4) == "paused"
+
+
+def test_advice_to_run_again_keeps_the_pause(team: Team) -> None:
+    team.findings["preflight"] = [Finding("DiskSpace", "m1", Severity.BLOCKS, "full")]
+    for options, code in (((), 2), (("--yes",), 3)):
+        typed = team.type("run", str(team.plan_path), "--pause-at", "before-outage", *options, code=code)
+        again = [command for command in typed.next if command.startswith("runbook run ")]
+        assert {command.count("--pause-at before-outage") for command in again} == {1}
+
+
+@pytest.mark.parametrize("at", POINTS[:2])
+def test_a_failing_undo_is_work_by_hand_and_the_old_data_is_back(team: Team, at: str) -> None:
+    undo = "test -e mended || exit 5 # why\nprintf '%s  `!\\\\' \"$RUNBOOK_RUN\" >undone\n"
+    on_host = step("c", on="m2", undo="note undo c; exit 1")
+    team.write(step("a"), step("b", undo=undo), on_host, pause(at), step("later", at))
+    run = team.restore(code=4)
+    assert team.ends("rollback", "--discard-writes", code=7) == "undo-by-hand"
+    assert (team.data, team.locked, team.status["state"]) == ({"old"}, [], "rolled-back")
+    team.type("rollback", run.id)
+    assert team.ran == ["a", "b", "c@m2", "undo c@m2", "undo a"]
+    there, here = team.by_hand
+    assert (there["on"], shlex.split(there["command"])[-1]) == ("m2", on_host["undo"])
+    (team.home / "mended").touch()
+    subprocess.run(["/bin/sh", "-c", here["command"]], check=True)
+    assert (team.home / "undone").read_text() == f"{run.id}  `!\\"
+
+
+@pytest.mark.parametrize(("undo", "code"), [("note undo a", 3), ("note undo a; false", 7), ("", 3)])
+def test_an_automatic_rollback_undoes_the_steps_too(team: Team, undo: str, code: int) -> None:
+    team.write(step("a", undo=undo), pause("before-outage"), step("b"))
+    with team.restore(code=4).locked() as journal:
+        journal.append("state", {"from": "halted", "to": "rolling-back", "why": "full", "reason": "preparing-failed"})
+    typed = team.type("resume", code=code)
+    assert team.ran == (["a", "undo a"] if undo else ["a"])
+    assert team.status["refused"] == (undo == "note undo a")
+    assert team.status["refused"] or "no host is changed" not in typed.err
+    assert (undo in typed.err) if code == 7 else not team.by_hand
+
+
+def test_a_step_on_an_absent_node_is_work_by_hand_and_never_runs_late(team: Team) -> None:
+    team.write(step("everywhere", on="all"), step("only-there", "before-controllers", on="m3"))
+    team.silent = team.world.absent = {"m3"}
+    team.restore("--without", "m3")
+    team.silent = set()
+    team.type("resume")
+    assert team.status["absent"] == []
+    tasks = [(task["on"], shlex.split(task["command"])[-1]) for task in team.by_hand]
+    assert tasks == [("m3", "note everywhere"), ("m3", "note only-there")]
+    team.type("rollback", "--discard-writes")
+    assert team.ran == ["everywhere@m1", "everywhere@m2", "undo everywhere@m1", "undo everywhere@m2"]
+    assert "only-there" in team.type("finish", "--yes").err
+
+
+def test_the_undo_on_a_node_that_is_lost_is_work_by_hand(team: Team) -> None:
+    team.write(step("a"), step("b", on="all"), pause("before-outage"))
+    team.stops()
+    team.silent = {"m3"}
+    assert team.ends("rollback", code=4) == "rollback-stuck"
+    assert any("--without m3" in command for command in team.status["next"])
+    assert team.ends("rollback", "--without", "m3", code=7) == "undo-by-hand"
+    team.silent = set()
+    team.type("rollback")
+    assert team.ran[4:] == ["undo b@m1", "undo b@m2", "undo a"]
+    assert [task["on"] for task in team.by_hand] == ["m3"]
+
+
+def test_after_adopt_a_local_command_needs_approval_and_starts_in_the_current_directory(team: Team) -> None:
+    local = step("c", run="touch here", onFailure="warn")
+    team.write(step("a"), pause("before-outage"), step("b", on="m1"), local)
+    team.stops()
+    assert [entry["run"] for entry in team.adopt()["local_steps"]] == ["note a", "touch here"]
+    assert team.ends("resume", "--yes", code=4) == "local-not-approved"
+    team.write(step("a"), pause("before-outage"), step("b", on="m1"), {**local, "undo": "true"})
+    assert team.ends("resume", "--plan", str(team.plan_path), code=4) == "local-not-approved"
+    assert list(team.home.rglob("here")) == []
+    team.type(*shlex.split(team.status["next"][0])[1:])
+    assert list(team.home.rglob("here")) == [team.home / "elsewhere" / "here"]
+    assert team.ran == ["a", "b@m1"]
+
+
+@pytest.mark.parametrize("approved", [True, False])
+def test_after_adopt_a_local_undo_needs_approval(team: Team, approved: bool) -> None:
+    team.write(step("a"), step("b", on="m1"), pause("before-outage"))
+    team.stops()
+    digest = team.adopt()["local_checks_digest"]
+    assert team.ends("rollback", "--approve-local", "0" * 64, code=2) == "local-checks-differ"
+    options = ("--approve-local", digest) if approved else ()
+    team.type("rollback", *options, "--output", "json", code=0 if approved else 7)
+    assert team.ran[2:] == ["undo b@m1", "undo a"][: 1 + approved]
+    assert [shlex.split(task["command"])[-1] for task in team.by_hand] == ([] if approved else ["note undo a"])
+
+
+def test_an_adopted_complete_run_is_verified_again_without_its_steps(team: Team) -> None:
+    team.write(
+        step("a", "before-controllers"), step("b", "after-verify", on="m1", run="note b; exit 1", onFailure="warn")
+    )
+    team.restore()
+    team.adopt()
+    team.type("resume")
+    assert team.ran == ["a", "b@m1"]
+
+
+def test_output_is_masked_and_bounded_and_stays_text(team: Team) -> None:
+    (team.home / "noise").write_text("x" * 300_000 + "\npassword=hunter2hunter2\n<img src=x>\x1b[2J\n")
+    team.write(step("<img src=y>", run="cat noise; false"))
+    printed = team.type("run", str(team.plan_path), "--yes", code=4).err
+    (run,) = all_runs()
+    page = team.type("report", "--output", "html").out
+    for text in (printed, page, team.type("report").out, team.type("status").out, run.journal_path.read_text()):
+        assert "src=x" in text
+        assert not any(part in text for part in ("hunter2", "\x1b", "x" * 2001))
+    assert "<img" not in page
+    events = Events("fake", run.id, RESTORE.effects, ())
+    (post,) = filter(None, map(events.take, run.lines()))
+    assert (post.event, "img" in json.dumps(post.document("generic"))) == ("halted", False)
+
+
+def test_a_plan_without_steps_has_the_usual_procedure_and_first_line(team: Team) -> None:
+    header = team.restore().lines()[0]
+    assert for_plan(team.plan) is of_run(header) is RESTORE
+    assert not {"own_steps", "skipped_steps"} & header.keys()
