@@ -272,7 +272,8 @@ def _etcd(found: _Heard, status: Result, health: Result, tried: Sequence[client_
     except untrusted.ParseError as error:
         found.why, found.do = str(error), look
         return
-    if found.status is None and any(t.verdict in ("refused", "unusable") for t in tried[:1]):
+    is_refused = found.status is None and any(t.verdict in ("refused", "unusable") for t in tried[:1])
+    if is_refused or client_access.is_denied(tried):
         path = found.target.node.paths.etcd_cert
         why = found.unfit or tried[0].why
         found.why, found.do = f"etcd rejects {path}: {why}", client_access.remedy(found.target.node, tried)

@@ -5,6 +5,7 @@ None uses the load balancer in front of the API servers, which is down when they
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Callable
 from dataclasses import replace
 
@@ -145,10 +146,17 @@ def hashing(n: Target) -> float:
     return max(15.0, n.plan.timeouts.quorum / 2) * (1 + sum(len(node.client_urls) for node in n.plan.members))
 
 
-def etcdctl_words(n: Target, timeout: float) -> tuple[str, ...]:
-    """Return an early etcdctl with its flags, for a script that adds the endpoints."""
+def etcdctl_words(n: Target, timeout: float, *, early: bool = True) -> tuple[str, ...]:
+    """Return etcdctl with its flags, for a script that adds the endpoints. ``early``: without the run's tools."""
     each = max(1.0, timeout - 1)
-    return (*tools.early(n, "etcdctl"), *_flags(n, min(2.0, each), each))
+    tool = tools.early(n, "etcdctl") if early else (tools.staged(n, "etcdctl"),)
+    return (*tool, *_flags(n, min(2.0, each), each))
+
+
+def etcdctl_by_hand(n: Target, *args: str) -> str:
+    """Return a command for a person to type on the host, as long as the run has its tools there."""
+    sudo = () if n.node.ssh.user == "root" or n.node.ssh.sudo == "never" else ("sudo",)
+    return shlex.join((*sudo, *etcdctl(n, *args, timeout=61).words()))
 
 
 def _flags(n: Target, dial: float, command: float) -> tuple[str, ...]:

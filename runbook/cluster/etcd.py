@@ -154,6 +154,9 @@ class Alarm:
     kind: str
 
 
+DENIED = re.compile(r"(?:auth|etcdserver): (?:user not found|permission denied|user name |invalid auth token)")
+"""How etcd's own authentication refuses a request."""
+
 ALARMS = {0: "NONE", 1: "NOSPACE", 2: "CORRUPT"}  # etcdserverpb.AlarmType
 
 

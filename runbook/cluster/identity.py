@@ -26,6 +26,8 @@ KUBE_SYSTEM = "/namespaces/kube-system"
 """The end of the namespace's key."""
 PUBLISHED = "/configmaps/kube-system/extension-apiserver-authentication"
 """The end of the key of the ConfigMap in which API servers publish the CAs that they trust."""
+CLUSTER_INFO = "/configmaps/kube-public/cluster-info"
+"""The end of the key of the ConfigMap from which `kubeadm join` takes the cluster's CA."""
 SYSTEM_NAMESPACES = frozenset(["default", "kube-system", "kube-public", "kube-node-lease"])
 """An API server creates these by itself."""
 

@@ -6,36 +6,43 @@ them. :func:`total` also reports answers that cannot be parsed.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Collection, Sequence
 
 from runbook.base import untrusted
 from runbook.base.text import plural
 from runbook.cluster import etcd
+from runbook.cluster.clients import etcdctl_by_hand
 from runbook.model.plan import Node
-from runbook.model.reason import Reason
+from runbook.model.reason import NOT_DONE, RESTORED_ALARM, Reason
+from runbook.model.repairs import CORRUPT
 from runbook.model.step import Result, Target
 
 Judge = Callable[[Target, Result], str | Reason]
-
-AUTHENTICATION = re.compile(r"auth: user not found|etcdserver: (?:permission denied|user name |invalid auth token)")
-"""How etcd refuses a client that has only a certificate; requests for hashes fail first. API servers could not log in
-either."""
 
 
 def total(judge: Judge, n: Target) -> Callable[[Result], str | Reason]:
     """Return the judge for this host; it never raises."""
 
     def judged(result: Result) -> str | Reason:
-        if AUTHENTICATION.search(result.err):
-            hint = "turn it off with `etcdctl --user root auth disable`, then type `runbook resume`"
-            return f"etcd requires authentication, as it did in the snapshot; {hint} ({result.tail(1)})"
+        if etcd.DENIED.search(result.err):
+            return Reason(NOT_DONE, _denied(n), final=True)
         try:
             return judge(n, result)
         except untrusted.ParseError as error:
             return f"{error} ({result.tail(1)})" if result.tail(1) else str(error)
 
     return judged
+
+
+def _denied(n: Target) -> str:
+    """The text is the same on all hosts, because one command changes the whole cluster."""
+    first = Target(n.plan, n.bound, n.present[0])
+    return (
+        "etcd has authentication enabled, and does not take the plan's certificate for a user with the role root. "
+        "Turn authentication off, resume, and afterwards turn it on again, with enable in place of disable. "
+        f"Type this on {first.name}; it asks for the password: "
+        f"{etcdctl_by_hand(first, '--user=root', 'auth', 'disable')}"
+    )
 
 
 def planned(n: Target) -> tuple[int, dict[int, Node]]:
@@ -110,7 +117,7 @@ def endpoints(n: Target, result: Result) -> str:
     return f"the members do not agree on a leader: {', '.join(f'{x:x}' for x in leaders)}" if len(leaders) > 1 else ""
 
 
-def alarms(n: Target, result: Result) -> str:
+def alarms(n: Target, result: Result) -> str | Reason:
     """Judge ``alarm list``: it must be empty."""
     if not result.ok:
         return f"cannot read etcd's alarms: {result.tail(1)}"
@@ -119,10 +126,15 @@ def alarms(n: Target, result: Result) -> str:
     shown = ", ".join(
         f"{a.kind} on {nodes[a.member_id].name if a.member_id in nodes else f'{a.member_id:x}'}" for a in seen
     )
-    hint = "free space in etcd's database, type `etcdctl alarm disarm`, then `runbook resume`"
-    if any("CORRUPT" in a.kind for a in seen):  # disarming would hide members with different data
-        hint = "compare the members with `etcdctl endpoint hashkv --cluster`; if they differ, restore another snapshot"
-    return f"etcd has an alarm, which may come from the snapshot: {shown}; {hint}" if seen else ""
+    if not seen:
+        return ""
+    if any(alarm.kind == CORRUPT for alarm in seen):
+        # When a node catches up, the snapshot's alarm is gone. Disarming a new one would hide different data.
+        code = NOT_DONE if n.bound.joining else RESTORED_ALARM
+        hashes = etcdctl_by_hand(n, "endpoint", "hashkv", "--cluster")
+        return Reason(code, f"etcd has an alarm: {shown}; to compare the members, type there: {hashes}", final=True)
+    advice = "if the data does not fit, raise etcd's quota-backend-bytes on every member"
+    return Reason(RESTORED_ALARM, f"etcd has an alarm: {shown}; {advice}", final=True)
 
 
 def told_hashes(n: Target, result: Result, text: str) -> tuple[etcd.HashKV, ...] | None:

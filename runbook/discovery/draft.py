@@ -347,7 +347,7 @@ def no_control_plane(s: HostFacts) -> str:
     return f"no etcd.yaml and no kube-apiserver.yaml in {s.setup.paths.manifests}"
 
 
-PUT_BACK = 'test -d "$0" && cp -a "$1" "$2" && sync -d "$2" && mv -T "$2" "$3"'
+PUT_BACK = 'test -d "$0" && mkdir -p "${3%/*}" && cp -a "$1" "$2" && sync -d "$2" && mv -T "$2" "$3"'
 """Copies to a hidden name first, because a kubelet would read half a file too. Requires the WAL: without it etcd may
 start an empty cluster."""
 
@@ -360,6 +360,7 @@ def _put_aside(draft: Draft, s: HostFacts) -> None:
         text += (
             f"; do not move that file back: without data in {s.setup.paths.data_dir}, etcd may start an empty cluster"
         )
+        text += "; `runbook triage` writes a plan that puts it back safely"
         draft.warn("manifests", text, s.setup.name)
         return
     draft.warn("manifests", f"{text}; move that file back first", s.setup.name)

@@ -10,7 +10,8 @@ from dataclasses import dataclass, field, replace
 from runbook.base import untrusted
 from runbook.base.ip_versions import loopback_for, with_port
 from runbook.checks.preflight import etcd_tools
-from runbook.checks.preflight.client_access import Tried, handshakes, objection, pairs, verdicts
+from runbook.checks.preflight.client_access import Tried, handshakes, objection, pairs, root_request, verdicts
+from runbook.cluster import etcd
 from runbook.cluster.host_config import MemberConfig
 from runbook.hosts.parallel import connect
 from runbook.model.plan import Node, Plan, Tools
@@ -30,6 +31,7 @@ from runbook.survey.discovering import cluster, data, setup
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.certificates import ETCD_CLIENT, Certificates, Credential
 from runbook.survey.facts.setup import HostSetup
+from runbook.survey.requests import side_by_side
 
 Pair = tuple[str, str]
 """A certificate and its key, by their paths on the host."""
@@ -142,8 +144,12 @@ def newest_backups(seen: Iterable[HostFacts]) -> tuple[str, ...]:
 
 
 def _client_pair(visit: Visit) -> Collecting[HostSetup]:
-    """Choose by the handshakes of a running etcd; for a dead one, by its manifest and the certificates."""
+    """Choose by the answers of a running etcd; for a dead one, by its manifest and the certificates."""
     own = visit.own.setup
+    if visit.own.statuses:
+        answer = (yield {"request": side_by_side(root_request(visit.target))})["request"]
+        if not etcd.DENIED.search(answer.err):
+            return own
     tried = pairs(own.paths)
     if own.api and all(of_api := (own.api.file("etcd-certfile"), own.api.file("etcd-keyfile"))):
         tried = list(dict.fromkeys([*tried, of_api]))
@@ -155,7 +161,7 @@ def _client_pair(visit: Visit) -> Collecting[HostSetup]:
         objections = {pair: _why(pair, own.member, seen) for pair in tried}
     answers = verdicts(got["tls"])
     good = next((pair for pair in tried for t in answers if t == Tried("accepted", pair[0], t.why)), None)
-    refused = next((t.why for t in answers if t.verdict == "refused"), "")
+    refused = next((t.why for t in answers if t.verdict in ("refused", "denied")), "")
     if not (good or refused):
         good = next((pair for pair, why in objections.items() if not why), None)
     if good == tried[0]:
@@ -165,8 +171,8 @@ def _client_pair(visit: Visit) -> Collecting[HostSetup]:
     return replace(own, rejection=objections.get(tried[0]) or refused)
 
 
-def _is_in_doubt(visit: Visit) -> bool:
-    return bool(visit.own.setup.member) and visit.target.node.has_tls and not visit.own.statuses
+def _has_tls(visit: Visit) -> bool:
+    return bool(visit.own.setup.member) and visit.target.node.has_tls
 
 
 def _why(pair: Pair, member: MemberConfig | None, seen: Certificates) -> str:
@@ -176,4 +182,4 @@ def _why(pair: Pair, member: MemberConfig | None, seen: Certificates) -> str:
     return next(own, "") or objection(file, member)
 
 
-CLIENT_PAIR = Collector("setup", "etcd's certificates", Cost.CLUSTER, _client_pair, _is_in_doubt)
+CLIENT_PAIR = Collector("setup", "etcd's certificates", Cost.CLUSTER, _client_pair, _has_tls)

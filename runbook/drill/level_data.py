@@ -49,10 +49,10 @@ def prove(box: Sandbox, tls: ssl.SSLContext, program: Path, snapshot: Opened, re
 
 
 def _unblock(box: Sandbox, etcdctl: Path, url: str, snapshot: Opened, record: Record) -> None:
-    """Do in the copy what a responder must do by hand in a real restore."""
+    """Let the copy serve the drill, which is no user of etcd, and take writes."""
     access = [f"--endpoints={url}", "--cacert=ca.crt", "--cert=tls.crt", "--key=tls.key"]
     content = snapshot.content
-    for needed, words in ((content.asks_for_a_login, ("auth", "disable")), (content.has_alarms, ("alarm", "disarm"))):
+    for needed, words in ((content.asks_for_a_login, ("auth", "disable")), (content.alarms, ("alarm", "disarm"))):
         if not needed:
             continue
         box.run("etcdctl", [etcdctl, *access, *words], REQUEST)

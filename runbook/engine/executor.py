@@ -66,6 +66,8 @@ class Executor:
         self.known_not_done = KnownNotDone(self.clock)
         self._passed_over: dict[str, View] = {}
         """The workers that cannot begin the current step. Each further question would wait for them again."""
+        self._outcomes: dict[str, Views] = {}
+        """By step, the answers to ``done`` for which :meth:`act` has waited already."""
         self._cleared = ""
         """The step to which nothing has just objected."""
         self._unconfirmed: dict[str, Sequence[str]] = {}
@@ -106,7 +108,7 @@ class Executor:
             return self.operation.checks.carry_out(step)
         if step.on is Scope.WORKERS:
             return self._done_on_workers(step, targets)
-        return self._done(step, targets)
+        return self._outcomes.pop(step.id(), None) or self._done(step, targets)
 
     def _done_on_workers(self, step: Step, targets: Sequence[Target]) -> Views:
         """Return the workers' views, without those that the operation excuses."""
@@ -120,7 +122,8 @@ class Executor:
         at: dict[str, float] = {}
         views = ask_until(self.hosts, probes, self.clock, set(self.trouble), at)
         self.recent_answers.keep({h: probes[h] for h, view in views.items() if view.verdict is Verdict.YES}, at)
-        clues = self._clues({n.name: step.clue(n) for n in targets if views[n.name].verdict is Verdict.NO})
+        unexplained = [n for n in targets if views[n.name].verdict is Verdict.NO and not views[n.name].is_final]
+        clues = self._clues({n.name: step.clue(n) for n in unexplained})
         return {h: self._with_trouble(h, view, clues.get(h, ())) for h, view in views.items()}
 
     def _clues(self, probes: Mapping[str, Probe]) -> dict[str, tuple[Reason, ...]]:
@@ -181,8 +184,9 @@ class Executor:
         self.trouble, self.unsettled = {}, set()
         if not any(todo.values()):
             return
+        self._outcomes.clear()
         known = self.known_not_done.hosts(step)
-        settled = self._settle(todo)
+        settled = self._settle({name: [*todo[name], *step.mend(n)] for name, n in targets.items()})
         asked = ask_once(self.hosts, {name: step.done(targets[name]) for name in settled if name not in known})
         open_ = {h: todo[h] for h in settled if h in known or asked[h].verdict is Verdict.NO}
         cleared, self._cleared = self._cleared == step.id(), ""
@@ -191,6 +195,16 @@ class Executor:
             self.trouble |= objections
             return
         self._in_turns(step, open_, "do", {name: step.turn(targets[name]) for name in open_})
+        if step.mends and not self.trouble:
+            self._mend(step, list(targets.values()))
+
+    def _mend(self, step: Step, targets: Sequence[Target]) -> None:
+        """Wait for the step's outcome, and remove the obstacle that the step knows, if all hosts report it."""
+        views = self._done(step, targets)
+        if all(view.reason(step.mends) for view in views.values()):
+            self.carry_out(step, {n.name: step.mend(n) for n in targets if step.mend(n)}, "mend")
+        else:
+            self._outcomes[step.id()] = views
 
     def _in_turns(
         self, step: Step, todo: Mapping[str, Sequence[Action]], what: str, turns: Mapping[str, Probe]

@@ -124,7 +124,7 @@ def ask_until(
     impatient: Collection[str] = (),
     at: dict[str, float] | None = None,
 ) -> dict[str, View]:
-    """Ask until each host says yes or its probe's time is up; ask ``impatient`` hosts only once.
+    """Ask until each host says yes, or a final no, or its probe's time is up; ask ``impatient`` hosts only once.
 
     ``at`` receives the time at which each host was last asked. While waiting, only the first round without a yes is
     asked, because later rounds are often slow to fail. A host that had to be waited for in a later round is asked
@@ -143,7 +143,8 @@ def ask_until(
             arrived = wait.take(seen[host])
             wait.until = max(wait.until, clock.monotonic() + seen[host].more if seen[host].more else wait.until)
             idle = idle and seen[host].verdict is not Verdict.YES
-            if arrived or (seen[host].verdict is not Verdict.YES and clock.monotonic() >= wait.until):
+            is_final = seen[host].is_final
+            if arrived or is_final or (seen[host].verdict is not Verdict.YES and clock.monotonic() >= wait.until):
                 views[host], at[host] = wait.view, clock.monotonic()
                 del waits[host]
         if waits and idle:

@@ -31,6 +31,8 @@ PAUSED = "paused"
 """The run waits at a pause, until somebody resumes it."""
 NOT_APPROVED = "local-not-approved"
 """A command for this machine came from a host, and the responder has not approved it."""
+RESTORED_ALARM = "restored-alarm"
+"""The restored etcd has an alarm that the run may clear."""
 CHECK = "check"
 """A check's finding."""
 PREPARING_FAILED = "preparing-failed"
@@ -44,6 +46,8 @@ class Reason:
     code: str
     text: str
     data: Mapping[str, str] = field(default_factory=dict)
+    final: bool = False
+    """Waiting cannot change the answer, so the question is not repeated."""
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "text", one_line(redact(self.text)))  # shown on terminals and sent in mails

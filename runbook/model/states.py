@@ -46,6 +46,11 @@ class View:
             texts = [text for text in texts if not any(text in other for other in texts if other != text)]
         return "; ".join(texts)
 
+    @property
+    def is_final(self) -> bool:
+        """True if waiting cannot change the answer."""
+        return any(reason.final for reason in self.reasons)
+
     def reason(self, code: str) -> Reason | None:
         """Return the first reason with this code, or None."""
         return next((reason for reason in self.reasons if reason.code == code), None)

@@ -412,6 +412,8 @@ class Step(ABC):
     """What the step brings about, as far as other parts of the program need to know."""
     lasts: ClassVar[tuple[str, ...]] = ()
     """Postconditions that no other step ends: "done" holds for a complete run, "undone" for one that is rolled back."""
+    mends: ClassVar[str] = ""
+    """The code of a reason. If it is why ``done`` says no on every host, ``mend`` runs, once for each attempt."""
     _id: ClassVar[str]
 
     def __init_subclass__(cls, id: str = "", base: bool = False) -> None:
@@ -481,6 +483,10 @@ class Step(ABC):
     @abstractmethod
     def done(self, n: Target) -> Probe:
         """Return the postcondition, as seen on the host."""
+
+    def mend(self, n: Target) -> Sequence[Action]:
+        """Return the actions for an obstacle that shows only after ``do``; see ``mends``. Safe to repeat."""
+        return ()
 
     def clue(self, n: Target) -> Probe:
         """Asked once if ``done`` is not true in time. Its objection is added to the message and decides nothing."""

@@ -158,6 +158,10 @@ class Editor(Supervisor):
     def are_back(self, *services: str) -> Probe:
         """The services that were enabled before :meth:`save_and_stop` are enabled again."""
 
+    def return_moved(self) -> Sequence[Command]:
+        """Put back the other services' configuration, if a person has moved it away together with etcd's."""
+        return []
+
     @abstractmethod
     def edit_etcd(self, members: str = "") -> list[Action]:
         """Remove force-new-cluster from the stopped etcd's settings, and make it join these members, if any."""

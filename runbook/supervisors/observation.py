@@ -100,7 +100,7 @@ class Service:
     configured: bool = True
     """False without a manifest or a unit, and for a unit that runbook has left held."""
     moved_to: str = ""
-    """Where etcd's manifest is instead, if a repair can take it from there."""
+    """Where the manifest is instead, if a repair can take it from there."""
     lookalikes: tuple[str, ...] = ()
     """Files in other directories that may be its missing or invalid manifest."""
     invalid: str = ""

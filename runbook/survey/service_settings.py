@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import posixpath
 import re
 from collections.abc import Iterator
 from dataclasses import replace
@@ -52,7 +53,7 @@ def _manifest(view: ServiceView) -> Iterator[Problem]:
 
 
 def _missing(view: ServiceView) -> Problem:
-    """A repair takes etcd's manifest from where it was moved, and gives a host that joins all that it lacks."""
+    """A repair takes the manifests from where etcd's was moved, and gives a host that joins all that it lacks."""
     own, host = view.service, view.host.name
     says, remedy = f"{own.origin} is missing on {host}", f"on {host}, {causes.MANIFEST_MISSING.remedy}"
     phase = "etcd local" if own.name == ETCD else f"control-plane {own.name.removeprefix('kube-')}"
@@ -66,6 +67,8 @@ def _missing(view: ServiceView) -> Problem:
             f"{says}, but there is {elsewhere}",
             f"if it is current, move {elsewhere} to {own.origin} on {host}",
         )
+        if not any(service.configured for service in view.all.services):
+            remedy += f"; create {posixpath.dirname(own.origin)} if that is missing too"
     found = view.at_next_start(causes.MANIFEST_MISSING, says, remedy)
     if own.moved_to:
         return replace(found, prevents=frozenset())

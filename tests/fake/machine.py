@@ -230,6 +230,7 @@ class FakeHost(Files):
         text, args = argv[2], argv[4:]
         native: dict[str, Callable[[list[str], list[str], list[str]], Step]] = {
             scripts.AWAIT: self._await,
+            scripts.CLEAR_ALARMS: self._clear_alarms,
             scripts.LEADER_LAST: self._pace,
             scripts.SNAPSHOT_REVISION: self._at_revision,
             scripts.REVISION_NOW: self._now,
@@ -265,6 +266,12 @@ class FakeHost(Files):
         lock = self.read(args[0])
         if lock is not None:
             out.append(f"now 1775743260\nlife 1775743200.5\nlock {lock}")
+        return 0
+
+    def _clear_alarms(self, args: list[str], out: list[str], err: list[str]) -> Step:
+        yield
+        if not self.world.is_over_quota:
+            self.world.alarms = []
         return 0
 
     def _uncontained(self, args: list[str], out: list[str], err: list[str]) -> Step:

@@ -43,6 +43,8 @@ class World:
         self.last_words: dict[tuple[str, str], str] = {}
         """By host and container, what crictl tells of the last one that ended."""
         self.etcdutl_fails = ""
+        self.alarms: list[int] = []
+        self.is_over_quota = False
         self.jobs: dict[str, Any] = {}
         self.begun: dict[str, dict[str, list[str]]] = {}
         """By a run's directory, the keys of the commands that each host has begun, as the files there tell."""
@@ -67,7 +69,7 @@ class World:
             "endpoint status": self._endpoint_status,
             "endpoint hashkv": self._hashkv,
             "snapshot save": self._snapshot_save,
-            "alarm list": lambda host, argv: json.dumps({"header": self._header(host, host.name)}),
+            "alarm list": self._alarm_list,
         }
         for node in plan.nodes:
             self.hosts[node.name] = (MovingHost if plan.moves and node.is_member else FakeHost)(self, node)
@@ -186,6 +188,10 @@ class World:
                 node.name
             ].containers:
                 yield node
+
+    def _alarm_list(self, host: FakeHost, argv: list[str]) -> str:
+        alarms = [{"memberID": 7, "alarm": kind} for kind in self.alarms]
+        return json.dumps({"header": self._header(host, host.name), "alarms": alarms})
 
     def _member_list(self, host: FakeHost, argv: list[str]) -> str:
         _, ids = self._ids(host)

@@ -15,8 +15,6 @@ from runbook.lab.fill import etcd_of
 from runbook.model.step import RunInputs, Target
 from runbook.planfile.load import load
 from runbook.procedures.etcd.proof import same_data_everywhere
-from runbook.sources.opening import flaws
-from runbook.sources.opening.opener import open_snapshot
 from tests.faults.conftest import Fresh
 from tests.faults.kit import Row, reaches
 from tests.lab.conftest import eventually
@@ -227,15 +225,9 @@ def test_an_alarm_in_the_snapshot(row: Row) -> None:
     row.lab.snapshot(row.snapshot)
     alarm("DEACTIVATE")
     row.put("era", "lost")
-    row.write_plan(timeouts={"quorum": "40s"})
-    said = row.runbook("run", row.plan, "--yes", code=4)
-    assert "etcdctl alarm disarm" in said.stdout + said.stderr, "told before anything is touched"
-    assert "NOSPACE" in said.stderr
-    assert "etcdctl alarm disarm" in said.stderr
-    assert not begun(row, "StartApiServers")
-    row.etcdctl("m1", "alarm", "disarm")
-    row.runbook("resume")
-    row.outcome = "halted before the API servers; disarmed and resumed: restored"
+    row.write_plan()
+    row.runbook("run", row.plan, "--yes")
+    row.outcome = "the run has cleared the alarm: restored"
     row.restored()
 
 
@@ -260,17 +252,12 @@ def test_authentication_in_the_snapshot(row: Row) -> None:
     row.put("era", "lost")
     row.later(lambda: row.sh("m1", "rm -f /root/auth.db"))
     row.lab.wait_healthy(120)
-    row.write_plan(timeouts={"quorum": "40s"})
-    said = row.runbook("run", row.plan, "--yes", code=4)
-    facts = open_snapshot(load(row.plan).snapshot, flaws.Use.IDENTIFY).facts
-    assert facts.asks_for_a_login
-    assert list(flaws.of_file(facts))[-1].found in said.stdout + said.stderr, "told before anything is touched"
-    assert "auth disable" in said.stderr, said.stderr
-    assert not begun(row, "StartApiServers")
-    disable()
-    row.runbook("resume")
-    row.outcome = "halted before the API servers; disabled and resumed: restored"
-    row.restored()
+    row.write_plan()
+    said = row.runbook("run", row.plan, "--yes", code=3)
+    assert "snapshot-users" in said.stdout + said.stderr
+    assert not begun(row, "StopApiServers")
+    assert row.get("m1", "era") == "lost"
+    row.outcome = "refused before the outage: no certificate is a user"
     row.etcdctl("m1", "user", "delete", "root")
     row.etcdctl("m1", "role", "delete", "root")
 

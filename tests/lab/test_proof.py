@@ -416,7 +416,7 @@ def test_an_alarm(hand: ByHand, rig: Rig, raised: str) -> None:
         figures_of(rig, "one")
     assert all("NOSPACE on " in s for s in said[ALARMS])
     assert all(mentions(s, ":2379", "NOSPACE") for s in said[ANSWERS])
-    assert all("etcdctl alarm disarm" in s for s in read.values())
+    assert all("quota-backend-bytes" in s for s in read.values())
 
 
 # --- what no real cluster shows alone: real output, with one thing changed ---

@@ -140,7 +140,7 @@ class Machine:
             origin = "image" if "no tools" in self.more else "host"
             return "" if self._toolless else usual.replace("host 3.5.24", f"{origin} {self.version}")
         if text == client_access.TRY:
-            return self._handshakes(words[3::2])
+            return self._handshakes(words[3 : words.index("--") : 2])
         if text == certificate_files.READ:
             return certificates_text(self.node, self.pki)
         if text == data.SECRET_NAMES and self.etcd:
@@ -157,6 +157,8 @@ class Machine:
     def _handshakes(self, tried: Sequence[str]) -> str:
         if not self.etcd:
             return f"silent {tried[0]} \n"
+        if "users" in self.more:
+            return f"denied {tried[0]} \naccepted {tried[1]} \n"
         answers = [
             f"{'accepted' if p.endswith(self.accepts) else 'refused'} {p} alert bad certificate\n" for p in tried
         ]
@@ -180,6 +182,10 @@ class Machine:
             return REFUSED
         if not any("--cert=" in w and w.endswith(self.accepts) for w in words):
             return Result(1, err="Error: context deadline exceeded")
+        if "hashkv" in words and "users" in self.more:
+            return Result(1, err="rpc error: code = Unknown desc = auth: user not found")
+        if "hashkv" in words:
+            return Result(1, err="etcdserver: mvcc: required revision is a future revision")
         if "status" in words:
             names = self.living if "--cluster" in words else (self.name,)
             text = status_json(self.plan, names, self.revision)

@@ -523,6 +523,8 @@ def _etcd(n: Target, words: tuple[str, ...]) -> str | None:
             return sample("etcd-3.5.16-snapshot-status.json")
         case ["endpoint", "hashkv", "--help"]:
             return sample("etcd-3.5.16-hashkv-help.txt")
+        case ["endpoint", "hashkv"]:  # only its error is read
+            return "\n"
         case ["version"]:
             return sample("etcd-3.5.16-etcdctl-version.txt").replace("3.5.16", "3.5.24")
         case ["endpoint", "status", *more] if "--cluster" in more:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import posixpath
 import re
+import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
@@ -12,6 +13,7 @@ from runbook.checks.facts.host import CERTIFICATES, CONFIG, member_configs
 from runbook.checks.preflight.certificates import OnFiles, all_read
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Fact, Surveyed, on_members
+from runbook.cluster import clients, etcd
 from runbook.cluster.certificates import covers
 from runbook.cluster.host_config import MemberConfig, is_true
 from runbook.hosts.commands import script, ssh_command
@@ -31,7 +33,8 @@ HANDSHAKE = 4.0
 
 TRY = shell("try_certificates", "clients.TRY")
 
-VERDICTS = ("accepted", "refused", "unusable", "silent")
+VERDICTS = ("accepted", "refused", "denied", "unusable", "silent")
+NO_ROOT = "authentication is enabled, and its common name is no user with the role root"
 SERVER_ONLY = "the certificate is only for servers: its extended key usage lacks clientAuth"
 _ALERT = re.compile(r"alert ([a-z ]+)|verify error:(?:num=\d+:)?([^:]+)|(mismatch|(?:nable to|ould not) [a-z ]+)")
 _REFUSED = re.compile(r"x509: [^\"\\]{1,120}|tls: [^\"\\]{1,120}")
@@ -66,16 +69,24 @@ def pairs(paths: Paths) -> list[tuple[str, str]]:
     return [own, *(pair for stem in stems if (pair := (f"{stem}.crt", f"{stem}.key")) != own)]
 
 
+def root_request(n: Target, seconds: float = HANDSHAKE) -> Command:
+    """Return a request that needs the role root, as a snapshot does. It needs no quorum, and costs nothing.
+
+    etcd checks the permission first, and then answers that it does not have this revision yet.
+    """
+    return clients.etcdctl(n, "endpoint", "hashkv", f"--rev={2**63 - 1}", timeout=seconds, early=True)
+
+
 def handshakes(n: Target, tried: Sequence[tuple[str, str]]) -> Command:
-    """Return the command that tries these pairs on the host's own member."""
+    """Return the command that tries these pairs on the host's own member: with a handshake, and then a request."""
     url, ca = "".join(n.node.client_urls[:1]), n.node.paths.etcd_ca
     server = url.partition("//")[2].partition("/")[0]
     words = [word for pair in tried for word in pair]
 
     def within(seconds: float) -> Command:
-        return replace(
-            script(TRY, server, ca, f"{seconds:g}", *words, timeout=(seconds + 1) * len(tried)), parallel=True
-        )
+        request = root_request(n, seconds).words()
+        timeout = (2 * seconds + 1) * len(tried)
+        return replace(script(TRY, server, ca, f"{seconds:g}", *words, "--", *request, timeout=timeout), parallel=True)
 
     return replace(within(HANDSHAKE), decides=True, longer=within(HANDSHAKE * SECOND_CHANCE))
 
@@ -86,7 +97,9 @@ def verdicts(result: Result) -> list[Tried]:
     for line in result.out.splitlines():
         verdict, _, rest = line.partition(" ")
         certificate, _, why = rest.partition(" ")
-        if verdict in VERDICTS:
+        if verdict == "denied":
+            found.append(Tried(verdict, certificate, NO_ROOT))
+        elif verdict in VERDICTS:
             alert = _ALERT.search(why)
             found.append(Tried(verdict, certificate, next(filter(None, alert.groups()), "") if alert else why[:200]))
     return found
@@ -136,7 +149,11 @@ class ClientCertificate(OnFiles, id="ClientCertificate"):
             refused = next((t.why for t in tried[:1] if t.verdict in ("refused", "unusable")), "")
             refused = refused or (found[0] if (found := _REFUSED.search(own.answer.err)) else "")
             unusable = any(t.verdict == "unusable" for t in tried[:1])
-            if own.status or any(t.verdict == "accepted" for t in tried[:1]):
+            if is_denied(tried):
+                # Without a better pair, the restore may be the cure: its snapshot need not have authentication.
+                say = self.blocks if tried[-1].verdict == "accepted" else self.warns
+                yield say(node.name, f"etcd refuses {path}: {NO_ROOT}", remedy(node, tried))
+            elif own.status or any(t.verdict == "accepted" for t in tried[:1]):
                 yield self.ok(node.name, f"etcd accepts {path}")
             elif refused or reason:
                 would = "etcd refuses" if refused and not unusable else "etcd would refuse"
@@ -145,16 +162,46 @@ class ClientCertificate(OnFiles, id="ClientCertificate"):
                 yield self.ok(node.name, f"{path} looks valid; it could not be tried, because etcd does not answer")
 
 
+def is_denied(tried: Sequence[Tried]) -> bool:
+    """Return True if etcd's authentication has refused the first pair, which is the plan's."""
+    return bool(tried) and tried[0].verdict == "denied"
+
+
 def remedy(node: Node, tried: Sequence[Tried]) -> str:
     """Return the advice for a certificate that etcd refuses."""
     keys = dict(pairs(node.paths))
     good = next((t.certificate for t in tried if t.verdict == "accepted"), "")
     if good:
         return f"set spec.paths.etcdCert: {good} and etcdKey: {keys[good]}; etcd accepts these two"
+    if is_denied(tried):
+        return root_pair_advice(node)
     look = ssh_command(node, "openssl", "x509", "-noout", "-text", "-in", node.paths.etcd_cert)
     hint = "" if tried and tried[-1].verdict == "refused" else f", for example {pairs(node.paths)[1][0]}"
     do = f"set spec.paths.etcdCert and etcdKey to a certificate and key that etcd accepts{hint}"
     return f"{do}; to see the current certificate: {look}"
+
+
+def root_pair(node: Node) -> tuple[str, str]:
+    """Return the certificate and the key that :func:`issue_root_pair` writes."""
+    directory = posixpath.dirname(node.paths.etcd_ca)
+    return f"{directory}/root-client.crt", f"{directory}/root-client.key"
+
+
+def issue_root_pair(node: Node) -> str:
+    """Return the command that issues a pair for the user root, whom every etcd with authentication has."""
+    certificate, key = root_pair(node)
+    ca = node.paths.etcd_ca
+    ca_key = f"{ca.removesuffix('.pem')}-key.pem" if ca.endswith(".pem") else f"{ca.removesuffix('.crt')}.key"
+    request = ("openssl", "req", "-new", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=root", "-keyout", key)
+    sign = ("openssl", "x509", "-req", "-days", "365", "-CA", ca, "-CAkey", ca_key, "-CAcreateserial")
+    return ssh_command(node, "sh", "-c", f"{shlex.join(request)} | {shlex.join((*sign, '-out', certificate))}")
+
+
+def root_pair_advice(node: Node) -> str:
+    """Return the advice for a host that has no certificate of a user with the role root."""
+    certificate, key = root_pair(node)
+    setting = f"set spec.paths.etcdCert: {certificate} and etcdKey: {key}"
+    return f"{setting}, and issue that pair with the key of etcd's CA: {issue_root_pair(node)}"
 
 
 class StepCommands(Surveyed, id="StepCommands"):
@@ -186,8 +233,8 @@ def _etcdctl(own: MemberState, members: Result, *, lives: bool) -> Iterator[tupl
     if own.answer.ok and not own.status:
         yield "endpoint status", f"the output is not JSON: {own.answer.tail(1)[:200]}"
     for words, result in (("endpoint status", own.answer), ("member list", members)):
-        if result.ok or result.code in NOT_INSTALLED or timed_out(result):
-            continue  # another check reports a missing tool
+        if result.ok or result.code in NOT_INSTALLED or timed_out(result) or etcd.DENIED.search(result.err):
+            continue  # other checks report a missing tool, and a certificate without the role
         broken = _BROKEN.search(result.err) or not _SERVER.search(result.err)
         if broken or (lives and words == "endpoint status" and not _REFUSED.search(result.err)):
             yield words, _error(result)

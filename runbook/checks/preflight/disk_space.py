@@ -1,19 +1,19 @@
-"""Check that the snapshot fits: on the disks, beside the old data, and in etcd's quota, above which writes fail."""
+"""Check that the snapshot fits on the disks, beside the old data."""
 
 from __future__ import annotations
 
 import os
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from runbook.base.text import listed, plural, size
 from runbook.base.untrusted import whole
-from runbook.checks.facts.host import CONFIG, DISKS, member_configs, plane_of
+from runbook.checks.facts.host import DISKS
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Fact, Surveyed, looked
 from runbook.cluster import clients
-from runbook.cluster.host_config import DEFAULT_QUOTA
 from runbook.hosts.commands import ask, is_member, script, ssh_command
 from runbook.model import data_places
 from runbook.model.check import Answers
@@ -24,6 +24,15 @@ from runbook.survey.facts.machine import INODES, Disk, reserve, room_for_member
 
 WAL = room_for_member(0)
 DISCARDED = shell("discarded_size", "disk.DISCARDED")
+
+
+@dataclass(frozen=True)
+class Sizes:
+    """The bytes of a snapshot, as far as this machine knows them."""
+
+    file: int | None = None
+    defragmented: int = 0
+    """What is left once the run has defragmented etcd; 0 if it will not."""
 
 
 class DiskSpace(Surveyed, id="DiskSpace"):
@@ -47,17 +56,21 @@ class DiskSpace(Surveyed, id="DiskSpace"):
             there.append(script(DISCARDED, f"{data_places.before_swap(n)}/member/snap/db", port))
         return there
 
-    def look(self, plan: Plan, bound: RunInputs) -> int | None:
+    def look(self, plan: Plan, bound: RunInputs) -> Sizes:
         """The size of a snapshot on this machine."""
         if plan.restore.snapshot.node:
-            return None
+            return Sizes()
         try:
-            return os.stat(plan.restore.snapshot.path).st_size
+            return Sizes(os.stat(plan.restore.snapshot.path).st_size)
         except OSError:
-            return None
+            return Sizes()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The needs of paths on the same file system are added up."""
+        return self.room(plan, bound, answers)
+
+    def room(self, plan: Plan, bound: RunInputs, answers: Answers, to_defragment: int = 0) -> Iterator[Finding]:
+        """Judge each host. ``to_defragment``: the bytes of the copy that etcd will write beside its database."""
         octets = snapshot_size(plan, answers) or bound.expected_size
         if octets is None:
             return  # reported by the snapshot's own check
@@ -66,6 +79,7 @@ class DiskSpace(Surveyed, id="DiskSpace"):
             staged = bound.back.number and plan.restore.snapshot.node == node.name  # a rollback has created it there
             needs = _needs(Target(plan, bound, node), octets)
             needs[0] = (needs[0][0], (0 if staged else octets) + (whole(kept) or 0))
+            needs[1] = (needs[1][0], needs[1][1] + to_defragment)
             yield from self._node(node, needs, [found[path] for path, _ in needs])
 
     def _node(self, node: Node, needs: list[tuple[str, int]], found: Sequence[Disk]) -> Iterator[Finding]:
@@ -112,48 +126,8 @@ def _discards(plan: Plan, bound: RunInputs) -> str:
 def snapshot_size(plan: Plan, answers: Answers) -> int | None:
     """Return the size of the snapshot in bytes, from the answers to :class:`DiskSpace`; None if unknown."""
     if plan.restore.snapshot.node is None:
-        return looked(DiskSpace.look, answers)
+        sizes = looked(DiskSpace.look, answers)
+        return sizes.file if sizes else None
     mine = answers.get(plan.restore.snapshot.node, ())
     result = mine[0] if mine else Result(None)
     return whole(result.out.strip()) if result.ok else None
-
-
-class Quota(DiskSpace, id="Quota"):
-    """The snapshot is below etcd's quota on every host."""
-
-    advice = "Raise `--quota-backend-bytes` in `etcd.yaml`."
-    collectors = (CONFIG,)
-    judges_accepted = False
-
-    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Check this early: etcd raises its alarm only at the first write, when a rollback already loses data."""
-        octets = snapshot_size(plan, answers)
-        if octets is None:
-            return  # reported by the snapshot's own check
-        configs = member_configs(answers)
-        if plan.fresh_hosts and (plane := plane_of(plan)):
-            configs = dict.fromkeys(CONFIG.of(answers), plane.member)
-        for node, member in configs.items():
-            edit = ssh_command(node, "vi", member.origin)
-            setting = member.settings.get("quota-backend-bytes")
-            given = member.quota_setting
-            if given is None:
-                saw = f"--quota-backend-bytes is {setting.value if setting else ''}, which is not a number"
-                do = f"correct the flag in {member.file_name}: {edit}"
-                yield self.warns(node.name, saw, do)
-                continue
-            if given < 0:
-                yield self.ok(node.name, "etcd's quota is disabled")
-                continue
-            quota = given or DEFAULT_QUOTA
-            saw = f"the snapshot is {size(octets)}, etcd's quota (--quota-backend-bytes) is {size(quota)}"
-            do = f"raise --quota-backend-bytes in {member.file_name} (8 GiB at most): {edit}"
-            if plan.fresh_hosts and octets > quota * 9 // 10:  # nobody can edit the bundle's manifest beforehand
-                yield self.warns(node.name, f"{saw}: etcd may reject writes", f"once the host has the file, {do}")
-            elif octets >= quota:
-                yield self.blocks(node.name, f"{saw}: the restored cluster would reject every write", do)
-            elif octets > quota * 9 // 10:
-                less = f"{saw}: the restored cluster would have less than 10 % left"
-                yield self.warns(node.name, less, f"defragment etcd after the restore, or {do}")
-            else:
-                yield self.ok(node.name, saw)

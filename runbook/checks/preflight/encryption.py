@@ -7,21 +7,26 @@ clear text before each value.
 
 from __future__ import annotations
 
+import contextlib
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from runbook.base.shell import Script
 from runbook.base.text import listed, plural
+from runbook.base.untrusted import ParseError
+from runbook.checks.facts.cluster import CONTROL_PLANE_NODES
 from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight.snapshot_content import OfContent
 from runbook.checks.scripts import shell
+from runbook.cluster import kubernetes
+from runbook.cluster.clients import kubectl
 from runbook.cluster.host_config import ApiServerConfig
 from runbook.cluster.host_yaml import KEY_NAMES
 from runbook.etcd_files.format.content import Content, Encrypted
 from runbook.hosts.commands import is_api_host, script, ssh_command
 from runbook.model.check import Answers
-from runbook.model.finding import Finding
+from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.step import Command, Result, Target
 
@@ -44,12 +49,13 @@ class Provider:
 
 @dataclass
 class Names:
-    """The names in one configuration file. ``sockets`` are those that exist. ``known``: the file could be parsed."""
+    """The names in one configuration file. ``known``: the file could be parsed."""
 
     known: bool = False
     odd: bool = False
     providers: list[Provider] = field(default_factory=list)
-    sockets: set[str] = field(default_factory=set)
+    listens: dict[str, bool] = field(default_factory=dict)
+    """Whether a socket takes a connection, by its path on the host, as far as that is known."""
 
     def reads(self, found: Encrypted) -> bool:
         """Return True if these values can be decrypted, judged by names."""
@@ -81,38 +87,40 @@ def configurations(text: str) -> Mapping[str, Names]:
                 provider.names.append(word)
             case "socket" if _SOCKET.fullmatch(word):
                 provider.socket = word
-            case "there":
-                here.sockets.add(word)
+            case "listens" | "dead":
+                here.listens[word] = what == "listens"
     return found
 
 
 class Encryption(OfContent, id="Encryption"):
-    """Every API server has the keys that encrypt the snapshot."""
+    """Every API server has the keys that encrypt the snapshot, and its KMS plugins."""
 
-    advice = "Give the API server the encryption keys from the time of the snapshot."
-    collectors = (CONFIG,)
+    advice = "Give the API server the encryption keys from the time of the snapshot, and start its KMS plugins."
+    collectors = (CONFIG, CONTROL_PLANE_NODES)
 
     def concerns(self, plan: Plan, place: Node | Worker) -> bool:
         """The API servers' hosts."""
         return place in plan.api_hosts
 
     def follow(self, n: Target, answers: Answers) -> Sequence[Command]:
-        """Read the names in the configuration that the API server's manifest refers to."""
+        """Read the names in the configuration that the API server's manifest refers to, and ask for its health."""
         api = CONFIG.of(answers)[n.node].api
         inside = api.flag(FLAG) if api else ""
         path = api.on_host(inside) if api and inside else None
         if api is None or path is None:
             return ()
-        return [script(NAMES, path, *(word for pair in api.mounts for word in pair))]
+        return [script(NAMES, path, *(word for pair in api.mounts for word in pair)), _health(n)]
 
     def may_follow(self, n: Target) -> Sequence[Command]:
-        """Return the same command for a file that only the manifest names."""
-        return [script(NAMES, "$CONFIG", "$MOUNT", "$PATH")] if is_api_host(n) else ()
+        """Return the same commands for a file that only the manifest names."""
+        return [script(NAMES, "$CONFIG", "$MOUNT", "$PATH"), _health(n)] if is_api_host(n) else ()
 
     def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
         """Judge each host separately: if one of three lacks a key, every third request fails."""
+        serves = any(listing.answer.ok for listing in CONTROL_PLANE_NODES.of(answers).values())
         for node, config in CONFIG.of(answers).items():
-            api, (names,) = config.api, answers.get(node.name, (Result(0),))
+            api = config.api
+            names, health = answers.get(node.name) or (Result(0), Result(0))
             if api is None:
                 continue  # reported by the checks of the manifests
             if not names.ok:
@@ -122,7 +130,20 @@ class Encryption(OfContent, id="Encryption"):
                 do = "open the file that its --encryption-provider-config names, and look for the snapshot's keys"
                 yield self.warns(node.name, saw, do)
                 continue
-            yield self._one(node, api, content, configurations(names.out))
+            files = configurations(names.out)
+            of_keys = self._one(node, api, content, files)
+            failure = _plugin_failure(api, files, health)
+            if not failure or of_keys.severity is Severity.BLOCKS:
+                yield of_keys
+            if failure:
+                yield self._dead_plugin(node, failure, serves=serves)
+
+    def _dead_plugin(self, node: Node, failure: str, *, serves: bool) -> Finding:
+        """A dead cluster has nothing to lose, and its plugin may only be waiting for the kubelet or for the API."""
+        saw = f"{failure}; the API server does not become ready without its plugin"
+        if serves:
+            return self.blocks(node.name, saw, "get the plugin to work, then check again; a restore does not mend it")
+        return self.warns(node.name, saw, "start the plugin first, unless it starts together with the control plane")
 
     def _one(self, node: Node, api: ApiServerConfig, content: Content, found: Mapping[str, Names]) -> Finding:
         inside = api.flag(FLAG)
@@ -177,13 +198,37 @@ def _needed(plugin: Provider, encrypted: Sequence[Encrypted]) -> bool:
     return bool(plugin.names) and any(e.provider.startswith("kms ") and e.key in plugin.names for e in encrypted)
 
 
+def _health(n: Target) -> Command:
+    return kubectl(n, "get", "--raw", "/readyz?verbose", timeout=8, early=True)
+
+
+def _listens(plugin: Provider, api: ApiServerConfig, names: Names) -> bool | None:
+    """Return whether the plugin takes a connection; None if that is unknown."""
+    path = plugin.socket if plugin.socket.startswith("/@") else api.on_host(plugin.socket)
+    return names.listens.get(path or "")
+
+
+def _plugin_failure(api: ApiServerConfig, files: Mapping[str, Names], health: Result) -> str:
+    """Return the proof that a plugin does not work, or "". The API server needs each one, whatever the snapshot has."""
+    for names in files.values():
+        for plugin in names.providers:
+            if plugin.socket and _listens(plugin, api, names) is False:
+                return f"nothing listens on {plugin.socket}, the socket of the KMS plugin {listed(plugin.names)}"
+    with contextlib.suppress(ParseError):
+        for check in kubernetes.readyz(f"{health.out}\n{health.err}"):
+            if check.startswith("kms-provider"):
+                return f"a KMS plugin fails the check {check} of the API server's /readyz"
+    return ""
+
+
 def _there(plugin: Provider, api: ApiServerConfig, names: Names) -> str:
-    if not plugin.socket or plugin.socket.startswith("/@"):
+    if not plugin.socket:
         return ""
-    outside = api.on_host(plugin.socket)
-    if outside is None:
-        return " (the API server's manifest does not mount this socket)"
-    return "" if outside in names.sockets else f" (the socket {outside} does not exist on the host)"
+    if _listens(plugin, api, names):
+        return " (it listens now)"
+    if api.on_host(plugin.socket) is None:
+        return " (the API server's manifest does not mount this socket from the host)"
+    return " (runbook could not try this socket)"
 
 
 def _keys(encrypted: Sequence[Encrypted]) -> str:

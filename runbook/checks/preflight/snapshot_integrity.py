@@ -19,7 +19,7 @@ from runbook.etcd_files.format import file_kind
 from runbook.etcd_files.format.trailer import TRAILER, SnapshotFacts
 from runbook.hosts.commands import runtime_command, script, ssh_command
 from runbook.model.check import Answers, Check, heard
-from runbook.model.finding import Finding, Severity
+from runbook.model.finding import SETTLED, Finding, Severity
 from runbook.model.plan import Node, Plan, SourceProblem
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.sources.opening import flaws
@@ -132,7 +132,8 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
             yield replace(self.ok(host, saw, {"bytes": facts.size}), value=facts.sha256)
         for flaw in flaws.of_file(facts):
             say = self.blocks if flaw.rules_out(Use.RESTORE) else self.warns
-            yield say(host, f"{path}: {flaw.found}", flaw.do or MIND)
+            finding = say(host, f"{path}: {flaw.found}", flaw.do or MIND)
+            yield replace(finding, data=SETTLED) if flaw.id == flaws.ALARM else finding
 
     def _changed(self, bound: RunInputs, host: str, path: str, sha256: str) -> Finding | None:
         """Report a file that was replaced after the run was bound to it."""

@@ -69,6 +69,10 @@ class RepairFiles(Check, id="RepairFiles"):
                 if (kind, what) != ("program", "crictl") or "crictl" not in tools.uploaded(plan, bound):
                     lacks.setdefault(kind, []).append(what)
             found = [self.blocks(node.name, saw, do) for saw, do in _in_the_way(plan, node, lacks)]
+            if parked := lacks.get("parked"):
+                saw = f"the repair does not put back these other pods beside the moved etcd.yaml: {listed(parked)}"
+                do = f"afterwards, move those that were static pods, such as kube-vip, to {node.paths.manifests}"
+                found.append(self.warns(node.name, saw, do))
             if not result.ok:
                 found = [self.blocks(node.name, f"cannot look at the files: {result.tail()}", "check the host")]
             yield from found or [self.ok(node.name, "the files that the repair needs are there")]
@@ -84,7 +88,7 @@ def _in_the_way(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iterator
     if programs := lacks.get("program"):
         yield f"these programs are missing: {listed(programs)}", "install them; spec.tools.upload can bring crictl"
     if files := lacks.get("manifest", []) + ([] if joins else lacks.get("retired", [])):
-        do = "put them back; if only etcd.yaml was moved, name its place as manifestFrom"
+        do = "put them back; if they were moved together with etcd.yaml, name that file as manifestFrom"
         if concerns.only_leaves(plan, node):
             do = "to remove only the member, take the node out of spec.nodes"
         elif joins and plan.is_stacked:

@@ -16,7 +16,7 @@ from runbook.checks.facts.host import CONFIG
 from runbook.checks.surveyed import Surveyed
 from runbook.hosts.commands import has_pods, script, ssh_command
 from runbook.model.check import Answers, Check, heard
-from runbook.model.finding import LATER, Finding, Severity
+from runbook.model.finding import LATER, Finding, Severity, TriageAdvice
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.services import ETCD, KUBE_SYSTEM
 from runbook.model.step import Command, RunInputs, Target
@@ -53,11 +53,17 @@ class OnManifests(Surveyed):
                 saw = f"cannot read {node.paths.manifests}: {result.tail() or 'the listing is incomplete'}"
                 do = "set spec.paths.manifests to the kubelet's staticPodPath; if it is that already, "
                 do += f"look at the files: {ssh_command(node, 'ls', '-la', node.paths.manifests)}"
-                yield self.blocks(node.name, saw, do)
+                yield self.blocks(node.name, saw, _unless_moved(do))
 
     @abstractmethod
     def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Yield findings from one host's files."""
+
+
+def _unless_moved(advice: str) -> TriageAdvice:
+    """An etcd.yaml that a person puts back starts an empty cluster if the data is gone. Triage's repair does not."""
+    moved = "if the manifests were moved away, type `runbook triage`, which writes a plan that puts them back safely"
+    return TriageAdvice(f"{moved}. Otherwise {advice}", advice)
 
 
 class Manifests(OnManifests, id="Manifests"):
@@ -87,6 +93,8 @@ class Manifests(OnManifests, id="Manifests"):
                 do = f"change {name} so that it starts {FOUR[name]} directly, without a shell: {edit}"
             elif other == ["etcd.yaml"] and node.is_api_host:
                 do += "; if etcd is external, list the API servers in spec.controlPlane.hosts"
+            elif "etcd.yaml" in own and "etcd.yaml" not in found:
+                do = _unless_moved(do)
             yield self.blocks(node.name, f"{node.paths.manifests}: {'; '.join(bad.values())}", do)
         else:
             which = "all four manifests" if own == FOUR else f"the host's manifests, {listed(own)},"

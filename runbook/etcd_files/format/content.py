@@ -19,10 +19,12 @@ from pathlib import Path
 from typing import Any
 
 from runbook.base.untrusted import load
+from runbook.cluster.etcd import ALARMS
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import Identity
+from runbook.etcd_files.format.auth_users import roles_by_user
 from runbook.etcd_files.format.bolt import Database
-from runbook.etcd_files.format.identity_keys import authorities_of, identity_of, prefix_of
+from runbook.etcd_files.format.identity_keys import authorities_of, identity_of, join_authorities_of, prefix_of
 from runbook.etcd_files.format.tally import Tally, count_live, place_of, plain
 
 WRITTEN = 4
@@ -82,7 +84,12 @@ class Content:
     cluster_version: str = ""
     storage_version: str = ""
     asks_for_a_login: bool = False
-    has_alarms: bool = False
+    users: Mapping[str, list[str]] = field(default_factory=dict)
+    """The roles of each user, if etcd's authentication is enabled."""
+    alarms: tuple[str, ...] = ()
+    """The kinds of the active alarms."""
+    live_size: int = field(default=0, compare=False)
+    """About how many bytes the database has without its history, once it is defragmented."""
     identity: Identity = field(default_factory=Identity)
     lacks: str = ""
     """The newest revisions above the compaction that are missing, in words; "" if none is."""
@@ -102,6 +109,8 @@ class Content:
     """The GitOps controllers and autoscalers that have replicas: the name of the tool, by NAMESPACE/NAME."""
     authorities: tuple[str, ...] = field(default=(), repr=False)
     """The CAs that the cluster's API servers trust, in PEM."""
+    join_authorities: tuple[str, ...] = field(default=(), repr=False)
+    """The CAs that cluster-info tells a joining node to trust."""
     prefix: str = ETCD_PREFIX
     """The cluster's ``--etcd-prefix``. All keys in the other fields have ``/registry`` in its place."""
 
@@ -117,7 +126,7 @@ class Content:
         value["identity"] = Identity(**value["identity"])
         value["deleted"] = tuple(value.get("deleted", ()))
         lists = ("volumes", "namespaces", "present", "voters", "touched", "unfinished_jobs", "inventory", "authorities")
-        return Content(**value | {name: tuple(value[name]) for name in lists})
+        return Content(**value | {name: tuple(value[name]) for name in (*lists, "alarms", "join_authorities")})
 
     def json(self) -> str:
         """Return the contents as one line of JSON."""
@@ -196,10 +205,13 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         cluster_version=plain(database.value(b"cluster", b"clusterVersion")),
         storage_version=plain(database.value(b"meta", b"storageVersion")),
         asks_for_a_login=database.asks_for_a_login(),
-        has_alarms=database.has_alarms(),
+        users=roles_by_user(database) if database.asks_for_a_login() else {},
+        alarms=_alarms(database),
+        live_size=found.live_size,
         identity=identity,
         prefix=prefix,
         authorities=authorities_of(found.identifying),
+        join_authorities=join_authorities_of(found.identifying),
         lacks=found.lacks,
         touched=before,
         unfinished_jobs=tuple(sorted(found.unfinished_jobs)),
@@ -209,6 +221,12 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         controllers=found.controllers,
         kept=found.kept(database),
     )
+
+
+def _alarms(database: Database) -> tuple[str, ...]:
+    """Each key is an ``AlarmMember``, whose last byte is the kind."""
+    kinds = {ALARMS.get(int.from_bytes(key[-1:]), "unknown") for key, *_ in database.newest_first(b"alarm")}
+    return tuple(sorted(kinds))
 
 
 def _near(wanted: frozenset[bytes], found: Tally) -> dict[str, tuple[str, ...]]:

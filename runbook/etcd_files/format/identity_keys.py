@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import base64
+import contextlib
 import re
 from collections.abc import Mapping, Sequence
 
 from runbook.base import untrusted
 from runbook.cluster.host_config import ETCD_PREFIX
-from runbook.cluster.identity import KUBE_SYSTEM, KUBEADM_CONFIG, PUBLISHED, Identity, is_kubeadm_config
+from runbook.cluster.identity import CLUSTER_INFO, KUBE_SYSTEM, KUBEADM_CONFIG, PUBLISHED, Identity, is_kubeadm_config
 from runbook.etcd_files.format.protobuf import origin
 from runbook.model.step import Result
 
 _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=\s]+-----END CERTIFICATE-----")
+_CA_DATA = re.compile(rb"certificate-authority-data: ([A-Za-z0-9+/=]+)")
 
 
 def identity_of(values: Mapping[bytes, bytes]) -> Identity:
@@ -38,6 +40,16 @@ def authorities_of(values: Mapping[bytes, bytes]) -> tuple[str, ...]:
     """Return the CAs that the API servers have published, in PEM. Their ConfigMap may be protobuf or JSON."""
     texts = (value.replace(b"\\n", b"\n") for key, value in values.items() if key.endswith(PUBLISHED.encode()))
     return tuple(pem.decode() for text in texts for pem in _CERTIFICATE.findall(text))
+
+
+def join_authorities_of(values: Mapping[bytes, bytes]) -> tuple[str, ...]:
+    """Return the CAs in the kubeconfig of cluster-info, in PEM; none if that is missing or encrypted."""
+    for key, value in values.items():
+        # An annotation may have an older copy. The data comes after it.
+        if key.endswith(CLUSTER_INFO.encode()) and (encoded := _CA_DATA.findall(value)):
+            with contextlib.suppress(ValueError):
+                return tuple(pem.decode() for pem in _CERTIFICATE.findall(base64.b64decode(encoded[-1])))
+    return ()
 
 
 def questions(prefix: str, revision: int = 0) -> list[tuple[str, ...]]:

@@ -12,9 +12,10 @@ import re
 from collections import Counter
 from dataclasses import dataclass, field
 
-from runbook.cluster.identity import KUBE_SYSTEM, KUBEADM_CONFIG, PUBLISHED
+from runbook.cluster.identity import CLUSTER_INFO, KUBE_SYSTEM, KUBEADM_CONFIG, PUBLISHED
 from runbook.etcd_files.format import controllers, inventory, kept_values
 from runbook.etcd_files.format.bolt import Database, NotBolt
+from runbook.etcd_files.format.defragmented_size import DefragmentedSize
 from runbook.etcd_files.format.protobuf import job_ended, renewed, value_at, varint
 from runbook.etcd_files.format.verification import Revisions
 
@@ -25,7 +26,7 @@ _KINDS = 2000
 _NAMES = 100_000
 _ALIKE = 20_000
 """At most this many names of the wanted kinds are compared with the wanted keys."""
-_IDENTIFYING = (KUBE_SYSTEM.encode(), KUBEADM_CONFIG.encode(), PUBLISHED.encode())
+_IDENTIFYING = (KUBE_SYSTEM.encode(), KUBEADM_CONFIG.encode(), PUBLISHED.encode(), CLUSTER_INFO.encode())
 _NAMESPACE_BYTES = 1 << 15
 _SPECIAL = frozenset(
     [b"leases", b"jobs", b"persistentvolumes", b"namespaces", *kept_values.PLACES, *controllers.PLACES]
@@ -62,6 +63,7 @@ class Tally:
     alike: list[str] = field(default_factory=list)
     renewed: float = 0.0
     lacks: str = ""
+    live_size: int = 0
     inventory: list[str] = field(default_factory=list)
     deleted: list[str] = field(default_factory=list)
     unfinished_jobs: list[str] = field(default_factory=list)
@@ -87,6 +89,7 @@ class Tally:
         self.identifying |= other.identifying
         self.candidates |= other.candidates
         self.lacks = other.lacks
+        self.live_size += other.live_size
 
     def kept(self, database: Database) -> dict[str, str]:
         """Read the values that the checks need."""
@@ -141,6 +144,7 @@ class _Pass:
         kinds, alike, revisions = self.kinds, self.tally.alike, Revisions(self.database.compacted())
         objects: list[bytes] = []
         deleted: list[bytes] = []
+        live = DefragmentedSize(self.database.meta.page_size)
         for revision, head, offset, size in self.database.newest_first(b"key"):
             revisions.take(revision)
             if not size:  # written by a restore with --bump-revision, only so that the revision exists
@@ -171,6 +175,7 @@ class _Pass:
                 if len(known) < _NAMES:
                     known[directory] = place
             places[place] += 1
+            live.add(size)
             if place:
                 objects.append(revision[:8] + key)
                 if len(objects) == inventory.CHUNK:
@@ -189,6 +194,7 @@ class _Pass:
                 elif len(alike) < _ALIKE:
                     alike.append(plain(key))
         revisions.end()
+        self.tally.live_size = live.total()
         self.tally.lacks = revisions.first_gap
         self.tally.inventory.append(inventory.pack(objects))
         self.tally.deleted.append(inventory.pack(deleted))

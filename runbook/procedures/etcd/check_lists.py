@@ -24,7 +24,7 @@ from runbook.checks.preflight.connectivity import Clocks, PeerNames, Reachable, 
 from runbook.checks.preflight.data_directory import DataDirectory, Ownership
 from runbook.checks.preflight.data_disk import DataDisk, DisksWork
 from runbook.checks.preflight.data_loss import WhatIsLost
-from runbook.checks.preflight.disk_space import DiskSpace, Quota
+from runbook.checks.preflight.disk_space import DiskSpace
 from runbook.checks.preflight.distribution import Distribution
 from runbook.checks.preflight.encryption import Encryption
 from runbook.checks.preflight.etcd_tools import EtcdTools, EtcdVersion, NewerVersions, Tools
@@ -33,13 +33,16 @@ from runbook.checks.preflight.login_address import LoginAddress
 from runbook.checks.preflight.members import ControlPlaneNodes, Members
 from runbook.checks.preflight.newest_data import BackupsCluster, FollowedLogEnd, SnapshotChoice
 from runbook.checks.preflight.peer_network import ApiAddress, PeerPorts
+from runbook.checks.preflight.quota import Quota
 from runbook.checks.preflight.restore_needed import RestoreNeeded
 from runbook.checks.preflight.restored_controllers import RestoredControllers
 from runbook.checks.preflight.revision_bump import Bump
 from runbook.checks.preflight.rollback_requirements import KeptServer, WayBack
 from runbook.checks.preflight.services_start import ServicesStart
+from runbook.checks.preflight.snapshot_ca import SnapshotCa
 from runbook.checks.preflight.snapshot_content import KnownObjects, SnapshotContent
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
+from runbook.checks.preflight.snapshot_users import SnapshotUsers
 from runbook.checks.preflight.sudo_records import SudoRecords
 from runbook.checks.preflight.tool_architecture import ToolArchitecture
 from runbook.checks.preflight.unlisted_members import Peers
@@ -105,6 +108,7 @@ PREFLIGHT = CheckList(
         KubeletObeys(),
         SnapshotWhole(),
         SnapshotContent(),
+        SnapshotUsers(),
         KnownObjects(),
         AdmissionWebhooks(),
         RestoredControllers(),
@@ -123,6 +127,7 @@ PREFLIGHT = CheckList(
         Signing(),
         NewAddresses(),
         SnapshotsCluster(),
+        SnapshotCa(),
         BackupsCluster(),
         DataDisk(),
         DataDirectory(),
@@ -171,6 +176,7 @@ RETURN = CheckList(
         Members(),
         Peers(),
         ApiServersListed(),
+        SnapshotUsers(),
         Encryption(),
         DiskSpace(),
         Quota(),
@@ -215,6 +221,7 @@ ON_FRESH_HOSTS = CheckList(
         *(Peers(), EndpointServed(), AdmissionWebhooks(), WorkspacePrograms(), ToolArchitecture()),
         *(DisksWork(), Quota(), OtherJobs(), OwnerExists(), SudoRecords(), ClusterApiRestore()),
         RestoredControllers(),
+        SnapshotUsers(),
     ),
 )
 """Before a restore on new machines changes anything."""

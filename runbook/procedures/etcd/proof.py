@@ -75,7 +75,7 @@ def same_data_everywhere(n: Target, *, brief: bool = False) -> Probe:
     status = ask("endpoint", "status", "-w", "json", everyone=True)
     proof = planned_members(n)
     if not brief:
-        # Before the members' status, which also reports alarms, but not how to fix them.
+        # Before the members' status, which also reports alarms, but not as something that the step mends.
         proof &= probe("no alarms", ask("alarm", "list", "-w", "json"), total(member_view.alarms, n), slow=True)
         proof &= probe("every member answers", status, total(member_view.endpoints, n))
     if n.name in (n.present[0].name, n.bound.joining):

@@ -20,6 +20,7 @@ from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.format.content import Changed, Content
 from runbook.etcd_files.format.integrity import SnapshotDamaged
 from runbook.etcd_files.format.trailer import SnapshotFacts
+from runbook.model.repairs import CORRUPT
 from runbook.sources.foreign.unpacking import BadArchive, NoSnapshot
 from runbook.stores.sealing import Unsealable
 from runbook.stores.sidecar import Sidecar
@@ -43,6 +44,7 @@ class Use(IntEnum):
 NO_SNAPSHOT, NO_TRAILER, CHANGED, BAD_PAGE = "no-snapshot", "no-trailer", "changed", "bad-page"
 NO_KEYS, NO_OBJECTS, EMPTY_CLUSTER, GAP = "no-keys", "no-objects", "empty-cluster", "missing-revisions"
 WORLD_READABLE, STORED_DIFFERS = "world-readable", "stored-differs"
+ALARM = "alarm"
 OLDER = "use an older snapshot, from before the cluster lost its data"
 _CIRCUMSTANCES = ("missing", "unreadable", "kind", "part", "packed", CHANGED)
 
@@ -98,11 +100,12 @@ def of_file(facts: SnapshotFacts) -> Iterator[Flaw]:
     if not facts.has_trailer:
         do = "a restore needs spec.snapshot.allowMissingTrailer: true, and only the plan's sha256 can verify it"
         yield Flaw(NO_TRAILER, "it has no checksum at its end, so damage may go unnoticed", do, Use.TRUST)
-    halts = "a restore will stop in the outage, before the API servers start; type the command it shows, then resume"
     if facts.asks_for_a_login:
-        yield Flaw("auth", "it has etcd authentication enabled", f"{halts} (etcdctl auth disable)")
+        do = "a restore needs spec.paths.etcdCert to be the certificate of a user with the role root"
+        yield Flaw("auth", "it has etcd authentication enabled", do)
     if facts.has_alarms:
-        yield Flaw("alarm", "it has an active alarm, probably NOSPACE", f"{halts} (etcdctl alarm disarm)")
+        do = "a restore clears it in the outage; for NOSPACE, it compacts and defragments etcd first"
+        yield Flaw(ALARM, "it has an active alarm", do)
 
 
 def of_content(content: Content, *, is_raw: bool) -> Iterator[Flaw]:
@@ -115,6 +118,9 @@ def of_content(content: Content, *, is_raw: bool) -> Iterator[Flaw]:
         else:
             do = "use a snapshot of another member, if you can"
             yield Flaw(GAP, f"{found}: its member was damaged", do, Use.TRUST)
+    if CORRUPT in content.alarms:
+        found = "it was taken under the alarm CORRUPT: the members had different data, and this member's may be wrong"
+        yield Flaw("corrupt-alarm", found, "prefer a snapshot from before the alarm")
     if not content.keys:
         yield Flaw(NO_KEYS, "it contains no keys, so there is nothing to restore", "use another snapshot", Use.RESTORE)
     elif not content.objects:

@@ -285,6 +285,14 @@ class StaticPods(Mover):
         words = (*self._places, repair_files.moved_manifest(self.n.plan, self.n.name), *self.config_files(*services))
         return [*self.start_runtime(), script(repair_scripts.KEEP, *words, timeout=self._wait), *self.stop(*services)]
 
+    def return_moved(self) -> list[Command]:
+        """Copy back the manifests that lie beside a moved etcd.yaml."""
+        moved = repair_files.moved_manifest(self.n.plan, self.n.name)
+        if not moved:
+            return []
+        files = [f"{name}.yaml" for name in self.n.plan.pods(self.n.node) if name != "etcd"]
+        return [script(repair_scripts.RETURN_MOVED, self.n.node.paths.manifests, moved, *files, timeout=self._wait)]
+
     def edit_etcd(self, members: str = "") -> list[Action]:
         """Remove force-new-cluster from the stopped etcd's settings, and make it join these members, if any."""
         saved, config = self._places[1], repair_files.config_file(self.n.plan, self.n.name)

@@ -28,6 +28,7 @@ class Part:
     ready: Probe
     do: tuple[Action, ...]
     done: Probe
+    mend: tuple[Action, ...]
     clue: Probe
     undo: tuple[Action, ...]
     undone: Probe
@@ -102,6 +103,7 @@ def _part(step: Step, n: Target) -> Part:
         step.ready(n),
         tuple(step.do(n)),
         step.done(n),
+        tuple(step.mend(n)),
         step.clue(n),
         tuple(step.undo(n)),
         step.undone(n),
@@ -228,6 +230,7 @@ def _plain_part(part: Part, plan: Plan) -> dict[str, Any]:
         "ready": _probe(part.ready),
         "do": [_action(a, plan) for a in part.do],
         "done": _probe(part.done),
+        "mend": [_action(a, plan) for a in part.mend],
         "clue": _probe(part.clue),
         "undo": [_action(a, plan) for a in part.undo],
         "undone": _probe(part.undone),

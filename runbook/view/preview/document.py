@@ -156,6 +156,7 @@ def _part(part: Part, scripts: Scripts) -> dict[str, Any]:
         "commands": do["commands"],
         "uploads": do["uploads"],
         "done": _probe(part.done, scripts),
+        "mend": _actions(part.mend, scripts)["commands"],
         "clue": _probe(part.clue, scripts),
         "undo": _actions(part.undo, scripts)["commands"],
         "undone": _probe(part.undone, scripts),

@@ -253,6 +253,7 @@ def _step(number: int, s: StepPart, scripts: Scripts) -> list[str]:
     lines += _listed("does", {host: p.do for host, p in s.hosts.items()}, scripts)
     lines += _checks(s.checks)
     lines += _says("done when", [p.done for p in s.hosts.values()])
+    lines += _listed("only if needed", {host: p.mend for host, p in s.hosts.items()}, scripts)
     lines += _says("if not done, shows", [p.clue for p in s.hosts.values()])
     undos = {host: p.undo for host, p in s.hosts.items()}
     lines += [f"{PAD}no undo: {s.step.stays}"] if s.step.stays else []

@@ -99,12 +99,12 @@ def objections(row: Row, saw: Mapping[str, str]) -> list[str]:
 def waits(row: Row, begin: HostCommand) -> str:
     """Return what a running command waits for; "" if its own text is enough.
 
-    The line's key is ``STEP.do.EPOCH.LINE.NUMBER``, or ``undo``; the number counts the step's commands.
+    The line's key is ``STEP.do.EPOCH.LINE.NUMBER``, or has ``undo`` or ``mend``; the number counts the step's commands.
     """
     target = next((n for n in row.targets if n.name == begin.host), None)
     key = begin.key.split(".")
     if target is None or len(key) != 5 or not key[4].isdecimal():
         return ""
-    actions = row.step.undo(target) if key[1] == "undo" else row.step.do(target)
+    actions = {"undo": row.step.undo, "mend": row.step.mend}.get(key[1], row.step.do)(target)
     action = actions[int(key[4])] if int(key[4]) < len(actions) else None
     return action.waits if isinstance(action, Command) else ""

@@ -42,6 +42,7 @@ from runbook.runs.run_state import RunState
 from runbook.sources import newer_copies
 from runbook.undelete.parcel import MEANWHILE, OTHER_CLUSTER, TWICE
 from runbook.view.preview.follow_up import Found, follow_up, sentence
+from runbook.view.report import other_ca
 from runbook.view.report.data_loss import NOTHING, OPEN, REPAIR, SINCE_RESTORE, SINCE_SNAPSHOT, lost
 
 LASTING = {reference(check.id()) for check in (Members, Peers)}
@@ -68,6 +69,7 @@ def to_do(past: RunState, plan: Plan | None) -> list[dict[str, str]]:
         *own_steps.by_hand(past, plan),
         *_after_a_salvage(past),
         *_revoke_again(past),
+        *other_ca.tasks(past, plan),
         *always,
         *_grow(past),
         *_from_checks(past),

@@ -58,7 +58,6 @@ def test_the_snapshot_of_a_repair(up: Up) -> None:
     desk = up(nodes=1)
     do(desk, "space_alarm m1")
     repair = desk.triage("-o", "plans")["ways"]["clear-alarm"]
-    desk.etcdctl("m1", "alarm", "disarm")  # the restore of a snapshot with an alarm halts for a person
     desk.follow(repair)
     do(desk, "stop m1", "wipe m1")
     assert desk.triage("--snapshot", desk.snapshot)["ways"]["survivor"]["source"].endswith("/before-repair.db")

@@ -120,6 +120,11 @@ WayBack KeptServer:
 FollowedLogEnd SnapshotChoice SnapshotWhole SnapshotContent KnownObjects SnapshotsCluster BackupsCluster Token Bump:
   rollback: It makes its snapshot of the cluster's own kept data, and sets token and revision itself.
   repairs: It restores no snapshot.
+SnapshotCa:
+  rollback: The old data has run with these hosts' CA.
+  newMachines: All hosts get their CAs from the bundle, which BundleFits compares with the snapshot.
+SnapshotCa SnapshotUsers:
+  repairs: It restores no snapshot.
 Encryption:
   repairs: It restores no snapshot, and changes no API server's keys.
 RestoreNeeded WhatIsLost:

@@ -26,6 +26,8 @@ SCALE = [Severity.OK, Severity.WARNS, Severity.BLOCKS, Severity.HELD]
 ELSEWHERE = {
     "local-scripts",
     "snapshot-content",
+    "snapshot-users",
+    "snapshot-ca",
     "admission-webhooks",
     "restored-controllers",
     "sudo-records",

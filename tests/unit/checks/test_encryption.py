@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import json
+import os
 import socket
 import subprocess
 from collections.abc import Callable
@@ -115,13 +116,13 @@ PLUGIN = f"{BOTH}provider kms\nversion v2\nname vault\nsocket /etc/kubernetes/en
         (f"{BOTH}", PLAIN, WARNS),
         (f"{BOTH}provider identity\n", KMS, BLOCKS),
         (PLUGIN, KMS, WARNS),
-        (f"{PLUGIN}there /srv/enc/kms.sock\n", KMS, WARNS),
+        (f"{PLUGIN}listens /srv/enc/kms.sock\n", KMS, WARNS),
         (PLUGIN.replace("version v2\n", ""), KMS, BLOCKS),
         (PLUGIN, HELD, OK),
     ],
     ids=[
         "all keys", "one key", "other provider", "only identity", "other path", "no file", "unknown line", "no form",
-        "no provider", "plain Secret", "no plugin", "no socket", "plugin", "plugin v1", "unused plugin",
+        "no provider", "plain Secret", "no plugin", "socket not tried", "plugin", "plugin v1", "unused plugin",
     ],
 )  # fmt: skip
 def test_the_keys_of_the_snapshot_on_one_host(tmp_path: Path, names: str, held: History, severity: Severity) -> None:
@@ -189,15 +190,42 @@ def test_names_are_taken_from_every_form(tmp_path: Path, edit: str, form: str) -
     assert SECRET not in result.out
 
 
-def test_a_socket_that_is_there(tmp_path: Path) -> None:
+def test_the_socket_is_asked_and_not_its_file(tmp_path: Path) -> None:
     config = CONFIG.replace("unix:///run/kms/vault.sock", "unix:///etc/kubernetes/enc/k.sock")
     (tmp_path / "enc").mkdir()
     place = tmp_path / "enc/k.sock"
-    with socket.socket(socket.AF_UNIX) as listening:
-        listening.bind(str(place))
-        assert f"there {place}" in taken(tmp_path, config).out.splitlines()
+    with socket.socket(socket.AF_UNIX) as plugin:
+        plugin.bind(str(place))
+        plugin.listen()
+        assert f"listens {place}" in taken(tmp_path, config).out.splitlines()
+    assert f"dead {place}" in taken(tmp_path, config).out.splitlines()
     place.unlink()
-    assert "there /" not in taken(tmp_path, config).out
+    assert f"dead {place}" in taken(tmp_path, config).out.splitlines()
+
+
+def test_an_abstract_socket(tmp_path: Path) -> None:
+    name = f"kms-test-{os.getpid()}"
+    config = CONFIG.replace("/run/kms/vault.sock", f"/@{name}")
+    with socket.socket(socket.AF_UNIX) as plugin:
+        plugin.bind(f"\0{name}")
+        plugin.listen()
+        assert f"listens /@{name}" in taken(tmp_path, config).out.splitlines()
+    assert f"dead /@{name}" in taken(tmp_path, config).out.splitlines()
+
+
+NO_API = where("get", says(code=1, err="connection refused"), on="")
+UNHEALTHY = where("/readyz?verbose", says(code=1, err="[+]ping ok\n[-]kms-providers failed: reason withheld\n"))
+
+
+@pytest.mark.parametrize(
+    ("state", "changes", "severity"),
+    [("listens", [], OK), ("dead", [], BLOCKS), ("listens", [UNHEALTHY], BLOCKS), ("dead", [NO_API], WARNS)],
+)
+def test_a_dead_plugin_blocks_while_the_api_serves(tmp_path, state, changes, severity) -> None:
+    """The snapshot does not use the plugin, but the API server waits for it."""
+    hosts = with_config(f"{PLUGIN}{state} /srv/enc/kms.sock\n")
+    findings = of("Encryption", *hosts, *changes, plan=planned(tmp_path, HELD))
+    assert [finding.severity for finding in findings if finding.host == "m2"] == [severity]
 
 
 @pytest.mark.parametrize(

@@ -221,10 +221,10 @@ def test_handshakes_by_a_real_openssl(tmp_path: Path) -> None:
         f"{a}.crt",
         f"{a}.key",
     )
-    result = sh(client_access.TRY, *words)
+    result = sh(client_access.TRY, *words, "--", "true")
     assert [t.verdict for t in client_access.verdicts(result)] == ["unusable", "unusable", "silent"]
     assert result.code == 0
     with socket.create_server(("127.0.0.1", 0)) as mute:
-        late = sh(client_access.TRY, f"127.0.0.1:{mute.getsockname()[1]}", f"{a}.crt", "1", f"{a}.crt", f"{a}.key")
+        late = sh(client_access.TRY, f"127.0.0.1:{mute.getsockname()[1]}", f"{a}.crt", "1", *words[-2:], "--", "true")
     assert timed_out(late), "so it is asked again"
     assert late.code != TIMED_OUT, "an etcd without a quorum is silent, which is no check that ran out of time"

@@ -110,6 +110,12 @@ def test_a_client_s_pair_where_etcd_refuses_its_own(living: bool) -> None:
     golden(*draft.notes("nodes"))
 
 
+def test_the_pair_of_a_user_where_etcd_has_authentication() -> None:
+    """Etcd 3.5 tells its status to anybody."""
+    draft = drafted(cluster(**{name: {"more": ("users",)} for name in IPS}))
+    assert draft.paths.etcd_cert == f"{CLIENT}.crt"
+
+
 def test_no_pair_is_found() -> None:
     draft = drafted(cluster(**{name: {"pki": ONLY_SERVER, "accepts": "none"} for name in IPS}))
     assert draft.paths.etcd_cert.endswith("server.crt")

@@ -67,7 +67,8 @@ BAD = {
     "no-keys": Bad(snapshot(keyspace([(2, KEY, b"{}"), (3, KEY, None)])), Use.RESTORE, "no keys"),
     "missing-revisions": Bad(snapshot(keyspace([*HISTORY[:10], *HISTORY[11:]])), Use.TRUST, "revision 12"),
     "no-objects": Bad(snapshot(keyspace([(2, b"/calico/x", b"v")])), Use.DRILL, "no Kubernetes objects"),
-    "alarm": Bad(snapshot(keyspace(HISTORY, alarm={b"\x10\x01": b""})), None, "alarm disarm"),
+    "alarm": Bad(snapshot(keyspace(HISTORY, alarm={b"\x10\x01": b""})), None, "active alarm"),
+    "corrupt-alarm": Bad(snapshot(keyspace(HISTORY, alarm={b"\x10\x02": b""})), None, "CORRUPT"),
 }
 
 

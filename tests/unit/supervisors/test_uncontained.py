@@ -16,10 +16,13 @@ pytestmark = pytest.mark.usefixtures("kubectl")
         ("etcd", "member/snap/db", 0, "abc", False),
         ("etcd", "another.db", 0, "", False),
         ("kube-controller-manager", "log", 10257, "", True),
+        ("kube-controller-manager", "log", 10257, "99999999", True),
+        ("kube-controller-manager", "log", 10257, "$PPID", False),
         ("kube-controller-manager", "log", 1025, "", False),
     ],
 )
 def test_only_our_own_process_counts(tmp_path, name, opens, port, listed, contradicts):
+    """``listed`` is the ID of a running container, and also that of its first process."""
     (tmp_path / "member/snap").mkdir(parents=True)
     (tmp_path / "member/snap/db").touch()
     (tmp_path / name).symlink_to("/bin/sh")

@@ -128,7 +128,7 @@ def test_every_command_of_every_step_is_shown_exactly(plan: Plan) -> None:
     for number, step in enumerate(PROCEDURE.steps, start=1):
         for n in targets(plan, step):
             undo = step.undo(n)
-            for section, actions in (("does", step.do(n)), ("undone by", undo)):
+            for section, actions in (("does", step.do(n)), ("only if needed", step.mend(n)), ("undone by", undo)):
                 mine = lines.pop((number, section, n.name), [])
                 assert len(mine) == len(actions), (step.id(), section, n.name)
                 for line, action in zip(mine, actions, strict=True):

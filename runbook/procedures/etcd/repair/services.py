@@ -13,7 +13,7 @@ from runbook.supervisors.registry import editor, editors, supervisor
 
 
 class MendManifest(RepairStep, id="MendManifest"):
-    """Put a moved etcd.yaml back, and remove force-new-cluster. The old file stays in the run's directory."""
+    """Put moved manifests back, and remove force-new-cluster. The old etcd.yaml stays in the run's directory."""
 
     label, changes_short = "Mend etcd's settings on {it}, if needed", "--force-new-cluster goes"
     undo_short = "start it, without that flag"
@@ -25,10 +25,9 @@ class MendManifest(RepairStep, id="MendManifest"):
         return tuple(n for n in super().hosts(nodes, workers) if n.node.is_member)
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [
-            host.with_data(n, one)
-            for one in (*editor(n).save_and_stop("etcd"), *editor(n).edit_etcd(), supervisor(n).start("etcd"))
-        ]
+        edits = (*editor(n).save_and_stop("etcd"), *editor(n).edit_etcd())
+        starts = (*editor(n).return_moved(), supervisor(n).start("etcd"))
+        return [host.with_data(n, action) for action in (*edits, *starts)]
 
     def done(self, n: Target) -> Probe:
         return editor(n).etcd_mended()
@@ -79,6 +78,7 @@ def _mend(n: Target) -> list[Action]:
         *editor(n).save_and_stop("etcd"),
         *editor(n).edit_etcd(),
         *(host.without_data(n, one) for one in editor(n).edit_etcd(_alone(n))),
+        *editor(n).return_moved(),
         supervisor(n).start("etcd"),
     ]
 

@@ -6,9 +6,10 @@ from collections.abc import Sequence
 from typing import ClassVar
 
 from runbook.cluster import ports
+from runbook.model.reason import RESTORED_ALARM
 from runbook.model.services import API_SERVER, COMPONENTS, CONTROLLERS, ETCD
 from runbook.model.step import NOTHING, Action, Effect, Phase, Probe, Step, Target
-from runbook.procedures.etcd import cluster, data, host, new_directory
+from runbook.procedures.etcd import cluster, data, host, new_directory, restored_alarms
 from runbook.procedures.etcd.proof import bump_enough, planned_members, same_data_everywhere
 from runbook.supervisors import fence
 from runbook.supervisors.registry import editor, supervisor
@@ -163,7 +164,8 @@ class StartEtcd(Step, id="StartEtcd"):
 
     The members start one shortly after the other. kubeadm's etcd compares its data with its peers' before it serves,
     and members that start at the same moment wait seven seconds for each other. No API server may run yet: it would
-    write before the members are verified.
+    write before the members are verified. An alarm that has come back with the snapshot is cleared first; for NOSPACE,
+    the members are compacted and defragmented.
     """
 
     short = "Start etcd"
@@ -171,6 +173,7 @@ class StartEtcd(Step, id="StartEtcd"):
     undo_short = "stop etcd"
     phase, service = Phase.OUTAGE, ETCD
     effects = (Effect.STARTS_ETCD,)
+    mends = RESTORED_ALARM
     lasts = ("done",)
     after = "etcd was started with the {new} data and verified on all members; the API server is stopped"
     after_alone = "etcd was started with the {new} data and verified on all members; the {kept} data is kept next to it"
@@ -194,6 +197,9 @@ class StartEtcd(Step, id="StartEtcd"):
     def done(self, n: Target) -> Probe:
         up = supervisor(n).enabled(ETCD) & supervisor(n).running(ETCD) & ports.listens(n, ports.client_port(n))
         return (up & same_data_everywhere(n)).within(n.plan.timeouts.quorum)
+
+    def mend(self, n: Target) -> Sequence[Action]:
+        return restored_alarms.clear(n)
 
     def clue(self, n: Target) -> Probe:
         return supervisor(n).log_tail(ETCD)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import posixpath
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -159,6 +160,10 @@ class _Pod:
         settings = host_config.of_pod(pod, directory, name) if pod else None
         if name == ETCD and not file:
             service, settings = replace(service, moved_to=config.moved_to), config.member
+        elif not file and config.moved_to:
+            beside_etcd = f"{posixpath.dirname(config.moved_to)}/{name}.yaml"
+            if beside_etcd in host.about("lookalike", name):
+                service = replace(service, moved_to=beside_etcd)
         self.files: list[MissingFile] = manifests.needed_files(pod, settings)
 
         called = (name, pod.container if pod else name)
@@ -201,7 +206,7 @@ class _Pod:
             yield "log", script(ERRORS, self._running.id)
         if self._host.containers is not None and not seen.running and seen.image[:1].isalnum():
             yield "image", image_question(seen.image)
-        if not seen.running and self._host.about("process", self.name):
+        if len(self._host.about("process", self.name)) > (1 if seen.running else 0):
             yield "process", uncontained(self._n, self._n.node.paths.manifests, self.name)
 
     def service(self, answers: Mapping[str, Result], kinds: Mapping[str, str], statuses: Mapping[str, int]) -> Service:
@@ -215,7 +220,7 @@ class _Pod:
         if said := answers.get(f"{self.name} image"):
             seen = replace(seen, has_image=not lacks_image(said))
         if (said := answers.get(f"{self.name} process")) and (pid := whole(said.out.strip().rpartition(" ")[2])):
-            seen = replace(seen, uncontained=pid, running=not seen.has_container)
+            seen = replace(seen, uncontained=pid, running=seen.running or not seen.has_container)
         return seen
 
 

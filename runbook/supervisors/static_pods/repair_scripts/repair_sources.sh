@@ -1,8 +1,14 @@
 # Defines `source_of DIRECTORY FILE ELSEWHERE`, which prints where a host has a manifest, and fails if nowhere: in the
 # kubelet's directory, behind a fence, where the plan says that somebody has moved etcd.yaml, or hidden since a removal.
+# Another manifest beside the moved etcd.yaml counts if only root can have written it: that may be in /tmp.
 
 source_of() {
-  [ "$2" = etcd.yaml ] || set -- "$1" "$2" ""
+  if [ "$2" != etcd.yaml ] && [ -n "$3" ]; then
+    case $(stat -c '%u %A' -- "${3%/*}/$2" 2> /dev/null) in
+      "0 -"????[!w]??[!w]*) set -- "$1" "$2" "${3%/*}/$2" ;;
+      *) set -- "$1" "$2" "" ;;
+    esac
+  fi
   for place in "$1/$2" "$1/.$2.fenced" "$3" "$1/.$2.removed"; do
     if [ -f "$place" ]; then
       printf '%s\n' "$place"

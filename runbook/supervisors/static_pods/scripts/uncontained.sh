@@ -1,5 +1,5 @@
 # Arguments: a directory of manifests, etcd's data directory, components. Read-only. Prints `NAME PID` for each process
-# of theirs that runs although the runtime lists no running container.
+# of theirs that is in none of the running containers that the runtime lists.
 #
 # A host may have other programs of the same name. Our etcd has our database open. The others are in the host's network,
 # and their manifest has their port and credentials. A controller's address is often edited, so only the API server's counts.
@@ -22,10 +22,23 @@ is_ours() {
   words=$(in_yaml "$manifests/$name.yaml" '{{range .spec.containers}}{{.command}} {{.args}} {{end}}') || return 0
   for flag in $flags; do case $words in *"$flag"[!A-Za-z0-9]*) ;; *) return 1 ;; esac; done
 }
+# Only proof counts: each container names its first process, and this one descends from none, nor shares its cgroup.
+is_outside() {
+  for id in $listed; do
+    ! grep -qsF -- "$id" "$process/cgroup" || return 1
+    first=$(crictl inspect --output go-template --template '{{.info.pid}}' "$id" 2> /dev/null) || return 1
+    case $first in '' | 0 | *[!0-9]*) return 1 ;; esac
+    pid=${process##*/}
+    while [ "${pid:-0}" != 0 ]; do
+      [ "$pid" != "$first" ] || return 1
+      pid=$(sed -n 's/^PPid:[[:space:]]*//p' "/proc/$pid/status" 2> /dev/null) || return 1
+    done
+  done
+}
 for process in /proc/[0-9]*; do
   { read -r name < "$process/comm"; } 2> /dev/null || continue
   [ "$name" != kube-controller ] || name=kube-controller-manager
   case " $* " in *" $name "*) ;; *) continue ;; esac
   listed=$(must crictl ps -q --label io.kubernetes.pod.namespace=kube-system --label "io.kubernetes.container.name=$name")
-  if [ -z "$listed" ] && is_ours && [ -e "$process/exe" ]; then echo "$name ${process##*/}"; fi
+  if is_outside && is_ours && [ -e "$process/exe" ]; then echo "$name ${process##*/}"; fi
 done

@@ -1,0 +1,91 @@
+"""Check that the restored data fits in etcd's quota, above which writes fail."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from runbook.base.text import size
+from runbook.checks.facts.host import CONFIG, DISKS, member_configs, plane_of
+from runbook.checks.preflight import snapshot_content
+from runbook.checks.preflight.disk_space import DiskSpace, Sizes, snapshot_size
+from runbook.checks.surveyed import looked
+from runbook.cluster.clients import etcdctl_by_hand
+from runbook.cluster.host_config import DEFAULT_QUOTA, MemberConfig
+from runbook.etcd_files.format.content import Content
+from runbook.hosts.commands import ssh_command
+from runbook.model.check import Answers
+from runbook.model.finding import LATER, Finding, Severity
+from runbook.model.plan import Node, Plan
+from runbook.model.repairs import NOSPACE
+from runbook.model.step import RunInputs, Target
+
+_ESTIMATE_FITS = 0.95
+"""The share of the quota up to which an estimated size is trusted to fit."""
+
+
+class Quota(DiskSpace, id="Quota"):
+    """The snapshot is below etcd's quota on every host."""
+
+    advice = "Raise `--quota-backend-bytes` in `etcd.yaml`."
+    collectors = (CONFIG, DISKS)
+    judges_accepted = False
+    slow = True
+    fetches = True
+
+    def look(self, plan: Plan, bound: RunInputs) -> Sizes:
+        """Also the size without the history, if the snapshot has the alarm NOSPACE."""
+        sizes = super().look(plan, bound)
+        content = snapshot_content.look(plan, bound)
+        if isinstance(content, Content) and NOSPACE in content.alarms:
+            return Sizes(sizes.file, content.live_size)
+        return sizes
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """Check this early: etcd raises its alarm only at the first write, when a rollback already loses data.
+
+        If the snapshot has that alarm, the run drops its history. Then only the rest must fit.
+        """
+        octets = snapshot_size(plan, answers)
+        if octets is None:
+            return  # reported by the snapshot's own check
+        sizes = looked(self.look, answers)
+        live = sizes.defragmented if sizes else 0
+        configs = member_configs(answers)
+        if plan.fresh_hosts and (plane := plane_of(plan)):
+            configs = dict.fromkeys(CONFIG.of(answers), plane.member)
+        for node, member in configs.items():
+            yield self._fits(plan, node, member, live or octets, is_defragmented=bool(live))
+        if not live:
+            return
+        for finding in self.room(plan, bound, answers, to_defragment=live):
+            if finding.severity is Severity.BLOCKS:
+                yield self.blocks(finding.host, f"no room to defragment the restored etcd: {finding.saw}", finding.do)
+        for name in bound.absent:
+            defragment = etcdctl_by_hand(Target(plan, bound, plan.node(name)), "defrag")
+            saw = f"{name} is left out, so its database may stay as large as the snapshot, and raise NOSPACE again"
+            yield self.warns("", saw, f"once {name} has caught up, type there: {defragment}", LATER)
+
+    def _fits(self, plan: Plan, node: Node, member: MemberConfig, octets: int, *, is_defragmented: bool) -> Finding:
+        edit = ssh_command(node, "vi", member.origin)
+        given = member.quota_setting
+        if given is None:
+            setting = member.settings.get("quota-backend-bytes")
+            saw = f"--quota-backend-bytes is {setting.value if setting else ''}, which is not a number"
+            return self.warns(node.name, saw, f"correct the flag in {member.file_name}: {edit}")
+        if given < 0:
+            return self.ok(node.name, "etcd's quota is disabled")
+        quota = given or DEFAULT_QUOTA
+        what = "without its history, the snapshot is about" if is_defragmented else "the snapshot is"
+        saw = f"{what} {size(octets)}, etcd's quota (--quota-backend-bytes) is {size(quota)}"
+        do = f"raise --quota-backend-bytes in {member.file_name} (8 GiB at most): {edit}"
+        if octets <= quota * 9 // 10:
+            return self.ok(node.name, saw)
+        if plan.fresh_hosts:  # nobody can edit the bundle's manifest beforehand
+            return self.warns(node.name, f"{saw}: etcd may reject writes", f"once the host has the file, {do}")
+        if is_defragmented and octets >= quota * _ESTIMATE_FITS:
+            return self.blocks(node.name, f"{saw}: its alarm NOSPACE would come back", do)
+        if octets >= quota:
+            return self.blocks(node.name, f"{saw}: the restored cluster would reject every write", do)
+        if not is_defragmented:
+            do = f"defragment etcd after the restore, or {do}"
+        return self.warns(node.name, f"{saw}: the restored cluster would have less than 10 % left", do)

@@ -1,0 +1,63 @@
+"""Check that the CA in the snapshot's objects is the hosts'. A cluster that was installed anew has another."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from runbook.base.text import listed
+from runbook.checks.facts.host import CERTIFICATES
+from runbook.checks.preflight.snapshot_content import OfContent
+from runbook.cluster.certificates import public_keys
+from runbook.etcd_files.format.content import Content
+from runbook.model.check import Answers
+from runbook.model.finding import SETTLED, Finding, Severity
+from runbook.model.plan import Node, Plan, Worker
+from runbook.survey.facts.certificates import CA
+
+OTHER_CA: Mapping[str, Any] = {**SETTLED, "other_ca": True}
+"""The ``data`` of the warning. The result has tasks in its place."""
+OLD_CLUSTER_INFO: Mapping[str, Any] = {**OTHER_CA, "cluster_info": True}
+"""The same for a cluster that nodes join with kubeadm."""
+
+
+class SnapshotCa(OfContent, id="SnapshotCa"):
+    """The snapshot's objects name the hosts' CA."""
+
+    advice = "If the cluster was installed anew, restore it, and then do the tasks that the result lists."
+    severity = Severity.WARNS
+    collectors = (CERTIFICATES,)
+
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """The API servers' hosts."""
+        return place in plan.api_hosts
+
+    def unknown(self, plan: Plan, place: Node | Worker, why: str) -> None:
+        """The check of the certificates reports that."""
+
+    def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
+        """Compare the keys, because a renewed CA keeps its key.
+
+        cluster-info decides: API servers add their CA to the other ConfigMap, but nothing corrects this one.
+        """
+        in_snapshot = set(public_keys("\n".join(content.join_authorities or content.authorities)))
+        on_hosts: set[str] = set()
+        paths: set[str] = set()
+        for certificates in CERTIFICATES.of(answers).values():
+            if (ca := certificates.of(CA)) and ca.public_keys:
+                on_hosts.update(ca.public_keys)
+                paths.add(ca.path)
+        if not in_snapshot or not on_hosts:
+            yield self.ok("", "the snapshot or the hosts show no CA to compare")
+            return
+        if in_snapshot & on_hosts:
+            yield self.ok("", "the snapshot names the hosts' CA")
+            return
+        saw = f"the snapshot has another CA than {listed(sorted(paths))} on the hosts: "
+        saw += "kubelets and service account tokens of that installation may be refused"
+        do = "make sure that this is the right snapshot; the result of the run lists the commands to type afterwards"
+        if content.join_authorities or content.identity.kubeadm_config:
+            saw += ", and kubeadm join fails until the ConfigMap kube-public/cluster-info is written again"
+            yield self.warns("", saw, do, OLD_CLUSTER_INFO)
+        else:
+            yield self.warns("", saw, do, OTHER_CA)

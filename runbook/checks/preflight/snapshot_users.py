@@ -1,0 +1,98 @@
+"""Check that the run and the API servers can log in to the restored etcd: its users come back with the snapshot.
+
+With client-cert-auth, etcd takes a certificate's common name as the user. An API server has no other way to log in.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from runbook.base.text import printable, some
+from runbook.checks.facts.host import CERTIFICATES, CONFIG, member_configs
+from runbook.checks.preflight import client_access
+from runbook.checks.preflight.snapshot_content import OfContent
+from runbook.cluster.host_config import is_true
+from runbook.etcd_files.format.content import Content
+from runbook.model.check import Answers
+from runbook.model.finding import LATER, Finding, Severity
+from runbook.model.plan import Node, Plan, Worker
+from runbook.model.step import RunInputs
+from runbook.survey.facts.certificates import API_ETCD_CLIENT, Certificates
+
+_TURN_IT_OFF = (
+    "if the run halts for etcd's authentication, turn that off with root's password and the command that the run "
+    "prints; turn it on again once the API servers' certificates are users"
+)
+
+
+class SnapshotUsers(OfContent, id="SnapshotUsers"):
+    """If the snapshot has etcd's authentication, the certificates are its users."""
+
+    advice = "Set `spec.paths.etcdCert` and `etcdKey` to the pair of a user with the role root."
+    collectors = (CERTIFICATES, CONFIG)
+
+    def concerns(self, plan: Plan, place: Node | Worker) -> bool:
+        """New machines have no certificates yet."""
+        return isinstance(place, Node) and not plan.fresh_hosts
+
+    def unknown(self, plan: Plan, place: Node | Worker, why: str) -> None:
+        """The check of the certificates reports that."""
+
+    def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """A rollback cannot change the plan's paths, and is the last way out. So it is only warned."""
+        for finding in super().judge(plan, bound, answers):
+            if bound.back.number and finding.severity is Severity.BLOCKS:
+                yield self.warns(finding.host, finding.saw, _TURN_IT_OFF, LATER)
+            else:
+                yield finding
+
+    def of(self, plan: Plan, content: Content, answers: Answers, now: float) -> Iterator[Finding]:
+        """Block only where another certificate would help."""
+        if not content.asks_for_a_login:
+            yield self.ok("", "the snapshot does not have etcd's authentication")
+            return
+        roots = sorted(printable(user) for user, roles in content.users.items() if "root" in roles)
+        if plan.fresh_hosts:
+            saw = f"the snapshot has etcd's authentication: spec.paths.etcdCert must be issued to {some(roots, 5)}"
+            yield self.warns("", saw, _TURN_IT_OFF, LATER)
+            return
+        for node, member in member_configs(answers).items():
+            if not (node.has_tls and is_true(member.flag("client-cert-auth", "false"))):
+                saw = "the snapshot has etcd's authentication, but without client-cert-auth no certificate can log in"
+                yield self.warns(node.name, saw, _TURN_IT_OFF, LATER)
+                return
+        for node, certificates in CERTIFICATES.of(answers).items():
+            findings = [*self._of_run(node, certificates, roots), *self._of_api(node, certificates, content)]
+            yield from findings or [self.ok(node.name, "the certificates for etcd are users in the snapshot")]
+
+    def _of_run(self, node: Node, certificates: Certificates, roots: list[str]) -> Iterator[Finding]:
+        """Only the role root may ask for the hashes that compare the members."""
+        subjects = {file.path: file.subject for file in certificates.files if file.not_after}
+        path = node.paths.etcd_cert
+        if not node.is_member or path not in subjects or subjects[path] in roots:
+            return
+        saw = (
+            f"the snapshot has etcd's authentication, and {path} is issued to {subjects[path]}, "
+            f"but only these users have the role root: {some(roots, 5)}"
+        )
+        for certificate, key in client_access.pairs(node.paths):
+            if subjects.get(certificate) in roots:
+                yield self.blocks(node.name, saw, f"set spec.paths.etcdCert: {certificate} and etcdKey: {key}")
+                return
+        yield self.blocks(node.name, saw, client_access.root_pair_advice(node))
+
+    def _of_api(self, node: Node, certificates: Certificates, content: Content) -> Iterator[Finding]:
+        file = certificates.of(API_ETCD_CLIENT)
+        if not file or not file.not_after or content.users.get(file.subject):
+            return
+        saw = (
+            f"the snapshot has etcd's authentication, but no user {file.subject} with a role, "
+            f"so the API server could not log in with {file.path}"
+        )
+        certificate, key = client_access.root_pair(node)
+        do = (
+            f"use a snapshot from before authentication was enabled; or give the API server --etcd-certfile="
+            f"{certificate} and --etcd-keyfile={key}, after you have issued that pair with the key of etcd's CA: "
+            f"{client_access.issue_root_pair(node)}"
+        )
+        yield self.blocks(node.name, saw, do)

@@ -1,0 +1,30 @@
+"""Clear the alarms that come back with a snapshot: etcd keeps them in its database."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from runbook.cluster import clients
+from runbook.cluster.commands import in_generation, script
+from runbook.model.step import Command, Target
+from runbook.procedures.etcd import scripts
+from runbook.procedures.etcd.repair.scripts import COMPACT, DEFRAGMENT
+
+
+def clear(n: Target) -> list[Command]:
+    """Return the command for the whole cluster. The first member runs it, or else the one that catches up."""
+    if n.name != (n.bound.joining or n.present[0].name):
+        return []
+    wait = n.plan.timeouts.restore
+    command = script(
+        scripts.CLEAR_ALARMS,
+        COMPACT,
+        DEFRAGMENT,
+        in_generation(n, "snapshot.json"),
+        str(n.plan.restore.cluster.bump_revision),
+        ",".join(node.client_urls[0] for node in n.present),
+        n.node.client_urls[0],
+        *clients.etcdctl_words(n, wait, early=False),
+        timeout=wait,
+    )
+    return [replace(command, waits="etcd to clear the snapshot's alarm")]

@@ -1,0 +1,13 @@
+# Arguments: manifest directory, where etcd.yaml was moved, files. Copies back those that were moved together with it.
+# The kubelet ignores dot-files, so it never reads a partial manifest.
+
+set -eu
+from=$1 elsewhere=$2
+shift 2
+for f in "$@"; do
+  source=$(source_of "$from" "$f" "$elsewhere") || continue
+  if [ "$source" = "${elsewhere%/*}/$f" ] && [ ! -e "$from/$f" ]; then
+    cp -p --remove-destination -- "$source" "$from/.$f.part"
+    commit_file "$from/.$f.part" "$from/$f"
+  fi
+done

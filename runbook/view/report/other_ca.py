@@ -1,0 +1,35 @@
+"""The work by hand after a snapshot with another CA than the hosts' was restored."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator
+
+from runbook.checks.preflight.snapshot_ca import OLD_CLUSTER_INFO, OTHER_CA
+from runbook.hosts.commands import as_root
+from runbook.model.generation import RESTORED
+from runbook.model.plan import Node, Plan
+from runbook.runs.entries import CheckResult
+from runbook.runs.run_state import RunState
+
+
+def tasks(past: RunState, plan: Plan | None) -> Iterator[dict[str, str]]:
+    """Yield the tasks, as long as the snapshot's data is in place."""
+    findings = [result.finding for result in past.entries(CheckResult) if result.finding.has(OTHER_CA)]
+    if not findings or not plan or past.back.to != RESTORED:
+        return
+    node = next(host for host in plan.api_hosts if host.name not in past.absent)
+    kubeconfig = ("--kubeconfig", node.paths.kubeconfig)
+    if findings[-1].has(OLD_CLUSTER_INFO):
+        why = "write the hosts' CA and address into kube-public/cluster-info, or kubeadm join fails"
+        command = ("kubeadm", "init", "phase", "bootstrap-token", "--skip-token-print", *kubeconfig)
+        yield _task("publish-ca", why, node, command)
+        why = "reset each node that still has the snapshot's CA, and join it again with the command that this prints"
+        yield _task("join-again", why, node, ("kubeadm", "token", "create", "--print-join-command", *kubeconfig))
+    why = "create the Secrets with old service account tokens again, and restart their pods; this command lists them"
+    tokens = ("get", "secrets", "-A", "--field-selector", "type=kubernetes.io/service-account-token")
+    yield _task("replace-tokens", why, node, ("kubectl", *kubeconfig, *tokens))
+
+
+def _task(task_id: str, why: str, node: Node, words: tuple[str, ...]) -> dict[str, str]:
+    return {"id": task_id, "why": why, "on": node.name, "command": shlex.join(as_root(node.ssh, words)), "when": ""}

@@ -1,0 +1,71 @@
+"""What comes back with a snapshot besides its objects: an alarm, etcd's users, and the CA in cluster-info."""
+
+import base64
+from dataclasses import replace
+
+import pytest
+
+from runbook.checks.preflight.snapshot_ca import OLD_CLUSTER_INFO
+from runbook.etcd_files.format.defragmented_size import DefragmentedSize
+from runbook.model.finding import Severity
+from tests.support.check_cases import Case
+from tests.support.healthy_cluster import certificate
+from tests.support.snapshot_file import text
+from tests.unit.checks.test_snapshot_content import POD, of, planned
+
+NOSPACE = {b"\x08\x07\x10\x01": b""}
+SMALL_QUOTA = {"etcd.yaml": {"replace": {"    - --name=": "    - --quota-backend-bytes=100000\n    - --name="}}}
+
+
+@pytest.mark.parametrize(
+    ("keys", "alarm", "severity"),
+    [(1, NOSPACE, Severity.OK), (20, NOSPACE, Severity.BLOCKS), (1, {}, Severity.BLOCKS)],
+    ids=["mostly history", "all live", "no alarm, so no defragmentation"],
+)
+def test_a_snapshot_above_the_quota(tmp_path, keys, alarm, severity):
+    history = [(number + 2, POD + b"%d" % (number % keys), bytes(10_000)) for number in range(20)]
+    hosts = Case(hosts={"all": {"manifests": SMALL_QUOTA}})
+    findings = of("Quota", hosts.change, plan=planned(tmp_path, history, alarm=alarm))
+    assert {finding.severity for finding in findings} == {severity}
+
+
+def test_the_estimate_counts_whole_pages():
+    size = DefragmentedSize(4096)
+    for _ in range(100):
+        size.add(2100)
+    assert size.total() // 4096 == 100
+
+
+def with_roots(tmp_path, *names):
+    users = {name: text(1, name) + text(3, b"root") for name in (b"root", *names)}
+    return planned(tmp_path, [(2, POD, b"{}")], auth={b"authEnabled": b"\x01"}, authUsers=users)
+
+
+def blocks(plan):
+    subjects = {"/server.crt": "server", "/healthcheck-client.crt": "probe", "/apiserver-etcd-client.crt": "api"}
+    files = {path: {"names": "DNS:m1", "subject": subject} for path, subject in subjects.items()}
+    findings = of("SnapshotUsers", Case(hosts={"all": {"certificates": files}}).change, plan=plan)
+    return [finding for finding in findings if finding.host == "m1" and finding.severity is Severity.BLOCKS]
+
+
+def test_the_advised_certificate_passes(tmp_path):
+    plan = with_roots(tmp_path, b"probe", b"api")
+    client = "/etc/kubernetes/pki/etcd/healthcheck-client"
+    (finding,) = blocks(plan)
+    assert f"etcdCert: {client}.crt" in finding.do
+    paths = replace(plan.nodes[0].paths, etcd_cert=f"{client}.crt", etcd_key=f"{client}.key")
+    assert blocks(replace(plan, nodes=tuple(replace(node, paths=paths) for node in plan.nodes))) == []
+
+
+def test_neither_the_run_nor_the_api_server_is_a_user(tmp_path):
+    of_run, of_api = blocks(with_roots(tmp_path))
+    assert "/CN=root" in of_run.do
+    assert "--etcd-certfile" in of_api.do
+
+
+@pytest.mark.parametrize(("issued", "differs"), [({"days": 3000}, False), ({"by": "other"}, True)])
+def test_the_ca_in_cluster_info(tmp_path, issued, differs):
+    kubeconfig = b"certificate-authority-data: " + base64.b64encode(certificate(**issued).encode()) + b"\n"
+    plan = planned(tmp_path, [(2, b"/registry/configmaps/kube-public/cluster-info", kubeconfig)])
+    (finding,) = of("SnapshotCa", plan=plan)
+    assert finding.has(OLD_CLUSTER_INFO) == differs

@@ -1,0 +1,64 @@
+"""A run clears the alarm that a snapshot brings back, and does not wait for what cannot change."""
+
+import pytest
+
+from runbook.cluster import member_view
+from runbook.model.reason import RESTORED_ALARM
+from runbook.model.step import Result, RunInputs, Target
+from tests.fake.sessions import Life, plan
+from tests.fake.sweep import no_checks
+
+NOSPACE = 1
+CORRUPT = 2
+
+
+def mends(life):
+    return [line["host"] for line in life.lines if line["event"] == "begin" and ".mend." in line["key"]]
+
+
+@pytest.mark.parametrize("alarm", [NOSPACE, CORRUPT])
+def test_a_run_and_its_late_rollback_clear_the_alarm(alarm):
+    no_checks()
+    life = Life(plan())
+    life.world.alarms = [alarm]
+    assert life.session("forward") == "complete"
+    life.world.alarms = [alarm]
+    assert life.session("backward") == "rolled-back"
+    assert mends(life) == ["m1", "m1"]
+
+
+def test_a_run_without_an_alarm_has_no_further_command():
+    no_checks()
+    life = Life(plan())
+    assert life.session("forward") == "complete"
+    assert mends(life) == []
+
+
+def test_an_alarm_that_stays_halts_at_once_and_resume_tries_again():
+    no_checks()
+    life = Life(plan())
+    life.world.alarms = [NOSPACE]
+    life.world.is_over_quota = True
+    assert life.session("forward").startswith("Halted")
+    assert life.world.now < life.plan.timeouts.quorum
+    assert not any("kube-apiserver" in host.containers for host in life.world.members)
+    life.world.is_over_quota = False
+    assert life.session("forward") == "complete"
+    assert mends(life) == ["m1", "m1"]
+
+
+def test_a_node_that_catches_up_does_not_disarm_corrupt():
+    n = Target(plan(), RunInputs(joining="m3"), plan().node("m3"))
+    reason = member_view.alarms(n, Result(0, '{"header": {}, "alarms": [{"alarm": 2}]}'))
+    assert reason.final
+    assert reason.code != RESTORED_ALARM
+
+
+@pytest.mark.parametrize("error", ["auth: user not found", "auth: permission denied", "etcdserver: user name is empty"])
+def test_a_refused_login_is_final_and_has_a_whole_command(error):
+    n = Target(plan(), RunInputs(), plan().node("m1"))
+    reason = member_view.total(member_view.members, n)(Result(1, err=error))
+    assert reason.final
+    assert f"--endpoints={n.node.client_urls[0]} " in reason.text
+    assert f"--key={n.node.paths.etcd_key} " in reason.text
+    assert reason.text.endswith("--user=root auth disable")
