@@ -43,7 +43,9 @@ class ApiServer:
         self.local = threading.local()
         self.servers = flags["etcd-servers"].split(",")
         self.server = self.servers[0]
-        self.context = client_context(flags["etcd-cafile"], flags["etcd-certfile"], flags["etcd-keyfile"])
+        self.context = None
+        if self.server.startswith("https:"):
+            self.context = client_context(flags["etcd-cafile"], flags["etcd-certfile"], flags["etcd-keyfile"])
 
     @property
     def etcd(self) -> Etcd:

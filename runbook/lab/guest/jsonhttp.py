@@ -62,7 +62,7 @@ class Stream:
     `status` is the HTTP status. The connection may be silent forever, but a dead peer is noticed.
     """
 
-    def __init__(self, sock: ssl.SSLSocket, request: bytes) -> None:
+    def __init__(self, sock: socket.socket, request: bytes) -> None:
         self.sock = sock
         self.raw = b""  # as received
         self.text = b""  # without the framing
@@ -94,7 +94,7 @@ class Stream:
                 raise StreamEnded("the server ended its answer")
             try:
                 self._take(self.sock.recv(65536))
-            except ssl.SSLWantReadError:
+            except (ssl.SSLWantReadError, BlockingIOError):
                 wait = None if limit is None else max(0.0, limit - time.monotonic())
                 readable, _, _ = select.select([s for s in (self.sock, beside) if s], [], [], wait)
                 if self.sock not in readable:
@@ -136,14 +136,14 @@ def _notice_a_dead_peer(sock: socket.socket) -> None:
 
 
 class Client:
-    """One kept-alive connection to one server; not safe for several threads."""
+    """One kept-alive connection to one server, without TLS if it has no context; not safe for several threads."""
 
-    def __init__(self, url: str, context: ssl.SSLContext, timeout: float = 5.0) -> None:
+    def __init__(self, url: str, context: ssl.SSLContext | None, timeout: float = 5.0) -> None:
         split = urlsplit(url)
         self.host, self.port = split.hostname or "", split.port or 443
         self.authority = split.netloc
         self.context, self.timeout = context, timeout
-        self.sock: ssl.SSLSocket | None = None
+        self.sock: socket.socket | None = None
         self.reader: _Reader | None = None
 
     def request(self, method: str, path: str, body: Any = None) -> tuple[int, Json]:
@@ -183,12 +183,12 @@ class Client:
             sock.close()
             raise
 
-    def _connect(self) -> ssl.SSLSocket:
+    def _connect(self) -> socket.socket:
         """Wrap first: Python 3.11's ``wrap_socket`` leaks a connected socket that the server has just reset."""
         plain = socket.socket(socket.AF_INET6 if ":" in self.host else socket.AF_INET)
         plain.settimeout(self.timeout)
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        sock = self.context.wrap_socket(plain, server_hostname=self.host)
+        sock = self.context.wrap_socket(plain, server_hostname=self.host) if self.context else plain
         try:
             sock.connect((self.host, self.port))
         except OSError:

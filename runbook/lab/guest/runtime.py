@@ -295,10 +295,13 @@ def bootstrap_args(name: str) -> list[str]:
 
 
 def give_up_root(pod: Json, container: Json) -> None:
-    """Apply securityContext.runAsUser and runAsGroup; the container's override the pod's."""
+    """Apply the user, the groups and the access to files in securityContext; the container's override the pod's."""
     context = {**(pod["spec"].get("securityContext") or {}), **(container.get("securityContext") or {})}
     group, user = context.get("runAsGroup"), context.get("runAsUser")
+    if "ALL" in context.get("capabilities", {}).get("drop", ()):
+        kernel.prctl(kernel.PR_CAPBSET_DROP, kernel.CAP_DAC_OVERRIDE)
+        kernel.prctl(kernel.PR_CAPBSET_DROP, kernel.CAP_DAC_READ_SEARCH)
     if user is not None or group is not None:
-        os.setgroups([])
+        os.setgroups([int(number) for number in context.get("supplementalGroups", ())])
         os.setgid(int(group or 0))
         os.setuid(int(user or 0))

@@ -1,8 +1,8 @@
 """The services of a host's first process: its own two, and the units in ``/etc/systemd/system``.
 
-A unit has ``ExecStart``, ``Environment``, ``EnvironmentFile``, ``ConditionPathExists``, ``User``, ``Group`` and
-drop-ins. As with systemd, a change of its files counts only after a reload. It is active once it has a process, and
-always restarts.
+A unit has ``ExecStart``, ``Environment``, ``EnvironmentFile``, ``ConditionPathExists``, ``User``, ``Group``,
+``WorkingDirectory`` and drop-ins. As with systemd, a change of its files counts only after a reload. It is active once
+it has a process, and always restarts.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import glob
 import grp
 import os
 import pwd
+import re
 import shlex
 import signal
 import time
@@ -25,6 +26,7 @@ OWN = {
 }
 ALIASES = {"sshd": "ssh"}
 RESTART_SEC = 1.0
+EXIT_CHDIR = 200
 EXIT_GROUP, EXIT_USER = 216, 217  # see systemd.exec(5)
 Json = dict[str, Any]
 
@@ -46,6 +48,17 @@ def _pairs(text: str) -> list[tuple[str, str]]:
     return [(key.strip(), value.strip()) for key, equals, value in found if equals]
 
 
+def _arguments(line: str, env: dict[str, str]) -> list[str]:
+    """``$NAME`` as a whole word becomes several words, and ``${NAME}`` a part of one."""
+    arguments = []
+    for word in shlex.split(line):
+        if re.fullmatch(r"\$\w+", word):
+            arguments += shlex.split(env.get(word[1:], ""))
+        else:
+            arguments.append(re.sub(r"\$\{(\w+)\}", lambda variable: env.get(variable[1], ""), word))
+    return arguments
+
+
 class Service:
     """A program that runs until it is stopped, and is restarted if it ends on its own."""
 
@@ -62,8 +75,13 @@ class Service:
         """Return the loaded values of a key. An empty value drops those before it."""
         found = [OWN[self.name]] if key == "ExecStart" and self.name in OWN else []
         for value in (value for text in self.texts.values() for its, value in _pairs(text) if its == key):
-            found = [*found, value] if value else []
+            found = [*found, self._specified(value)] if value else []
         return found
+
+    def _specified(self, value: str) -> str:
+        if "%m" in value:
+            value = value.replace("%m", _read("/etc/machine-id").strip())
+        return value.replace("%p", self.name).replace("%H", os.uname().nodename)
 
     def start(self) -> None:
         """Start it if its conditions hold. One that is stopping starts once it has ended."""
@@ -92,14 +110,25 @@ class Service:
         for path in self.setting("EnvironmentFile"):
             if not path.startswith("-") or os.path.exists(path[1:]):
                 env |= {key: value.strip("\"'") for key, value in _pairs(_read(path.lstrip("-")))}
-        argv = shlex.split(self.setting("ExecStart")[0])
+        argv = _arguments(self.setting("ExecStart")[0], env)
         if not ROOT:
             self._give_up_root()  # after the files above: systemd reads them as root
+        self._enter_directory()
         try:
             os.execve(argv[0], argv, env)  # noqa: S606 - no shell is needed
         except OSError as error:
             if error.errno == errno.ENOEXEC:  # a stand-in; see `runbook.lab.units.program`
                 os.execve("/bin/sh", ["sh", *argv], env)  # noqa: S606 - this is the shell
+
+    def _enter_directory(self) -> None:
+        directory = self.last("WorkingDirectory")
+        try:
+            if directory:
+                os.chdir(directory.removeprefix("-"))
+        except OSError as error:
+            if not directory.startswith("-"):
+                os.write(2, f"Changing to the requested working directory failed: {error.strerror}\n".encode())
+                os._exit(EXIT_CHDIR)
 
     def last(self, key: str) -> str:
         """Return the value of a key that has only one; "" if it is not set."""
