@@ -38,7 +38,7 @@ def differences(
         here = [url for url in here if not is_at(url, node.host)]
     if here:
         yield f"--advertise-client-urls has {listed(here)}, a loopback address: other hosts cannot reach this member"
-    elif not set(node.client_urls) <= set(member.urls("advertise-client-urls")):
+    elif not set(node.client_urls) <= set(member.client_urls) and not member.advertises_nothing:
         yield differs("--advertise-client-urls", member.flag("advertise-client-urls"), ",".join(node.client_urls))
     yield from _unheard(member, "listen-client-urls", node.client_urls)
     yield from _unheard(member, "listen-peer-urls", node.peer_urls, alone=alone)
@@ -65,6 +65,8 @@ def _unheard(member: MemberConfig, flag: str, urls: Sequence[str], *, alone: boo
         if not listens:
             listens_at = member.flag(flag) or "not set"
             yield f"--{flag} is {listens_at}, but the plan has port {port}, on which the restore waits for etcd"
+        elif not any(other.partition(":")[0] == url.partition(":")[0] for other, _ in listens) and not alone:
+            yield f"--{flag} is {member.flag(flag)}, but the plan has {url}: only one of them uses TLS"
         elif only_here and not alone and not loops_back(url):
             yield f"--{flag} is {member.flag(flag)}, so etcd does not listen on {host}, the address in the plan"
 

@@ -115,14 +115,14 @@ def etcdctl(n: Target, *args: str, timeout: float = 10.0, early: bool = False, e
     """Return a read-only etcdctl command for the host's own member. The host ends it after ``timeout`` seconds.
 
     ``everyone`` asks each participating member, with ``--cluster``. If nodes are absent, the others are named instead,
-    because ``--cluster`` would also ask former members.
+    because ``--cluster`` would also ask former members. So is an only member, which may advertise any URL.
 
     etcdctl then asks the members in turn, each with its own time limit. The limit is reduced so that one dead member
     does not use up the time of the others. ``early``: run without the run's tools, and do not wait for a member whose
     port is closed.
     """
     calls = 1 + sum(len(node.client_urls) for node in n.plan.members) if everyone or "--cluster" in args else 1
-    by_name = everyone and bool(n.bound.absent or n.bound.joining)
+    by_name = everyone and (bool(n.bound.absent or n.bound.joining) or len(n.plan.members) == 1)
     asked = n.present if by_name else (n.node,)
     endpoints = ",".join(url for node in asked for url in node.client_urls[:1])  # etcdctl would ask each URL separately
     if everyone and not by_name:

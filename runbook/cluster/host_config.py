@@ -9,6 +9,8 @@ import posixpath
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 
+from runbook.model.host_paths import separate_wal
+from runbook.model.network_address import loops_back
 from runbook.model.plan import ApiServer, Paths
 
 ETCD_PREFIX = "/registry"
@@ -42,6 +44,27 @@ def is_true(text: str) -> bool:
 
 
 @dataclass(frozen=True, kw_only=True)
+class Account:
+    """The user and the groups of a service's process, each by its name or its number."""
+
+    user: str = "0"
+    group: str = ""
+    further_groups: tuple[str, ...] = ()
+    is_limited: bool = False
+    """Whether permissions bind it. They also bind a root that has dropped its capabilities."""
+    managed: tuple[str, ...] = ()
+    """Directories that the supervisor gives to the user, with their content, if they are missing or another's."""
+    prepared: tuple[str, ...] = ()
+    created: tuple[str, ...] = ()
+    """Paths that a command gives to the user before each start, and directories that are created then."""
+
+    @property
+    def owner(self) -> str:
+        """The user and the group, as chown takes them."""
+        return f"{self.user}:{self.group or self.user}"
+
+
+@dataclass(frozen=True, kw_only=True)
 class ServiceConfig:
     """The settings of one service, by the names of its flags, in whatever form each is written."""
 
@@ -61,6 +84,11 @@ class ServiceConfig:
     """The name of its unit, if systemd runs it."""
     unclear: tuple[str, ...] = ()
     """Settings that could not be read, or that the service refuses."""
+    account: Account = field(default_factory=Account)
+    program: str = ""
+    """The path of its program on the host; "" for a container."""
+    working_dir: str = ""
+    """The host's directory without which it is not started."""
 
     @property
     def file_name(self) -> str:
@@ -90,8 +118,6 @@ class MemberConfig(ServiceConfig):
     user: int | None = None
     group: int | None = None
     """The numeric user and group of the process; None if none is named, which means root."""
-    program: str = ""
-    """The path of etcd on the host; "" for a container."""
     forces_new_cluster: bool = False
     dangers: tuple[str, ...] = ()
     """Settings that discard or hide data at every start."""
@@ -108,8 +134,25 @@ class MemberConfig(ServiceConfig):
 
     @property
     def client_urls(self) -> tuple[str, ...]:
-        """The client URLs that it advertises."""
-        return self.urls("advertise-client-urls")
+        """The client URLs that it advertises, or where it listens if those lead nowhere."""
+        if not self.advertises_nothing:
+            return self.urls("advertise-client-urls")
+        url = self.urls("listen-client-urls")[0]
+        return (url.replace("//0.0.0.0:", "//127.0.0.1:").replace("//[::]:", "//[::1]:"),)
+
+    @property
+    def advertises_nothing(self) -> bool:
+        """Whether it advertises 0.0.0.0, or etcd's default although it does not listen like that.
+
+        Kubernetes never asks for the advertised URLs, so a single member works with any.
+        """
+        advertised = self.flag("advertise-client-urls")
+        listens = self.urls("listen-client-urls")
+        if advertised == "http://localhost:2379":
+            is_served = any(url.startswith("http:") and url.endswith(":2379") and loops_back(url) for url in listens)
+        else:
+            is_served = "//0.0.0.0:" not in advertised and "//[::]:" not in advertised
+        return bool(listens) and not is_served
 
     @property
     def data_dir(self) -> str | None:
@@ -119,7 +162,10 @@ class MemberConfig(ServiceConfig):
     @property
     def wal_dir(self) -> str | None:
         """The host's path of ``--wal-dir``; "" without that setting, None if the log is not on the host."""
-        return (self.file("wal-dir") or None) if self.flag("wal-dir") else ""
+        if not self.flag("wal-dir"):
+            return ""
+        path = self.file("wal-dir")
+        return separate_wal(self.data_dir or "", path) if path else None
 
     @property
     def quota_setting(self) -> int | None:

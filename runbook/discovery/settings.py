@@ -18,6 +18,7 @@ from runbook.cluster.tested_versions import older
 from runbook.cluster.tools import ETCD_TOOLS, found, in_directory
 from runbook.discovery.draft import Draft
 from runbook.discovery.surveying import fingerprints_of
+from runbook.planfile import formats
 from runbook.planfile.load import load_backup
 from runbook.stores import cluster_names
 from runbook.survey.facts import HostFacts
@@ -31,27 +32,14 @@ KUBEADM_CERTS = "kube-system/kubeadm-certs"
 
 
 def owner(draft: Draft, seen: Sequence[HostFacts]) -> None:
-    """Set the owner of the restored data: the old data's owner, or the one in the manifests if there is no old data."""
-    asked = {s.setup.name: (s.setup.member.user, s.setup.member.group) for s in seen if s.setup.member}
-    disk = {s.setup.name: s.data.stats.get(s.setup.paths.data_dir) for s in seen if s.setup.member}
-    for name, (user, group) in asked.items():
-        on = disk[name]
-        if user == 0 and draft.runs_as.etcd_unit:
-            continue  # Kubespray's recovery gives the data to another user, and root can use it
-        if on and user is not None and (user, group if group is not None else on.gid) != (on.uid, on.gid):
-            says = f"etcd.yaml has runAsUser {user}" + (f", runAsGroup {group}" if group is not None else "")
-            says = f"{unit} runs etcd as user {user}" if (unit := draft.runs_as.etcd_unit) else says
-            text = f"{says}, but the data directory belongs to {on.owner} ({on.uid}:{on.gid})"
-            draft.warn("owner", f"{text}; with `keep`, the restored data gets the same owner as the old data", name)
-    pairs = {pair for pair in asked.values() if pair[0] is not None}
-    if len(pairs) == 1 and len(asked) == sum(u is not None for u, _ in asked.values()) and None in disk.values():
-        user, group = pairs.pop()
-        draft.owner = f"{user}:{group if group is not None else user}"
-        draft.note(
-            "owner",
-            f"from the {'units' if draft.runs_as.etcd_unit else 'manifests'}, because a data directory is missing",
-        )
+    """Give the restored data to etcd's user, if that is the same on all hosts. Root can use anybody's data."""
+    accounts = [s.setup.member.account for s in seen if s.setup.member]
+    wanted = {account.owner if account.is_limited else "keep" for account in accounts}
+    if len(wanted) == 1 and wanted != {"keep"} and not formats.owner(accounts[0].owner):
+        draft.owner = accounts[0].owner
+        draft.note("owner", f"etcd runs as this user, as its {'unit' if draft.runs_as.etcd_unit else 'manifest'} says")
         return
+    disk = {s.setup.name: s.data.stats.get(s.setup.paths.data_dir) for s in seen if s.setup.member}
     owners = listed(dict.fromkeys(f"{d.owner} {d.mode}" for d in disk.values() if d))
     draft.note("owner", f"owner of the old data: {owners or 'unknown, because no host reported its data directory'}")
 

@@ -197,6 +197,8 @@ def _unreachable(members: Sequence[HostFacts]) -> None:
         for flag in ("advertise-client-urls", "initial-advertise-peer-urls"):
             it = s.setup.member.settings.get(flag) if s.setup.member else None
             # A single member need not be reachable for others, but no plan can hold "every address" (0.0.0.0).
+            if len(members) == 1 and flag == "advertise-client-urls":
+                continue
             bad = loops_back if len(members) > 1 else etcd_url
             if it and s.setup.member and any(bad(url) for url in s.setup.member.urls(flag)):
                 wrong.append((s, f"{it.by} is {it.value}"))

@@ -10,6 +10,7 @@ from urllib.parse import unquote
 
 from runbook.model import repairs
 from runbook.model.durations import parse_duration
+from runbook.model.host_paths import separate_wal
 from runbook.model.network_address import url_address
 from runbook.model.object_name import rbac_path, secret_path
 from runbook.model.own_step import OwnStep
@@ -160,13 +161,14 @@ def _ssh(values: Values, base: Path) -> Ssh:
 def built_node(values: Values, ssh: Values, paths: Values, base: Path) -> Node:
     """Build one node. Its own settings override those for all nodes."""
     peers = tuple(values.get("peerURLs", ()))
+    places = Paths(**by_field(Paths, {**paths, **values.get("paths", {})}))
     return Node(
         name=values["name"],
         host=values["host"],
         peer_urls=peers,
         client_urls=tuple(values["clientURLs"]) if "clientURLs" in values else default_client_urls(peers),
         ssh=_ssh({**ssh, **values.get("ssh", {})}, base),
-        paths=Paths(**by_field(Paths, {**paths, **values.get("paths", {})})),
+        paths=replace(places, wal_dir=separate_wal(places.data_dir, places.wal_dir)),
         api_server=_api_server(values.get("apiServer", {})),
     )
 

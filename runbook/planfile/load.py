@@ -134,7 +134,7 @@ def read(
 
 
 def has_valid_hosts(spec: dict[str, Any]) -> bool:
-    """Return True if a restore plan may have these values, which describe its hosts."""
+    """Return True if these values describe hosts well enough to look at them."""
     values = {"spec": without_notes(spec)}
     if any(len(error.absolute_path) > 1 for error in validator(RESTORE).iter_errors(values)):  # the rest is missing
         return False

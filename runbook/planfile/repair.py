@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import product
 
 from runbook.base.text import listed
 from runbook.model import repair_order
@@ -21,7 +22,7 @@ MOST = 99
 
 def errors(view: View) -> Iterator[Complaint]:
     """Yield the errors of the hosts, of each entry, and of the entries' order."""
-    yield from rules.run_errors(view)
+    yield from rules.run_errors(view, moves_data=_moves_data(view))
     entries, names = list(view.entries(REPAIRS)), node_names(view)
     if len(entries) > MOST:
         yield REPAIRS, f"found {len(entries)} repairs; allowed: at most {MOST}"
@@ -36,6 +37,11 @@ def warnings(view: View) -> Iterator[Complaint]:
     """Yield warnings about settings that are allowed but rarely intended."""
     yield from rules.warn_sudo(view)
     yield from addresses.warnings(view)
+
+
+def _moves_data(view: View) -> bool:
+    verbs = [verb for verb, kind in KINDS.items() if kind.leaves or kind.joins]
+    return any(view.given((*at, verb)) for at, verb in product(view.entries(REPAIRS), verbs))
 
 
 def _is_valid(view: View, at: Where) -> bool:

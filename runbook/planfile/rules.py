@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable, Iterator
 from typing import Any
 
 from runbook.model.durations import parse_duration
+from runbook.model.host_paths import is_within, separate_wal
 from runbook.model.network_address import host_key, is_loopback, share_one_machine
 from runbook.model.plan import default_client_urls
 from runbook.model.recovery_url import FRESHEST, snapshot_part
@@ -87,27 +88,27 @@ class View:
 
 def errors(view: View) -> Iterator[Complaint]:
     """Yield the errors of a restore plan that its schema cannot express."""
-    yield from run_errors(view)
+    yield from run_errors(view, moves_data=True)
     yield from _store(view)
     yield from _bump(view)
     yield from _own_steps(view)
 
 
-def run_errors(view: View) -> Iterator[Complaint]:
+def run_errors(view: View, *, moves_data: bool) -> Iterator[Complaint]:
     """Yield the errors in the keys that restores and repairs share."""
-    yield from host_errors(view)
+    yield from host_errors(view, moves_data=moves_data)
     yield from _mentions(view)
     yield from _webhooks(view)
 
 
-def host_errors(view: View) -> Iterator[Complaint]:
-    """Yield the errors in the hosts of any plan."""
+def host_errors(view: View, *, moves_data: bool = False) -> Iterator[Complaint]:
+    """Yield the errors in the hosts of any plan. Where etcd's data is only matters to one that ``moves_data``."""
     yield from _too_many_nodes(view)
     yield from _names(view)
     yield from _hosts(view)
     yield from _one_local(view)
     yield from _urls(view)
-    yield from _paths(view)
+    yield from _paths(view, moves_data)
 
 
 def _once(entries: Iterable[tuple[object, Where, str]], means: str) -> Iterator[Complaint]:
@@ -239,12 +240,16 @@ def _merged(view: View, own: Where) -> dict[str, tuple[str, Where, bool]]:
     return merged
 
 
-def _paths(view: View) -> Iterator[Complaint]:
+def _paths(view: View, moves_data: bool) -> Iterator[Complaint]:
     """Directories that the run moves, fills or removes must not overlap with each other or with other paths."""
-    yield from _placed(_path_faults(_merged(view, (*SPEC, "paths"))), view)
-    for at in _control_plane(view):
-        if view.given((*at, "paths")):
-            yield from _placed(_path_faults(_merged(view, (*at, "paths"))), view)
+    moves_whole = view.get((*SPEC, "restore", "strategy")) == "new-directory"
+    hosts = [at for at in _control_plane(view) if view.given((*at, "paths"))]
+    for at in (SPEC, *hosts):
+        paths = _merged(view, (*at, "paths"))
+        if not moves_data:
+            paths.pop("dataDir", None)
+            paths.pop("walDir", None)
+        yield from _placed(_path_faults(paths, moves_whole), view)
 
 
 def _placed(found: Iterable[tuple[Where, Where, str]], view: View) -> Iterator[Complaint]:
@@ -253,7 +258,7 @@ def _placed(found: Iterable[tuple[Where, Where, str]], view: View) -> Iterator[C
         yield (first if view.given(first) else second), message
 
 
-def _path_faults(paths: dict[str, tuple[str, Where, bool]]) -> Iterator[tuple[Where, Where, str]]:
+def _path_faults(paths: dict[str, tuple[str, Where, bool]], moves_whole: bool) -> Iterator[tuple[Where, Where, str]]:
     """Yield each fault with its location, and a second one in case the file does not have the first."""
     for key in DIRECTORIES:
         if key in paths and (faults := list(_lone(key, paths[key][0]))):
@@ -265,11 +270,18 @@ def _path_faults(paths: dict[str, tuple[str, Where, bool]]) -> Iterator[tuple[Wh
         if a not in paths or b not in paths or not (paths[a][2] or paths[b][2]):
             continue
         (left, left_at, _), (right, right_at, here) = paths[a], paths[b]
+        advice = "use separate paths"
+        if a == "dataDir" and b == "walDir" and not separate_wal(left, right):
+            continue
+        if a == "dataDir" and b != "workspace" and _is_beside_member(right, left):
+            if not moves_whole:
+                continue
+            advice = "new-directory would move it away with the old data, so set spec.restore.strategy to swap"
         if relation := _relation(right, left):
-            message = f"{b} ({right}) {relation} {a} ({left}); use separate paths"
+            message = f"{b} ({right}) {relation} {a} ({left}); {advice}"
             yield (right_at, left_at, message) if here else (left_at, right_at, message)
     for f in FILES:
-        if "workspace" in paths and f in paths and _inside(paths["workspace"][0], paths[f][0]):
+        if "workspace" in paths and f in paths and is_within(paths["workspace"][0], paths[f][0]):
             (value, where, _), (file, file_at, _) = paths["workspace"], paths[f]
             yield where, file_at, f"workspace ({value}) is inside the file {f} ({file}); use separate paths"
 
@@ -278,23 +290,24 @@ def _lone(key: str, value: str) -> Iterator[str]:
     """Yield the faults of one directory, regardless of the others."""
     if SYSTEM.fullmatch(value):
         yield f"found {shown(value)}, a system directory; allowed: a directory below it"
-    elif any(_inside(value, top) for top in KERNEL):
+    elif any(is_within(value, top) for top in KERNEL):
         yield f"found {shown(value)}, which is in a kernel file system; allowed: a directory on a disk"
-    elif key == "workspace" and any(_inside(value, top) for top in VOLATILE):
+    elif key == "workspace" and any(is_within(value, top) for top in VOLATILE):
         kept = "which is emptied at every reboot, and a run would lose the manifests that it keeps there"
         yield f"found {shown(value)}, {kept}; allowed: a directory on a disk"
-    if _inside(value, LOCK):
+    if is_within(value, LOCK):
         yield f"found {shown(value)}; {LOCK} is the lock file of all runs: use another path"
 
 
-def _inside(path: str, top: str) -> bool:
-    return path == top or path.startswith(top.rstrip("/") + "/")
+def _is_beside_member(path: str, data_dir: str) -> bool:
+    """A swap renames only ``member``, so the data directory may hold other things, such as the log or certificates."""
+    return path != data_dir and is_within(path, data_dir) and not is_within(path, f"{data_dir}/member")
 
 
 def _relation(one: str, other: str) -> str:
     if one == other:
         return "is the same as"
-    return "is inside" if _inside(one, other) else "contains" if _inside(other, one) else ""
+    return "is inside" if is_within(one, other) else "contains" if is_within(other, one) else ""
 
 
 def node_names(view: View) -> list[str]:

@@ -242,3 +242,18 @@ def api_address(settings: Mapping[str, Setting]) -> ApiServer | None:
     if not port or port > 65535 or bound is None:
         return None
     return ApiServer("" if bound.is_unspecified else str(bound), port)
+
+
+_ETCD_DEFAULTS = {
+    "name": "default",
+    "listen-peer-urls": "http://localhost:2380",
+    "listen-client-urls": "http://localhost:2379",
+    "initial-advertise-peer-urls": "http://localhost:2380",
+    "advertise-client-urls": "http://localhost:2379",
+}
+
+
+def with_etcd_defaults(settings: Mapping[str, Setting]) -> dict[str, Setting]:
+    """Add etcd's own name and URLs, on which packages and clusters of one member rely."""
+    defaults = {name: Setting(value, f"the default of --{name}") for name, value in _ETCD_DEFAULTS.items()}
+    return defaults | dict(settings)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Generator, Mapping
 from dataclasses import dataclass
+from enum import StrEnum
 from typing import TypeVar
 
 from runbook.model.step import Command, Result
@@ -64,6 +65,69 @@ class MissingFile:
     """What the host has at that path: directory, file, empty, other or none."""
 
 
+class Purpose(StrEnum):
+    """What a path is to a service. HOME is its working directory, and OUTPUT a file for its messages."""
+
+    PROGRAM = "program"
+    HOME = "home"
+    INPUT = "input"
+    OUTPUT = "output"
+    DATA = "data"
+    WAL = "wal"
+
+
+class Lack(StrEnum):
+    """What a service's user cannot do with a path."""
+
+    EXIST = "exist"
+    """The directory is missing."""
+    ENTER = "enter"
+    READ = "read"
+    RUN = "run"
+    WRITE = "write"
+    CREATE = "create"
+    CONTENT = "content"
+    """It cannot use a part of etcd's data."""
+    OWN = "own"
+    """The directory is another's. That only matters to a restore which copies its owner."""
+
+
+@dataclass(frozen=True)
+class Denial:
+    """``path``, with this owner and mode, keeps a service from the path that is ``needed``."""
+
+    purpose: Purpose
+    needed: str
+    lack: Lack
+    path: str
+    uid: int = 0
+    gid: int = 0
+    mode: str = ""
+
+    @property
+    def is_of_data(self) -> bool:
+        """Whether it concerns one of etcd's directories or their content, and not the way there."""
+        return self.purpose in (Purpose.DATA, Purpose.WAL) and self.lack is not Lack.ENTER
+
+
+@dataclass(frozen=True)
+class Access:
+    """What the host has said when it was asked as a service's user."""
+
+    user: str
+    owner: str = ""
+    """The user and the group, for a plan."""
+    uid: int = 0
+    gid: int = 0
+    denials: tuple[Denial, ...] = ()
+    has_log: bool = True
+    """False for an etcd that would start without data."""
+    unknown_user: str = ""
+    unknown_group: str = ""
+    untested: str = ""
+    """Why the host could not be asked."""
+
+
 @dataclass(frozen=True)
 class HealthProbe:
     """A probe whose failure makes the kubelet kill the container, at the earliest ``kills_after`` its start."""
@@ -119,6 +183,7 @@ class Service:
     etcd_urls: tuple[str, ...] = ()
     """Where etcd listens for clients, or where an API server expects it."""
     missing: tuple[MissingFile, ...] = ()
+    access: Access | None = None
     probes: tuple[HealthProbe, ...] = ()
     at_boot: str = ""
     """A unit's state in `systemctl is-enabled`."""

@@ -70,6 +70,10 @@ class Cure(StrEnum):
     SALVAGE = "salvage"
 
 
+COMMAND = "command"
+"""The key in a problem's ``details`` of the command line that corrects it. Its remedy ends with that line."""
+
+
 class Look(NextStep):
     """A command that only shows more of a problem, such as a log."""
 

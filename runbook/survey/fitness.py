@@ -7,6 +7,7 @@ from runbook.survey.analyzers.services import failing_services
 from runbook.survey.analyzing import analyze
 from runbook.survey.cause import Layer, Problem
 from runbook.survey.causes.exits import UNKNOWN
+from runbook.survey.causes.machine import PERMISSION_DENIED
 from runbook.survey.causes.services import MANIFEST_COPY, NO_CONTAINER
 from runbook.survey.facts import Facts
 
@@ -14,7 +15,8 @@ from runbook.survey.facts import Facts
 def lasting_problems(facts: Facts) -> list[Problem]:
     """Return what neither a start nor new data would cure.
 
-    Left out is what may follow from etcd's data, and what only the facts of the certificates can judge.
+    Left out is what may follow from etcd's data, and what only the facts of the certificates can judge. So is a
+    proven lack of access, because it depends on the plan how much of that remains.
     """
     return [
         one
@@ -22,5 +24,12 @@ def lasting_problems(facts: Facts) -> list[Problem]:
         if not one.cured_by
         and one.cause not in (UNKNOWN, NO_CONTAINER, MANIFEST_COPY)
         and one.cause.layer not in (Layer.ETCD, Layer.CERTIFICATES)
+        and not _is_lack_of_access(facts, one)
         and "certificate" not in one.details
     ]
+
+
+def _is_lack_of_access(facts: Facts, problem: Problem) -> bool:
+    host = facts.host(problem.host)
+    service = host.services.of(problem.service) if host and host.services else None
+    return problem.cause is PERMISSION_DENIED and bool(service and service.access and service.access.denials)

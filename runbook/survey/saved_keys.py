@@ -121,9 +121,12 @@ FORMS: Forms = {
     observation.Service: Form(
         "name origin is_unit show_log recent_log halt configured moved_to lookalikes invalid copies changed_ago image "
         "version memory_limit has_host_network listens advertises etcd_urls missing probes at_boot running frozen age "
-        "restarts switched_off has_container has_image node_name differences exit log uncontained before_crictl"
+        "restarts switched_off has_container has_image node_name differences exit log uncontained before_crictl "
+        "access"
     ),
     observation.MissingFile: Form("path named_by is_mounted is_volume is_tls wanted found"),
+    observation.Access: Form("user owner uid gid denials has_log unknown_user unknown_group untested"),
+    observation.Denial: Form("purpose needed lack path uid gid mode"),
     observation.HealthProbe: Form("kind url kills_after is_served status listens_by"),
     observation.Exit: Form("code reason ago lasted fatal telling log"),
 }

@@ -12,7 +12,7 @@ from runbook.model.network_address import host_and_port, is_own, url_address
 from runbook.model.plan import Node
 from runbook.model.services import ETCD
 from runbook.supervisors.observation import HealthProbe, MissingFile
-from runbook.survey import logs
+from runbook.survey import logs, service_access
 from runbook.survey.cause import Cure, Log, Need, Problem, Severity
 from runbook.survey.causes import services as causes
 from runbook.survey.causes.exits import FILE_MISSING
@@ -27,7 +27,7 @@ _KINDS = {"none": "is missing", "empty": "is an empty file", "directory": "is a 
 
 def problems(view: ServiceView) -> Iterator[Problem]:
     """Yield them all."""
-    for look in (_manifest, _copies, _files, _addresses, _network, _probes):
+    for look in (_manifest, _copies, _files, service_access.problems, _addresses, _network, _probes):
         yield from look(view)
 
 

@@ -14,7 +14,7 @@ from runbook.base.text import listed, plural, printable
 from runbook.model.services import COMPONENTS
 from runbook.sources.copies.copy import Kind, State
 from runbook.survey.analyzers.api import REFUSED_WRITE
-from runbook.survey.cause import Cure, Layer, Look, Problem
+from runbook.survey.cause import COMMAND, Cure, Layer, Look, Problem
 from runbook.survey.facts.etcd import NOT_NAMED, Cluster, Data
 from runbook.triage import evidence
 from runbook.triage.choices import Choice
@@ -323,6 +323,8 @@ def offered(s: Situation, ways: Sequence[Way]) -> list[Way]:
 
 def _remedy(one: Problem, way: Way) -> str:
     """Return the remedy, and what the plan does of it; "" if the recommended restore is the remedy."""
+    if command := one.details.get(COMMAND):  # it gets a line of its own, which is never wrapped
+        return one.remedy.removesuffix(f": {command}")
     if one.is_fault and one.cured_by and not one.prevents:
         if way.source and way.id in one.cured_by:
             return ""

@@ -75,7 +75,7 @@ from runbook.model.step import Action, Command, Result, RunInputs, Target
 from runbook.model.transport import Witness
 from runbook.sources.copies.search import SEARCH
 from runbook.sources.opening.on_node import Fetched, There
-from runbook.supervisors import observing
+from runbook.supervisors import access, observing
 from runbook.supervisors.static_pods import manifest_files, observer
 from runbook.supervisors.static_pods.blank_host import IS_BLANK
 from runbook.supervisors.static_pods.observer import probes
@@ -359,6 +359,7 @@ def _script(n: Target, text: str, arguments: Sequence[str]) -> str:
     if text in silent:
         return ""
     for_each_path = {
+        access.ACCESS: "ids\t0\t0\n",
         observing.FILE_KINDS: "file\n",
         disks.DATABASES: f"66305:12 {20 << 20} 0\n",
         data.STAT: "0 0 700 root root 60 directory\n",

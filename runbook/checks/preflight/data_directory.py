@@ -126,10 +126,11 @@ class Ownership(Surveyed, id="Ownership"):
 
     def asks(self, n: Target) -> Sequence[Command]:
         """The data directory, which is the model for the new data."""
-        return [script(OWNER, n.node.paths.data_dir)] if is_member(n) else ()
+        user = "" if n.plan.restore.owner == "keep" else n.plan.restore.owner.partition(":")[0]
+        return [script(OWNER, n.node.paths.data_dir, user)] if is_member(n) else ()
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """With ``owner: keep``, the new data gets the old data's owner, even if that is wrong."""
+        """``ServicesStart`` tests the access to the directories, and the owner that ``keep`` would copy."""
         configs = member_configs(answers)
         for node, (result,) in heard(answers, plan.members):
             facts = dict(line.partition(" ")[::2] for line in result.out.splitlines())
@@ -143,19 +144,17 @@ class Ownership(Surveyed, id="Ownership"):
                 look = ssh_command(node, "ls", "-lZ", path)
                 do = f"install coreutils with SELinux support on the host; to see the labels: {look}"
                 yield self.blocks(node.name, saw, do)
-            if len(owner) == 3 and owner[0] != str(runs_as) and runs_as != 0 and plan.restore.owner == "keep":
+            if member and member.account.is_limited and facts.get("planned", str(runs_as)) != str(runs_as):
                 wrong = True
-                saw = (
-                    f"{member and member.file_name} runs etcd as user {runs_as}, but {path} belongs to user "
-                    f"{owner[0]}, and the restored data would too"
-                )
-                yield self.warns(node.name, saw, f"set spec.restore.owner, for example {runs_as}:{runs_as}")
+                saw = f"{member.file_name} runs etcd as the user {member.account.user}"
+                saw += f", who could not use data that belongs to {plan.restore.owner}"
+                yield self.blocks(node.name, saw, f'set spec.restore.owner to "{member.account.owner}"')
             mode = facts.get("owner", "").split()[-1:]
             if mode and mode[0][-2:] != "00":
                 wrong = True
                 saw = f"{path} has mode {mode[0]} instead of 700, so other users can reach the cluster's Secrets"
                 do = f"correct the mode after the restore: {ssh_command(node, 'chmod', '700', path)}"
                 yield self.warns(node.name, saw, do, LATER)
-            if not wrong and facts:
+            if not wrong and owner:
                 label = f", label {facts['label']}" if "label" in facts else ""
-                yield self.ok(node.name, f"{path} belongs to {':'.join(owner[:2])}, and etcd can use it{label}")
+                yield self.ok(node.name, f"{path} belongs to {':'.join(owner[:2])}{label}")

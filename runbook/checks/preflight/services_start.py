@@ -7,6 +7,7 @@ from typing import Any
 
 from runbook.checks import concerns
 from runbook.checks.facts import host as host_facts
+from runbook.checks.preflight import service_access
 from runbook.checks.surveyed import Surveyed
 from runbook.model.check import Answers
 from runbook.model.finding import Finding
@@ -14,7 +15,7 @@ from runbook.model.plan import Node, Plan, Worker
 from runbook.model.services import API_SERVER
 from runbook.model.step import RunInputs
 from runbook.survey import fitness
-from runbook.survey.cause import TO_RUN_API, TO_RUN_ETCD, Need, Problem, Severity
+from runbook.survey.cause import COMMAND, TO_RUN_API, TO_RUN_ETCD, Need, Problem, Severity
 from runbook.survey.causes.kubelet import KUBELET_CREDENTIALS, KUBELET_FAILS
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.kubelet import KUBELET
@@ -46,6 +47,11 @@ def _is_settled(plan: Plan, host: HostFacts, problem: Problem) -> bool:
     return bool(service and service.invalid and not plan.repair)
 
 
+def _may_block(problem: Problem, bound: RunInputs) -> bool:
+    """A rollback is the last way out, so only what a printed command corrects may hold it up."""
+    return not bound.back.number or COMMAND in problem.details
+
+
 class ServicesStart(Surveyed, id="ServicesStart"):
     """Nothing is known to keep the services from starting."""
 
@@ -69,8 +75,8 @@ class ServicesStart(Surveyed, id="ServicesStart"):
         return self.findings(plan, bound, Facts(tuple(HostFacts(node, **found) for node, found in hosts.items())))
 
     def findings(self, plan: Plan, bound: RunInputs, facts: Facts) -> Iterator[Finding]:
-        """What may have been corrected since only warns. So does everything before a rollback, the last way out."""
-        problems = fitness.lasting_problems(facts)
+        """What may have been corrected since only warns."""
+        problems = [*fitness.lasting_problems(facts), *service_access.problems(plan, bound, facts)]
         for host in facts.hosts:
             own = [one for one in problems if one.host == host.name and not _is_settled(plan, host, one)]
             if not _needs(plan, plan.node(host.name)):
@@ -79,7 +85,7 @@ class ServicesStart(Surveyed, id="ServicesStart"):
             for one in own:
                 if one.may_be_over:
                     yield self.warns(host.name, one.evidence, f"unless that is done: {one.remedy}")
-                elif one.prevents & _needs(plan, plan.node(host.name)) and not bound.back.number:
+                elif one.prevents & _needs(plan, plan.node(host.name)) and _may_block(one, bound):
                     yield self.blocks(host.name, one.evidence, one.remedy)
                 else:
                     yield self.warns(host.name, one.evidence, one.remedy)

@@ -1,7 +1,12 @@
-# Argument: data directory. Prints user ID, group ID and mode of the directory and of its member directory; with
-# SELinux also the label, and whether chcon is missing.
+# Arguments: data directory, the plan's user or "". Prints that user's ID; the user ID, group ID and mode of the
+# directory and of its member directory; with SELinux also the label, and whether chcon is missing.
 
 d=$1
+case ${2:-} in
+  '') ;;
+  *[!0-9]*) if planned=$(id -u -- "$2" 2> /dev/null); then echo "planned $planned"; fi ;;
+  *) echo "planned $2" ;;
+esac
 [ -d "$d" ] || exit 0
 echo "owner $(must stat -L -c '%u %g %a' -- "$d")"
 [ -d "$d/member" ] && echo "member $(must stat -L -c '%u %g %a' -- "$d/member")"

@@ -15,7 +15,7 @@ from runbook.checks.member_settings import differences
 from runbook.checks.repair.walk import EDITED_FLAGS, removes_force
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd_config, repair_files
-from runbook.hosts.commands import ask, ssh_command
+from runbook.hosts.commands import ssh_command
 from runbook.model.check import Answers, heard
 from runbook.model.finding import LATER, Finding
 from runbook.model.plan import Node, Plan, Worker
@@ -134,17 +134,16 @@ class RepairUnit(Surveyed, id="RepairUnit"):
         return place in plan.members and bool(concerns.repairs_on(plan, place.name))
 
     def asks(self, n: Target) -> Sequence[Command]:
-        """The unit after the edit, and whether etcd's data directory exists."""
+        """The unit after the edit."""
         if not self.concerns(n.plan, n.place):
             return ()
         name = n.plan.runs_as.etcd_unit
-        repaired = unit.read_as_repaired(name, repair_files.joins(n.plan, n.name))
-        return [repaired, ask("test", "-d", n.node.paths.data_dir)]
+        return [unit.read_as_repaired(name, repair_files.joins(n.plan, n.name))]
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The files belong to the cluster's installer, so the responder is told which ones change."""
         name = plan.runs_as.etcd_unit
-        for node, (then, directory) in heard(answers, plan.members):
+        for node, (then,) in heard(answers, plan.members):
             now = CONFIG.of(answers)[node].answer
             before, after = (unit.units(result.out).get(name) for result in (now, then))
             after = _with_mended_config(after, repair_files.joins(plan, node.name)) if after else None
@@ -153,10 +152,6 @@ class RepairUnit(Surveyed, id="RepairUnit"):
                 yield self.blocks(node.name, f"cannot read {name}: {now.tail(1) if now.err else 'no answer'}", look)
             elif faults := list(_faults(plan, node, before, after)):
                 yield from (self.blocks(node.name, saw, f"{do}; {look}") for saw, do in faults)
-            elif repair_files.joins(plan, node.name) and before.owner("user") and not directory.ok:
-                user, data = before.facts.get("User", ""), node.paths.data_dir
-                create = ssh_command(node, "install", "-d", "-m", "700", "-o", user, data)
-                yield self.blocks(node.name, f"{data} is missing, and must belong to {user}", f"create it: {create}")
             elif edited := [path for path, text in _texts(before).items() if _texts(after).get(path) != text]:
                 saw = f"the repair edits {listed(edited)}"
                 if host_config.member(before).forces_new_cluster:

@@ -78,8 +78,9 @@ class _StillNoAlarm(Check, id="EtcdHealthy"):
 
 def _hashes_of_all(n: Target) -> Command:
     """Return the command for the hashes of all members; with absent nodes, the others are listed by name."""
-    words = [word for word in etcdctl(n, timeout=hashing(n), everyone=True).words() if word != "--cluster"]
-    return script(HASHES, "" if n.bound.absent else "--cluster", *words, timeout=hashing(n) + 20)
+    asked = etcdctl(n, timeout=hashing(n), everyone=True).words()
+    words = [word for word in asked if word != "--cluster"]
+    return script(HASHES, "--cluster" if "--cluster" in asked else "", *words, timeout=hashing(n) + 20)
 
 
 def _hashes(n: Target, result: Result) -> str:

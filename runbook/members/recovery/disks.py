@@ -43,6 +43,7 @@ from runbook.members.recovery.rebuild import opened, readable
 from runbook.members.recovery.stored_values import StoredValues
 from runbook.members.remote_database import position_at_once, position_in
 from runbook.members.remote_reader import Unanswered, Unreadable
+from runbook.model.host_paths import is_within
 from runbook.model.step import Command, Result, Target
 from runbook.stores.copying import shared_copy
 from runbook.stores.copying.host_files import HostFiles
@@ -475,6 +476,8 @@ class HostDisk(Disk):
             hidden = PurePosixPath(member_dir).parent
             if hidden.name.startswith("."):
                 self._other_logs = [f"{hidden}/wal", f"{self._paths.wal_dir}/{hidden.name}"]
+            elif is_within(self._paths.wal_dir, self._paths.data_dir):  # a copy of the whole data directory
+                self._other_logs = [f"{hidden}{self._paths.wal_dir.removeprefix(self._paths.data_dir)}"]
 
     def close(self) -> None:
         """Also drop the connection."""

@@ -19,7 +19,7 @@ from runbook.cluster.commands import (
 )
 from runbook.model import data_places
 from runbook.model.services import ETCD
-from runbook.model.step import Command, Probe, Result, Target, probe
+from runbook.model.step import NOTHING, Command, Probe, Result, Target, probe
 from runbook.procedures.etcd import new_directory, scripts
 
 INTO_DATA, INTO_WAL = "/proc/self/fd/7/data", "/proc/self/fd/8/data"
@@ -104,6 +104,35 @@ def unrestored(n: Target) -> Probe:
     hidden = [f"{place}/.{run}.{name}" for place in (data, wal) if place for name in names]
     says = "no restored data is left next to the current data"
     return look(says, scripts.ABSENT, f"{n.generation_dir}/restored", *hidden, timeout=n.plan.timeouts.command)
+
+
+def _owner_records(n: Target) -> dict[str, str]:
+    """Return the directories that get the plan's owner, each with the file that records the former one."""
+    if n.plan.restore.owner == "keep":
+        return {}
+    records = {}
+    if not n.plan.moves:  # a new directory has the owner of its data
+        records[n.node.paths.data_dir] = in_generation(n, "data-owner")
+    if n.node.paths.wal_dir:
+        records[n.node.paths.wal_dir] = in_generation(n, "wal-owner")
+    return records
+
+
+def hand_over(n: Target, *, back: bool = False) -> list[Command]:
+    """Give etcd's directories to the plan's owner. Any earlier, that could let etcd start on the wrong data."""
+    owner = "" if back else n.plan.restore.owner
+    return [
+        script(scripts.HAND_OVER, directory, owner, record, timeout=n.plan.timeouts.command)
+        for directory, record in _owner_records(n).items()
+    ]
+
+
+def handed_back(n: Target) -> Probe:
+    """Etcd's directories have their former owners."""
+    if not (records := _owner_records(n)):
+        return NOTHING
+    says = "etcd's directories have their former owners"
+    return look(says, scripts.ABSENT, *records.values(), timeout=n.plan.timeouts.command)
 
 
 def swap(n: Target) -> Command:

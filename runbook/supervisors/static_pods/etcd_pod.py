@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Iterator
 
 from runbook.cluster.host_config import Setting
+from runbook.model.host_paths import is_within
 from runbook.supervisors import dangers
 from runbook.supervisors.static_pods.pod_manifest import Container, StaticPod
 
@@ -52,7 +54,10 @@ def destroys(pod: StaticPod) -> Iterator[str]:
     yield from dangers.destroys(pod.settings)
     for name in ("data-dir", "wal-dir"):
         path = pod.flag(name)
-        hidden = pod.below(path) if path else ()
+        hidden = list(pod.below(path)) if path else []
+        if name == "data-dir":  # beside `member`, a volume may hold the log or the certificates
+            member = posixpath.normpath(posixpath.join(pod.main.working_dir, path, "member"))
+            hidden = [mount for mount in hidden if is_within(posixpath.normpath(mount), member)]
         if hidden:
             yield f"{', '.join(hidden)} is mounted inside --{name} and hides the data there"
     unread = "runbook cannot tell what this does to the data"

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from runbook.cluster.host_config import ApiServerConfig, HostConfig, MemberConfig, ServiceConfig
+from runbook.cluster.host_config import Account, ApiServerConfig, HostConfig, MemberConfig, ServiceConfig
 from runbook.model.services import API_SERVER, ETCD
 from runbook.supervisors.dangers import NEEDED_OF_API
+from runbook.supervisors.flags import with_etcd_defaults
 from runbook.supervisors.static_pods import address_holders, etcd_pod
 from runbook.supervisors.static_pods.manifest_files import File
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
@@ -33,8 +34,11 @@ def of_pod(pod: StaticPod, directory: str, name: str) -> ServiceConfig:
 
 def member(pod: StaticPod, directory: str) -> MemberConfig:
     """Return the settings of etcd's pod."""
+    shared = _shared(pod, directory, ETCD)
+    if pod.flag("data-dir"):  # otherwise the settings were not understood, or the pod keeps no data
+        shared["settings"] = with_etcd_defaults(pod.settings)
     return MemberConfig(
-        **_shared(pod, directory, ETCD),
+        **shared,
         config_file=pod.config_file or "",
         user=pod.user,
         group=pod.group,
@@ -64,4 +68,21 @@ def _shared(pod: StaticPod, directory: str, program: str) -> dict[str, Any]:
         "mounts": tuple(pod.mounted()),
         "image": pod.image,
         "version": pod.version,
+        "account": _account(pod),
     }
+
+
+def _account(pod: StaticPod) -> Account:
+    """An init container may correct the owner of any volume that it can write to."""
+    prepared = []
+    for _, source in pod.mounted():
+        if any(pod.writes_to(container, source) for container in pod.before):
+            prepared.append(source)
+    return Account(
+        user=str(pod.user or 0),
+        group=str(pod.group or 0),
+        further_groups=pod.further_groups,
+        is_limited=bool(pod.user) or not pod.main.may_override,
+        prepared=tuple(prepared),
+        created=tuple(source for _, source in pod.mounted()),
+    )

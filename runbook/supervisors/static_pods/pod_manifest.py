@@ -13,6 +13,7 @@ from functools import cached_property, lru_cache
 
 from runbook.base.untrusted import ParseError, Untrusted, brief, from_yaml
 from runbook.cluster.host_config import Setting
+from runbook.model.host_paths import is_within, separate_wal
 from runbook.model.plan import ApiServer
 from runbook.model.services import COMPONENTS
 from runbook.supervisors.flags import LONGEST, Settings, Word, api_address, etcd_settings, kubernetes_settings
@@ -73,6 +74,8 @@ class Container:
     elsewhere: Elsewhere = NOT_READ
     of_the_pod: tuple[str, ...] = ()
     """The variables that the kubelet takes from the pod's own fields, such as its address (``fieldRef``)."""
+    may_override: bool = True
+    """Whether it keeps the capability with which root overrides permissions."""
 
     @property
     def command(self) -> tuple[str, ...]:
@@ -125,6 +128,7 @@ class StaticPod:
     labels: Mapping[str, str] = field(default_factory=dict)
     others: Mapping[str, str] = field(default_factory=dict)
     before: tuple[Container, ...] = ()
+    further_groups: tuple[str, ...] = ()
 
     @cached_property
     def main(self) -> Container:
@@ -200,7 +204,7 @@ class StaticPod:
             if mount.volume in self.volumes and not mount.read_only:
                 sub = "" if mount.filled else mount.sub
                 place = posixpath.normpath(posixpath.join(self.volumes[mount.volume][0], sub))
-                if _holds(place, directory) or _holds(directory, place):
+                if is_within(directory, place) or is_within(place, directory):
                     return True
         return False
 
@@ -244,8 +248,10 @@ class StaticPod:
     @property
     def wal_dir(self) -> str | None:
         """The host directory of ``--wal-dir``; "" if the flag is missing, None if its mount is."""
-        path = self.flag("wal-dir")
-        return self.on_host(path) if path else ""
+        if not self.flag("wal-dir"):
+            return ""
+        path = self.on_host(self.flag("wal-dir"))
+        return path and separate_wal(self.data_dir or "", path)
 
     @property
     def user(self) -> int | None:
@@ -262,10 +268,6 @@ class StaticPod:
         """The image's tag without a leading v, such as ``3.5.16-0``; "" if the image has none."""
         base = posixpath.basename(self.image).partition("@")[0]
         return base.partition(":")[2].removeprefix("v")
-
-
-def _holds(directory: str, path: str) -> bool:
-    return f"{path.rstrip('/')}/".startswith(f"{directory.rstrip('/')}/")
 
 
 @lru_cache(maxsize=64)
@@ -291,7 +293,21 @@ def manifest(text: str, elsewhere: Elsewhere = NOT_READ) -> StaticPod:
         labels=_labels(meta),
         others=_other_volumes(spec),
         before=tuple(_container(c, NOT_READ) for c in spec.children("initContainers")),
+        further_groups=_further_groups(spec.maybe("securityContext")),
     )
+
+
+def _further_groups(security: Untrusted) -> tuple[str, ...]:
+    groups = (*security.texts("supplementalGroups"), security.text("fsGroup", ""))
+    return tuple(group for group in groups if group.isdecimal())
+
+
+def _may_override(security: Untrusted) -> bool:
+    def has(key: str) -> bool:
+        names = {name.upper().removeprefix("CAP_") for name in security.maybe("capabilities").texts(key)}
+        return bool(names & {"ALL", "DAC_OVERRIDE"})
+
+    return security.text("privileged", "").lower() in YES or has("add") or not has("drop")
 
 
 def _labels(meta: Untrusted) -> dict[str, str]:
@@ -316,6 +332,7 @@ def _container(c: Untrusted, elsewhere: Elsewhere) -> Container:
         hooks=tuple(hook for hook in ("postStart", "preStop") if "exec" in c.maybe("lifecycle").maybe(hook)),
         elsewhere=elsewhere,
         of_the_pod=tuple(v.text("name") for v in c.children("env") if "fieldRef" in v.maybe("valueFrom")),
+        may_override=_may_override(c.maybe("securityContext")),
     )
 
 

@@ -11,17 +11,10 @@ from runbook.base.untrusted import ParseError
 from runbook.cluster.host_config import ApiServerConfig, HostConfig, MemberConfig, Setting
 from runbook.model.services import API_SERVER, ETCD
 from runbook.supervisors import dangers
-from runbook.supervisors.flags import Settings, api_address, etcd_settings, kubernetes_settings
+from runbook.supervisors.flags import Settings, api_address, etcd_settings, kubernetes_settings, with_etcd_defaults
+from runbook.supervisors.systemd.account import account_of
 from runbook.supervisors.systemd.unit import Start, Unit
 
-DEFAULTS = {
-    "name": "default",
-    "listen-peer-urls": "http://localhost:2380",
-    "listen-client-urls": "http://localhost:2379",
-    "initial-advertise-peer-urls": "http://localhost:2380",
-    "advertise-client-urls": "http://localhost:2379",
-}
-"""etcd's own defaults, on which a distribution's package relies."""
 OTHER_ROOTS = ("RootDirectory", "RootImage", "BindPaths", "BindReadOnlyPaths", "TemporaryFileSystem", "DynamicUser")
 """With these settings, a path of the service may be another one on the host."""
 SAME = ("name", "data-dir", "wal-dir", "initial-advertise-peer-urls", "advertise-client-urls", "config-file")
@@ -67,7 +60,6 @@ def member(unit: Unit) -> MemberConfig:
     return MemberConfig(
         **_shared(unit, ETCD, settings),
         config_file=config.value if config else "",
-        program=next(iter(unit.of_kind("program")), unit.program),
         user=unit.owner("user"),
         group=unit.owner("group"),
         forces_new_cluster=bool(dangers.forces_new_cluster(settings)),
@@ -84,8 +76,8 @@ def _etcd(unit: Unit, start: Start) -> Settings:
 
 def _completed(found: Mapping[str, Setting]) -> dict[str, Setting]:
     given = {name: it for name, it in found.items() if it.value or it.filled}
-    defaults = {**DEFAULTS, "data-dir": f"{given['name'].value if 'name' in given else DEFAULTS['name']}.etcd"}
-    return {name: Setting(value, f"the default of --{name}") for name, value in defaults.items()} | given
+    settings = with_etcd_defaults(given)
+    return {"data-dir": Setting(f"{settings['name'].value}.etcd", "the default of --data-dir")} | settings
 
 
 def _outdated(unit: Unit, settings: Mapping[str, Setting]) -> Iterator[str]:
@@ -122,7 +114,9 @@ def _unclear(unit: Unit, read: Settings, needed: tuple[str, ...]) -> Iterator[st
 
 
 def _shared(unit: Unit, program: str, settings: Mapping[str, Setting]) -> dict[str, Any]:
-    home = unit.resolved("".join(unit.setting("WorkingDirectory")[-1:]).removeprefix("-") or "/")
+    working_dir = "".join(unit.setting("WorkingDirectory")[-1:])
+    home = unit.resolved(working_dir.removeprefix("-") or "/")
+    needs_home = working_dir and not working_dir.startswith("-") and not home.filled
 
     def on_host(path: str) -> str | None:
         whole = posixpath.normpath(posixpath.join(home.text, path))
@@ -135,4 +129,7 @@ def _shared(unit: Unit, program: str, settings: Mapping[str, Setting]) -> dict[s
         "readable": unit.runs(program),
         "on_host": on_host,
         "version": unit.version,
+        "account": account_of(unit),
+        "program": next(iter(unit.of_kind("program")), unit.program),
+        "working_dir": posixpath.normpath(home.text) if needs_home else "",
     }

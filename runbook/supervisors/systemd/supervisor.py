@@ -16,7 +16,7 @@ from runbook.cluster.file_edits import edit_and_check
 from runbook.cluster.host_config import HostConfig
 from runbook.model.services import API_SERVER, CLIENTS, COMPONENTS, ETCD
 from runbook.model.step import NOTHING, Action, Command, Probe, Result, probe
-from runbook.supervisors import observing
+from runbook.supervisors import access, observing
 from runbook.supervisors.base import Editor
 from runbook.supervisors.observation import Observation, Observing, Service
 from runbook.supervisors.systemd import host_config, scripts, state, unit
@@ -57,6 +57,9 @@ class Units(Editor):
         settings = {ETCD: config.member, API_SERVER: config.api}
         files = {name: observing.needed_files(settings.get(name)) for name in units}
         asked = {name: state.question(own, with_log=name in failing) for name, own in units.items()}
+        for name in units:
+            if question := access.question(settings.get(name)):
+                asked[f"{name} access"] = question
         answers = yield asked | {f"{name} files": observing.files_question(files[name]) for name in units}
         services = []
         for name, own in units.items():
@@ -71,6 +74,7 @@ class Units(Editor):
                 configured=seen.load != "not-found" and not seen.is_held,
                 invalid="" if seen.load in ("loaded", "not-found") else f"systemd has it as {seen.load}",
                 missing=tuple(observing.missing(files[name], observing.kinds(files[name], answers[f"{name} files"]))),
+                access=access.answered(settings.get(name), answers.get(f"{name} access")),
                 at_boot=seen.at_boot,
                 running=not seen.exit,
                 frozen=seen.frozen,
@@ -82,6 +86,10 @@ class Units(Editor):
             )
             services.append(observing.with_settings(service, settings.get(name)))
         return Observation(tuple(services))
+
+    def may_observe(self) -> Sequence[Command]:
+        """Only the settings show whether a unit has its own user."""
+        return [access.ANY_QUESTION]
 
     def show_log(self, name: str) -> tuple[str, ...]:
         """The unit's journal."""

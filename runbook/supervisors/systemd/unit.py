@@ -145,6 +145,11 @@ class Unit:
         """Return the numeric ``user`` or ``group``; None if the unit names none."""
         return whole(self._lines("machine", " ").get(kind, ""))
 
+    @property
+    def login_group(self) -> str:
+        """The primary group of its user; "" if the unit names none."""
+        return self._lines("machine", " ").get("login-group", "")
+
     @cached_property
     def _service(self) -> dict[str, list[str]]:
         found: dict[str, list[str]] = {}

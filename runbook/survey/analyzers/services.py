@@ -12,7 +12,7 @@ from runbook.model.network_address import host_and_port, loops_back
 from runbook.model.services import API_SERVER, CONTROLLERS, ETCD
 from runbook.survey import exits, logs, service_settings
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import Cure, Layer, Log, Look, Problem, Severity
+from runbook.survey.cause import COMMAND, Cure, Layer, Log, Look, Problem, Severity
 from runbook.survey.causes import exits as of_exits
 from runbook.survey.causes import machine as of_machine
 from runbook.survey.causes import services as causes
@@ -24,6 +24,8 @@ from runbook.survey.requests import log_of
 from runbook.survey.service_view import ServiceView, services
 
 _SAYS_LITTLE = (causes.POD_STOPPED, causes.NO_CONTAINER, causes.KILLED_REPEATEDLY, of_exits.DEPENDENCY_WAS_DOWN)
+_WHEN_LOCKED_OUT = (of_exits.UNKNOWN, of_exits.FILE_MISSING, PROGRAM_MISSING)
+"""What systemd's words look like if the service's user is missing, or cannot get as far as its program."""
 _KUBELET_WAITS = 200
 """Seconds for which a kubelet that finds no API server at its start may run no pod."""
 _RECONNECTS = 120
@@ -43,6 +45,8 @@ def failing_services(facts: Facts) -> Iterator[Problem]:
         if not (found := _running(view) if view.service.running else _stopped(view)):
             continue
         named = [one.cause for one in of_settings if one.is_fault and one.cause is not causes.MANIFEST_COPY]
+        if found.cause in _WHEN_LOCKED_OUT and any(COMMAND in problem.details for problem in of_settings):
+            continue
         if found.cause not in named and not (named and found.cause in _SAYS_LITTLE):
             yield _with_upgrade(view, found)
 
@@ -227,6 +231,9 @@ def _is_over(view: ServiceView, failure: Match) -> bool:
         return bool(host.disks and not any(disk.is_full for disk in host.disks.disks))
     if cause is causes.VOLUME_MISSING and re.search(r"is not a (?:file|directory)\b", failure.line):
         return not own.missing
+    # While a service is tried again and again, something that the test does not see is in its way, such as SELinux.
+    if cause is of_machine.PERMISSION_DENIED and own.access and view.is_left_alone:
+        return not (own.access.untested or own.access.denials)
     if cause is of_exits.CANNOT_JOIN and view.facts.etcd:  # only an etcd without a log tries to join
         return any(m.name == host.name and m.data is Data.INTACT for m in view.facts.etcd.members)
     if cause is of_machine.ADDRESS_MISSING and host.machine:

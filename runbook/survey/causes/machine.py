@@ -74,9 +74,9 @@ PERMISSION_DENIED = Cause(
     layer=Layer.HOST,
     title="A service may not use one of its files",
     remedy="correct the owner, mode or SELinux label of that file",
-    pattern="permission denied|operation not permitted",
+    pattern="[Pp]ermission denied|operation not permitted",
     found_in=(Log.SERVICE, Log.POD, Log.DAEMON),
-    symptoms=("permission denied",),
+    symptoms=("permission denied", "status=200/CHDIR"),
 )
 OUT_OF_MEMORY = Cause(
     id="out-of-memory",

@@ -58,6 +58,14 @@ VOLUME_MISSING = Cause(
     subject=FILE,
     symptoms=("MountVolume.SetUp failed", "hostPath type check failed"),
 )
+USER_MISSING = Cause(
+    id="user-missing",
+    layer=Layer.PODS,
+    title="A systemd service names a user or a group that the host lacks",
+    remedy="create it, or correct User= and Group=",
+    prevents=TO_START,
+    symptoms=("status=217/USER", "status=216/GROUP"),
+)
 SANDBOX_IMAGE_MISSING = Cause(
     id="sandbox-image-missing",
     layer=Layer.PODS,

@@ -109,7 +109,7 @@ OldDirectory:
   rollback: The restore has already set that directory aside.
 Ownership OwnerExists:
   rollback: The data gets its owner as in the restore, and before anything is stopped.
-  repairs: etcd writes its own data. RepairUnit requires the directory of a unit that has a user.
+  repairs: etcd writes its own data. ServicesStart tests the access of its user.
 Ownership:
   newMachines: There is no old data whose owner would be copied.
 WayBack KeptServer:

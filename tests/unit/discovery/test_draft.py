@@ -254,19 +254,14 @@ def _as(name: str, user: int = 1000) -> dict[str, str | None]:
     return edited(name, "etcd.yaml", ("  securityContext:\n    seccompProfile:", asked))
 
 
-def test_an_owner_that_the_disk_contradicts_is_kept_and_told() -> None:
-    draft = drafted(cluster(m2={"files": _as("m2")}))
-    assert draft.owner == "keep"
-    golden(*having("runAsUser 1000", draft.warnings))
+def test_hosts_with_different_users_keep_their_owners() -> None:
+    assert drafted(cluster(m2={"files": _as("m2")})).owner == "keep"
 
 
-def test_an_owner_that_agrees_is_silent() -> None:
-    machines = cluster(**{n: {"files": _as(n), "stat": "1000 1000 700 etcd etcd 60 directory"} for n in IPS})
-    draft = drafted(machines)
-    assert draft.owner == "keep"
+def test_the_data_goes_to_the_user_of_etcd_although_root_has_the_directory() -> None:
+    draft = drafted(cluster(**{n: {"files": _as(n)} for n in IPS}))
+    assert draft.owner == "1000:1000"
     assert draft.warnings == []
-    (note,) = draft.notes("owner")
-    assert note.endswith(": etcd:etcd 700")
 
 
 def test_where_no_old_data_is_the_manifest_says_whose_it_is() -> None:
@@ -662,21 +657,13 @@ def test_what_makes_no_plan_is_named_with_its_host(old: str, new: str, named: st
     assert "root@10.0.1.10 vi /etc/kubernetes/manifests/etcd.yaml" in caught.value.next[0]
 
 
-@pytest.mark.parametrize(
-    ("url", "plan"),
-    [("https://127.0.0.1:2379", True), ("http://0.0.0.0:2379", False), ("https://[::]:2379", False)],
-)
-def test_one_member_alone_may_advertise_the_loopback(url: str, plan: bool) -> None:
-    """Nobody else must reach it; but a plan cannot hold what is no address at all."""
+@pytest.mark.parametrize("url", ["https://127.0.0.1:2379", "http://0.0.0.0:2379", "https://[::]:2379"])
+def test_one_member_alone_may_advertise_the_loopback(url: str) -> None:
+    """Nobody else must reach it. If it advertises no address at all, it is asked where it listens."""
     one = replace(PLAN, nodes=PLAN.nodes[:1])
     files = edited("m1", "etcd.yaml", (CLIENTS, f"--advertise-client-urls={url}"))
     machine = Machine("m1", plan=one, living=("m1",), files=files)
-    if plan:
-        assert drafted([machine]).nodes[0].client_urls == (url,)
-        return
-    with pytest.raises(Refused, match=r"10\.0\.1\.10: --advertise-client-urls ") as caught:
-        drafted([machine])
-    assert url in caught.value.message
+    assert drafted([machine]).nodes[0].client_urls == ("https://127.0.0.1:2379",)
 
 
 def test_a_host_whose_manifests_another_run_has_parked() -> None:

@@ -134,7 +134,7 @@ WRONG: list[tuple[dict[str, Any], str]] = [
     ({"schedule": {"image": "Not An Image"}}, "spec.schedule.image"),
     ({"tools": {"uploads": "/opt"}}, "spec.tools.uploads"),
     ({"tools": {"upload": ["x"]}}, "spec.tools.upload"),
-    ({"paths": {"dataDir": "/etc"}}, "spec.paths.dataDir"),
+    ({"paths": {"workspace": "/etc"}}, "spec.paths.workspace"),
     ({"snapshot": {"from": "x"}}, "spec.snapshot"),
 ]
 

@@ -79,13 +79,6 @@ class RestoreAside(prepare.RestoreAside, id="RestoreAside"):
     short = "Restore the snapshot"
     after = "the host has kubeadm's files and the restored data; nothing was started"
 
-    def do(self, n: Target) -> Sequence[Action]:
-        wal = n.node.paths.wal_dir
-        return [
-            *[Command(("mkdir", "-p", "-m", "700", "--", wal), n.plan.timeouts.command)] * bool(wal),
-            *super().do(n),
-        ]
-
 
 class PlaceData(outage.SwapData, id="PlaceData"):
     """Put the restored data where etcd reads it. Undo: rename it to `discarded`, which `finish` removes."""

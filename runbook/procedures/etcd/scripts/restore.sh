@@ -7,6 +7,7 @@
 # They are those of the old member directory or, without one, of its parent. The snapshot is verified after it was read:
 # another intact one may have replaced it since the last check. Leftovers of an earlier attempt would block this one, so
 # they are removed, the marker first. The marker is written last: only it shows that the restore is complete.
+# A missing WAL directory gets the data's owner, and etcd's user can pass through any parent that is created.
 # shellcheck disable=SC3067 # dash, bash and BusyBox ash all have `test -O`
 
 set -eu
@@ -19,7 +20,17 @@ owner=$6
 shift 6
 rm -f -- "$dir/restored" "$dir/.restored"
 sync -d -- "$dir"
+umask 022
 mkdir -p -m 700 -- "$data"
+if [ -n "$wal" ] && [ ! -e "$wal" ]; then
+  like=$data
+  if [ -e "$data/member" ]; then like=$data/member; fi
+  mkdir -p -m 700 -- "${wal%/*}/.$run.wal"
+  chown -h --reference="$like" -- "${wal%/*}/.$run.wal"
+  mv -T -- "${wal%/*}/.$run.wal" "$wal"
+  sync -d -- "${wal%/*}/"
+fi
+umask 077
 rm -rf -- "$data/.$run.restoring" "$data/.$run.restored"
 mkdir -m 700 -- "$data/.$run.restoring"
 exec 7< "$data/.$run.restoring"
@@ -64,6 +75,7 @@ for place in "$data" "$wal"; do
     fi
     if [ -e "$place/member" ]; then
       chmod --reference="$place/member" -- "$new/member"
+      chmod u+rwx -- "$new/member"
     fi
     if command -v selinuxenabled > /dev/null; then
       if selinuxenabled; then

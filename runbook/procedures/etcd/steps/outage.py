@@ -147,16 +147,20 @@ class SwapData(Step, id="SwapData"):
         return _no_api_server(n)
 
     def do(self, n: Target) -> Sequence[Action]:
-        return [*supervisor(n).stop(ETCD, API_SERVER), *new_directory.around_swap(n, data.swap(n))]
+        return [*supervisor(n).stop(ETCD, API_SERVER), *data.hand_over(n), *new_directory.around_swap(n, data.swap(n))]
 
     def done(self, n: Target) -> Probe:
         return data.swapped(n)
 
     def undo(self, n: Target) -> Sequence[Action]:
-        return [*supervisor(n).stop(ETCD, API_SERVER), *new_directory.around_swap_back(n, data.swap_back(n))]
+        return [
+            *supervisor(n).stop(ETCD, API_SERVER),
+            *new_directory.around_swap_back(n, data.swap_back(n)),
+            *data.hand_over(n, back=True),
+        ]
 
     def undone(self, n: Target) -> Probe:
-        return data.unswapped(n) & new_directory.moved_back(n)
+        return data.unswapped(n) & new_directory.moved_back(n) & data.handed_back(n)
 
 
 class StartEtcd(Step, id="StartEtcd"):

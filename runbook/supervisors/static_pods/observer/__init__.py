@@ -17,7 +17,7 @@ from runbook.hosts import runtime
 from runbook.hosts.commands import ask, script
 from runbook.model.services import ETCD, KUBE_SYSTEM
 from runbook.model.step import Command, Result, Target
-from runbook.supervisors import log_lines, observing
+from runbook.supervisors import access, log_lines, observing
 from runbook.supervisors.observation import Exit, MissingFile, Observation, Observing, Service
 from runbook.supervisors.static_pods import blank_host, container_logs, crictl, host_config, manifest_files, scripts
 from runbook.supervisors.static_pods.observer import manifests, probes
@@ -47,6 +47,7 @@ def further_questions(n: Target) -> list[Command]:
     """Return the questions that depend on the first answers, for a preview."""
     return [
         script(observing.FILE_KINDS, "$FILES"),
+        access.ANY_QUESTION,
         script(LAST_EXIT, "$CONTAINER"),
         script(probes.PROBE, "$ADDRESS", "$URL"),
         image_question("$IMAGE"),
@@ -164,6 +165,7 @@ class _Pod:
             beside_etcd = f"{posixpath.dirname(config.moved_to)}/{name}.yaml"
             if beside_etcd in host.about("lookalike", name):
                 service = replace(service, moved_to=beside_etcd)
+        self._settings = settings
         self.files: list[MissingFile] = manifests.needed_files(pod, settings)
 
         called = (name, pod.container if pod else name)
@@ -200,6 +202,8 @@ class _Pod:
 
     def questions(self, fails: bool) -> Iterator[tuple[str, Command]]:
         seen = self._seen
+        if question := access.question(self._settings):
+            yield "access", question
         if self._ended and (not self._running or (seen.restarts and (seen.age or 0) < _RECENT)):
             yield "exit", script(LAST_EXIT, self._ended.id)
         if self._running and fails:
@@ -211,6 +215,7 @@ class _Pod:
 
     def service(self, answers: Mapping[str, Result], kinds: Mapping[str, str], statuses: Mapping[str, int]) -> Service:
         seen = replace(self._seen, missing=tuple(observing.missing(self.files, kinds)))
+        seen = replace(seen, access=access.answered(self._settings, answers.get(f"{self.name} access")))
         if (said := answers.get(f"{self.name} exit")) and self._ended:
             seen = replace(seen, exit=exit_of(said.out, self._host.now, self._ended.created))
         if self.probes:

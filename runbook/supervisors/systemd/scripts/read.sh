@@ -31,6 +31,7 @@ read_unit() {
   user=$(fact User) group=$(fact Group)
   {
     [ -z "$user" ] || echo "user $(id -u -- "$user")"
+    [ -z "$user" ] || echo "login-group $(id -gn -- "$user")"
     [ -z "$group" ] || echo "group $(getent group -- "$group" | cut -d : -f 3)"
     echo "host $(uname -n)"
     echo "machine $(cat /etc/machine-id)"

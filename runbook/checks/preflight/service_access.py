@@ -1,0 +1,76 @@
+"""Judge the access of the services' users as it will be once a plan has done its part. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from runbook.checks import concerns
+from runbook.model.host_paths import is_within
+from runbook.model.plan import Node, Plan
+from runbook.model.services import ETCD
+from runbook.model.step import RunInputs
+from runbook.supervisors.observation import Access, Denial, Lack, Purpose
+from runbook.survey import service_access
+from runbook.survey.cause import Problem
+from runbook.survey.causes.machine import PERMISSION_DENIED
+from runbook.survey.facts import Facts
+from runbook.survey.service_view import ServiceView
+
+
+def problems(plan: Plan, bound: RunInputs, facts: Facts) -> Iterator[Problem]:
+    """Yield what the plan leaves in each service's way. A fenced host counts too, because a plan may lift the fence."""
+    for host in facts.hosts:
+        if not host.services:
+            continue
+        for service in host.services.services:
+            if service.access:
+                yield from _of_service(plan, bound, ServiceView(facts, host, host.services, service), service.access)
+
+
+def _of_service(plan: Plan, bound: RunInputs, view: ServiceView, access: Access) -> Iterator[Problem]:
+    name = view.service.name
+    if access.untested:
+        evidence = f"could not test the access of the user {access.user}, as which {name} runs: {access.untested}"
+        remedy = f"make sure that this user can open the files that {view.service.origin} names"
+        yield replace(view.fault(PERMISSION_DENIED, evidence, remedy), prevents=frozenset())
+    node = plan.node(view.host.name)
+    denials = list(access.denials)
+    if name == ETCD and plan.repair:
+        denials = [denial for denial in denials if _hinders_repair(plan, node, denial)]
+    elif name == ETCD:
+        denials = [denial for denial in denials if _hinders_restore(plan, node, view, denial)]
+    if not denials:
+        return
+    problem = service_access.denied(view, access, denials)
+    if name == ETCD and not plan.repair and not bound.back.number:  # a run's plan cannot change its owner
+        with_owner = replace(plan.restore, owner=access.owner)
+        if not any(_hinders_restore(with_owner, node, view, denial) for denial in denials):
+            problem = replace(problem, remedy=f'set spec.restore.owner to "{access.owner}", or {problem.remedy}')
+    yield problem
+
+
+def _hinders_repair(plan: Plan, node: Node, denial: Denial) -> bool:
+    """A member that joins writes new data, and creates its WAL directory itself."""
+    if denial.lack is Lack.CONTENT:
+        return not concerns.moves_data(plan, node)
+    if denial.lack is Lack.EXIST and denial.purpose is Purpose.WAL:
+        return False
+    return denial.lack is not Lack.OWN
+
+
+def _hinders_restore(plan: Plan, node: Node, view: ServiceView, denial: Denial) -> bool:
+    """A restore replaces the content of etcd's directories, and creates those that are missing."""
+    if denial.lack is Lack.CONTENT:
+        return False
+    if denial.lack is Lack.EXIST and denial.purpose is Purpose.HOME:
+        # systemd may only be waiting for that directory, and would start an empty cluster while the run prepares.
+        return not (view.is_left_alone and is_within(node.paths.data_dir, denial.needed))
+    if plan.restore.owner == "keep":
+        return not (denial.lack is Lack.EXIST and denial.purpose is Purpose.WAL)
+    return not _is_cured_by_owner(node, denial)
+
+
+def _is_cured_by_owner(node: Node, denial: Denial) -> bool:
+    """The swap gives etcd's directories to the plan's owner, unless a link leads to them."""
+    return denial.lack is Lack.OWN or denial.path in (node.paths.data_dir, node.paths.wal_dir)

@@ -1,0 +1,13 @@
+"""How paths on a host relate to each other, by their text alone."""
+
+from __future__ import annotations
+
+
+def is_within(path: str, directory: str) -> bool:
+    """Return True if the path is that directory, or is below it."""
+    return f"{path.rstrip('/')}/".startswith(f"{directory.rstrip('/')}/")
+
+
+def separate_wal(data_dir: str, wal_dir: str) -> str:
+    """Return the WAL directory; "" if it is the one that etcd uses without ``--wal-dir``."""
+    return "" if wal_dir == f"{data_dir}/member/wal" else wal_dir

@@ -1,0 +1,120 @@
+"""Ask a host whether a service's user can use what the service opens at its start."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+from runbook.base.shell import load
+from runbook.base.text import printable
+from runbook.base.untrusted import whole
+from runbook.cluster.host_config import Account, MemberConfig, ServiceConfig
+from runbook.hosts.commands import script
+from runbook.model.host_paths import is_within
+from runbook.model.step import Command, Result
+from runbook.supervisors.observation import Access, Denial, Lack, Purpose
+from runbook.supervisors.observing import needed_files
+
+ACCESS = load(__file__, "access", "observe.ACCESS")
+ANY_QUESTION = script(ACCESS, "$USER", "$FILES")
+"""For a preview, which does not know the services' settings."""
+_STREAMS = ("default", "stdout", "stderr", "systemd/journal", "-")
+"""The values of ``--log-outputs`` and ``--audit-log-path`` that are no files."""
+
+
+@dataclass(frozen=True)
+class _Place:
+    purpose: Purpose
+    path: str
+
+
+def _places(config: ServiceConfig) -> list[_Place]:
+    return [place for place in _opened(config) if place.path.startswith("/") and place.path.isprintable()]
+
+
+def _opened(config: ServiceConfig) -> Iterator[_Place]:
+    """Even root needs its working directory, and etcd does not create the directory of its messages."""
+    yield _Place(Purpose.HOME, config.working_dir)
+    if config.flag("enable-log-rotation") != "true":
+        yield from _outputs(config, "log-outputs")
+    if not config.account.is_limited:
+        return
+    yield from _outputs(config, "audit-log-path")
+    yield _Place(Purpose.PROGRAM, config.program)
+    for file in needed_files(config):
+        if file.is_mounted:
+            yield _Place(Purpose.INPUT, file.path)
+    if isinstance(config, MemberConfig):
+        yield _Place(Purpose.DATA, config.data_dir or "")
+        yield _Place(Purpose.WAL, config.wal_dir or "")
+
+
+def _outputs(config: ServiceConfig, flag: str) -> Iterator[_Place]:
+    for path in config.urls(flag):
+        if path not in _STREAMS and not path.startswith("/dev/") and not config.settings[flag].filled:
+            yield _Place(Purpose.OUTPUT, config.on_host(path) or "")
+
+
+def _top(config: ServiceConfig, path: str) -> str:
+    """Return the directory from which the service reaches a path: its volume, or the root."""
+    volumes = [source for _, source in config.mounts if is_within(path, source)]
+    return max(volumes, key=len, default="/")
+
+
+def question(config: ServiceConfig | None) -> Command | None:
+    """Return the read-only question; None if nothing can be in the service's way."""
+    if not config or not config.readable or not (places := _places(config)):
+        return None
+    account = config.account
+    words = [account.user, account.group, " ".join(account.further_groups)]
+    words.append("login" if config.unit else "")
+    words.append("limited" if account.is_limited else "")
+    for place in places:
+        words += [place.purpose.value, _top(config, place.path), place.path]
+    return script(ACCESS, *words)
+
+
+def answered(config: ServiceConfig | None, answer: Result | None) -> Access | None:
+    """Parse the answer to :func:`question`, if that was asked."""
+    if config is None or answer is None:
+        return None
+    access = Access(printable(config.account.user), owner=printable(config.account.owner))
+    if not answer.ok:
+        return replace(access, untested=printable(replace(answer, out="").tail(1)) or "no answer in time")
+    places = {str(number): place for number, place in enumerate(_places(config))}
+    denials = []
+    for line in answer.out.splitlines():
+        match [printable(word) for word in line.split("\t")]:
+            case ["untested"]:
+                access = replace(access, untested="neither setpriv nor chroot can take on that user's rights")
+            case ["no-user", name]:
+                access = replace(access, unknown_user=name)
+            case ["no-group", name]:
+                access = replace(access, unknown_group=name)
+            case ["no-log"]:
+                access = replace(access, has_log=False)
+            case ["ids", uid, gid]:
+                access = replace(access, uid=whole(uid) or 0, gid=whole(gid) or 0)
+            case ["denied", number, lack, uid, gid, mode, path] if number in places and lack in tuple(Lack):
+                place = places[number]
+                denials.append(
+                    Denial(place.purpose, place.path, Lack(lack), path, whole(uid) or 0, whole(gid) or 0, mode)
+                )
+    return replace(access, denials=_lasting(list(dict.fromkeys(denials)), config.account, access.uid))
+
+
+def _lasting(denials: list[Denial], account: Account, uid: int) -> tuple[Denial, ...]:
+    """Leave out what the supervisor corrects at each start."""
+    corrected = list(account.prepared)
+    for denial in denials:
+        for directory in account.managed:
+            is_foreign = denial.path == directory and denial.uid != uid
+            is_missing = denial.lack is Lack.EXIST and denial.path == directory
+            if is_foreign or is_missing:
+                corrected.append(directory)
+    lasting = []
+    for denial in denials:
+        is_created = denial.lack is Lack.EXIST and not account.is_limited and denial.path in account.created
+        if not is_created and not any(is_within(denial.path, directory) for directory in corrected):
+            lasting.append(denial)
+    return tuple(lasting)

@@ -1,0 +1,54 @@
+"""The user of a unit's process, and the directories that systemd prepares for it; see systemd.exec(5)."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+
+from runbook.cluster.host_config import Account
+from runbook.supervisors.systemd.unit import Unit
+
+_MANAGED = {"StateDirectory": "/var/lib", "LogsDirectory": "/var/log", "RuntimeDirectory": "/run"}
+
+
+def account_of(unit: Unit) -> Account:
+    """With the prefix ``+`` or ``!``, a command runs as root whatever ``User=`` says."""
+    user = unit.facts.get("User") or "0"
+    group = unit.facts.get("Group") or unit.login_group
+    if re.match(r"[-@:]*(\+|!(?!!))", "".join(unit.setting("ExecStart"))):
+        user = "0"
+        group = ""
+    overrides = any("CAP_DAC_" in value.upper() for value in unit.setting("AmbientCapabilities"))
+    return Account(
+        user=user,
+        group=group,
+        further_groups=_words(unit, "SupplementaryGroups"),
+        is_limited=user not in ("0", "root") and not overrides,
+        managed=_managed(unit),
+        prepared=_paths_before_start(unit, r"\b(chown|setfacl)\b"),
+        created=_paths_before_start(unit, r"\b(mkdir|install)\b"),
+    )
+
+
+def _words(unit: Unit, key: str) -> tuple[str, ...]:
+    return tuple(unit.resolved(" ".join(unit.setting(key))).text.split())
+
+
+def _managed(unit: Unit) -> tuple[str, ...]:
+    directories = []
+    for key, parent in _MANAGED.items():
+        for name in _words(unit, key):
+            directories.append(posixpath.normpath(f"{parent}/{name.partition(':')[0]}"))
+    return tuple(directories)
+
+
+def _paths_before_start(unit: Unit, programs: str) -> tuple[str, ...]:
+    """Return the paths in those ``ExecStartPre=`` lines that run one of the programs."""
+    variables = {name: word.text for name, word in unit.start.variables.items()}
+    paths = []
+    for line in unit.setting("ExecStartPre"):
+        if program := re.search(programs, line):
+            arguments = unit.resolved(line[program.end() :]).text
+            arguments = re.sub(r"\$\{?(\w+)\}?", lambda variable: variables.get(variable[1], "$"), arguments)
+            paths += re.findall(r"""(?<=[\s"'])/[^\s"';&|]+""", arguments)
+    return tuple(map(posixpath.normpath, paths))

@@ -1,0 +1,149 @@
+"""What a service's user may not open, and the commands that give it access. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from runbook.base.errors import NextStep
+from runbook.base.text import some
+from runbook.hosts.commands import ssh_command
+from runbook.model.host_paths import is_within
+from runbook.model.services import ETCD
+from runbook.supervisors.observation import Access, Denial, Lack, Purpose
+from runbook.survey.cause import COMMAND, Need, Problem
+from runbook.survey.causes.machine import PERMISSION_DENIED
+from runbook.survey.causes.services import USER_MISSING
+from runbook.survey.service_view import ServiceView
+
+_VERBS = {Lack.ENTER: "enter", Lack.READ: "read", Lack.RUN: "run", Lack.WRITE: "write to", Lack.CONTENT: "use"}
+
+
+def problems(view: ServiceView) -> Iterator[Problem]:
+    """Yield what keeps the service from starting as it is. Lost data is another problem, which a restore cures."""
+    if not (access := view.service.access):
+        return
+    if access.unknown_user or access.unknown_group:
+        yield _unknown_account(view, access)
+    denials = []
+    for denial in access.denials:
+        if denial.lack is not Lack.OWN and not (denial.lack is Lack.EXIST and _is_above_data(view, denial)):
+            denials.append(denial)
+    if denials:
+        yield denied(view, access, denials)
+
+
+def _is_above_data(view: ServiceView, denial: Denial) -> bool:
+    is_home = view.service.name == ETCD and denial.purpose is Purpose.HOME
+    return denial.is_of_data or (is_home and is_within(view.host.place.paths.data_dir, denial.needed))
+
+
+def _unknown_account(view: ServiceView, access: Access) -> Problem:
+    if name := access.unknown_user:
+        kind = "user"
+        words: tuple[str, ...] = ("useradd", "--system", "--no-user-group", "--", name)
+    else:
+        name = access.unknown_group
+        kind = "group"
+        words = ("groupadd", "--system", "--", name)
+    command = ssh_command(view.host.place, *words)
+    evidence = f"{view.service.origin} names the {kind} {name}, which {view.host.name} does not have"
+    return _with_command(view, view.at_next_start(USER_MISSING, evidence, f"create it: {command}"), command)
+
+
+def denied(view: ServiceView, access: Access, denials: Sequence[Denial]) -> Problem:
+    """Return one problem for these denials, with one command line for all."""
+    service = view.service
+    denials = _outermost(denials)
+    obstacles = some([_described(denial) for denial in denials], 3)
+    evidence = f"{service.name} runs as the user {access.user} on {view.host.name}, but {obstacles}"
+    commands: list[tuple[str, ...]] = []
+    for denial in denials:
+        commands += _mending(access, denial)
+    advice = "create what is missing" if all(denial.lack is Lack.EXIST for denial in denials) else "give it access"
+    lacks_data = not access.has_log or any(d.lack is Lack.EXIST and _is_above_data(view, d) for d in denials)
+    if lacks_data and not service.running and not view.is_left_alone:
+        if service.is_unit:
+            advice = f"stop etcd, which would start an empty cluster, and {advice}"
+            commands.insert(0, ("systemctl", "stop", service.origin))
+        else:
+            advice += " just before the restore, because etcd may then start an empty cluster"
+    command = " && ".join(ssh_command(view.host.place, *words) for words in _merged(commands))
+    return _with_command(view, view.at_next_start(PERMISSION_DENIED, evidence, f"{advice}: {command}"), command)
+
+
+def _with_command(view: ServiceView, problem: Problem, command: str) -> Problem:
+    need = Need.START_ETCD if view.service.name == ETCD else Need.START_API  # a run waits for the controllers too
+    return replace(problem, prevents=frozenset({need}), steps=(NextStep(command),), details={COMMAND: command})
+
+
+def _outermost(denials: Sequence[Denial]) -> list[Denial]:
+    """Return one denial for each path. etcd's directories come first, because their remedy covers most."""
+    by_path: dict[str, Denial] = {}
+    for denial in sorted(denials, key=lambda denial: not denial.is_of_data):
+        by_path.setdefault(denial.path, denial)
+    return sorted(by_path.values(), key=lambda denial: denial.path)
+
+
+def _described(denial: Denial) -> str:
+    if denial.lack is Lack.EXIST:
+        return f"{denial.path} is missing"
+    if denial.lack is Lack.CREATE:
+        return f"cannot create {denial.path}"
+    if denial.lack is Lack.OWN:
+        return f"the restored data would belong to the user {denial.uid}, as {denial.path} does"
+    return f"cannot {_VERBS[denial.lack]} {denial.path} (owner {denial.uid}:{denial.gid}, mode {denial.mode})"
+
+
+def _mending(access: Access, denial: Denial) -> Iterator[tuple[str, ...]]:
+    """Yield commands that end with their path. They let nobody else read a file, and take none from another service."""
+    new = ("-o", str(access.uid), "-g", str(access.gid))
+    of_owner, of_group, _ = denial.mode.zfill(3)[-3:]
+    if denial.lack is Lack.EXIST:
+        yield "install", "-d", "-m", "700", *new, denial.path
+    elif denial.lack is Lack.CREATE:
+        yield "install", "-m", "600", *new, "/dev/null", denial.path
+    elif denial.is_of_data:
+        yield from _mending_data(access, denial)
+    elif denial.lack is Lack.RUN:
+        yield "chmod", "a+rx", denial.path
+    else:
+        right = {Lack.ENTER: "x", Lack.READ: "r", Lack.WRITE: "w"}.get(denial.lack, "r")
+        if denial.uid == access.uid:
+            yield "chmod", f"u+{right}", denial.path
+        elif denial.lack is Lack.ENTER and of_group != "0":
+            yield "chmod", "a+x", denial.path
+        elif denial.lack is not Lack.ENTER and denial.uid == 0:
+            yield "chown", str(access.uid), denial.path
+            if of_owner not in "67":
+                yield "chmod", f"u+{right}", denial.path
+        else:
+            yield "chgrp", str(access.gid), denial.path
+            yield "chmod", f"g+{right}", denial.path
+
+
+def _mending_data(access: Access, denial: Denial) -> Iterator[tuple[str, ...]]:
+    """A data directory such as /data may hold the files of other programs, which must keep their owners."""
+    directory = denial.needed
+    recursive: tuple[str, ...] = ("-R",)
+    if denial.purpose is Purpose.DATA and ETCD not in directory:
+        if "/member/" in f"{denial.path}/":
+            directory += "/member"
+        else:
+            recursive = ()
+    if not is_within(denial.path, directory):
+        directory += "/"  # so that chown follows the link
+    yield "chown", *recursive, f"{access.uid}:{access.gid}", directory
+    if denial.uid == access.uid or denial.mode.zfill(3)[-3] not in "67":
+        yield "chmod", *recursive, "u+rwX", directory
+
+
+def _merged(commands: Sequence[tuple[str, ...]]) -> list[tuple[str, ...]]:
+    """Join the commands that differ only in their path."""
+    paths: dict[tuple[str, ...], list[str]] = {}
+    for command in dict.fromkeys(commands):
+        if "/dev/null" in command:  # it takes only one target
+            paths[command] = []
+        else:
+            paths.setdefault(command[:-1], []).append(command[-1])
+    return [(*words, *targets) for words, targets in paths.items()]

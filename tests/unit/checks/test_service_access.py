@@ -1,0 +1,67 @@
+"""A lack of access blocks unless the plan itself cures it."""
+
+from dataclasses import replace
+
+import pytest
+
+from runbook.checks.preflight.services_start import ServicesStart
+from runbook.model.finding import Severity
+from runbook.model.plan import RepairPlan
+from runbook.model.repairs import Replace, Restart
+from runbook.model.step import RunInputs
+from runbook.supervisors.observation import Access, Denial, Lack, Purpose
+from tests.fake import sessions
+from tests.support.healthy_facts import healthy
+
+DATA = "/var/lib/etcd"
+WAL = "/var/lib/etcd/wal"
+
+
+def findings(operation, access, **state):
+    facts = healthy(3)
+    nodes = tuple(replace(host.place, paths=replace(host.place.paths, wal_dir=WAL)) for host in facts.hosts[:3])
+    plans = {
+        "keep": replace(sessions.plan(), nodes=nodes),
+        "owner": replace(sessions.plan(), nodes=nodes, owner="etcd:etcd"),
+        "restart": RepairPlan("test", nodes, repair=(Restart("m1"),)),
+        "replace": RepairPlan("test", nodes, repair=(Replace("m1"),)),
+    }
+    host = facts.hosts[0]
+    etcd = replace(host.services.of("etcd"), access=access, **state)
+    host = replace(host, services=replace(host.services, services=(etcd,)))
+    return list(ServicesStart().findings(plans[operation], RunInputs(), replace(facts, hosts=(host,))))
+
+
+@pytest.mark.parametrize(
+    ("denial", "blocked"),
+    [
+        (Denial(Purpose.DATA, DATA, Lack.WRITE, DATA), "keep restart replace"),
+        (Denial(Purpose.DATA, DATA, Lack.EXIST, DATA), "keep restart replace"),
+        (Denial(Purpose.DATA, DATA, Lack.WRITE, "/mnt/behind-a-link"), "keep owner restart replace"),
+        (Denial(Purpose.DATA, DATA, Lack.ENTER, "/var/lib"), "keep owner restart replace"),
+        (Denial(Purpose.DATA, DATA, Lack.OWN, f"{DATA}/member"), "keep"),
+        (Denial(Purpose.DATA, DATA, Lack.CONTENT, f"{DATA}/member/snap/db"), "restart"),
+        (Denial(Purpose.WAL, WAL, Lack.EXIST, WAL), ""),
+        (Denial(Purpose.WAL, WAL, Lack.WRITE, WAL), "keep restart replace"),
+        (Denial(Purpose.INPUT, "/etc/key", Lack.READ, "/etc/key"), "keep owner restart replace"),
+    ],
+)
+def test_who_is_blocked(denial, blocked):
+    for operation in ("keep", "owner", "restart", "replace"):
+        (finding,) = findings(operation, Access("etcd", uid=999, denials=(denial,)))
+        assert (finding.severity is Severity.BLOCKS) == (operation in blocked.split()), operation
+
+
+def test_no_empty_cluster_starts_once_the_working_directory_exists():
+    access = Access("0", denials=(Denial(Purpose.HOME, DATA, Lack.EXIST, DATA),))
+    down = {"is_unit": True, "origin": "etcd.service", "running": False}
+    (finding,) = findings("keep", access, **down)
+    assert finding.do.index("systemctl stop etcd.service") < finding.do.index("install -d")
+    assert "spec.restore.owner" not in finding.do
+    (finding,) = findings("keep", access, **down, switched_off=True)
+    assert finding.severity is Severity.OK
+
+
+def test_only_proof_blocks():
+    (finding,) = findings("keep", Access("etcd", untested="no answer in time"))
+    assert finding.severity is Severity.WARNS

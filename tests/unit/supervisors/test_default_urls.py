@@ -1,0 +1,24 @@
+"""An only member works without the URLs that others would need."""
+
+import pytest
+
+from runbook.supervisors.static_pods.host_config import member
+from runbook.supervisors.static_pods.pod_manifest import manifest
+
+
+@pytest.mark.parametrize(
+    ("flags", "client_url"),
+    [
+        ([], "http://localhost:2379"),
+        (["--listen-client-urls=https://0.0.0.0:2379"], "https://127.0.0.1:2379"),
+        (["--listen-client-urls=http://10.0.0.1:2379"], "http://10.0.0.1:2379"),
+        (["--listen-client-urls=http://[::]:2379", "--advertise-client-urls=http://[::]:2379"], "http://[::1]:2379"),
+        (["--listen-client-urls=http://[::]:2379", "--advertise-client-urls=http://cp:2379"], "http://cp:2379"),
+    ],
+)
+def test_a_pod_is_asked_where_it_answers(flags, client_url):
+    container = {"name": "etcd", "command": ["etcd", "--data-dir=/data", *flags]}
+    pod = manifest(str({"kind": "Pod", "metadata": {"name": "etcd"}, "spec": {"containers": [container]}}))
+    config = member(pod, "/etc/kubernetes/manifests")
+    assert config.client_urls == (client_url,)
+    assert config.peer_urls == ("http://localhost:2380",)
