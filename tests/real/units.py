@@ -18,6 +18,7 @@ from tests.real.kubespray import UNITS, sh, write
 from tests.real.schedules import machine, s3  # noqa: F401 - fixtures
 from tests.real.writer import Writer
 from tests.support.expiry import EXPIRE
+from tests.support.remedies import type_remedy
 from tests.support.units import DEBIAN
 from tests.unit.supervisors.unit_texts import CASES
 
@@ -257,4 +258,42 @@ def test_package_without_tls(desk: RealDesk, monkeypatch: pytest.MonkeyPatch) ->
     desk.runbook("run", desk.triage("snapshot", "--snapshot", f"file://{desk.store}?latest"), "--yes")
     assert writer.stored() == writer.acknowledged
     desk.runbook("finish", "--yes")
+    lab.crash(host.name)  # the next scenario needs a new cluster
+
+
+@pytest.mark.nodes(1)
+def test_own_user_with_log_inside(desk: RealDesk) -> None:
+    """A plan by hand for `User=etcd`, with the log in the data directory, is killed, resumed and rolled back."""
+    lab = desk.lab
+    (host,) = lab.nodes
+    pair = f"{kubespray.SSL}/member-{host.name}"
+    sh(lab, host, "systemctl stop etcd; id etcd || useradd --system etcd; mv /var/lib/etcd/member/wal /var/lib/etcd")
+    sh(lab, host, "echo ETCD_WAL_DIR=/var/lib/etcd/wal >> /etc/etcd.env; chown -R etcd: /var/lib/etcd /etc/ssl/etcd")
+    sh(lab, host, rf"sed -i 's|^User=root|User=etcd\nWorkingDirectory=/var/lib/etcd|' {UNITS}/etcd.service")
+    sh(lab, host, "chown -R root: /var/lib/etcd; systemctl daemon-reload; systemctl start etcd || :")
+    report = json.loads(desk.runbook("triage", *desk.hosts(), "--output=json").stdout)
+    assert report["problems"][0]["id"] == "permission-denied", report["problems"]
+    type_remedy(lab, report["problems"][0]["remedy"])
+    eventually("the API server answers", lambda: servers_not_ready(lab))
+
+    before = left(desk)
+    early, late = desk.snapshot_between_writers()
+    paths = {"etcdCA": f"{kubespray.SSL}/ca.pem", "etcdCert": f"{pair}.pem", "etcdKey": f"{pair}-key.pem"}
+    desk.write_plan(
+        nodes=[{"name": kubespray.member(host), "host": host.ip, "peerURLs": [host.url(2380)]}],
+        etcd={"runsAs": "systemd"},
+        paths={"walDir": "/var/lib/etcd/wal", **paths},
+        verify={},
+    )
+    sh(lab, host, f"chown root {kubespray.SSL}/ca.pem")
+    findings = json.loads(desk.runbook("preview", "--check", desk.plan, "--output=json", code=3).stdout)["findings"]
+    (blocker,) = [finding for finding in findings if finding["severity"] == "blocks"]
+    type_remedy(lab, blocker["do"])
+    with watches_end(lab), desk.outage("run and resume"):
+        desk.kill_at(("run", desk.plan, "--yes"), begins("SwapData"))
+        desk.runbook("resume")
+    desk.judge("resume")
+    roll_back(desk, early, late)
+    assert left(desk) == before
+    assert sh(lab, host, "find /var/lib/etcd ! -user etcd -o -name '.*' -o -path '*/member/wal'") == ""
     lab.crash(host.name)  # the next scenario needs a new cluster
