@@ -1,7 +1,8 @@
 """Snapshots, disks and shipped logs of real etcd members, each with the record of the writes that it has.
 
-The cluster runs for a day, and is then restored from an earlier snapshot, with or without a bump. Later it starts
-empty. Each step stands for an hour: the Leases say so, and the follower's clock.
+The cluster runs for a day. Then it gets a new CA, is restored with or without a bump, is rolled back, or is built anew.
+Two clones are made of it, and at last it starts empty. Each step stands for an hour: the follower's clock says so, and
+all Leases but one worker's.
 """
 
 from __future__ import annotations
@@ -34,7 +35,12 @@ HOUR = 3600
 OBJECTS = "/registry/configmaps/ledger/"
 NAMESPACE, CONFIG = cluster_data.NAMESPACE.decode(), cluster_data.CONFIG.decode()
 DEPLOYMENT = "/registry/deployments/default/shop"
-OURS = ("first", "bumped", "unbumped")
+OURS = ("first", "new-ca", "bumped", "unbumped", "rolled-back", "rebuilt")
+"""The histories that have run on the cluster's hosts."""
+CLONES = ("clone", "clone-with-our-ca")
+ROLLED_BACK_AFTER = 5
+"""Hours for which the restore with a bump has run, if it is rolled back."""
+WRONG_BY = (0, 600, HOUR, -HOUR, 12 * HOUR, 9600 * HOUR)
 
 
 @dataclass(frozen=True, eq=False)
@@ -48,6 +54,11 @@ class State:
     objects: dict[str, str]
     home: Path
     """Has snapshot.db, and for some states each member's data directory."""
+    earlier: frozenset[Path] = frozenset()
+    """The homes of the states that have led to it."""
+
+    def continues(self, other: State) -> bool:
+        return other is self or other.home in self.earlier
 
     @property
     def snapshot(self) -> Path:
@@ -68,10 +79,13 @@ class Pool:
     home: Path
     peers: dict[str, str]
     ca: str
+    new_ca: str = field(default_factory=authority)
     now: int = field(default_factory=lambda: int(time.time()))
     states: dict[str, list[State]] = field(default_factory=dict)
     shipped: dict[Path, State] = field(default_factory=dict)
     """The follower's files, each with the state at which it was written."""
+    loopback: dict[str, str] = field(default_factory=dict)
+    """The peer URLs on which the members listen. They stay, so a restore by hand gives the members their old IDs."""
 
     @property
     def key(self) -> Path:
@@ -86,6 +100,7 @@ class Writer:
         self.pool, self.history, self.members, self.etcd = pool, history, members, members[0]
         self.chance = seeds.chance(history, 1)
         self.writes, self.objects = (set(restored.writes), dict(restored.objects)) if restored else (set(), {})
+        self.earlier = {restored.home, *restored.earlier} if restored else set()
         self.store = pool.home / f"store-{history}"
         self.store.mkdir()
         plan = backup(pool.home, name="prod", store={"url": self.store.as_uri()}, encrypt={"recipients": [PUBLIC]})
@@ -103,12 +118,15 @@ class Writer:
             at = self.pool.now - (41 - hour) * HOUR
             for _ in range(self.chance.choice((0, 1, 1, 2, 3, 5)) if hour else 12):
                 self._write()
+            self._renew("worker", at + self.chance.choice(WRONG_BY))
             for number in reversed(range(renewals)):
                 revision = self._renew(f"node-{number % 2}", at - number)
             if hour % 5 == 3:
                 assert "header" in self.etcd.call("kv/compaction", revision=revision - 1, physical=True)
             home = self.pool.home / f"{self.history}-{hour}"
-            self._keep(State(self.history, at, revision, frozenset(self.writes), dict(self.objects), home), hour)
+            state = State(self.history, at, revision, frozenset(self.writes), dict(self.objects), home, frozenset(self.earlier))
+            self._keep(state, hour)
+            self.earlier.add(home)
 
     def _write(self) -> None:
         name = f"{self.history}-{len(self.writes)}"
@@ -160,15 +178,20 @@ def _writer(pool: Pool, history: str, restored: State | None = None, *flags: str
     program = programs.etcd(None, "3.5").path
     with sandbox() as box:
         members = [Member(box, program, name) for name in (pool.peers if history in OURS else ["m1"])]
-        urls = {m.name: pool.peers[m.name] or m.peer for m in members}
+        is_at_home = history not in (*CLONES, "foreign")
+        for m in members if is_at_home else ():
+            m.peer = pool.loopback.setdefault(m.name, m.peer)
+        urls = {m.name: (is_at_home and pool.peers[m.name]) or m.peer for m in members}
+        token = "etcd-cluster" if history == "unbumped" else history
         initial = ",".join(f"{name}={url}" for name, url in urls.items())
         for m in members:
             own = (f"--initial-cluster={initial}", f"--initial-advertise-peer-urls={urls[m.name]}")
             if restored:
-                where = (f"--name={m.name}", f"--data-dir={m.data}", f"--initial-cluster-token={history}")
+                where = (f"--name={m.name}", f"--data-dir={m.data}", f"--initial-cluster-token={token}")
                 words = ("snapshot", "restore", restored.snapshot, *where, *own, *flags)
                 box.run("etcdutl", [program.with_name("etcdutl"), *words], 120)
-            m.start(members, *own, "--heartbeat-interval=100", "--election-timeout=2000")
+            for_clients = f"https://cp{m.name[1:]}:2379" if is_at_home else m.url
+            m.start(members, *own, f"--advertise-client-urls={for_clients}", "--heartbeat-interval=100", "--election-timeout=2000")
         for m in members:
             m.wait()
         yield Writer(pool, history, members, restored)
@@ -183,11 +206,26 @@ def make(home: Path, peers: dict[str, str] | None = None, ca: str = "", objects:
     with _writer(pool, "first") as writer:
         writer.set_up(objects or usual, pool.ca)
         writer.live(range(24))
+        writer.history = "new-ca"
+        writer.set_up({}, pool.new_ca)
+        writer.live(range(24, 30))
     first = pool.states["first"]
     with _writer(pool, "bumped", first[14], "--bump-revision=1000000000", "--mark-compacted") as writer:
         writer.live(range(24, 34))
     with _writer(pool, "unbumped", first[19]) as writer:
         writer.live(range(24, 34))
+    bump = pool.states["bumped"][ROLLED_BACK_AFTER - 1].revision + 10**9 - first[-1].revision
+    with _writer(pool, "rolled-back", first[-1], f"--bump-revision={bump}", "--mark-compacted") as writer:
+        writer.live(range(24 + ROLLED_BACK_AFTER, 34))
+    with _writer(pool, "rebuilt") as writer:
+        anew = cluster_data.namespace_json("rebuilt", pool.now - 17 * HOUR - 600)
+        writer.set_up((objects or usual) | {NAMESPACE: anew}, pool.ca)
+        writer.live(range(24, 30))
+    with _writer(pool, "clone", first[17], "--bump-revision=1000000000", "--mark-compacted") as writer:
+        writer.set_up({}, authority())
+        writer.live(range(36, 41))
+    with _writer(pool, "clone-with-our-ca", first[-1]) as writer:
+        writer.live(range(36, 41), renewals=30)
     with _writer(pool, "empty") as writer:
         writer.set_up({NAMESPACE: cluster_data.namespace_json("started-empty", pool.now - 7 * HOUR - 600)}, pool.ca)
         writer.live(range(34, 37), renewals=30)

@@ -1,105 +1,226 @@
-"""Tell whether one copy has all writes of another. Pure.
+"""How two copies are related, and what shows it. Pure.
 
-A higher revision means that only within one history. A restore begins a new one: with a bump far above the old
-revisions, and without one by using them a second time. But it keeps the revision of each object, so these show where
-two copies have parted.
+The invariant: B continues A only if they are of one cluster, if B went through A's revision, and if nothing that B
+has from up to that revision contradicts A. B went through it if both are of one Raft log, or if B was restored from a
+state at or after it. A clock never shows that. ``docs/dev/data.md`` says what this cannot detect.
 """
 
 from __future__ import annotations
 
 import functools
+from dataclasses import dataclass
+from enum import StrEnum
 
 from runbook.etcd_files.format import inventory
 from runbook.etcd_files.format.object_names import ROUTINE
-from runbook.sources.copies.copy import CLOCKS_DIFFER, Copy, Kind, Writes
-
-_BUMP = 100_000_000
-"""A gap of so many revisions is taken for a restore's. etcd's manual suggests ten times as many."""
-_FASTEST = 10_000
-"""Revisions in a second. A cluster that seems to have written more was restored with a smaller bump."""
-_WITHOUT_API = 1000
-"""Revisions that etcd may make by itself after a snapshot, as the leases of events end."""
+from runbook.sources.copies.copy import BUMP, CLOCKS_DIFFER, Copy, Kind, Writes
 
 
-def was_restored(copy: Copy) -> bool:
-    """Return True if copies from an earlier time may have writes that this one lacks."""
-    return copy.restored or copy.revision >= _BUMP
+class Relation(StrEnum):
+    """What the first of two copies is to the second."""
+
+    SAME = "same"
+    CONTINUES = "continues"
+    PRECEDES = "precedes"
+    FORKED = "forked"
+    OTHER_CLUSTER = "other-cluster"
+    UNKNOWN = "unknown"
 
 
-def are_of_one_cluster(one: Copy, other: Copy) -> bool:
-    """Return True unless their UIDs differ."""
-    return not (one.uid and other.uid) or one.uid == other.uid
+@dataclass(frozen=True)
+class Lineage:
+    """A relation with its ``evidence``, which is a sentence about both copies."""
+
+    relation: Relation
+    evidence: str
+
+
+def relate(first: Copy, second: Copy) -> Lineage:
+    """Return the one relation that two copies have."""
+    if first.history and first.history == second.history:
+        return _within_an_election(first, second)
+    if difference := _other_cluster(first, second):
+        return Lineage(Relation.OTHER_CLUSTER, difference)
+    lineage = _by_content(first, second)
+    if lineage.relation in (Relation.CONTINUES, Relation.PRECEDES) and _ran_apart(first, second):
+        return Lineage(Relation.UNKNOWN, "they have other members at other addresses, so one may be of a clone")
+    return lineage
 
 
 def continues(later: Copy, earlier: Copy) -> bool:
     """Return True if ``later`` is the same state as ``earlier``, or a later one of its history."""
-    if later.history and later.history == earlier.history:
-        return (later.log_end, later.revision) >= (earlier.log_end, earlier.revision)
-    if later.revision < earlier.revision or not are_of_one_cluster(later, earlier) or _runs_backwards(later, earlier):
-        return False
-    if not (later.writes and earlier.writes):
-        return not is_bumped(later, earlier)
-    bump = min((later.revision - earlier.revision) // 2, _BUMP) if is_bumped(later, earlier) else 0
-    return _follows(later.writes, earlier.writes, earlier.revision, bump)
+    return relate(later, earlier).relation in (Relation.SAME, Relation.CONTINUES)
 
 
-def has_more(one: Copy, other: Copy) -> bool:
-    """Return True if the first copy has, or may have, writes that the other lacks."""
-    if continues(other, one):
+def has_more(copy: Copy, other: Copy) -> bool:
+    """Return True if the first copy has, or may have, writes that the other lacks. On a fork, Leases do not count."""
+    if continues(other, copy):
         return False
-    if continues(one, other) or not (one.writes and other.writes and are_of_one_cluster(one, other)):
+    if continues(copy, other) or not have_one_uid(copy, other):
         return True
-    own, theirs = _revisions(one.writes.live), _revisions(other.writes.live)
-    parted = _last_shared(own, theirs)
-    written = (key for key, revision in own.items() if revision > parted or theirs.get(key, revision) < revision)
-    deleted = (key for key, revision in theirs.items() if key not in own and revision <= one.revision)
-    return any(not key.startswith(ROUTINE) for keys in (written, deleted) for key in keys)
+    if _by_content(other, copy).relation in (Relation.SAME, Relation.CONTINUES):  # it was restored on other machines
+        return False
+    return not (copy.writes and other.writes) or _has_own_writes(copy.writes, other.writes, copy.revision)
+
+
+def have_one_uid(first: Copy, second: Copy) -> bool:
+    """Return True unless their namespaces kube-system are known to differ."""
+    return not (first.uid and second.uid) or first.uid == second.uid
+
+
+def fit_one_log(first: Copy, second: Copy) -> bool:
+    """Return True unless their figures show that a restore, or a second start from old data, lies between them."""
+    earlier, later = sorted((first, second), key=lambda copy: (copy.revision, copy.raft.index))
+    old, new = earlier.raft, later.raft
+    if old.cluster_id and new.cluster_id and old.cluster_id != new.cluster_id:
+        return False
+    if _have_other_members(earlier, later) or 0 < new.term < old.term:
+        return False
+    if later.began > earlier.revision:  # an entry adds at most one revision
+        return False
+    if old.index and new.index:
+        return later.revision - earlier.revision <= new.index - old.index
+    return not spans_a_bump(later.revision, earlier.revision)
+
+
+def continues_its_log(later: Copy, earlier: Copy) -> bool:
+    """Like :func:`continues`, without a restore between them. Positions suffice, so neither need be downloaded."""
+    return fit_one_log(later, earlier) and continues(later, earlier)
 
 
 def spans_a_bump(revision: int, other: int) -> bool:
     """Return True if two revisions are so far apart that the higher one says nothing of later writes."""
-    return abs(revision - other) >= _BUMP
+    return abs(revision - other) >= BUMP
 
 
-def is_bumped(later: Copy, earlier: Copy) -> bool:
-    """Return True if more revisions lie between two copies than a cluster writes."""
-    gap, seconds = later.revision - earlier.revision, abs(later.last_write - earlier.last_write)
-    return gap >= _BUMP or bool(later.last_write and earlier.last_write and gap > _FASTEST * (seconds + 10))
+def is_dated_before(first: Copy, second: Copy) -> bool:
+    """Return True if both have a date, and the first is older. That may raise a doubt, and proves nothing."""
+    tolerance = 0 if first.by_clock == second.by_clock else CLOCKS_DIFFER
+    return 0 < first.last_write < second.last_write - tolerance
 
 
-def _runs_backwards(later: Copy, earlier: Copy) -> bool:
-    """A metadata file has its time from another clock than the Leases, and is also written while the API is down."""
-    if earlier.by_clock and later.kind is Kind.MEMBER and later.revision - earlier.revision < _WITHOUT_API:
-        return False
-    if not (later.last_write and earlier.last_write):
-        return False
-    tolerance = 0 if later.by_clock == earlier.by_clock else CLOCKS_DIFFER
-    return earlier.last_write > later.last_write + tolerance
+def _within_an_election(first: Copy, second: Copy) -> Lineage:
+    evidence = "their logs share a request"
+    first_end = first.log_end, first.revision
+    second_end = second.log_end, second.revision
+    if first_end == second_end:
+        return Lineage(Relation.SAME, evidence)
+    return Lineage(Relation.CONTINUES if first_end > second_end else Relation.PRECEDES, evidence)
 
 
-@functools.lru_cache(maxsize=256)
-def _follows(later: Writes, earlier: Writes, end: int, bump: int) -> bool:
-    """Return True if the later objects can have come from the earlier ones, which are those at revision ``end``.
+def _other_cluster(first: Copy, second: Copy) -> str:
+    if not have_one_uid(first, second):
+        return "their namespaces kube-system have different UIDs"
+    if _share_nothing(first.authorities, second.authorities) and _have_other_members(first, second):
+        return "they share no CA and no member"
+    return ""
 
-    A restore between them has skipped at least ``bump`` revisions. A write below that gap shows that it came later.
+
+def _share_nothing(first: frozenset[object], second: frozenset[object]) -> bool:
+    return bool(first and second) and first.isdisjoint(second)
+
+
+def _have_other_members(first: Copy, second: Copy) -> bool:
+    return _share_nothing(first.raft.member_ids, second.raft.member_ids)
+
+
+def _ran_apart(first: Copy, second: Copy) -> bool:
+    return _have_other_members(first, second) and _share_nothing(first.raft.addresses, second.raft.addresses)
+
+
+def _by_content(first: Copy, second: Copy) -> Lineage:
+    """A leader of a later term may have dropped what a member had logged, but not committed."""
+    if first.committed and second.raft.term > first.raft.term:
+        first = first.committed
+    if second.committed and first.raft.term > second.raft.term:
+        second = second.committed
+    if first.revision >= second.revision:
+        return _in_order(first, second)
+    lineage = _in_order(second, first)
+    return Lineage(Relation.PRECEDES, lineage.evidence) if lineage.relation is Relation.CONTINUES else lineage
+
+
+def _in_order(later: Copy, earlier: Copy) -> Lineage:
+    """Relate two copies of which the first has no lower revision."""
+    end = earlier.revision
+    if later.writes and earlier.writes:
+        if _contradicts(later.writes, earlier.writes, end):
+            return Lineage(Relation.FORKED, f"their writes up to revision {end} differ")
+        if later.revision == end:
+            is_fork = _contradicts(earlier.writes, later.writes, end)
+            return Lineage(Relation.FORKED if is_fork else Relation.SAME, f"both end at revision {end}")
+    if not fit_one_log(later, earlier):
+        if later.is_restored and later.writes and earlier.writes and _source_revision(later, later.writes, end) >= end:
+            return Lineage(Relation.CONTINUES, "one was restored from a state with all writes of the other")
+        return Lineage(Relation.UNKNOWN, "they are of different Raft logs, as before and after a restore")
+    if later.revision == end:
+        return Lineage(Relation.SAME, f"both end at revision {end}")
+    if _may_reuse_revisions(later, earlier):
+        return Lineage(Relation.UNKNOWN, "a restore without a bump may have used the same revisions again")
+    return Lineage(Relation.CONTINUES, "their positions fit one Raft log, and no write contradicts that")
+
+
+def _may_reuse_revisions(later: Copy, earlier: Copy) -> bool:
+    """Return True if the copy with the lower revision may be the restore that has replaced the other one.
+
+    A restore by hand can keep all IDs, and a compaction can remove every write that would contradict it.
     """
-    new, old = _revisions(later.live), _revisions(earlier.live)
-    if any(revision <= end and old.get(key) != revision for key, revision in new.items()):
+    if earlier.is_restored and not later.is_restored:
+        return not is_dated_before(earlier, later)
+    if earlier.by_clock and later.kind is Kind.MEMBER:  # snapshots are also saved while no Lease is renewed
         return False
-    deleted = _revisions(later.deleted)
-    vanished = [key for key in old if key not in new and deleted.get(key, 0) <= end]
-    if later.compacted <= end:  # each deletion since then has left its tombstone
-        return not vanished
-    if not bump or any(end <= revision < end + bump for revision in new.values()):
+    may_be_restored = earlier.is_restored or not earlier.raft.index
+    return may_be_restored and is_dated_before(later, earlier)
+
+
+def _source_revision(restored: Copy, writes: Writes, end: int) -> int:
+    """Return a revision that the source of a restored copy had at least, in a history that has reached ``end``."""
+    has_bump = writes.bumped_to > end
+    if not (has_bump or spans_a_bump(restored.revision, end)):
+        return restored.began
+    limit = min(writes.bumped_to, end + BUMP) if has_bump else end + BUMP
+    inherited = max((revision for _, revision in inventory.unpack(writes.live) if revision < limit), default=0)
+    if not has_bump:
+        return inherited
+    # etcdutl marks the source's revision plus the bump. Only a power of ten can be told from that sum.
+    gap = writes.bumped_to - inherited
+    bump = int(10 ** (len(str(gap)) - 1))
+    return writes.bumped_to - bump if gap - bump <= bump // 1000 else inherited
+
+
+@functools.lru_cache(maxsize=1024)
+def _contradicts(later: Writes, earlier: Writes, end: int) -> bool:
+    """Return True if the later objects cannot have come from the earlier ones, which are those at revision ``end``."""
+    new = _revisions(later.live)
+    old = _revisions(earlier.live)
+    if any(revision <= end and old.get(key) != revision for key, revision in new.items()):
         return True
-    parted = _last_shared(old, new)
-    return all(old[key] <= parted or key.startswith(ROUTINE) for key in vanished)
+    created = old | _revisions(earlier.created)
+    if any(revision <= end and created.get(key) != revision for key, revision in inventory.unpack(later.created)):
+        return True
+    if later.compacted > end:
+        return False
+    deleted = _revisions(later.deleted)  # each deletion since then has left its tombstone
+    return any(key not in new and deleted.get(key, 0) <= end for key in old)
 
 
-def _last_shared(own: dict[bytes, int], theirs: dict[bytes, int]) -> int:
-    """Two histories can renew the same Lease at the same revision, so routine writes show nothing."""
-    shared = (revision for key, revision in own.items() if theirs.get(key) == revision and not key.startswith(ROUTINE))
-    return max(shared, default=0)
+@functools.lru_cache(maxsize=1024)
+def _has_own_writes(writes: Writes, other: Writes, end: int) -> bool:
+    """Return True if an object was written or deleted after the last write that both have, and up to ``end``."""
+    ours = _lasting(writes.live)
+    theirs = _lasting(other.live)
+    parted = max((revision for key, revision in ours.items() if theirs.get(key) == revision), default=0)
+    if any(revision > parted or theirs.get(key, revision) < revision for key, revision in ours.items()):
+        return True
+    if any(revision > parted for revision in _lasting(writes.deleted).values()):
+        return True
+    created = theirs | _lasting(other.created)
+    return any(key not in ours and revision <= end for key, revision in created.items())
+
+
+def _lasting(packed: tuple[str, ...]) -> dict[bytes, int]:
+    """Two histories can renew the same Lease at the same revision, and nobody misses such a write."""
+    return {key: revision for key, revision in inventory.unpack(packed) if not key.startswith(ROUTINE)}
 
 
 def _revisions(packed: tuple[str, ...]) -> dict[bytes, int]:
