@@ -218,7 +218,7 @@ def _snapshot(
     return {
         "from": Noted(source.url or PLACEHOLDER, [*above, *notes]),
         "sha256": Noted(source.sha256, behind="" if source.sha256 else unknown),
-        "allowMissingTrailer": Noted(False, raw),
+        "allowMissingTrailer": Noted(source.is_database, raw),
         **({"store": reaching(store)} if reaching(store) else {}),
         **({"newerCopies": _newer_copies(source.newer_copies)} if source.newer_copies else {}),
     }

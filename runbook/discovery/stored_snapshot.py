@@ -117,6 +117,8 @@ def _of_store(url: str, store: Store, reference: Reference, listed: catalogue.Ca
             )
     except StoreTrouble as error:
         found = Source(url, damage=f"{url} was not checked: {error}", absent=not good)
+        if isinstance(error, NoneFits) and reference.moment and Shelf.of(store).backups:
+            found = Source(url, unread=True)
     return replace(_with_missing_disks(found, store) if good else found, store=state)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
 from pathlib import Path
 from typing import IO, TextIO
@@ -29,9 +29,14 @@ from runbook.model.object_name import parse_object
 from runbook.model.plan import Plan, StoreLocation
 from runbook.model.recovery_url import BEFORE_DELETE, FRESHEST
 from runbook.model.repairs import Undelete
+from runbook.model.snapshot_url import LATEST
 from runbook.model.step import RunInputs, Target
 from runbook.operate import recovered_copy
 from runbook.planfile import load as planfile
+from runbook.sources import earlier_backups
+from runbook.sources.foreign import belonging
+from runbook.stores.host import HostFiles
+from runbook.stores.registry import open_store
 from runbook.undelete import parcel, recent, selection, sight
 from runbook.undelete.deletion import Deletion, captured
 from runbook.undelete.history import History
@@ -44,8 +49,17 @@ _MEMBERS = f"member://{FRESHEST}"
 _MAKE_SURE = "make sure that this is the data that you want"
 _OF_THE_END = ("minority", "shortened", "skew", "uncertain")
 """Doubts about the newest writes and their times. The moment before a deletion that was found is not among them."""
+_EARLIER = 8
+"""So many earlier backups of a store are tried for an object that its latest one lacks."""
 _MOST = 4
 """So many deletions of one object are saved. A controller may have made it anew any number of times."""
+
+
+def _from_earlier(deletion: Deletion, entry: Undelete) -> Deletion:
+    saw = f"the latest backup lacks {entry.target}, so it is taken from {deletion.about.source}"
+    deletion.about.notes.append(vars(Note("earlier-backup", saw, _MAKE_SURE)))
+    deletion.about.source = entry.source
+    return deletion
 
 
 @dataclass
@@ -75,6 +89,31 @@ class Sources:
 
     def find(self, entry: Undelete) -> list[Deletion]:
         """Return the deletions that have an entry's objects, the newest first. Raises Refused and UsageError."""
+        try:
+            return self._find(entry)
+        except NotFound as error:
+            source = entry.source
+            for _ in range(_EARLIER):
+                if not (source := self._backup_before(source, entry)):
+                    raise
+                with contextlib.suppress(NotFound):
+                    return [_from_earlier(one, entry) for one in self._find(replace(entry, source=source))]
+            error.message += f"; nor is it in the {_EARLIER} backups back to {source}: name an older one"
+            raise
+
+    def _backup_before(self, source: str, entry: Undelete) -> str:
+        """Return the backup before one that was opened, if the entry leaves the choice to its store; else ""."""
+        place, _, option = entry.source.partition("?")
+        if option not in ("latest", LATEST) or source not in self._open:
+            return ""
+        store = open_store(StoreLocation(place, entry.store_endpoint, entry.store_region), self.plan)
+        with contextlib.closing(store) if isinstance(store, HostFiles) else contextlib.nullcontext():
+            revision = self._open[source].database.revision()
+            wanted = belonging.Wanted(self.plan.members)
+            earlier = earlier_backups.before(store, revision, self.plan.name, wanted)
+            return earlier_backups.url_of(store, earlier) if earlier else ""
+
+    def _find(self, entry: Undelete) -> list[Deletion]:
         name, shown = parse_object(entry.target), entry.source or OWN_HISTORY
         try:
             with readable():

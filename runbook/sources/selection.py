@@ -11,13 +11,14 @@ import itertools
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
+from functools import partial
 
 from runbook.base import formats
 from runbook.base.text import duration, some, utc
 from runbook.etcd_files.format.content import Content
 from runbook.model.plan import ChoiceWarning
 from runbook.model.snapshot_url import PACKED, SEALED, Reference
-from runbook.sources.copies import in_store, lineage
+from runbook.sources.copies import before_a_time, in_store, lineage
 from runbook.sources.copies.copy import Copy, of_sidecar
 from runbook.sources.copies.in_store import Choice, Shelf
 from runbook.sources.copies.reading import Read, Reading
@@ -112,6 +113,8 @@ def find(
     if shelf and only_others_count(shelf, listed):
         best, chosen = newest_good(shelf, reference.moment, listed=listed)
         return _of_another_tool(best.backup.entry, chosen)
+    if shelf and reference.moment and (earlier := _before_all_own(shelf, listed, reference.moment, cluster)):
+        return earlier
     if shelf and not (listed.items or listed.orphans):
         _refuse_unsearched(shelf)
     good = usable(store, listed, reference.moment, now, cluster)
@@ -126,6 +129,23 @@ def find(
     return replace(found, beside=chosen.warnings())
 
 
+def _before_all_own(shelf: Shelf, listed: catalogue.Catalogue, until: datetime, cluster: str) -> Found | None:
+    """Return another tool's backup from before a time, if all snapshots of runbook are later."""
+    items = cluster_names.of_cluster(listed.items, cluster) or ()
+    good = [item.sidecar for item in items if item.good and item.sidecar]
+    if not (shelf.backups and good) or any(one.taken <= until for one in good) or listed.unreadable("", None, until):
+        return None
+    first = min(good, key=lambda sidecar: sidecar.order)
+    best, chosen = newest_good(shelf, until, objection=partial(of_another_cluster, first))
+    return _of_another_tool(best.backup.entry, chosen)
+
+
+def of_another_cluster(sidecar: Sidecar, content: Content) -> str:
+    """Return why a backup is not of the cluster of a snapshot of runbook; "" if nothing shows that."""
+    uid = sidecar.identity.uid if sidecar.identity else ""
+    return f"it is of another cluster than {sidecar.name}" if uid and content.identity.uid != uid else ""
+
+
 def only_others_count(shelf: Shelf, listed: catalogue.Catalogue) -> bool:
     """Return True if a store has other tools' backups, and no snapshot of runbook that is or may be good."""
     return bool(shelf.backups) and not any(one.good or one.trouble or one.later or one.ahead for one in listed.items)
@@ -135,10 +155,8 @@ def ends(good: Sequence[Sidecar]) -> list[Sidecar]:
     """Return the newest of a cluster's snapshots, and each one that the next does not continue."""
     copies = [of_sidecar(one.name, one) for one in good]
     found = {good[0].name}
-    ids = {one.name: one.cluster_id for one in good}
     for later, earlier in itertools.pairwise(copies):
-        was_restored = len({ids[later.source], ids[earlier.source]} - {""}) > 1
-        if lineage.are_of_one_cluster(earlier, copies[0]) and (was_restored or not lineage.continues(later, earlier)):
+        if not lineage.continues_its_log(later, earlier):
             found.add(earlier.source)
     return [one for one in good if one.name in found]
 
@@ -154,13 +172,12 @@ def beside_own(
     """Rank a store's other copies up to a time with runbook's newest snapshot, or with the end of its ``log``."""
     newest, *older = (of_sidecar(f"{shelf.store.url}/{one.name}", one) for one in ends(good))
     newest = log or newest
+    older = [one for one in older if lineage.have_one_uid(one, newest)]
     why = "it has a higher revision, but was taken earlier: before a restore, or from a member that was further"
     known = [newest, *(replace(one, withheld=why) for one in older if one.revision > newest.revision)]
 
     def objection(content: Content) -> str:
-        if newest.uid and content.identity.uid != newest.uid:
-            return f"it is of another cluster than {good[0].name}"
-        return _too_new(until, None, content)
+        return of_another_cluster(good[0], content) or _too_new(until, None, content)
 
     def doubt(content: Content) -> str:
         return f"it may have writes after {utc(until)}" if until and not content.renewed else ""
@@ -170,7 +187,7 @@ def beside_own(
     shelf.up_to(until).read(reading, known, "it has no bundle for new machines" if needs_bundle else withheld)
     found = Choice(reading, reading.ranked(known))
     if found.chosen:
-        return replace(found, of_the_place=_about_the_place(shelf, found.chosen))
+        return replace(found, of_the_place=_about_the_place(shelf, found.chosen, until))
     return replace(found, of_the_place=tuple(in_store.about_unsearched(_unsearched(shelf))))
 
 
@@ -179,9 +196,14 @@ def _unsearched(shelf: Shelf) -> list[str]:
     return [*shelf.unsearched(), *(f"{folder}/" for folder in shelf.own if folder)]
 
 
-def _about_the_place(shelf: Shelf, chosen: Read) -> tuple[ChoiceWarning, ...]:
+def _about_the_place(shelf: Shelf, chosen: Read, until: datetime | None) -> tuple[ChoiceWarning, ...]:
     store, unsearched = shelf.store, in_store.about_unsearched(_unsearched(shelf))
-    return (*unsearched, *in_store.missing_disks(store), *in_store.strange_owner(store, chosen.backup.entry.name))
+    return (
+        *unsearched,
+        *in_store.missing_disks(store),
+        *in_store.strange_owner(store, chosen.backup.entry.name),
+        *before_a_time.about_the_date(chosen, until),
+    )
 
 
 def _refuse_unsearched(shelf: Shelf) -> None:
@@ -222,11 +244,11 @@ def newest_good(
         hidden = (one.saw for one in in_store.about_unsearched(_unsearched(shelf)))
         said = (f"{what}: {saw}" if saw else what, faulty, *hidden, *store.missing_disks())
         raise NoneFits("; ".join(filter(None, said)), "look for backups in another place")
-    rivals = [one.source for one in found.ranking.newer if not lineage.are_of_one_cluster(one, best.copy)]
+    rivals = [one.source for one in found.ranking.newer if not lineage.have_one_uid(one, best.copy)]
     if rivals and best.backup not in shelf.at_home:
         what = f"the folders of {store.url} have backups of several clusters: {some([best.copy.source, *rivals])}"
         raise NoneFits(what, "name this cluster's folder")
-    warnings = _about_the_place(shelf, best)
+    warnings = _about_the_place(shelf, best, until)
     if faulty:
         do = f"look at `{store.typed('list')}`: newer data may still be usable"
         warnings += (ChoiceWarning("newer-faulty", f"passing over the snapshots of runbook: {faulty}", do),)

@@ -144,6 +144,15 @@ class HostFiles(Store):
             finally:
                 file.close()
 
+    def path_of(self, name: str) -> str:
+        """Return a file's path on the host."""
+        return f"{self._dir}/{below(name)}"
+
+    def ask(self, command: Command) -> Result:
+        """Put a read-only question to the host."""
+        with self._mutex:
+            return remote_command.ask(self._link, [command])[0]
+
     def copy_compressed(self, name: str, into: IO[bytes]) -> bool:
         """See :class:`Store`. Raises OSError for this machine's disk."""
         try:

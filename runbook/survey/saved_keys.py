@@ -43,13 +43,16 @@ FORMS: Forms = {
     client.Route: Form("role path server error service resolves_to proxy proxy_from"),
     client.Requests: Form("attempts fail_closed unavailable kubelet_error"),
     client.Webhook: Form("name configuration service lacks_pods"),
-    snapshot.FoundCopy: Form("source kind state reason revision last_write chosen count lacks snapshot unplanned_host"),
+    snapshot.FoundCopy: Form(
+        "source kind state reason revision last_write chosen count lacks snapshot unplanned_host", when_set="in_doubt"
+    ),
     snapshot.Searched: Form("place saw limit"),
     etcd.Cluster: Form(
         "members voters snapshot survivor complete alarms compacted logged deletions found roster unconfigured "
         "began_empty log_lacks_writes setup dispute histories rivals compared set_aside kept other_source replay "
         "voters_at_start unnamed empty_snapshot saved_since stacked clients silent_hosts not_checked no_plan notes "
-        "passed_over failed_logins copies searched"
+        "passed_over failed_logins copies searched",
+        when_set="undecided unexplained needs_restore before_deletion",
     ),
     etcd.Member: Form(
         "node data why id revision has_database has_workloads answers serves bare refusal own_writes blamed "
@@ -99,7 +102,7 @@ FORMS: Forms = {
     services.Logged: Form("service line goes_on"),
     snapshot.Source: Form(
         "url sha256 revision raw members damage hints marked_empty unread absent searched store size recipients",
-        when_set="newer_copies cluster shared",
+        when_set="newer_copies cluster shared is_database",
     ),
     plan.NewerCopy: Form("source revision last_write"),
     snapshot.StoreState: Form("url newest trouble failed listed option"),

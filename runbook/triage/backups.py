@@ -8,6 +8,8 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+from functools import cached_property
 
 from runbook.base.text import plural, some
 from runbook.cluster import writers
@@ -15,6 +17,7 @@ from runbook.discovery import stored_snapshot
 from runbook.etcd_files.format.content import Content
 from runbook.model.snapshot_url import parse_reference
 from runbook.planfile.locations import store_url
+from runbook.sources import earlier_backups
 from runbook.sources.copies import in_store
 from runbook.sources.copies.copy import Copy, State
 from runbook.sources.copies.in_store import Shelf
@@ -22,13 +25,16 @@ from runbook.sources.copies.reading import Lead, Reading
 from runbook.sources.copies.search import Hit, Listing
 from runbook.sources.foreign import names
 from runbook.sources.foreign.belonging import UNPROVEN, Wanted
+from runbook.sources.opening.opener import Opened
 from runbook.sources.opening.stored import Backup
-from runbook.sources.selection import newest_good
+from runbook.sources.selection import find, newest_good
 from runbook.stores.base import Store, StoreTrouble
-from runbook.stores.sidecar import is_name
+from runbook.stores.sidecar import Sidecar, is_name
 from runbook.survey.facts.snapshot import Searched, Source
+from runbook.triage import positions
 from runbook.triage.disk_copies import UNPLANNED, Offer
 from runbook.triage.own_snapshots import OwnStore
+from runbook.triage.run_records import Records
 
 NAMED = "you have named another snapshot"
 
@@ -68,7 +74,9 @@ class Backups:
 
     def __init__(self, given: Source, hosts: Sequence[Host], store_at: Callable[[str], Store], wanted: Wanted) -> None:
         self.given, self.hosts, self.wanted, self._store_at = given, hosts, wanted, store_at
-        self.reading = Reading(wanted.objection, wanted.by_kubeadm, goes_on=True)
+        self.reading = Reading(
+            wanted.objection, wanted.by_kubeadm, goes_on=True, wanted=wanted, glance=positions.glance
+        )
         self.searched: list[Searched] = []
         self._own: dict[str, list[Offer]] = {}
         self._hosts: dict[Backup, Host] = {}
@@ -81,6 +89,24 @@ class Backups:
         """Whether the user has chosen the snapshot, by its name or its time."""
         store = self.given.store
         return store.option.startswith("at=") if store else bool(self.given.url)
+
+    @cached_property
+    def records(self) -> Records:
+        """Those of the host with the last swap. Another one may have been absent."""
+        of_hosts = (Records.of(host.data.every("swap")) for host in self.hosts)
+        return max(of_hosts, key=lambda records: records.at, default=Records())
+
+    def before(self, revision: int) -> Source | None:
+        """Return the best backup from before a revision in the store that was named."""
+        if not self._named or self.is_named:
+            return None
+        match earlier_backups.before(self._named, revision, self.given.cluster, self.wanted):
+            case Sidecar() as sidecar:
+                url = earlier_backups.url_of(self._named, sidecar)
+                return replace(stored_snapshot.of_sidecar(url, sidecar), cluster=self.given.cluster)
+            case Opened() as opened:
+                return stored_snapshot.source_of(opened)
+        return None
 
     def read_store(self, known: Sequence[Copy] = ()) -> None:
         """Read the store that was named, if there is one. ``known`` are the copies on disks."""
@@ -108,8 +134,11 @@ class Backups:
 
     def _read_at_its_time(self, shelf: Shelf, option: str) -> None:
         if self.given.unread:
-            moment = parse_reference(f"{shelf.store.url}?{option}").moment
-            best, choice = newest_good(shelf, moment, objection=self.wanted.objection)
+            reference = parse_reference(f"{shelf.store.url}?{option}")
+            has_own = self.given.revision  # a snapshot of runbook is from before that time too
+            if has_own and not find(shelf.store, reference, datetime.now(UTC), self.given.cluster).entry:
+                return
+            best, choice = newest_good(shelf, reference.moment, objection=self.wanted.objection)
             found = stored_snapshot.source_of(best.intact, [one.saw for one in choice.warnings()])
             self.given = replace(found, store=self.given.store)
 
@@ -141,7 +170,12 @@ class Backups:
         if hit.what == "kept":
             self._kept.add(backup)
         withheld = NAMED if self.is_named and hit.what != "kept" else ""
-        return Lead(backup, host.withheld(hit) or withheld, names.is_likely(hit.entry) and not hit.exposed)
+        return Lead(
+            backup,
+            host.withheld(hit) or withheld,
+            names.is_likely(hit.entry) and not hit.exposed,
+            is_needed=hit.path == self.records.snapshot,
+        )
 
     def _read_own_on(self, host: Host, files: Sequence[Hit], known: Sequence[Copy]) -> None:
         for folder in sorted({posixpath.dirname(one.path) for one in files if _is_own(one)}):

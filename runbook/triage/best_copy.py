@@ -2,35 +2,27 @@
 
 from __future__ import annotations
 
-import contextlib
-import posixpath
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import IO
 
-from runbook.base import scratch
-from runbook.base.errors import Refused
 from runbook.base.text import some
 from runbook.cluster.host_config import ETCD_PREFIX
-from runbook.etcd_files.format.bolt import NotBolt
-from runbook.hosts.upload import SourceTrouble
-from runbook.members.recovery import as_copy
 from runbook.members.recovery.disks import Disk
 from runbook.members.recovery.history import events
-from runbook.members.recovery.sources import from_snapshot
-from runbook.model.plan import Recovery
 from runbook.sources.copies import in_store
-from runbook.sources.copies.copy import Copy, Kind
+from runbook.sources.copies.copy import Copy, Kind, Presence
 from runbook.sources.copies.ranking import Ranking, rank
-from runbook.survey.facts.etcd import Cluster, Data, OtherSource, SetAside
+from runbook.sources.foreign.belonging import OTHER_CA
+from runbook.survey.facts.etcd import Cluster, OtherSource, SetAside
 from runbook.survey.facts.snapshot import FoundCopy, Searched, Source
-from runbook.triage import disk_copies, given_snapshot
+from runbook.triage import disk_copies, given_snapshot, old_data, orphan_logs, run_records
 from runbook.triage.backups import Backups
-from runbook.triage.deletions import deletions
+from runbook.triage.deletions import deletions, to_undo
 from runbook.triage.disk_copies import Aside, Offer
-from runbook.triage.given_snapshot import plain_file
 from runbook.triage.newer_copies import PLANS
-from runbook.triage.ways.restoring import with_option
+
+_NEW_CA = "it does not know the hosts' CA, so it is of another cluster, or from before a new CA"
+_UNDECIDED = "nothing shows which history the cluster ran last, so a person must choose"
 
 
 @dataclass(frozen=True)
@@ -42,6 +34,8 @@ class Found:
     backups: Backups
     prefix: str = ETCD_PREFIX
     since: float = 0.0
+    deep: bool = False
+    """Whether a directory is read even if its position shows that another copy continues it."""
 
 
 def is_in_question(c: Cluster) -> bool:
@@ -60,30 +54,106 @@ def best_backup(backups: Backups) -> Source:
 
 def chosen(c: Cluster, found: Found) -> Cluster:
     """Return the facts with all copies, and with the best backup and the best disk as the sources. Raises OSError."""
-    backups, members = found.backups, list(disk_copies.of_members(c, found.disks))
+    backups = found.backups
+    offers, aside = _gathered(c, found)
+    offers = _with_signs(offers, backups)
+    logs = [] if c.dispute or c.survivor else orphan_logs.of_members(c, found.disks)
+    offers += _with_a_log(offers, logs, found)
+    offers, undecided = _left_to_a_person(c, offers)
+    ranking = _ranked(offers)
+    backups.searched += [Searched("", limit=saw) for saw in orphan_logs.unused(logs, ranking.chosen)]
+    c = _with_sources(replace(c, undecided=undecided), offers, ranking, found)
+    if c.viable and (member := next((copy for copy in ranking.copies if copy.source == c.survivor), None)):
+        needs_restore = old_data.against_a_start(c, member, ranking)
+        c = replace(c, unexplained=old_data.unexplained(member, ranking), needs_restore=needs_restore)
+    ranked = {copy.source: copy for copy in ranking.copies}
+    return replace(
+        c,
+        copies=tuple(_entries(c, offers, ranking, backups)),
+        searched=(*backups.searched, *(Searched("", limit=one) for one in _limits(ranking, backups))),
+        set_aside=tuple(_set_aside(one, ranked[offer.copy.source]) for one, offer in aside.items()),
+    )
+
+
+def beside_the_members(c: Cluster, ranked: Cluster) -> Cluster:
+    """Take from the result of :func:`chosen` only what concerns a cluster that keeps its data, if it may."""
+    if not (ranked.needs_restore or ranked.newer_than(c.survivor)):
+        return c
+    if not c.quorum:
+        return ranked
+    return replace(c, copies=ranked.copies, searched=ranked.searched, unexplained=ranked.unexplained)
+
+
+def before_deletion(c: Cluster, backups: Backups) -> Source | None:
+    """Return the backup that undoes the deletions, if the best one is from after them."""
+    backups.read_store()
+    for deletion in to_undo(c.deletions):
+        if 0 < (c.snapshot.revision or 0) < deletion.revision:
+            return None
+        if earlier := backups.before(deletion.revision):
+            return earlier
+    return None
+
+
+def _gathered(c: Cluster, found: Found) -> tuple[list[Offer], dict[Aside, Offer]]:
+    """Read all that may matter. Return every copy, and those of the directories again."""
+    backups = found.backups
+    members = list(disk_copies.of_members(c, found.disks))
     survivor = next((one.disk for one in members if one.copy.source == c.survivor), None)
-    aside = disk_copies.of_set_aside(found.aside, backups.wanted, survivor, found.prefix)
-    known = [one.copy for one in (*members, *aside.values())]
+    known = [one.copy for one in members]
+    continuing = None if found.deep or c.began_empty else known
+    aside = disk_copies.of_set_aside(found.aside, backups.wanted, backups.records, survivor, continuing, found.prefix)
+    known += [one.copy for one in aside.values()]
     backups.read_store(known)
     named = list(given_snapshot.offers(backups, c, found.disks))
     backups.read_hosts([*known, *(one.copy for one in named)])
-    backups.reading.look_for_restores(backups.with_own(known))
+    backups.reading.look_for_restores(backups.with_own(known), samples=c.serves_its_data)
     others = [*aside.values(), *named, *backups.offers()]
-    if any(not one.copy.unusable for one in others):
+    if any(one.copy.unusable in ("", OTHER_CA) for one in others):
         members = list(disk_copies.of_members(c, found.disks, found.prefix))
-    offers = _distinct([*members, *_by_repairs(others)])
+    if c.serves_its_data and c.survivor and members:
+        others = [one for one in others if one.disk or not old_data.was_saved_meanwhile(one.copy, members[0].copy)]
+    return _distinct([*members, *others]), aside
+
+
+def _with_signs(offers: Sequence[Offer], backups: Backups) -> list[Offer]:
+    """Add what the hosts' CA and the runs' records say of each copy."""
+    copies = [one.copy for one in offers]
+    fitting = [copy for copy in copies if not (copy.unusable or copy.withheld)]
+    copies = [_despite_its_ca(copy, fitting) for copy in copies]
+    copies = list(run_records.after_repairs(copies, [one.copy for one in offers if one.is_kept]))
+    return [replace(offer, copy=copy) for offer, copy in zip(offers, backups.records.marked(copies), strict=True)]
+
+
+def _despite_its_ca(copy: Copy, fitting: Sequence[Copy]) -> Copy:
+    """Another CA alone makes no other cluster. It does together with another UID than that of data which fits."""
+    if copy.unusable != OTHER_CA:
+        return copy
+    uids = {other.uid for other in fitting if other.evidence >= copy.evidence}
+    if uids and copy.uid not in uids:
+        return copy
+    return replace(copy, unusable="", withheld=copy.withheld or _NEW_CA)
+
+
+def _with_a_log(offers: Sequence[Offer], logs: Sequence[Disk], found: Found) -> list[Offer]:
+    by_source = {one.copy.source: one for one in offers}
+    usable = [copy for copy in _ranked(offers).copies if not copy.unusable] if logs else []
+    usable.sort(key=lambda copy: (copy.presence is not Presence.NAMED, bool(copy.withheld)))
+    bases = [by_source[copy.source] for copy in usable if not by_source[copy.source].unplanned_host]
+    continued = orphan_logs.applied(logs, bases, found.disks, found.prefix)
+    return [continued] if continued else []
+
+
+def _left_to_a_person(c: Cluster, offers: list[Offer]) -> tuple[list[Offer], tuple[str, ...]]:
+    """Withhold all copies if histories compete. Also return the rivals, unless the members' own dispute names them."""
     if c.dispute:
-        offers = [replace(one, copy=replace(one.copy, withheld=disk_copies.DISPUTED)) for one in offers]
-    elif not c.survivor and (base := named[0] if named else _best(offers, _ranked(offers), Kind.BACKUP)):
-        offers += _continued_by_log(c, base, found.disks)
+        return [replace(one, copy=replace(one.copy, withheld=disk_copies.DISPUTED)) for one in offers], ()
     ranking = _ranked(offers)
-    c = _with_sources(c, offers, ranking, found)
-    return replace(
-        c,
-        copies=tuple(_entries(c, offers, ranking)),
-        searched=(*backups.searched, *(Searched("", limit=one) for one in _limits(ranking, backups))),
-        set_aside=tuple(_set_aside(one, offer.copy) for one, offer in aside.items()),
-    )
+    if not ranking.rivals or c.viable:
+        return offers, ()
+    judged = {copy.source: replace(copy, withheld=copy.withheld or _UNDECIDED) for copy in ranking.copies}
+    withheld = [replace(one, copy=judged[one.copy.source]) for one in offers]
+    return withheld, tuple(copy.source for copy in ranking.rivals)
 
 
 def _ranked(offers: Sequence[Offer]) -> Ranking:
@@ -97,21 +167,11 @@ def _distinct(offers: Sequence[Offer]) -> list[Offer]:
     return list(found.values())
 
 
-def _by_repairs(offers: Sequence[Offer]) -> Iterator[Offer]:
-    """A repair has replaced the data that it has set aside by the data in its snapshot."""
-    saved = (one.copy.source for one in offers if one.is_kept and not (one.copy.unusable or one.copy.withheld))
-    runs = [posixpath.basename(posixpath.dirname(url)) for url in saved if url.endswith("/before-repair.db")]
-    for one in offers:
-        if one.copy.kind is Kind.SET_ASIDE and any(f"/.{run}." in one.copy.source for run in runs):
-            yield replace(one, copy=replace(one.copy, withheld="a repair has replaced it"))
-        else:
-            yield one
-
-
 def _best(offers: Sequence[Offer], ranking: Ranking, *kinds: Kind) -> Offer | None:
     by_source = {one.copy.source: one for one in offers}
     usable = (one for one in ranking.copies if one.kind in kinds and one.source in by_source and not one.unusable)
-    best = rank([by_source[one.source].copy for one in usable]).chosen
+    candidates = [by_source[one.source].copy for one in usable]
+    best = ranking.chosen if ranking.chosen in candidates else rank(candidates).chosen
     return by_source[best.source] if best else None
 
 
@@ -144,6 +204,7 @@ def _snapshot(best: Offer | None, ranking: Ranking, backups: Backups) -> Source:
     was_read = given.store and any(one.place == given.store.url for one in backups.searched)
     doubts = ["" if was_read else given.damage, source.damage, *(backups.strange_owner(best.copy) if best else ())]
     doubts += [one.saw for one in in_store.about_reading(backups.reading, ranking)]
+    doubts += [f"{one.source}: {one.remark}" for one in ranking.copies if one.remark and not one.unusable]
     doubts += [
         *(one.limit for one in backups.searched),
         *_limits(ranking, backups),
@@ -163,15 +224,18 @@ def _set_aside(place: Aside, copy: Copy) -> SetAside:
     return SetAside(place.disk.name, place.directory, 0 if why else copy.revision, why)
 
 
-def _entries(c: Cluster, offers: Sequence[Offer], ranking: Ranking) -> Iterator[FoundCopy]:
+def _entries(c: Cluster, offers: Sequence[Offer], ranking: Ranking, backups: Backups) -> Iterator[FoundCopy]:
+    in_doubt = {copy.source for copy in backups.reading.in_doubt(ranking)}
     by_source = {one.copy.source: one for one in offers}
-    planned = {c.survivor, c.snapshot.url, *(one.url for one in (c.other_source, c.replay) if one)}
+    planned = {*c.undecided, c.survivor, c.snapshot.url, *(one.url for one in (c.other_source, c.replay) if one)}
     planned |= {one.source for one in ranking.newer[:PLANS]}
     for copy in ranking.copies:
         offer = by_source[copy.source]
         source = offer.snapshot or Source(copy.source)
         if offer.other:
-            source = Source(copy.source, recipients=source.recipients, cluster=source.cluster)
+            source = Source(
+                copy.source, recipients=source.recipients, cluster=source.cluster, is_database=source.is_database
+            )
         is_compared = copy.source in planned or (copy.kind is Kind.MEMBER and not copy.unusable)
         yield FoundCopy(
             source=copy.source,
@@ -185,45 +249,5 @@ def _entries(c: Cluster, offers: Sequence[Offer], ranking: Ranking) -> Iterator[
             lacks=tuple(one.source for one in ranking.newer_than(copy)) if is_compared else (),
             snapshot=None if copy.unusable else source,
             unplanned_host=offer.unplanned_host,
+            in_doubt=copy.source in in_doubt,
         )
-
-
-def _continued_by_log(cluster: Cluster, backup: Offer, disks: Sequence[Disk]) -> Iterator[Offer]:
-    """Yield the snapshot with a log that continues it, if there is one. The log's own database is not needed."""
-    left_out = {m.name for m in cluster.members if m.data in (Data.EMPTY, Data.FOREIGN) or m.bare}
-    logs, snapshot = [disk for disk in disks if disk.log and disk.name not in left_out], backup.snapshot
-    if not (logs and snapshot):
-        return
-    logs.sort(key=lambda disk: disk.candidate().log_end, reverse=True)
-    try:
-        with contextlib.ExitStack() as held:
-            if base := plain_file(snapshot, disks, held):
-                name, revision = _replayed(base, snapshot.url, logs)
-            else:
-                name, revision = _estimated(logs[0], snapshot.revision or 0)
-    except (Refused, NotBolt, SourceTrouble):
-        return
-    if revision <= (snapshot.revision or 0):
-        return
-    what = f"the log of {name} continues the snapshot up to revision {revision}"
-    loses = f"only writes that the log of {name} lacks; none if that member was up to date, and its log is whole"
-    url = with_option(snapshot.url, f"until={revision}")
-    written = as_copy.last_write(next(disk for disk in logs if disk.name == name)) or backup.copy.last_write
-    copy = replace(backup.copy, source=url, revision=revision, last_write=written, writes=None, by_clock=False)
-    yield Offer(copy, snapshot, OtherSource(url, revision, what, loses))
-
-
-def _replayed(base: IO[bytes], url: str, logs: Sequence[Disk]) -> tuple[str, int]:
-    """Return the first of these logs that continues the snapshot, and its last revision; 0 if none does."""
-    for disk in logs:
-        with contextlib.suppress(Refused), scratch.room(0) as out:
-            return disk.name, from_snapshot(base, [disk], Recovery(base=url), out).revision
-    return "", 0
-
-
-def _estimated(disk: Disk, taken: int) -> tuple[str, int]:
-    """Return the log's name and its last revision, as far as its requests show it; 0 if it begins too late."""
-    first = last = 0
-    for event in events(disk, uncertain=True):
-        first, last = first or event.revision, max(last, event.revision)
-    return disk.name, last if 0 < first <= taken + 1 and taken else 0

@@ -91,6 +91,6 @@ def restore_is_no_cure(s: Situation) -> bool:
     lost = [m for m in c.voting if m.broken or ((m.silent or s.process(m).is_fenced) and not m.serves)]
     if c.no_plan:  # no disk was read, so only the database files show that there is data
         lost = [m for m in c.voting if not (m.serves or s.disks(m).database)]
-    is_in_doubt = c.lacks_object or c.cannot_grow or s.is_deadlocked
+    is_in_doubt = c.lacks_object or c.cannot_grow or s.is_deadlocked or bool(c.needs_restore or c.unexplained)
     is_in_doubt |= any(Need.TRUST_DATA in one.prevents for one in s.faults)
     return bool(s.faults) and len(lost) <= c.spare and not is_in_doubt

@@ -18,11 +18,13 @@ from runbook.members.recovery.election import Standing, undisputed
 from runbook.model.plan import Node
 from runbook.model.recovery_url import FRESHEST
 from runbook.planfile import load as planfile
-from runbook.sources.copies.copy import Copy, Kind, State
-from runbook.sources.foreign.belonging import Wanted
+from runbook.sources.copies import lineage
+from runbook.sources.copies.copy import Copy, Evidence, Kind, Presence, State, on_hosts
+from runbook.sources.foreign.belonging import OTHER_CA, Wanted
 from runbook.survey.facts.etcd import Cluster, Data, Member, OtherSource, SetAside
 from runbook.survey.facts.snapshot import Source
 from runbook.triage.member_data import NO_LOG_LOSES, members_in
+from runbook.triage.run_records import Records
 
 VERIFIED = 9
 """The most directories that are copied and verified, those with the highest revisions."""
@@ -64,7 +66,7 @@ def of_members(c: Cluster, disks: Sequence[Disk], prefix: str | None = None) -> 
     """Yield the data that the election has chosen, and each other member's. With a ``prefix``, read the objects."""
 
     def described(url: str, disk: Disk, log: Disk) -> Copy:
-        copy = as_copy.at_a_glance(url, Kind.MEMBER, disk, log)
+        copy = replace(as_copy.at_a_glance(url, Kind.MEMBER, disk, log), presence=Presence.MEMBER)
         return copy if prefix is None else as_copy.with_writes(copy, disk, log, prefix)
 
     own = {m: disk for m in c.members for disk in disks if disk.name == m.name}
@@ -98,24 +100,59 @@ def _state(m: Member) -> State:
     return State.UNREAD if m.data is Data.UNKNOWN else State.VERIFIED
 
 
-def of_set_aside(found: Sequence[Aside], wanted: Wanted, survivor: Disk | None, prefix: str) -> dict[Aside, Offer]:
-    """Verify the directories. Raises OSError for this machine's disk."""
+def of_set_aside(
+    found: Sequence[Aside],
+    wanted: Wanted,
+    records: Records,
+    survivor: Disk | None,
+    known: Sequence[Copy] | None,
+    prefix: str,
+) -> dict[Aside, Offer]:
+    """Verify the directories, except those that a ``known`` copy or another directory continues; all if that is None.
+
+    Raises OSError for this machine's disk.
+    """
     in_parallel([one.disk for one in found], Disk.read_position)
-    offers = {}
-    for number, one in enumerate(sorted(found, key=lambda one: (bool(one.withheld), -one.disk.revision))):
-        state, why = _verdict(one.disk, wanted) if number < VERIFIED else (State.UNREAD, TOO_MANY)
-        copy = replace(as_copy.at_a_glance(one.url, Kind.SET_ASIDE, one.disk), state=state, unusable=why)
-        if not why:
-            copy = replace(as_copy.with_writes(copy, one.disk, one.disk, prefix), withheld=_withheld(one, survivor))
+    offers: dict[Aside, Offer] = {}
+    verified = 0
+    for one in sorted(found, key=lambda one: (bool(one.withheld), -one.disk.revision)):
+        copy = as_copy.at_a_glance(one.url, Kind.SET_ASIDE, one.disk)
+        left_behind = records.left_behind(one.directory)
+        others = [offer.copy for other, offer in offers.items() if other.directory != one.directory]
+        if known is not None and not left_behind and (later := _continuing(copy, [*known, *others])):
+            copy = replace(copy, state=State.UNREAD, unusable=f"by its position, {later.source} continues it")
+        elif verified == VERIFIED:
+            copy = replace(copy, state=State.UNREAD, unusable=TOO_MANY)
+        else:
+            verified += 1
+            copy = _verified(one, wanted, prefix)
+            copy = replace(copy, withheld=left_behind or _withheld(one, survivor), abandoned=bool(left_behind))
         offers[one] = Offer(copy, other=_other_source(one, copy), disk=one.disk, unplanned_host=one.unplanned_host)
     for directory in {one.directory for one in offers}:
         offers |= _elected({one: offer for one, offer in offers.items() if one.directory == directory}, directory)
     return offers
 
 
+def _continuing(position: Copy, known: Sequence[Copy]) -> Copy | None:
+    """Return a copy that is further in a directory's log. A cluster that has started empty has the old IDs too."""
+    for copy in known:
+        is_trusted = copy.evidence is Evidence.KUBEADM and not (copy.unusable or copy.withheld or copy.doubt)
+        if is_trusted and 0 < position.raft.index < copy.raft.index and lineage.continues_its_log(copy, position):
+            return copy
+    return None
+
+
+def _verified(place: Aside, wanted: Wanted, prefix: str) -> Copy:
+    state, why = _verdict(place.disk, wanted)
+    copy = replace(as_copy.at_a_glance(place.url, Kind.SET_ASIDE, place.disk), state=state, unusable=why)
+    if why not in ("", OTHER_CA):
+        return copy
+    return on_hosts(as_copy.with_writes(copy, place.disk, place.disk, prefix), wanted)
+
+
 def marks_of(found: Sequence[Aside], wanted: Wanted) -> Marks | None:
     """Return the marks of a directory that triage may choose, and whose cluster was set up. Raises OSError."""
-    disks = [one.disk for one in found if not _withheld(one, None)]
+    disks = [one.disk for one in found if not one.withheld]
     in_parallel(disks, Disk.read_position)
     for disk in sorted(disks, key=lambda disk: -disk.revision)[:VERIFIED]:
         _, objection = _verdict(disk, wanted)
@@ -146,8 +183,6 @@ def _verdict(disk: Disk, wanted: Wanted) -> tuple[State, str]:
 
 def _withheld(one: Aside, survivor: Disk | None) -> str:
     """A restore by hand leaves the unwanted data in member.bak, and a repair sets aside what has diverged."""
-    if one.directory.endswith(".discarded/member"):
-        return "a rollback has discarded it"
     if one.withheld or not (survivor and survivor.log):
         return one.withheld
     related = relation(one.disk.candidate(), survivor.candidate())

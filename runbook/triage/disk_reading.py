@@ -35,8 +35,10 @@ from runbook.triage import (
 )
 from runbook.triage.choices import taken_as_right
 from runbook.triage.decision import decide
+from runbook.triage.deletions import window_closes
 from runbook.triage.search import Search
 from runbook.triage.situation import Situation
+from runbook.triage.way import STARTING
 
 _APART = (Data.EMPTY, Data.FOREIGN, Data.REMOVED)
 
@@ -97,7 +99,7 @@ def with_disks(cluster: Cluster, visit: Visit) -> Cluster:
         is_needed = False
         try:
             found = _by_their_ends(cluster, visit, disks, large) if large else None
-            if found and not depth.starts_a_last_copy(_situation(found, visit)):
+            if found and not (depth.starts_a_last_copy(_situation(found, visit)) or _needs_objects(found, visit)):
                 return depth.with_gaps(found)
             is_needed = bool(large) and not found
             visit.tell(f"the logs and databases of {listed(visit.hosts_of)}")
@@ -108,6 +110,11 @@ def with_disks(cluster: Cluster, visit: Visit) -> Cluster:
                 return depth.with_gaps(found, no_room)
             raise
         return _with_other_data(_with_hashes(cluster, visit), visit, disks)
+
+
+def _needs_objects(c: Cluster, visit: Visit) -> bool:
+    """Only the members' objects show whether a copy of another log has writes that they lack."""
+    return bool(c.unexplained or (c.newer_than(c.survivor) and not visit.monitor))
 
 
 def _by_their_ends(c: Cluster, visit: Visit, disks: Sequence[HostDisk], large: Collection[HostDisk]) -> Cluster | None:
@@ -170,15 +177,29 @@ def _with_other_data(c: Cluster, visit: Visit, disks: Sequence[HostDisk]) -> Clu
     if any(deletion.revision <= c.compacted for deletion in c.deletions):
         c = replace(c, saved_since=kept_history.first_revision(nodes, disks, c.logged))
     visit.tell("backups, and data that was set aside")
-    if best_copy.is_in_question(c) or decide(_situation(c, visit))[0].id is Cure.SURVIVOR:
-        c = visit.search.with_copies(c, disks, visit.prefix, visit.since)
-    elif c.snapshot.unread and (c.deletions or not c.serves_its_data):
-        c = replace(c, snapshot=visit.search.best_backup(c, disks, on_hosts=False))
+    c = _with_copies(c, visit, disks)
+    if c.deletions and c.snapshot.store:
+        c = replace(c, before_deletion=visit.search.before_deletion(c, disks))
     content = given_snapshot.content(c, disks)
     c = given_snapshot.judged(c, content)
     visit.tell("members on other hosts")
     c = unnamed_hosts.added(c, unnamed_hosts.find(c, hosts, nodes, visit.hosts_of, content), visit.seen)
     return unexamined.marked(_with_newer_data(c, hosts, nodes, disks, visit.prefix), visit.places, visit.facts)
+
+
+def _with_copies(c: Cluster, visit: Visit, disks: Sequence[HostDisk]) -> Cluster:
+    """Rank all copies if a restore is in question. Before a start, or if asked, look for newer ones."""
+    search = visit.search
+    first = decide(_situation(c, visit))[0].id
+    if best_copy.is_in_question(c) or first is Cure.SURVIVOR:
+        return search.with_copies(c, disks, visit.prefix, visit.since, deep=visit.deep)
+    if c.snapshot.unread and (c.deletions or not c.serves_its_data):
+        c = replace(c, snapshot=search.best_backup(c, disks, on_hosts=False))
+    # The next compaction would end an undelete, so a deletion does not wait for this.
+    is_asked = visit.deep or (search.given.url and not window_closes(c))
+    if c.survivor and (is_asked or (first in STARTING and not c.quorum)):
+        return best_copy.beside_the_members(c, search.with_copies(c, disks, visit.prefix, visit.since, deep=visit.deep))
+    return c
 
 
 def _with_newer_data(c: Cluster, hosts: Hosts, nodes: Sequence[Target], disks: Sequence[Disk], prefix: str) -> Cluster:

@@ -81,6 +81,7 @@ def offers(backups: Backups, c: Cluster, disks: Sequence[Disk]) -> Iterator[Offe
     if judged(c, found.content if isinstance(found, Opened) else None).empty_snapshot:
         copy = replace(copy, unusable=EMPTY)
     backups.given = replace(given, damage="; ".join(filter(None, (given.damage, *doubts))))
+    copy = replace(copies.on_hosts(copy, wanted), presence=copies.Presence.NAMED)
     yield Offer(copy if wanted.by_kubeadm else copies.without_kubeadm(copy), given)
 
 

@@ -51,6 +51,9 @@ def way_of(c: Cluster, copy: FoundCopy, ways: Sequence[Way]) -> Way | None:
 
 
 def _lacked(c: Cluster, first: Way) -> list[FoundCopy]:
+    if c.undecided:
+        ends = [one for one in c.copies if one.source in c.undecided]
+        return ends + [one for one in c.copies if all(one.source in end.lacks for end in ends)]
     if c.copy_of(first.source) or c.copy_of(c.survivor):
         return c.newer_than(first.source if c.copy_of(first.source) else c.survivor)
     rivals = [one for one in c.copies if one.snapshot and (one.kind is Kind.MEMBER or one.chosen)]

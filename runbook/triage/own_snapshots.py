@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 
 from runbook.base import age_keys, scratch
 from runbook.base.errors import Refused
+from runbook.cluster.identity import OTHER
 from runbook.discovery import stored_snapshot
 from runbook.etcd_files.wal.entries import Entries
 from runbook.members.followed import restoring, segment
@@ -20,9 +21,9 @@ from runbook.members.recovery.rebuild import LogToApply, opened, readable, repla
 from runbook.model.snapshot_url import LATEST
 from runbook.sources import selection
 from runbook.sources.copies import in_store, lineage
-from runbook.sources.copies.copy import Copy, State, of_sidecar, without_kubeadm
+from runbook.sources.copies.copy import Copy, State, of_sidecar, on_hosts, without_kubeadm
 from runbook.sources.copies.reading import Lead, Read, read
-from runbook.sources.foreign.belonging import Wanted
+from runbook.sources.foreign.belonging import OTHER_CA, Wanted
 from runbook.sources.opening import held_copy
 from runbook.sources.opening.opener import Opened
 from runbook.sources.opening.stored import Backup
@@ -76,8 +77,10 @@ class OwnStore:
             if base.segments:
                 own = judged.get(base.sidecar.name) or self._snapshot(base.sidecar, name, known)
                 is_latest = is_alone and last is newest
-                yield from [own] if own.copy.unusable else self._log(base, judged[last.name], known, is_latest)
-        for item in (one for one in listed.items if not one.good):
+                yield from self._log(base, judged[last.name], known, is_latest) if own.snapshot else [own]
+        suspects = _of_other_clusters(cluster_names.of_cluster(listed.items, name) or ())
+        yield from (self._snapshot(one, name, known) for one in suspects)
+        for item in (one for one in listed.items if not one.good and one.sidecar not in suspects):
             state = State.VERIFIED if item.suspect else State.DAMAGED if item.sidecar and item.why else State.UNREAD
             yield Offer(Copy(f"{self.store.url}/{item.name}", state=state, unusable=item.why or "it is not verified"))
         if older := [one for one in good if one.name not in judged]:
@@ -105,6 +108,12 @@ class OwnStore:
                 is_certain = self.wanted.is_certain(found.opened.content)
                 objection = self.wanted.objection(found.opened.content)
         doubt = _OTHER_CA if not is_certain and self.wanted.has_other_ca(sidecar.fingerprints) else ""
+        copy = on_hosts(copy, self.wanted)
+        if sidecar.suspect:
+            copy = replace(
+                copy,
+                remark="it is marked as suspect: its store's good snapshots are of another cluster",
+            )
         if self.given:  # the hosts may have been built anew for this store's cluster
             copy = replace(copy, doubt=objection or doubt)
         else:
@@ -114,7 +123,7 @@ class OwnStore:
         source = replace(
             source, cluster=cluster, damage="; ".join(filter(None, (source.damage, *(one.saw for one in owner))))
         )
-        return Offer(copy, None if copy.unusable else source)
+        return Offer(copy, source if copy.unusable in ("", OTHER_CA) else None)
 
     def _as_given(self, copy: Copy, source: Source, newest: Sidecar) -> Offer:
         """Let the plan name the store, as the user has: a snapshot that is saved meanwhile is better, or suspect."""
@@ -137,6 +146,7 @@ class OwnStore:
             url = with_option(url, f"until={end.copy.revision}")
         withheld = newest.copy.withheld or ("" if self.with_log else f"?{LATEST} leaves the shipped log out")
         copy = replace(end.copy, source=url, evidence=newest.copy.evidence, withheld=withheld, doubt=newest.copy.doubt)
+        copy = replace(on_hosts(copy, self.wanted), unusable=newest.copy.unusable)
         what = f"the shipped log continues the snapshot up to revision {copy.revision}"
         yield Offer(copy, newest.snapshot, OtherSource(copy.source, copy.revision, what, loses))
 
@@ -149,6 +159,8 @@ class OwnStore:
         copy = of_sidecar(self._url(base.sidecar), base.sidecar)
         if found and found.copy.unusable:
             return End(copy, copy.last_write, f"its snapshot is unusable: {found.copy.unusable}")
+        if found:  # a shipped log has no terms
+            copy = replace(copy, raft=replace(found.copy.raft, term=0))
         return end_of(base, copy, found.opened if found else None)
 
     def _read(self, sidecar: Sidecar) -> Read | None:
@@ -158,8 +170,22 @@ class OwnStore:
         return None
 
 
+def _of_other_clusters(items: Sequence[catalogue.Item]) -> list[Sidecar]:
+    """Return the last suspect snapshot of each other cluster. The hosts may have been built anew under the schedule."""
+    sidecars = [item.sidecar for item in items if item.sidecar and item.suspect and item.sidecar.suspect == OTHER]
+    sidecars.sort(key=lambda sidecar: sidecar.order, reverse=True)
+    return selection.ends(sidecars) if sidecars else []
+
+
 def _is_overtaken(copy: Copy, known: Sequence[Copy]) -> bool:
-    return any(lineage.continues(one, copy) for one in known if not (one.unusable or one.withheld or one.restored))
+    """A metadata file has no Raft index, so only a bump and the cluster ID tell it from what a restore has given up."""
+    for later in known:
+        is_comparable = not later.is_restored or (
+            copy.is_restored and copy.raft.cluster_id == later.raft.cluster_id != ""
+        )
+        if is_comparable and not (later.unusable or later.withheld) and lineage.continues_its_log(later, copy):
+            return True
+    return False
 
 
 @dataclass(frozen=True)

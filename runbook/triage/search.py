@@ -69,11 +69,17 @@ class Search:
             backups.read_hosts()
         return best_copy.best_backup(backups)
 
-    def with_copies(self, c: Cluster, disks: Sequence[Disk], prefix: str, since: float) -> Cluster:
+    def with_copies(
+        self, c: Cluster, disks: Sequence[Disk], prefix: str, since: float, *, deep: bool = False
+    ) -> Cluster:
         """Return the facts with all copies. Raises OSError for this machine's disk."""
         backups = self._opened(c, disks)
         with self._set_aside(backups) as aside:
-            return best_copy.chosen(c, best_copy.Found(disks, aside, backups, prefix, since))
+            return best_copy.chosen(c, best_copy.Found(disks, aside, backups, prefix, since, deep))
+
+    def before_deletion(self, c: Cluster, disks: Sequence[Disk]) -> Source | None:
+        """Return the backup in the named store that undoes the deletions, if the best one is from after them."""
+        return best_copy.before_deletion(c, self._opened(c, disks))
 
     @contextlib.contextmanager
     def _set_aside(self, backups: Backups) -> Iterator[list[Aside]]:

@@ -126,6 +126,7 @@ class Answer:
         if not options_above:
             yield from self._options()
         yield from self._newer()
+        yield from self._unread()
         yield from self._deletion()
         yield from self._said("Warning:", *(text for id_, text in self.warnings if id_ not in (*_NOTES, _IN_THE_TABLE)))
 
@@ -136,10 +137,13 @@ class Answer:
     def _title(self) -> str:
         title = WAYS[self.ways[0].id].title
         is_no_cure = restore_is_no_cure(self.s)
-        if "log-lacks-writes" in dict(self.warnings):
-            if self.ways[0].id is Cure.NOTHING:
-                return "the cluster works, but restore it from its own data before any host joins"
-            return f"{title}; do not restore a backup" if is_no_cure else title
+        c = self.s.cluster
+        if self.ways[0].id is Cure.NOTHING and c.unexplained:
+            return f"{title} yet; the cluster works, but a copy has writes that it lacks"
+        if self.ways[0].id is Cure.NOTHING and c.log_lacks_writes:
+            return f"{title} now; the cluster works, but no host may join it"
+        if is_no_cure and c.log_lacks_writes:
+            return f"{title}; do not restore a backup"
         if self.ways[0].id is Cure.NOTHING:
             return f"{title}; no fault was found"
         moves_by_restore = any(way.id is Cure.READDRESS and way.source for way in self.ways)
@@ -252,9 +256,13 @@ class Answer:
 
     def _newer(self) -> Iterator[str]:
         """Yield the copies with writes that the recommendation gives up. Only the best one has its steps."""
-        if not self.newer:
+        rivals = [one for one in self.newer if one.copy.source in self.s.cluster.undecided]
+        for one in rivals:
+            yield from self._said("Either:" if one is rivals[0] else "Or:", f"restore {one.copy}")
+            yield from self._commands(one.way.steps if one.way else ())
+        if not self.newer[len(rivals) :]:
             return
-        best, *others = self.newer
+        best, *others = self.newer[len(rivals) :]
         plan = f". Its plan is {best.way.plan}" if best.way and best.way.plan else ""
         yield from self._said("Newer:", f"{best.copy}: {best.copy.reason}{plan}")
         if best.way:
@@ -263,6 +271,15 @@ class Answer:
         # A plan that needs a fetch first is not named without that command.
         plans = {one.copy.source: one.way.plan if one.way and not one.copy.unplanned_host else "" for one in others}
         yield from self._said("Newer:", listed(f"{url} (plan {file})" if file else url for url, file in plans.items()))
+
+    def _unread(self) -> Iterator[str]:
+        """Yield the files that stayed unread, although they may have other writes."""
+        files = []
+        for copy in self.s.cluster.copies:
+            if copy.in_doubt:
+                files.append(f"{copy.source} and {copy.count - 1} more like it" if copy.count > 1 else copy.source)
+        if files:
+            yield from self._said("Unread:", f"{listed(files)}. To compare such a file, name it with --snapshot")
 
     def _option(self, label: str, what: str, way: Way) -> Iterator[str]:
         if not way.open:
@@ -318,6 +335,8 @@ def offered(s: Situation, ways: Sequence[Way]) -> list[Way]:
         m.node.host in s.cluster.silent_hosts and not m.serves for m in s.cluster.members
     ):
         found.append(_first_open(others, Cure.REPLACE, Cure.SURVIVOR, Cure.SNAPSHOT))
+    if s.cluster.log_lacks_writes and first.id is Cure.NOTHING:
+        found.append(_first_open(others, Cure.SURVIVOR))
     return [way for way in found if way]
 
 

@@ -12,11 +12,10 @@ from runbook.triage.deletions import keeper, to_undo, window_closes
 from runbook.triage.situation import Situation
 from runbook.triage.ways.fence import FenceEmpty
 from runbook.triage.ways.point_in_time import snapshot_reaches
-from runbook.triage.young_log import LACKS_WRITES
 
 _ALSO_WARNINGS = (
     *("api-host-silent", "clock-differs", "data-misplaced", "disk-full", "flag-destroys-data", "learner"),
-    *("manifest-copy", "newer-data", "other-ca", "two-voters"),
+    *("log-lacks-writes", "manifest-copy", "newer-data", "other-ca", "two-voters"),
 )
 _WARNED_AS = {"force-new-cluster": "flag-destroys-data", "clock-wrong": "clock-differs"}
 
@@ -51,9 +50,6 @@ def warnings(s: Situation) -> Iterator[tuple[str, str]]:
             said += f"; joins and upgrades need it, and `{undelete}` brings it back"
             said += f"; without a backup, type `{UPLOAD_CONFIG}` with your kubeadm configuration"
         yield "no-kubeadm-config", said
-    if c.log_lacks_writes and c.sound and not c.cannot_grow:
-        source = f"member://{c.sound[0].name}?force=true"
-        yield "log-lacks-writes", f"{LACKS_WRITES}: restore the cluster from {source} before any host joins"
     if c.viable and c.passed_over.names:
         said = f"the data of {listed(c.passed_over.names)} may have writes of its own, as after --force-new-cluster"
         yield "passed-over", f"{said}: copy that data directory before the member is replaced"
@@ -66,7 +62,7 @@ def warnings(s: Situation) -> Iterator[tuple[str, str]]:
 
 
 def _by_revisions(c: Cluster) -> Iterator[tuple[str, str]]:
-    """No copies are ranked before a restart, or in the saved facts of an older release."""
+    """The saved facts of an older release have no ranking."""
     if c.survivor and not c.quorum and (c.snapshot.revision or 0) > max((m.revision for m in c.members), default=0):
         yield "snapshot-newer", "the snapshot has a higher revision than every database: preview both plans"
     newest = max((m.revision for m in c.members if m.data is not Data.EMPTY), default=0)

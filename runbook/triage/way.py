@@ -9,6 +9,7 @@ from enum import IntEnum, auto
 from typing import ClassVar, Literal
 
 from runbook.base.errors import NextStep
+from runbook.base.text import some
 from runbook.model.repair import Repair
 from runbook.survey.cause import Cure, Need, Problem
 from runbook.survey.facts.etcd import Data, Member, names
@@ -126,18 +127,24 @@ class WayOut(ABC):
         )
 
 
+STARTING = (Cure.RESTART, Cure.RENEW, Cure.REISSUE, Cure.REVERT, Cure.READDRESS)
+"""The ways that start members on their own data."""
 NO_LOGIN = "the repair needs a healthy member: fix the login on one, and name it with --host"
 
 
 def started_unverified(way: Way, s: Situation) -> list[Member]:
     """Return the members that an open way brings into service on data of their own that was not verified."""
-    if way.id not in (Cure.RESTART, Cure.RENEW, Cure.REISSUE, Cure.REVERT, Cure.READDRESS):
+    if way.id not in STARTING:
         return []
     return [m for m in s.cluster.members if m.data is Data.UNKNOWN and not (m.silent or m.answers)]
 
 
 def with_proven_loss(way: Way, s: Situation) -> Way:
     """Say on what it depends that a way loses nothing, unless that is proven."""
+    c = s.cluster
+    if way.id in STARTING and way.loses == WayOut.lost and not c.quorum and (newer := c.newer_than(c.survivor)):
+        places = some([copy.source for copy in newer], 2)
+        return replace(way, loses=f"the newer writes in {places}: they stay there, but etcd starts without them")
     if way.loses == WayOut.lost and (members := started_unverified(way, s)):
         hint = "; --deep checks that" if any(m.unread for m in members) else ""
         return replace(way, loses=f"nothing, if the data of {names(members)} is intact{hint}")

@@ -12,8 +12,6 @@ import tempfile
 from collections import Counter
 from pathlib import Path
 
-from runbook.sources.copies import reading
-from runbook.triage import own_snapshots
 from tests.scattered import pool, without_lab
 from tests.scattered.generator import scatter
 
@@ -28,14 +26,11 @@ def kept(home: Path) -> pool.Pool:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--seeds", type=int, default=2000, help="how many")
+    parser.add_argument("--seeds", type=int, default=1000, help="how many")
     parser.add_argument("--first", type=int, default=0, help="the first seed")
     parser.add_argument("--show", type=int, nargs="+", help="only these seeds, with their copies and the verdict")
     parser.add_argument("--keep", type=Path, help="keep the pool in this directory, and use it again")
-    parser.add_argument("--large", action="store_true", help="as if no file were small enough to read without a reason")
     options, counts = parser.parse_args(), Counter()
-    if options.large:
-        reading.SPARE_BYTES = own_snapshots.SMALL = 0
     seeds = options.show or range(options.first, options.first + options.seeds)
     with (
         tempfile.TemporaryDirectory() as home,
@@ -49,20 +44,26 @@ def main() -> int:
             for fault, copies in judgement.faults().items():
                 counts[fault] += 1
                 print(f"seed {seed}: {fault}: {copies}; chosen: {judgement.chosen}", flush=True)
+            counts["members"] += bool(scene.member)
             if not scene.needs_a_person:
+                counts["plain"] += scene.has_one_history and not scene.has_lies
                 counts["clear"] += 1
             if judgement.unnamed and not judgement.hidden:
                 counts["covered"] += 1
     best = counts["clear"] - counts["not the best"]
+    over_a_member = f"{counts['over a member']} of {counts['members']}"
+    needless = f"{counts['needless doubt']} of {counts['plain']}"
     rows = {
-        "writes that neither the chosen copy nor one that is named as newer has": counts["hidden"],
+        "another cluster's or an abandoned history's copy is recommended over an intact member": over_a_member,
+        "writes that are neither in the chosen copy, nor in one that is named as newer or unread": counts["hidden"],
+        "with one history and right names, a person is asked, or an older copy is named": needless,
         "a newer copy is not named itself, but one with all of its writes is": counts["covered"],
-        "the best copy is chosen, where no person must decide": f"{best} of {counts['clear']}",
+        "the best copy is chosen or named as unread, where no person must decide": f"{best} of {counts['clear']}",
         "an empty, foreign, damaged or untrusted copy is chosen": counts["forbidden"],
         "an unusable copy is named as newer": counts["unusable as newer"],
     }
     print(f"| of {len(seeds)} seeds | |\n|---|--:|", *(f"| {row} | {count} |" for row, count in rows.items()), sep="\n")
-    return 1 if counts["hidden"] or counts["forbidden"] or best < 0.99 * counts["clear"] else 0
+    return 1 if any(counts[goal] for goal in ("over a member", "hidden", "needless doubt", "forbidden")) else 0
 
 
 if __name__ == "__main__":

@@ -14,7 +14,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from tests import seeds
-from tests.scattered.pool import HOUR, OURS, Pool, State, copy_disk
+from tests.scattered.pool import CLONES, HOUR, OURS, ROLLED_BACK_AFTER, Pool, State, copy_disk
 from tests.support.cron_backups import tar
 
 NAMED = "named"
@@ -97,16 +97,34 @@ class Scene:
     placed: dict[str, Placed] = field(default_factory=dict)
     given: str = ""
     reset: str = ""
+    has_new_ca: bool = False
+    has_lies: bool = False
+    """Whether a name or a file's time says nothing of its content, or something false."""
+
+    @property
+    def member(self) -> Placed | None:
+        """The member that still has data of the cluster."""
+        return next((one for one in self.placed.values() if one.kind == "member" and one.state.history in OURS), None)
+
+    @property
+    def has_one_history(self) -> bool:
+        states = [one.state for one in self.placed.values() if one.state.history in (*OURS, *CLONES)]
+        last = max(states, key=lambda state: state.at)
+        return last.history in OURS and all(last.continues(state) for state in states)
 
     @property
     def usable(self) -> list[Placed]:
-        ours = (one for one in self.placed.values() if one.state.history in OURS and one.kind != "metadata")
+        ours = [one for one in self.placed.values() if one.state.history in OURS and one.kind != "metadata"]
+        if member := self.member:  # its UID shows which cluster is meant
+            ours = [one for one in ours if (one.state.history == "rebuilt") == (member.state.history == "rebuilt")]
         return [one for one in ours if one.flaw in ("", "raw", "no-log")]
 
     @property
     def eligible(self) -> list[Placed]:
         """The copies that triage may choose by itself."""
         trusted = (one for one in self.usable if one.host == NAMED or not one.exposed)
+        if self.has_new_ca and not self.member:
+            trusted = (one for one in trusted if one.state.history == "new-ca")
         return [one for one in trusted if one.flaw != "raw" and one.host != self.reset]
 
     @property
@@ -122,7 +140,9 @@ class Scene:
 
     def __str__(self) -> str:
         shown = (repr(one) for one in self.placed.values() if one.kind != "metadata")
-        return "\n".join((f"--snapshot: {self.given or None}; reset: {self.reset or None}", *shown))
+        return "\n".join(
+            (f"--snapshot: {self.given or None}; reset: {self.reset or None}; new CA: {self.has_new_ca}", *shown)
+        )
 
 
 class _Generator:
@@ -130,8 +150,12 @@ class _Generator:
         self.pool, self.chance, self.scene = pool, seeds.chance("scattered", seed), Scene()
         self.hosts = list(pool.peers)
         self.line = list(pool.states["first"])
-        if restored := self.one_of("", "", "", "bumped", "unbumped"):
-            self.line += pool.states[restored][: self.chance.randint(1, 10)]
+        life = self.one_of("", "", "", "", *OURS[1:])
+        if life == "rolled-back":
+            self.line += pool.states["bumped"][:ROLLED_BACK_AFTER]
+        if life:
+            self.line += pool.states[life][: self.chance.randint(1, 10)]
+        self.scene.has_new_ca = life == "new-ca"
         self.empty = pool.states["empty"][: self.one_of(0, 0, 0, 1, 2, 5, 7)]
         self.scene.given = self.one_of("", NAMED)
         if len(self.hosts) > 1 and self.sometimes():
@@ -157,9 +181,10 @@ class _Generator:
     def cron_job(self, script: str) -> None:
         """It may have stopped early, have gone on into the empty cluster, or be another cluster's."""
         states = [*self.line, *self.empty] if self.sometimes(0.4) else self.line[: -self.chance.randint(1, 12)]
-        states = self.pool.states["foreign"] if self.sometimes() else states
+        states = self.pool.states[self.one_of("foreign", *CLONES)] if self.sometimes(0.2) else states
         script = self.directory() + script + self.one_of("", "", *PACKERS)
         zone, was_copied, exposed = self.one_of(0, 0, -8, 9) * HOUR, self.sometimes(0.3), self.sometimes()
+        self.scene.has_lies |= was_copied or exposed or not ("%Y-%m-%d_%H" in script or "{seconds}" in script)
         for age, state in enumerate(states[:: -self.one_of(1, 1, 2, 3)][: self.one_of(1, 2, 3, 5, 10, 16)]):
             written = self.pool.now - self.chance.randrange(60) if was_copied else state.at + 5
             flaw = self.one_of(*DAMAGE) if self.sometimes(0.05 if age else 0.25) else ""
@@ -167,10 +192,12 @@ class _Generator:
         for _ in range(self.one_of(0, 0, 0, 1, 2)):  # any data under a name of this script
             at = self.pool.now + self.one_of(-9600, -1, 0, 9600) * HOUR
             state = self.one_of(*self.line)
+            self.scene.has_lies = True
             self.add(Placed(self.name(script, at, 99), "file", state, self.one_of(state.at + 5, self.pool.now)))
 
     def file_by_hand(self) -> None:
         state = self.one_of(*self.line, *self.line[-4:], *self.empty, *self.pool.states["foreign"])
+        self.scene.has_lies = True
         at_work = f"{self.one_of(*self.hosts)}/{self.one_of('root', 'tmp', 'opt')}/"
         path = (at_work if self.sometimes(0.2) else self.directory()) + self.one_of(*BY_HAND)
         written = self.one_of(state.at + 5, self.pool.now, self.pool.now - 9600 * HOUR, self.pool.now + 9600 * HOUR)

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 from tests.scattered.generator import DATA, NAMED, Placed, Scene
+from tests.scattered.pool import CLONES, OURS
 
 
 def meant(scene: Scene, url: str) -> Placed | None:
@@ -39,18 +40,31 @@ def named_in(scene: Scene, text: str) -> list[Placed]:
     return [one for url in urls if (one := meant(scene, url))]
 
 
+def _labelled(verdict: str, label: str) -> str:
+    return "\n".join(re.findall(rf"^ *(?:{label}):.*(?:\n {{4,}}.*)*", verdict, re.MULTILINE))
+
+
+def _script(copy: Placed) -> str:
+    """What a person takes for files "like it"."""
+    return re.sub(r"\d+|Mon|Tue|Wed|Thu|Fri|Sat|Sun|[AP]M", "", copy.path.removeprefix(copy.host)) + copy.host
+
+
 @dataclass(frozen=True)
 class Judgement:
-    """``newer`` are the copies that the verdict names as that."""
+    """``newer`` are the copies that the verdict names as that, or as a choice. ``asks``: a person must choose."""
 
     scene: Scene
     chosen: Placed | None
     newer: list[Placed]
+    unread: tuple[Placed, ...] = ()
+    asks: bool = False
 
     @classmethod
     def of(cls, scene: Scene, source: str, text: str) -> Judgement:
-        lines = re.findall(r"^ *Newer:.*(?:\n {4,}.*)*", text.partition("Verdict:")[2], re.MULTILINE)
-        return cls(scene, meant(scene, source) if source else None, named_in(scene, "\n".join(lines)))
+        verdict = text.partition("Verdict:")[2]
+        newer = named_in(scene, _labelled(verdict, "Newer|Either|Or"))
+        unread = tuple(named_in(scene, _labelled(verdict, "Unread")))
+        return cls(scene, meant(scene, source) if source else None, newer, unread, not source)
 
     @property
     def lacked(self) -> list[Placed]:
@@ -60,7 +74,8 @@ class Judgement:
 
     @property
     def unnamed(self) -> list[Placed]:
-        return [one for one in self.lacked if one not in self.newer]
+        unread = set(map(_script, self.unread))
+        return [one for one in self.lacked if one not in self.newer and _script(one) not in unread]
 
     @property
     def hidden(self) -> list[Placed]:
@@ -76,10 +91,24 @@ class Judgement:
         """Return what is wrong, with the copies that show it."""
         scene, chosen = self.scene, self.chosen
         is_disobeyed = chosen and scene.given in scene.placed and not (chosen.is_disk or chosen.path == scene.given)
+        member = scene.member
+        is_plain = scene.has_one_history and not (scene.has_lies or scene.needs_a_person)
+        older = [one for one in (*self.newer, *self.unread) if chosen and chosen.state.continues(one.state)]
+        is_named = chosen and scene.given and chosen.host == NAMED and chosen in scene.usable
+        is_best_unread = _script(scene.best) in map(_script, self.unread)
         found = {
+            "over a member": member
+            and chosen
+            and not (chosen.state.history in OURS and chosen.state.continues(member.state))
+            and chosen,
             "hidden": self.hidden,
-            "not the best": not (scene.needs_a_person or self.is_best) and scene.best,
-            "forbidden": (chosen not in scene.eligible or is_disobeyed) and chosen,
-            "unusable as newer": [one for one in self.newer if one not in scene.usable],
+            "needless doubt": is_plain and (self.asks or older),
+            "not the best": not (scene.needs_a_person or self.is_best or is_best_unread) and scene.best,
+            "forbidden": (not (chosen in scene.eligible or is_named) or is_disobeyed) and chosen,
+            "unusable as newer": [
+                one
+                for one in self.newer
+                if one.flaw not in ("", "raw", "no-log") or one.state.history not in (*OURS, *CLONES)
+            ],
         }
         return {fault: copies for fault, copies in found.items() if copies}

@@ -14,11 +14,13 @@ from unittest import mock
 
 from runbook.base import age_keys
 from runbook.members.recovery.disks import CopiedDisk
+from runbook.sources.copies import reading
 from runbook.sources.copies.search import Hit, Listing
 from runbook.sources.opening import held_copy
 from runbook.survey.cause import Cure
 from runbook.survey.facts import Facts
 from runbook.survey.facts.etcd import Cluster, Data
+from runbook.triage import own_snapshots
 from runbook.triage.backups import Host
 from runbook.triage.disk_copies import Aside
 from runbook.triage.run import replay
@@ -65,7 +67,7 @@ class Triage:
             for hit in host.data.every("data")
         ]
         search = Search(local_copies.given(scene.given and self.home / scene.given), (), None, (), Facts(), self.held)
-        search._ask = lambda _: (hosts, [self.pool.ca])
+        search._ask = lambda _: (hosts, [self.pool.new_ca if scene.has_new_ca else self.pool.ca])
         search._store_at = functools.partial(local_copies.store_at, self.home)
         search._set_aside = lambda _: contextlib.nullcontext(aside)
         c = search.with_members(replace(c, snapshot=search.given), disks, {}, self.pool.now)
@@ -103,5 +105,7 @@ def triage(pool: Pool) -> Iterator[Triage]:
         held.enter_context(
             mock.patch.dict(os.environ, {age_keys.IDENTITY: str(pool.key)}, RUNBOOK_STATE_DIR=str(work / "state"))
         )
+        held.enter_context(mock.patch.multiple(reading, SPARE_BYTES=0, TINY=0))  # real snapshots are large
+        held.enter_context(mock.patch.object(own_snapshots, "SMALL", 0))
         held.callback(os.umask, os.umask(0o077))
         yield Triage(pool, work, held)

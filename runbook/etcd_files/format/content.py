@@ -22,6 +22,7 @@ from runbook.base.untrusted import load
 from runbook.cluster.etcd import ALARMS
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import Identity
+from runbook.etcd_files.format import lease_clock
 from runbook.etcd_files.format.auth_users import roles_by_user
 from runbook.etcd_files.format.bolt import Database
 from runbook.etcd_files.format.identity_keys import authorities_of, identity_of, join_authorities_of, prefix_of
@@ -63,7 +64,7 @@ class Content:
 
     ``kinds`` counts
     live objects by kind, such as ``pods`` or ``certificates.cert-manager.io``; ``other`` counts keys that are not
-    objects. ``compacted`` is the revision of the last compaction. ``renewed`` is when the newest Lease was renewed, in
+    objects. ``compacted`` is the revision of the last compaction. ``renewed`` is when the Leases were last renewed, in
     seconds since 1970, or 0 if unknown. ``storage_version`` is "" before etcd 3.6. ``cluster_version`` is the lowest of
     all members, major and minor. ``present`` are the wanted keys that are live. ``near`` maps each wanted key that is
     not live to live keys of the same kind with a similar name. The cluster ID is not in a snapshot, only in the WAL.
@@ -113,6 +114,15 @@ class Content:
     """The CAs that cluster-info tells a joining node to trust."""
     prefix: str = ETCD_PREFIX
     """The cluster's ``--etcd-prefix``. All keys in the other fields have ``/registry`` in its place."""
+    created: tuple[str, ...] = field(default=(), compare=False, repr=False)
+    """Like ``inventory``, with the revisions that have created the objects which were changed since."""
+    bumped_to: int = field(default=0, compare=False)
+    """The revision at which the last restore with a bump has begun; 0 without one."""
+    index: int = field(default=0, compare=False)
+    term: int = field(default=0, compare=False)
+    """Both are of the last Raft entry; 0 if unknown."""
+    removed: tuple[str, ...] = field(default=(), compare=False)
+    """The IDs of former members."""
 
     @staticmethod
     def from_json(text: str) -> Content:
@@ -124,7 +134,8 @@ class Content:
         )
         value["near"] = {key: tuple(names) for key, names in value["near"].items()}
         value["identity"] = Identity(**value["identity"])
-        value["deleted"] = tuple(value.get("deleted", ()))
+        for name in ("deleted", "created", "removed"):
+            value[name] = tuple(value.get(name, ()))
         lists = ("volumes", "namespaces", "present", "voters", "touched", "unfinished_jobs", "inventory", "authorities")
         return Content(**value | {name: tuple(value[name]) for name in (*lists, "alarms", "join_authorities")})
 
@@ -199,7 +210,7 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         present=tuple(sorted(found.present)),
         near=_near(wanted, found),
         encrypted=tuple(Encrypted(*e) for e in encrypted),
-        renewed=found.renewed,
+        renewed=lease_clock.agreed(found.renewals),
         members=tuple(sorted(_members(database), key=lambda m: m.name)),
         voters=voters,
         cluster_version=plain(database.value(b"cluster", b"clusterVersion")),
@@ -220,6 +231,11 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         compacting=database.compacted(),
         controllers=found.controllers,
         kept=found.kept(database),
+        created=tuple(found.created),
+        bumped_to=found.bumped_to,
+        index=database.applied(),
+        term=database.term(),
+        removed=tuple(plain(key) for key, *_ in database.newest_first(b"members_removed")),
     )
 
 

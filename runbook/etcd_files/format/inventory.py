@@ -6,8 +6,20 @@ import base64
 import zlib
 from collections.abc import Iterable, Iterator, Sequence
 
+from runbook.etcd_files.format.protobuf import varint
+
+_CREATE_REVISION = 0x10
 CHUNK = 20_000
 """Keys that are packed together."""
+
+
+def creation(entry: bytes, key_end: int, revision: bytes) -> bytes:
+    """Return the revision that has created a ``mvccpb.KeyValue``, in eight bytes; b"" if that is its ``revision``."""
+    try:
+        first = varint(entry, key_end + 1)[0].to_bytes(8) if entry[key_end] == _CREATE_REVISION else b""
+    except (IndexError, ValueError, OverflowError):
+        return b""
+    return b"" if revision.startswith(first) else first
 
 
 def pack(entries: Sequence[bytes]) -> str:

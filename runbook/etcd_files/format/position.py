@@ -22,6 +22,7 @@ class Peer:
     learner: bool = False
     name: str = ""
     """Empty until the member has started."""
+    client_urls: frozenset[str] = field(default=frozenset(), compare=False)
 
 
 @dataclass(frozen=True)
@@ -64,4 +65,5 @@ def _peer(key: bytes, value: bytes) -> tuple[int, Peer]:
     if member["id"] != int(key, 16):
         raise ValueError("the member's ID is damaged")
     urls = frozenset(map(str, member["peerURLs"]))
-    return member["id"], Peer(urls, bool(member.get("isLearner")), str(member.get("name", "")))
+    for_clients = frozenset(map(str, member.get("clientURLs") or ()))
+    return member["id"], Peer(urls, bool(member.get("isLearner")), str(member.get("name", "")), for_clients)

@@ -13,7 +13,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 from runbook.cluster.identity import CLUSTER_INFO, KUBE_SYSTEM, KUBEADM_CONFIG, PUBLISHED
-from runbook.etcd_files.format import controllers, inventory, kept_values
+from runbook.etcd_files.format import controllers, inventory, kept_values, lease_clock
 from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.etcd_files.format.defragmented_size import DefragmentedSize
 from runbook.etcd_files.format.protobuf import job_ended, renewed, value_at, varint
@@ -61,10 +61,13 @@ class Tally:
     namespaces: list[str] = field(default_factory=list)
     present: list[str] = field(default_factory=list)
     alike: list[str] = field(default_factory=list)
-    renewed: float = 0.0
+    renewals: list[float] = field(default_factory=list)
+    """The times of the Leases that were written last."""
+    bumped_to: int = 0
     lacks: str = ""
     live_size: int = 0
     inventory: list[str] = field(default_factory=list)
+    created: list[str] = field(default_factory=list)
     deleted: list[str] = field(default_factory=list)
     unfinished_jobs: list[str] = field(default_factory=list)
     controllers: dict[str, str] = field(default_factory=dict)
@@ -84,8 +87,10 @@ class Tally:
         self.deleted += other.deleted
         self.unfinished_jobs += other.unfinished_jobs[: _NAMES - len(self.unfinished_jobs)]
         self.alike += other.alike[: _ALIKE - len(self.alike)]
-        self.renewed = max(self.renewed, other.renewed)
         self.controllers |= other.controllers
+        self.created += other.created
+        self.renewals += other.renewals
+        self.bumped_to = other.bumped_to
         self.identifying |= other.identifying
         self.candidates |= other.candidates
         self.lacks = other.lacks
@@ -143,11 +148,13 @@ class _Pass:
         places, floor, most, wanted = self.tally.places, self.floor, self.most, self.wanted
         kinds, alike, revisions = self.kinds, self.tally.alike, Revisions(self.database.compacted())
         objects: list[bytes] = []
+        created: list[bytes] = []
         deleted: list[bytes] = []
         live = DefragmentedSize(self.database.meta.page_size)
         for revision, head, offset, size in self.database.newest_first(b"key"):
             revisions.take(revision)
             if not size:  # written by a restore with --bump-revision, only so that the revision exists
+                self.tally.bumped_to = self.tally.bumped_to or int.from_bytes(revision[:8])
                 continue
             if size > 2 and head[0] == 0x0A and head[1] < 0x80 and head[1] + 2 <= len(head):
                 end = head[1] + 2
@@ -178,7 +185,11 @@ class _Pass:
             live.add(size)
             if place:
                 objects.append(revision[:8] + key)
+                if first := inventory.creation(head, end, revision):
+                    created.append(first + key)
                 if len(objects) == inventory.CHUNK:
+                    self.tally.created.append(inventory.pack(created))
+                    created.clear()
                     self.tally.inventory.append(inventory.pack(objects))
                     objects.clear()
             if head.find(b"k8s:enc:", end, end + 48) >= 0:
@@ -198,6 +209,7 @@ class _Pass:
         self.tally.lacks = revisions.first_gap
         self.tally.inventory.append(inventory.pack(objects))
         self.tally.deleted.append(inventory.pack(deleted))
+        self.tally.created.append(inventory.pack(created))
         return self.tally
 
     def _place(self, key: bytes) -> bytes:
@@ -223,7 +235,8 @@ class _Pass:
                 self.tally.unfinished_jobs.append(plain(key))
             return
         if place == b"leases":
-            self.tally.renewed = max(self.tally.renewed, renewed(rest))
+            if len(self.tally.renewals) < lease_clock.ASKED and (at := renewed(rest)):
+                self.tally.renewals.append(at)
             return
         names = self.tally.volumes if place == b"persistentvolumes" else self.tally.namespaces
         if len(names) < _NAMES:

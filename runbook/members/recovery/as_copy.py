@@ -10,16 +10,19 @@ from runbook.base import scratch
 from runbook.base.errors import Refused
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.cluster.identity import BY_KUBEADM, Marks
-from runbook.etcd_files.format import inventory
+from runbook.etcd_files.format import inventory, lease_clock
+from runbook.etcd_files.format.protobuf import varint
 from runbook.etcd_files.format.tally import place_of
 from runbook.etcd_files.wal import requests
 from runbook.hosts.upload import SourceTrouble
 from runbook.members.recovery.disks import Disk
+from runbook.members.recovery.history import events
 from runbook.members.recovery.keyspace import Keyspace
 from runbook.members.recovery.moment import LEASES, lease_time
 from runbook.members.recovery.rebuild import LogToApply, opened, readable, replay
 from runbook.members.remote_reader import Unreadable
-from runbook.sources.copies.copy import Copy, Evidence, Kind, State, Writes, believed, without_kubeadm
+from runbook.sources.copies.copy import Copy, Evidence, Kind, State, Writes, believed, raft_of, without_kubeadm
+from runbook.sources.foreign.belonging import public_keys
 
 _LAST_ENTRIES = 2000
 """Entries at the end of a log that are searched for a Lease."""
@@ -33,16 +36,20 @@ def at_a_glance(source: str, kind: Kind, disk: Disk, log: Disk | None = None) ->
         evidence = Evidence.KUBEADM
     state = State.UNREAD if disk.skimmed else State.VERIFIED
     copy = Copy(source, kind, state, disk.revision, last_write(log or disk), marks.readable_uid, evidence)
-    copy = replace(copy, restored=bool(disk.log and disk.log.restored))
+    raft = raft_of(disk.position)
+    if disk.log:
+        raft = replace(raft, cluster_id=f"{disk.log.cluster_id:x}", restored_at=int(disk.log.restored))
+    copy = replace(copy, raft=raft, authorities=public_keys(marks.authorities))
     return copy if disk.setup == BY_KUBEADM else without_kubeadm(copy)
 
 
 def last_write(disk: Disk) -> int:
-    """Return the time of the newest Lease at the end of a log; 0 if it has none."""
-    times = (
-        lease_time(key[key.find(b"/leases/") :].replace(b"/leases/", LEASES, 1), value) for key, value in _last(disk)
-    )
-    return believed(max(times, default=0))
+    """Return the time that the Leases at the end of a log show; 0 if it has none."""
+    renewals: dict[bytes, int] = {}
+    for key, value in reversed(_last(disk)):
+        if key not in renewals:
+            renewals[key] = lease_time(key[key.find(b"/leases/") :].replace(b"/leases/", LEASES, 1), value)
+    return believed(lease_clock.agreed(list(renewals.values())))
 
 
 def is_just_restored(disk: Disk) -> bool:
@@ -76,26 +83,77 @@ def with_writes(copy: Copy, disk: Disk, log: Disk, prefix: str) -> Copy:
     if disk.skimmed or log.skimmed:
         return copy
     try:
-        with replayed(disk, log) as keyspace:
-            return of_keyspace(copy, keyspace, prefix)
+        with scratch.room(0) as file, scratch.room(0) as spool, readable():
+            disk.copy_database(file)
+            return with_log(copy, Keyspace(opened(file), spool), log, prefix)
     except (Refused, Unreadable, SourceTrouble):
         return copy
 
 
+def with_log(copy: Copy, keyspace: Keyspace, disk: Disk, prefix: str) -> Copy:
+    """Apply a disk's log, if it has one, and describe the result. Raises Refused, and what ``readable`` translates."""
+    if not (log := disk.log):
+        return of_keyspace(copy, keyspace, prefix)
+    commit = max(keyspace.applied, min(log.known_commit, log.last_index))
+    certain = replay(keyspace, LogToApply(disk.entries, commit)).certain
+    raft = replace(copy.raft, term=max(copy.raft.term, log.last_term))
+    if log.restored:
+        first = next(events(disk, uncertain=True), None)
+        raft = replace(
+            raft, restored_at=max(1, first.revision - 1 if first.exact else 0) if first else keyspace.revision
+        )
+    copy = of_keyspace(replace(copy, raft=raft), keyspace, prefix)
+    if certain == keyspace.revision:
+        return copy
+    writes, _ = _writes(keyspace, prefix, certain)
+    return replace(copy, committed=replace(copy, revision=certain, writes=writes, raft=replace(raft, index=commit)))
+
+
 def of_keyspace(copy: Copy, keyspace: Keyspace, etcd_prefix: str) -> Copy:
-    """Add the objects, the revision and the last write of a database whose log was applied."""
+    """Add the objects, the position and the last write of a database whose log was applied."""
+    writes, renewed = _writes(keyspace, etcd_prefix, keyspace.revision)
+    marks = keyspace.marks(BY_KUBEADM)
+    return replace(
+        copy,
+        revision=keyspace.revision,
+        last_write=believed(renewed),
+        writes=writes,
+        raft=replace(copy.raft, index=keyspace.applied),
+        authorities=public_keys(marks.authorities),
+        evidence=Evidence.KUBEADM if marks.set_up else copy.evidence,
+        committed=None,
+    )
+
+
+def _writes(keyspace: Keyspace, etcd_prefix: str, revision: int) -> tuple[Writes, float]:
+    """Return the objects at a revision, and the time that their Leases show."""
     prefix = f"{etcd_prefix.rstrip('/')}/".encode()
-    seen, renewed, usual = set(), 0, f"{ETCD_PREFIX}/".encode()
-    live: list[bytes] = []
-    deleted: list[bytes] = []
+    usual = f"{ETCD_PREFIX}/".encode()
+    seen = set()
+    live, created, deleted = [], [], []
+    renewals = []
+    bumped_to = 0
     for change in keyspace.newest_first():
+        if not change.stored:
+            bumped_to = bumped_to or change.revision
         key = usual + change.key.removeprefix(prefix) if change.key.startswith(prefix) else change.key
-        if key in seen or not place_of(key):
+        if key in seen or not place_of(key) or change.revision > revision:
             continue
         seen.add(key)
-        (deleted if change.deletes else live).append(change.name[:8] + key)
+        if change.deletes:
+            deleted.append(change.name[:8] + key)
+            continue
+        live.append(change.name[:8] + key)
+        length, start = varint(change.stored, 1)
+        if first := inventory.creation(change.stored, start + length, change.name):
+            created.append(first + key)
         if key.startswith(LEASES):
-            renewed = max(renewed, lease_time(key, change.parsed().value))
-    writes = Writes((inventory.pack(live),), (inventory.pack(deleted),), keyspace.database.compacted())
-    copy = replace(copy, revision=keyspace.revision, last_write=believed(renewed), writes=writes)
-    return replace(copy, evidence=Evidence.KUBEADM) if keyspace.marks(BY_KUBEADM).set_up else copy
+            renewals.append(lease_time(key, change.parsed().value))
+    writes = Writes(
+        live=(inventory.pack(live),),
+        deleted=(inventory.pack(deleted),),
+        compacted=keyspace.database.compacted(),
+        created=(inventory.pack(created),),
+        bumped_to=bumped_to,
+    )
+    return writes, lease_clock.agreed(renewals)

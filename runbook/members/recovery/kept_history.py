@@ -142,7 +142,7 @@ def _find(nodes: Sequence[Target], disks: Sequence[HostDisk]) -> list[_Kept]:
     found = []
     for n, disk in zip(nodes, disks, strict=True):
         if not disk.silent:
-            hits = search.Listing.of(disk.ask(search.question("of_runs", n.node.paths))).hits
+            hits = search.Listing.of(disk.ask(search.question("of_runs", n.node.paths))).every("kept", "history", "old")
             found += [_Kept(disk, one.path, one.at) for one in hits if not one.path.endswith("/snapshot.db")]
     return sorted(found, key=lambda kept: -kept.time)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from enum import IntEnum, StrEnum, auto
@@ -11,10 +11,15 @@ from enum import IntEnum, StrEnum, auto
 from runbook.base.text import utc
 from runbook.cluster.identity import SYSTEM_NAMESPACES, Identity, Profile, Stage
 from runbook.etcd_files.format.content import Content
+from runbook.etcd_files.format.position import Position
+from runbook.sources.foreign.belonging import Wanted, public_keys
 from runbook.stores.sidecar import Sidecar
 
 CLOCKS_DIFFER = 300
 """Seconds by which two machines may date the same moment."""
+BUMP = 100_000_000
+"""Without a Raft index, so many revisions are taken for a restore's bump. etcd's manual suggests ten times as many."""
+_EVERYWHERE = ("//localhost:2379", "//localhost:2380", "//127.0.0.1:2379", "//127.0.0.1:2380")
 
 
 class Kind(StrEnum):
@@ -42,6 +47,31 @@ class Evidence(IntEnum):
     KUBEADM = auto()
 
 
+class Presence(IntEnum):
+    """What shows that a copy is of the present history. The strongest sign decides."""
+
+    NONE = auto()
+    RESTORED = auto()
+    """A run's records say that it has put this data in place."""
+    NAMED = auto()
+    MEMBER = auto()
+    """It is a member's data, or a member's log continues it."""
+
+
+@dataclass(frozen=True)
+class Raft:
+    """Where a copy stands in its Raft log. IDs are in hex. Each field is empty if unknown."""
+
+    index: int = 0
+    term: int = 0
+    cluster_id: str = ""
+    member_ids: frozenset[str] = frozenset()
+    """Those of former members too, so that replacing all members makes no other log."""
+    addresses: frozenset[str] = frozenset()
+    restored_at: int = 0
+    """The revision of the restore with which the log begins; 1 if only the restore is known."""
+
+
 @dataclass(frozen=True)
 class Writes:
     """The revision of each live object, and of each deletion since ``compacted``, packed as an ``inventory``."""
@@ -49,6 +79,9 @@ class Writes:
     live: tuple[str, ...]
     deleted: tuple[str, ...] = ()
     compacted: int = 0
+    created: tuple[str, ...] = ()
+    bumped_to: int = 0
+    """Both are as in ``Content``."""
 
 
 @dataclass(frozen=True)
@@ -60,7 +93,7 @@ class Copy:
     state: State = State.VERIFIED
     revision: int = 0
     last_write: int = 0
-    """In seconds since 1970: the newest Lease, or else the time in the metadata file."""
+    """In seconds since 1970: by its Leases, or else the time in the metadata file."""
     uid: str = ""
     """That of the namespace kube-system."""
     evidence: Evidence = Evidence.KUBEADM
@@ -77,12 +110,51 @@ class Copy:
     """Why it is taken even if another copy is newer."""
     doubt: str = ""
     """Why it is taken only if no other copy may be."""
-    restored: bool = False
-    """Whether its history is known to begin with a restore."""
+    remark: str = ""
+    """What a person must know of it, although it has no say in the choice."""
+    raft: Raft = Raft()
+    authorities: frozenset[bytes] = field(default=frozenset(), repr=False)
+    """The public keys of the CAs that its API servers trust."""
+    committed: Copy | None = field(default=None, compare=False, repr=False)
+    """Its state without the last writes of its log, if those may never have been committed."""
+    presence: Presence = Presence.NONE
+    misfits: int = 0
+    """See ``Wanted.misfits``."""
+    abandoned: bool = False
+    """Whether a run has replaced this data."""
     by_clock: bool = False
     """Whether ``last_write`` is only when it was stored."""
     count: int = 1
     """How many unread files it stands for."""
+
+    @property
+    def began(self) -> int:
+        """A revision that it had at least when its log began. A restore keeps the revision, and resets the index."""
+        by_index = self.revision - self.raft.index if self.raft.index else 0
+        return max(by_index, self.raft.restored_at, self.writes.bumped_to if self.writes else 0)
+
+    @property
+    def is_restored(self) -> bool:
+        """Whether it has the marks of a restore."""
+        return self.began > 0 or (not self.raft.index and self.revision >= BUMP)
+
+
+def raft_of(position: Position) -> Raft:
+    """Describe a database's position."""
+    ids = (f"{number:x}" for number in (*position.members, *position.removed))
+    urls = (url for peer in position.members.values() for url in peer.peer_urls | peer.client_urls)
+    return _raft(position.applied, position.term, ids, urls)
+
+
+def _raft(index: int, term: int, ids: Iterable[str], urls: Iterable[str]) -> Raft:
+    if index <= 1:  # a snapshot that was built from a log has no position
+        index = term = 0
+    return Raft(index, term, "", frozenset(ids), frozenset(url for url in urls if not url.endswith(_EVERYWHERE)))
+
+
+def on_hosts(copy: Copy, wanted: Wanted) -> Copy:
+    """Add how well a copy fits the hosts."""
+    return replace(copy, misfits=wanted.misfits(copy.authorities, copy.raft.addresses))
 
 
 def of_content(source: str, content: Content) -> Copy:
@@ -90,13 +162,18 @@ def of_content(source: str, content: Content) -> Copy:
     evidence = _evidence(content.identity, content.kinds)
     if evidence is Evidence.NONE and set(content.namespaces) - SYSTEM_NAMESPACES:
         evidence = Evidence.NAMESPACES
+    ids = (*(member.id for member in content.members), *content.removed)
+    urls = (url for member in content.members for url in (*member.peer_urls, *member.client_urls))
+    compacted = max(content.compacted, content.compacting)
     return Copy(
         source,
         revision=max(content.revision, content.compacted),
         last_write=believed(content.renewed),
         uid=content.identity.uid,
         evidence=evidence,
-        writes=Writes(content.inventory, content.deleted, max(content.compacted, content.compacting)),
+        writes=Writes(content.inventory, content.deleted, compacted, content.created, content.bumped_to),
+        raft=_raft(content.index, content.term, ids, urls),
+        authorities=public_keys(content.authorities),
     )
 
 
@@ -108,6 +185,7 @@ def of_sidecar(source: str, sidecar: Sidecar) -> Copy:
         revision=sidecar.revision,
         last_write=int(sidecar.taken.timestamp()),
         by_clock=True,
+        raft=Raft(cluster_id=sidecar.cluster_id),
         uid=identity.uid,
         evidence=max(_evidence(identity, sidecar.kinds), Evidence.NAMESPACES),
     )

@@ -12,7 +12,7 @@ from runbook.base.text import plural, some
 from runbook.etcd_files.format.content import Content
 from runbook.model.plan import ChoiceWarning
 from runbook.model.snapshot_url import PACKED
-from runbook.sources.copies import lineage
+from runbook.sources.copies import before_a_time, lineage
 from runbook.sources.copies.copy import Copy, described
 from runbook.sources.copies.ranking import Ranking
 from runbook.sources.copies.reading import Lead, Read, Reading
@@ -68,8 +68,14 @@ class Shelf:
         return [one for one in self.backups if _folder(one.entry.name) == _folder(name)]
 
     def up_to(self, until: datetime | None) -> Shelf:
-        """Leave out the backups that are dated after a time."""
-        return replace(self, backups=tuple(one for one in self.backups if not until or one.taken <= until))
+        """Leave out the backups that are dated after a time, unless their content is from before it.
+
+        Raises StoreTrouble and OSError.
+        """
+        if not until:
+            return self
+        misdated = before_a_time.misdated([one for one in self.backups if one.taken > until], until)
+        return replace(self, backups=tuple(one for one in self.backups if one.taken <= until or one in misdated))
 
     def unsearched(self) -> list[str]:
         """Return the folders and links that may hide backups. An empty folder may be a mount point."""
@@ -103,7 +109,7 @@ def _folder(name: str) -> str:
 
 def _beside(home: Copy, file: Read | None, copy: Copy, content: Content) -> Copy:
     """Judge a backup in a folder. A cluster that was built from a snapshot has its UID, but other members."""
-    if not lineage.are_of_one_cluster(copy, home) and copy.evidence <= home.evidence:
+    if not lineage.have_one_uid(copy, home) and copy.evidence <= home.evidence:
         return replace(copy, unusable=f"it is of another cluster than {home.source}")
     ours = {url for member in file.opened.content.members for url in member.peer_urls} if file and file.opened else None
     if ours and ours.isdisjoint(url for member in content.members for url in member.peer_urls):
@@ -141,8 +147,20 @@ def about_reading(reading: Reading, ranking: Ranking) -> Iterator[ChoiceWarning]
     if skipped := reading.skipped(ranking):
         saw = f"skipped {plural(len(skipped), 'newer backup' if ranking.chosen else 'backup')}: {faults(skipped)}"
         yield ChoiceWarning("newer-faulty", saw, "if you have a good copy of a newer backup, name that instead")
+    yield from about_deltas(reading.deltas, ranking.chosen)
     for saw in reading.limits():
         yield ChoiceWarning("backups-unread", saw, "if you know the newest file, name it instead")
+
+
+def about_deltas(deltas: Sequence[Backup], chosen: Copy | None) -> Iterator[ChoiceWarning]:
+    """Yield a warning if another tool's delta files go beyond the chosen copy."""
+    ends = {delta.place: names.delta_end(delta.entry.name) for delta in deltas}
+    if newer := [place for place, end in ends.items() if not chosen or end > chosen.revision]:
+        last = max(newer, key=ends.__getitem__)
+        saw = f"runbook does not apply {plural(len(newer), 'delta file')} of etcd-backup-restore, "
+        saw += f"with newer writes up to revision {ends[last]}; the last is {last}"
+        do = "to keep those writes, let that tool restore them into a directory, and name that directory as the source"
+        yield ChoiceWarning("newer-copy", saw, do)
 
 
 def faults(skipped: Sequence[Read]) -> str:

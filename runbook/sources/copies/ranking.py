@@ -1,7 +1,8 @@
 """The one ranking of copies. The caller gives the candidates, and their content decides. Pure.
 
-Within a history, the last state wins. Between histories, the one that was written last does, because somebody has
-made that restore on purpose; the ends of the others are then ``newer``. Equal copies keep the caller's order.
+The rule has three stages. The copies of the present history are picked, if anything shows it. Of those, only the ends
+count, which no other copy continues. Between several ends, the hosts and the marks of a restore decide; if they do not,
+the ends are ``rivals``. Equal copies keep the caller's order.
 """
 
 from __future__ import annotations
@@ -10,10 +11,16 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from runbook.sources.copies import lineage
-from runbook.sources.copies.copy import Copy, Evidence
+from runbook.sources.copies.copy import Copy, Evidence, Presence
+from runbook.sources.copies.lineage import Relation
 
 EMPTY = "it is of an empty cluster"
 _NOT_SET_UP = "it seems to be of an empty cluster: it has workloads, but a new UID and no kubeadm-config"
+_APART = {
+    Relation.FORKED: "it is of another history than the chosen copy",
+    Relation.OTHER_CLUSTER: "it is of another cluster than the chosen copy",
+    Relation.UNKNOWN: "nothing proves that the chosen copy continues it",
+}
 
 
 @dataclass(frozen=True)
@@ -22,11 +29,13 @@ class Ranking:
 
     copies: tuple[Copy, ...] = ()
     chosen: Copy | None = None
+    rivals: tuple[Copy, ...] = ()
+    """The ends of several histories, if nothing shows which is present. ``chosen`` is then only the last by date."""
 
     @property
     def newer(self) -> list[Copy]:
-        """The usable copies with writes that the chosen one lacks; all of them if none was chosen."""
-        return self.newer_than(self.chosen) if self.chosen else [one for one in self.copies if not one.unusable]
+        """The usable copies with writes that the chosen one lacks; without one, the end of each history."""
+        return self.newer_than(self.chosen) if self.chosen else ends([one for one in self.copies if not one.unusable])
 
     def newer_than(self, own: Copy) -> list[Copy]:
         """Return the usable copies with writes that this one lacks."""
@@ -35,16 +44,15 @@ class Ranking:
     def reason(self, one: Copy) -> str:
         """Say why a copy was chosen, or why not."""
         if one == self.chosen:
-            return one.obeyed or "it has the latest writes of the copies that may be chosen"
+            return one.obeyed or "it is the latest copy of the present history that may be chosen"
         if one.unusable or one.withheld or not self.chosen:
             return one.unusable or one.withheld
-        if not lineage.are_of_one_cluster(one, self.chosen):
-            return "its namespace kube-system has another UID, and nothing shows which cluster is meant"
         if not lineage.has_more(one, self.chosen):
             return "the chosen copy has all of its writes"
-        if lineage.continues(one, self.chosen):
-            return f"another copy was chosen, because {self.chosen.obeyed or 'that was written last'}"
-        return "it is of another history, as from before a restore"
+        related = lineage.relate(one, self.chosen)
+        if related.relation is Relation.CONTINUES:
+            return f"it continues the chosen copy, but {self.chosen.obeyed or 'not in the present history'}"
+        return f"{_APART[related.relation]}: {related.evidence}"
 
 
 def rank(candidates: Sequence[Copy]) -> Ranking:
@@ -64,9 +72,11 @@ def rank(candidates: Sequence[Copy]) -> Ranking:
     ]
     usable = [one for one in judged if not one.unusable]
     eligible = [one for one in usable if not one.withheld]
-    chosen = next(iter(_in_order([one for one in eligible if one.obeyed] or eligible)), None)
+    abandoned = [one for one in usable if one.abandoned]
+    best = _undefeated(ends([one for one in eligible if one.obeyed] or _present(eligible, abandoned)))
+    chosen = best[0] if best else None
     others = [*_in_order([one for one in usable if one is not chosen]), *(one for one in judged if one.unusable)]
-    return Ranking((chosen, *others) if chosen else tuple(others), chosen)
+    return Ranking((chosen, *others) if chosen else tuple(others), chosen, tuple(best) if best[1:] else ())
 
 
 def _is_empty(one: Copy, most: Evidence, real: set[str]) -> bool:
@@ -76,22 +86,70 @@ def _is_empty(one: Copy, most: Evidence, real: set[str]) -> bool:
     return one.evidence is Evidence.NONE or (one.evidence < most and one.uid not in real)
 
 
-def _in_order(copies: Sequence[Copy]) -> list[Copy]:
-    """Return the copies history by history, each from its end backwards."""
-    is_one_log = len({one.history for one in copies}) == 1
+def _present(copies: Sequence[Copy], abandoned: Sequence[Copy]) -> list[Copy]:
+    """Return the copies with the strongest sign of presence, and those that continue them."""
+    sign = max((copy.presence for copy in copies), default=Presence.NONE)
+    anchors = [copy for copy in copies if copy.presence is sign]
+    if sign is Presence.NONE:
+        return anchors
+    if sign is not Presence.RESTORED:
+        return [copy for copy in copies if any(lineage.continues(copy, anchor) for anchor in anchors)]
+    return [copy for copy in copies if copy in anchors or _may_follow_the_run(copy, anchors, abandoned)]
 
-    def position(one: Copy) -> tuple[tuple[int, int], int]:
-        return one.log_end if is_one_log else (0, 0), one.revision
+
+def _may_follow_the_run(copy: Copy, sources: Sequence[Copy], abandoned: Sequence[Copy]) -> bool:
+    """Return False for a copy from before a run's restore. The log of its source may have gone on, but was given up."""
+    if any(lineage.relate(copy, source).relation is Relation.SAME for source in sources):
+        return True
+    if any(copy.revision < source.revision for source in sources):
+        return False
+    return not any(lineage.fit_one_log(copy, old) for old in (*sources, *abandoned))
+
+
+def _undefeated(rivals: Sequence[Copy]) -> list[Copy]:
+    """Return the ends that fit the hosts best, and that no restore has replaced."""
+    fewest = min((copy.misfits for copy in rivals), default=0)
+    fitting = [copy for copy in rivals if copy.misfits == fewest]
+    return [copy for copy in fitting if not any(has_replaced(other, copy) for other in fitting)] or fitting
+
+
+def has_replaced(restored: Copy, other: Copy) -> bool:
+    """Return True if the first copy is from a later restore of the other's cluster, and no date speaks against it."""
+    if not (restored.is_restored and lineage.have_one_uid(restored, other)) or lineage.is_dated_before(restored, other):
+        return False
+    return not other.is_restored or (restored.began or restored.revision) > (other.began or other.revision)
+
+
+def ends(copies: Sequence[Copy]) -> list[Copy]:
+    """Return the last copy of each history."""
+    return [history[0] for history in _histories(copies)]
+
+
+def _in_order(copies: Sequence[Copy]) -> list[Copy]:
+    return [copy for history in _histories(copies) for copy in history]
+
+
+def _histories(copies: Sequence[Copy]) -> list[list[Copy]]:
+    """Group the copies, each history from its end backwards. Dates only say which history is listed first."""
+    is_one_log = len({copy.history for copy in copies}) == 1
+
+    def position(copy: Copy) -> tuple[tuple[int, int], int]:
+        return copy.log_end if is_one_log else (0, 0), copy.revision
 
     histories: list[list[Copy]] = []
-    for one in sorted(copies, key=position, reverse=True):
-        if own := next((history for history in histories if lineage.continues(history[0], one)), None):
-            own.append(one)
+    for copy in sorted(copies, key=position, reverse=True):
+        for history in histories:
+            if lineage.continues(history[0], copy):
+                history.append(copy)
+                break
+            if lineage.continues(copy, history[0]):  # that one's last writes were never committed
+                history.insert(0, copy)
+                break
         else:
-            histories.append([one])
+            histories.append([copy])
     if all(end.last_write for end, *_ in histories):
         histories.sort(key=lambda history: history[0].last_write, reverse=True)
-    elif len({one.uid for one in copies} - {""}) > 1:  # the revisions of two clusters say nothing
-        clusters = [one.uid for one in copies]
+    elif len({copy.uid for copy in copies} - {""}) > 1:  # the revisions of two clusters say nothing
+        clusters = [copy.uid for copy in copies]
         histories.sort(key=lambda history: clusters.index(history[0].uid))
-    return [one for history in histories for one in history]
+    return histories

@@ -1,7 +1,8 @@
 """Decide which of other tools' backups to read. Names and file times say what comes first, and when to stop.
 
 The files of one script are a series. A few small files are all read. In a long or large series, a file stays unread if
-its dates are before the last write of the best copy, or if the files before it have confirmed the order.
+its dates are before the last write of the best copy, or if the files before it have confirmed the order. Triage
+then asks for the positions of such files, and names those of which a doubt remains.
 """
 
 from __future__ import annotations
@@ -15,9 +16,19 @@ from typing import Any
 from runbook.base.text import plural
 from runbook.etcd_files.format.content import Content
 from runbook.sources.copies import lineage
-from runbook.sources.copies.copy import CLOCKS_DIFFER, Copy, Evidence, State, of_content, without_kubeadm
+from runbook.sources.copies.copy import (
+    CLOCKS_DIFFER,
+    Copy,
+    Evidence,
+    Kind,
+    State,
+    of_content,
+    on_hosts,
+    without_kubeadm,
+)
 from runbook.sources.copies.ranking import Ranking, rank
 from runbook.sources.foreign import names
+from runbook.sources.foreign.belonging import Wanted
 from runbook.sources.opening import held_copy
 from runbook.sources.opening.flaws import NO_SNAPSHOT, NO_TRAILER, Flaw, Use
 from runbook.sources.opening.opener import Opened, open_candidate
@@ -28,10 +39,16 @@ FEW = 8
 """The most files of a series that is read whatever its dates say."""
 SPARE_BYTES, SPARE_FILES = 128 << 20, 40
 """What is read in all without a reason."""
+TINY = 2 << 20
+"""Bytes of a file that is read even if its position shows that another copy continues it."""
 MOST = 50
 """The most files of one series that are read after a usable copy is known."""
 _AT_ONCE = 600
 """Seconds. More than a few files of a series within this time were copied, so their times show no order."""
+_ZONES = 38 * 3600
+"""Seconds by which a right name may differ from its file's time: it may have only the day, and that in local time."""
+Glance = Callable[[Backup], Copy | None]
+"""Describes a file by its position alone, without a download; None if that is impossible."""
 
 
 @dataclass(frozen=True)
@@ -41,6 +58,8 @@ class Lead:
     backup: Backup
     withheld: str = ""
     likely: bool = True
+    is_needed: bool = False
+    """Whether it may show the present history, so that it is read whatever its dates say, unless a member does."""
 
 
 @dataclass(frozen=True)
@@ -89,6 +108,16 @@ class _Series:
     """The best of its files that were read, even if only a person may choose it."""
     continued: list[Read] = field(default_factory=list)
     """Older files that were read, and have shown nothing new."""
+    positions: dict[Lead, Copy | None] = field(default_factory=dict)
+
+    @property
+    def left(self) -> list[Lead]:
+        """The files that were not read, by their dates the newest first."""
+        return [lead for lead in self.claims if lead not in self.read]
+
+    def has_right_name(self, lead: Lead) -> bool:
+        """Return True if the file's name has a date, and its time confirms that."""
+        return names.has_date(lead.backup.entry.name) and abs(self.claims[lead] - _written(lead)) <= _ZONES
 
     def continues(self, copy: Copy) -> bool:
         """Return True if a file that was read has a later state of this usable copy, and may be chosen like it."""
@@ -129,6 +158,16 @@ def _written(lead: Lead) -> float:
     return lead.backup.entry.at.timestamp()
 
 
+def _seems_older(lead: Lead, series: _Series, best: Copy) -> bool:
+    """Return True if an unread file's position shows that, or if its dates do and something confirms them."""
+    if position := series.positions.get(lead):
+        return lineage.continues_its_log(best, position) or bool(series.read)
+    if not lead.likely:  # it was left out for its owner, and not for its dates
+        return series.has_right_name(lead) and _written(lead) < best.last_write and not best.is_restored
+    has_sample = any(series.positions.values()) or any(not file.copy.unusable for file in series.read.values())
+    return series.has_right_name(lead) or has_sample
+
+
 @dataclass
 class Reading:
     """The files that were looked at for one choice. Only the best of them keeps its plain copy.
@@ -142,7 +181,11 @@ class Reading:
     goes_on: bool = False
     doubt: Callable[[Content], str] = lambda _: ""
     """Says why data that may fit is only named, and not chosen."""
+    wanted: Wanted = field(default_factory=Wanted)
+    glance: Glance = lambda _: None
     read: list[Read] = field(default_factory=list)
+    deltas: list[Backup] = field(default_factory=list)
+    """Another tool's files with the writes after a snapshot. runbook cannot apply them."""
     _series: dict[tuple[str, str], _Series] = field(default_factory=dict)
     _spent: list[int] = field(default_factory=list)
 
@@ -158,6 +201,8 @@ class Reading:
 
         Raises StoreTrouble and OSError if the first usable file may be one that cannot be fetched.
         """
+        self.deltas += [lead.backup for lead in leads if names.delta_end(lead.backup.entry.name)]
+        leads = [lead for lead in leads if not names.delta_end(lead.backup.entry.name)]
         order = names.order_among(lead.backup.entry for lead in leads)
         dates = {lead: order(lead.backup.entry) for lead in leads}
         leads = sorted(dates, key=lambda lead: (lead.likely, dates[lead]), reverse=True)
@@ -172,10 +217,11 @@ class Reading:
             copy = self._take(lead, series, is_needed=lead.likely and not (best or self.goes_on))
             best = rank([best, copy] if best else [copy]).chosen
 
-    def look_for_restores(self, known: Sequence[Copy]) -> None:
+    def look_for_restores(self, known: Sequence[Copy], *, samples: bool = False) -> None:
         """Read older files too, because those from before a restore have writes that all later ones lack.
 
-        A restore without a bump may show in no other file, so a series is read whole if that is cheap.
+        A restore without a bump may show in no other file, so a series is read whole if that is cheap. With
+        ``samples``, the newest file of each series is read unless its position can be.
         """
         for series in self._series.values():
             before = len(self.read)
@@ -184,28 +230,82 @@ class Reading:
             if len(left) <= SPARE_FILES and sum(self._spent) + sum(sizes) <= SPARE_BYTES:
                 self._spent += sizes
                 for lead in left:
-                    self._take(lead, series)
+                    if not self._is_spared(lead, series, known):
+                        self._take(lead, series)
             elif (ranking := self.ranked(known)).chosen:
-                self._bisect(series, ranking.chosen, ranking.newer)
-            series.continued = [one for one in self.read[before:] if series.continues(one.copy)]
+                newest = next(iter(series.claims))
+                if samples and newest.likely and not (series.read or self._position(newest, series)):
+                    self._take(newest, series)
+                self._check_dates(series, ranking.chosen, known)
+            series.continued += [one for one in self.read[before:] if series.continues(one.copy)]
             self.read[before:] = [one for one in self.read[before:] if one not in series.continued]
 
-    def _bisect(self, series: _Series, best: Copy, newer: Sequence[Copy]) -> None:
-        """Find the last file from before the restore that has led to the best copy, if one is known."""
-        parted = [one.last_write for one in newer if not lineage.continues(one, best)]
-        if not (parted or lineage.was_restored(best)):
-            return
-        leads = [one for one in series.claims if one.likely and _written(one) >= max(parted, default=0)]
+    def _check_dates(self, series: _Series, best: Copy, known: Sequence[Copy]) -> None:
+        """Read the large files whose positions belie their dates, and the last one from before each restore."""
+        leads = [lead for lead in series.claims if lead.likely]
+        misnamed = [lead for lead in leads if not series.has_right_name(lead)]
+        for lead in dict.fromkeys((*leads[:1], *misnamed[:FEW], *leads[-1:])):
+            if (
+                lead not in series.read
+                and (position := self._position(lead, series))
+                and not self._is_covered(position, known)
+            ):
+                self._take(lead, series)
+        has_other_logs = any(not lineage.continues_its_log(best, copy) for copy in self._usable(known))
+        end = best if best.is_restored or has_other_logs else None
+        while end and (lead_before := self._last_outside(series, leads, end)):
+            end = series.read[lead_before].copy
+            leads = leads[leads.index(lead_before) + 1 :]
+            if not (end.is_restored or lineage.has_more(end, best)):
+                break
+
+    def _last_outside(self, series: _Series, newest_first: Sequence[Lead], end: Copy) -> Lead | None:
+        """Bisect for the newest file that is not of the log of ``end``, and read it."""
+        leads = list(newest_first)
+        outside = None
         at = len(leads) - 1  # the oldest first: most series begin after the restore
         while leads and len(series.read) < MOST:
-            copy = series.read[leads[at]].copy if leads[at] in series.read else self._take(leads[at], series)
-            if copy.state is not State.VERIFIED:
+            lead = leads[at]
+            copy = series.read[lead].copy if lead in series.read else self._position(lead, series)
+            if not copy or (lead not in series.read and not lineage.continues_its_log(end, copy)):
+                copy = self._take(lead, series)
+            if copy.unusable or copy.evidence < min(end.evidence, Evidence.WORKLOADS):
                 del leads[at]
-            elif copy.last_write < best.last_write and (lineage.is_bumped(best, copy) or lineage.has_more(copy, best)):
-                del leads[at:]
-            else:
+            elif lineage.continues_its_log(end, copy) or lineage.is_dated_before(end, copy):
                 del leads[: at + 1]
+            else:
+                outside = lead
+                del leads[at:]
             at = len(leads) // 2
+        return outside
+
+    def _position(self, lead: Lead, series: _Series) -> Copy | None:
+        asked = sum(len(other.positions) for other in self._series.values())
+        if lead not in series.positions and asked < MOST:
+            series.positions[lead] = self.glance(lead.backup)
+        return series.positions.get(lead)
+
+    def _is_spared(self, lead: Lead, series: _Series, known: Sequence[Copy]) -> bool:
+        position = lead.likely and lead.backup.entry.size > TINY and self._position(lead, series)
+        return bool(position and self._is_covered(position, known))
+
+    def _usable(self, known: Sequence[Copy]) -> list[Copy]:
+        return [copy for copy in self.ranked(known).copies if not copy.unusable]
+
+    def _is_covered(self, position: Copy, known: Sequence[Copy]) -> bool:
+        return any(lineage.continues_its_log(copy, position) for copy in self._usable(known) if not copy.withheld)
+
+    def in_doubt(self, ranking: Ranking) -> Iterator[Copy]:
+        """Yield the entries of :meth:`unread` with a file that may have writes which the chosen copy lacks."""
+        best = ranking.chosen
+        is_one_history = bool(best) and not ranking.newer
+        with_unread = [series for series in self._series.values() if series.left]
+        for series, entry in zip(with_unread, self.unread(), strict=True):
+            for lead in (lead for lead in series.left if names.is_likely(lead.backup.entry)):
+                if best and is_one_history and not series.is_cut and _seems_older(lead, series, best):
+                    continue
+                yield entry
+                break
 
     def _take(self, lead: Lead, series: _Series, *, is_needed: bool = False) -> Copy:
         try:
@@ -220,7 +320,7 @@ class Reading:
             copy = replace(
                 found.copy, unusable=self.objection(content), withheld=found.copy.withheld or self.doubt(content)
             )
-            found = replace(found, copy=series.judged(copy, content))
+            found = replace(found, copy=series.judged(on_hosts(copy, self.wanted), content))
         if self.by_kubeadm is False:
             found = replace(found, copy=without_kubeadm(found.copy))
         series.note(lead, found)
@@ -255,7 +355,7 @@ class Reading:
     def unread(self) -> Iterator[Copy]:
         """Yield one entry for the unread files of each series."""
         for series in self._series.values():
-            if left := [lead for lead in series.claims if lead not in series.read]:
+            if left := series.left:
                 why = "it is older by its name or time, and no content contradicts that"
                 if series.is_cut:
                     why = f"at most {MOST} files of one series are read"
@@ -271,7 +371,7 @@ class Reading:
     def limits(self) -> Iterator[str]:
         """Yield a warning for each series whose unread files may be newer."""
         for series in (one for one in self._series.values() if one.is_cut):
-            left = [lead.backup.place for lead in series.claims if lead not in series.read]
+            left = [lead.backup.place for lead in series.left]
             yield f"{plural(len(left), 'file')} like {left[0]} stay unread, and may be newer: their dates show no order"
 
     def _series_of(self, lead: Lead) -> _Series:
@@ -282,11 +382,15 @@ class Reading:
 
     def _is_worth_it(self, lead: Lead, series: _Series, best: Copy | None) -> bool:
         best = best or series.best
-        if lead.likely and not best:
+        if lead.likely and (not best or (lead.is_needed and best.kind is not Kind.MEMBER)):
             return True
         if lead.likely and best and self._may_have_more(lead, series, best):
+            if best.kind is Kind.MEMBER and best.evidence is Evidence.KUBEADM and self._is_spared(lead, series, [best]):
+                return False
             series.is_cut = len(series.read) >= MOST
             return not series.is_cut
+        if best and len(series.claims) <= FEW and self._is_spared(lead, series, [best]):
+            return False
         size = lead.backup.entry.size
         is_sample = not lead.likely and len(series.read) < 2
         is_cheap = len(self._spent) < SPARE_FILES and sum(self._spent) + size <= SPARE_BYTES
@@ -299,9 +403,11 @@ class Reading:
         if self._may_be_of_the_former_cluster(lead, series, best):
             return True
         others = [one for one in series.read.values() if one.opened and one.copy.source != best.source]
-        is_bisected_later = self.goes_on and series.best
-        if lineage.was_restored(best) and not (others or is_bisected_later):
-            return True
+        is_bisected_later = self.goes_on and (series.best or any(series.positions.values()))
+        if (best.is_restored or best.misfits) and not (others or is_bisected_later):
+            position = self._position(lead, series)
+            if not (position and lineage.continues_its_log(best, position)):
+                return True
         own = series.best if series.best and series.best.evidence >= best.evidence else best
         return series.may_have_better(lead, best) and series.may_have_better(lead, own)
 

@@ -2,6 +2,7 @@
 # user ID, the workspaces of runs, the patterns of the places for backups and of the places where people work (each list
 # with one in a line), how deep to search, and how many files to list. Each line that it prints ends with a path:
 #   file|kept|history|old SECONDS BYTES PATH   a file; a run's snapshot; a repair's database; what a restore replaced
+#   swap SECONDS 0 PATH                        the marker of a run that has put data in place
 #   data PATH                                  a directory with snap/db, other than etcd's own
 #   place|slow|deep|broken PATH                searched; not to its end; below the depth; a link that leads nowhere
 #   more COUNT PATH                            a folder with so many further files
@@ -85,6 +86,7 @@ of_runs() {
   printf '%s\n' "$workspaces" | while IFS= read -r workspace; do
     [ ! -d "$workspace" ] || find "$workspace/" -maxdepth 3 -type f -uid "$(must id -u)" ! -path "$unprintable" \
       \( \( -name before-repair.db -o -name snapshot.db \) -printf 'kept %T@ %s %p\n' \
+      -o \( -name swapped -o -name entered \) -printf 'swap %T@ 0 %p\n' \
       -o -name history.db -printf 'history %T@ %s %p\n' \)
   done
   for path in "$data"/.*.old "${data%/*}"/.*.old; do

@@ -17,6 +17,8 @@ from runbook.model.plan import Node
 
 _OTHER_UID = "its namespace kube-system has another UID"
 _OTHER_CA = "it does not know the hosts' CA"
+OTHER_CA = f"it is of another cluster: {_OTHER_CA}"
+"""The one objection that may be wrong: the hosts may have got a new CA."""
 UNPROVEN = "neither a UID nor a CA could be compared, and other clusters may have members of the same names"
 
 
@@ -47,8 +49,16 @@ class Wanted:
         """Like :meth:`objection`, for a database whose members fit."""
         if marks.readable_uid and self.uids:
             return self.other_uid(marks.readable_uid)
-        ours, theirs = _keys(self.cas), _keys(marks.authorities)
-        return f"it is of another cluster: {_OTHER_CA}" if ours and theirs and ours.isdisjoint(theirs) else ""
+        ours, theirs = public_keys(self.cas), public_keys(marks.authorities)
+        return OTHER_CA if ours and theirs and ours.isdisjoint(theirs) else ""
+
+    def misfits(self, authorities: frozenset[bytes], addresses: frozenset[str]) -> int:
+        """Count how many of the two differ from the hosts': the CA, and the members' addresses."""
+        our_keys = public_keys(self.cas)
+        our_urls = {url for node in self.members for url in (*node.peer_urls, *node.client_urls)}
+        has_other_ca = bool(our_keys and authorities) and authorities.isdisjoint(our_keys)
+        is_elsewhere = bool(our_urls and addresses) and addresses.isdisjoint(our_urls)
+        return has_other_ca + is_elsewhere
 
     def has_other_ca(self, fingerprints: Mapping[str, str]) -> bool:
         """Return True if a sidecar names another certificate, which may also be a renewed one."""
@@ -57,7 +67,7 @@ class Wanted:
 
 def is_certain(content: Content, cas: Iterable[str], uids: Collection[str]) -> bool:
     """Return True if :func:`objection` has better evidence than the members."""
-    return bool((content.identity.uid and uids) or (_keys(cas) and _keys(content.authorities)))
+    return bool((content.identity.uid and uids) or (public_keys(cas) and public_keys(content.authorities)))
 
 
 def objection(content: Content, members: Iterable[Node], cas: Iterable[str], uids: Collection[str] = ()) -> str:
@@ -67,7 +77,7 @@ def objection(content: Content, members: Iterable[Node], cas: Iterable[str], uid
     """
     if content.identity.uid and uids:
         is_same, differs = content.identity.uid in uids, _OTHER_UID
-    elif (ours := _keys(cas)) and (theirs := _keys(content.authorities)):
+    elif (ours := public_keys(cas)) and (theirs := public_keys(content.authorities)):
         is_same, differs = bool(ours & theirs), _OTHER_CA
     else:
         known = {word for node in members for word in (node.name, *node.peer_urls)}
@@ -76,11 +86,11 @@ def objection(content: Content, members: Iterable[Node], cas: Iterable[str], uid
     return "" if is_same else f"it is of another cluster: {differs}"
 
 
-def _keys(texts: Iterable[str]) -> set[bytes]:
+def public_keys(texts: Iterable[str]) -> frozenset[bytes]:
     """Return the certificates' public keys, because a renewed CA keeps its key."""
     found = set()
     for text in texts:
         with contextlib.suppress(ValueError, UnsupportedAlgorithm):
             for one in x509.load_pem_x509_certificates(text.encode()):
                 found.add(one.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo))
-    return found
+    return frozenset(found)

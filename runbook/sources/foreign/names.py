@@ -44,6 +44,13 @@ _OF_A_SNAPSHOT = re.compile(r"snap|\.db\b|^(?!.*\.t(ar|gz)).*etcd", re.IGNORECAS
 _OF_A_CLUSTER = re.compile(
     r"etcd|snap|\.db\b|kube|k8s|master|control|cluster|/(backup)?[-_\d:T]*\.[^/]*$", re.IGNORECASE
 )
+_DELTA = re.compile(r"Incr-\d{8,19}-(\d{8,19})-\d+(\.\w+)*")
+
+
+def delta_end(name: str) -> int:
+    """Return the last revision in a delta file of etcd-backup-restore; 0 for any other name."""
+    delta = _DELTA.fullmatch(posixpath.basename(name))
+    return int(delta[1]) if delta else 0
 
 
 def may_be_backup(name: str) -> bool:

@@ -9,7 +9,7 @@ from datetime import timedelta
 from itertools import permutations
 
 from runbook.base.errors import NextStep
-from runbook.base.text import duration, listed, size, utc
+from runbook.base.text import duration, listed, size, some, utc
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.hosts.commands import ssh_command
 from runbook.model.services import ETCD
@@ -108,6 +108,18 @@ def data_at_stake(facts: Facts) -> Iterator[Problem]:
             yield causes.MISPLACED.seen(m.name, m.misplaced)
         if m.own_writes:
             yield causes.OWN_WRITES.seen(m.name, m.own_writes.says, remedy=m.own_writes.remedy)
+
+
+@Analyzer
+def lacking_writes(facts: Facts) -> Iterator[Problem]:
+    """Yield what the data or the log of a viable cluster lacks."""
+    if not (c := facts.etcd):
+        return
+    if c.unexplained and not c.needs_restore:
+        yield causes.WENT_BACK.seen("", f"the members lack writes that are in {some(c.unexplained, 1)}")
+    if c.log_lacks_writes and c.sound and not c.cannot_grow:
+        saw = "etcd's log lacks writes of its database, as after --force-new-cluster, so a new member would lack them"
+        yield causes.LOG_LACKS_WRITES.seen("", saw)
 
 
 @Analyzer

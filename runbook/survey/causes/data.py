@@ -26,6 +26,20 @@ BACKUP_FAILED = Cause(
     title="The newest backup cannot be used.",
     remedy="read the log of the job that wrote it, correct the cause, and take a snapshot",
 )
+WENT_BACK = Cause(
+    id="data-went-back",
+    layer=Layer.ETCD,
+    severity=Severity.RISK,
+    title="A copy has writes that the members lack, and no restore explains that",
+    remedy="check that etcd uses the right data directory; to get those writes back, restore that copy",
+)
+LOG_LACKS_WRITES = Cause(
+    id="log-lacks-writes",
+    layer=Layer.ETCD,
+    severity=Severity.RISK,
+    title="A new member would get a log that lacks writes of the database",
+    remedy="before any host joins, restore the cluster from its own data",
+)
 
 
 def hides_data(problem: Problem) -> bool:

@@ -316,6 +316,19 @@ class Cluster:
     copies: tuple[FoundCopy, ...] = ()
     """All copies of the data, the best first, if a restore is in question."""
     searched: tuple[Searched, ...] = ()
+    undecided: tuple[str, ...] = ()
+    """The last copies of several histories, if nothing shows which is present."""
+    unexplained: tuple[str, ...] = ()
+    """The copies with writes that a viable cluster lacks, although no restore has given these up."""
+    needs_restore: str = ""
+    """Why a viable cluster must not simply start on its data."""
+    before_deletion: Source | None = None
+    """The best backup from before the deletions to undo, if ``snapshot`` is later."""
+
+    @property
+    def undoing(self) -> Source:
+        """The snapshot with which a deletion may be undone."""
+        return self.before_deletion or self.snapshot
 
     def copy_of(self, source: str) -> FoundCopy | None:
         """Return the copy that a plan with this source restores."""

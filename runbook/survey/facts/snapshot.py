@@ -59,6 +59,8 @@ class Source:
     """The hosts' name in a store that several clusters share. A plan must have that name to find the snapshot."""
     shared: bool = False
     """Whether several clusters share its store, and nothing has shown yet which of them is meant."""
+    is_database: bool = False
+    """Whether it is the database of a data directory that triage has verified. No such file has a checksum."""
 
 
 @dataclass(frozen=True)
@@ -79,6 +81,8 @@ class FoundCopy:
     """What a plan says of it; None if it is unusable."""
     unplanned_host: str = ""
     """The address of its host, if no plan can have that."""
+    in_doubt: bool = False
+    """Whether it is unread, and nothing confirms that the chosen copy has its writes."""
 
     def __str__(self) -> str:
         return described(self.source, self.revision, self.last_write)

@@ -41,6 +41,8 @@ class Investigate(WayOut):
         remark = "the evidence supports no repair and no restore"
         if is_all_that_is_left(s) and not passed_over(s.cluster):
             remark = "only damaged data is known"
+        if s.cluster.undecided:
+            remark = "the copies are of several histories, and nothing shows which one the cluster ran last"
         why = f"{remark}: {passed_over(s.cluster) or said(s.faults) or blind_spots(s)}"
         return replace(self._because(s.cluster, Rank.OTHERWISE, why), remark=why if passed_over(s.cluster) else remark)
 
@@ -76,7 +78,9 @@ def investigation(s: Situation) -> Iterator[NextStep]:
     c = s.cluster
     for problem in for_a_person(s) or (s.faults if c.viable else ()):
         yield from (*problem.steps, by_hand(problem.remedy))
-    if is_all_that_is_left(s):
+    if c.undecided:
+        yield by_hand("preview the plans of the copies below, and run one of them")
+    elif is_all_that_is_left(s):
         yield by_hand("if there is a backup or another control plane, run triage with --snapshot or its --host")
         yield by_hand(f"if there is none, {SalvageDisk.title}")
     if sum(any(m.serves and m.name in history for m in c.members) for history in c.histories) > 1:

@@ -26,7 +26,7 @@ class PointInTime(Restore):
             why = "no recent deletion of a namespace was found; for other accidents, see `runbook history`"
             return self.closed(why)
         burst = to_undo(c.deletions)
-        why, taken = described(burst), c.snapshot.revision
+        why, taken = described(burst), c.undoing.revision
         deletion = next((one for one in burst if base_of(c, one)), burst[0])
         base = base_of(c, deletion)
         if not base and taken and taken < deletion.revision:
@@ -56,18 +56,18 @@ def _why_not(c: Cluster, source: str) -> str:
 
 def snapshot_reaches(c: Cluster, deletion: Deletion) -> bool:
     """Return True if the given snapshot is from before a deletion, and etcd's log has every write since."""
-    taken = c.snapshot.revision
+    taken = c.undoing.revision
     return bool(taken and c.logged - 1 <= taken < deletion.revision)
 
 
 def base_of(c: Cluster, deletion: Deletion) -> str:
     """Return the source that reaches the moment before a deletion; "" if none is known."""
-    taken = c.snapshot.revision
+    taken = c.undoing.revision
     if c.other_source and c.other_source.has_log:
         return c.other_source.url if c.compacted < deletion.revision else ""
     if snapshot_reaches(c, deletion):
-        return c.snapshot.url  # the next compaction does not close this window
+        return c.undoing.url  # the next compaction does not close this window
     first = c.compacted if c.saved_since is None else min(c.compacted, c.saved_since)
     if c.survivor and not c.disputed and first < deletion.revision:
         return c.survivor
-    return "" if taken else c.snapshot.url
+    return "" if taken else c.undoing.url

@@ -38,7 +38,8 @@ class RestartStopped(WayOut):
         outage = "none for etcd" if c.quorum else f"until {c.majority} of {c.voters} members run, then about a minute"
         if sum(m.serves for m in c.voting) < 3 and any(m.serves and s.process(m).forces_new_cluster for m in helped):
             outage = "while etcd restarts without that flag"
-        return self.opened(Rank.REPAIR, said(one for m in helped for one in _reasons(s, m)), outage=outage)
+        why = said(one for m in helped for one in _reasons(s, m))
+        return self.opened(Rank.OFFER if c.needs_restore else Rank.REPAIR, why, outage=outage, why_not=c.needs_restore)
 
     def work(self, s: Situation) -> Work:
         """Return the entries. If a quorum first needs a person's work, there is none: the run could not be verified."""

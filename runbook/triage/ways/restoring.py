@@ -37,6 +37,8 @@ class Restore(WayOut):
     def judge(self, s: Situation) -> Way:
         if why := ruled_out(s.cluster):
             return self.closed(why)
+        if s.cluster.undecided:
+            return self.closed("a person must first choose among the histories of the copies")
         way = self.choose(s)
         if way.outage != RESTORE_OUTAGE:
             return way

@@ -40,9 +40,9 @@ class FromSnapshot(Restore):
             later = f"the data of {names(unread)} was not verified, and may be newer than any snapshot"
         is_newer = _is_newer_than_the_disks(c)
         if is_newer:
-            remarks.append("it has later writes than any usable disk")
+            remarks.append(c.needs_restore or "it has later writes than any usable disk")
         rank = Rank.BEST_RESTORE if is_newer else Rank.RESTORE
-        if c.viable or (unread and not (is_newer and c.survivor)):
+        if (c.viable and not c.needs_restore) or (unread and not (is_newer and c.survivor)):
             rank = Rank.BEST_OFFER if is_newer else Rank.OFFER
         elif is_all_that_is_left(s):
             rank, later = Rank.OFFER, "no snapshot is known"

@@ -22,7 +22,7 @@ class Survivor(Restore):
 
     def choose(self, s: Situation) -> Way:
         c = s.cluster
-        if c.serves_its_data and not c.cannot_grow:
+        if c.serves_its_data and not c.log_lacks_writes:
             return self.closed("the cluster has quorum, and serves this data already")
         if not (c.survivor or c.other_source):
             return self.closed("no usable database was found on the members' disks")
@@ -44,13 +44,18 @@ class Survivor(Restore):
         state = said(one for one in s.faults if self.id in one.cured_by)
         if s.is_deadlocked:
             state += f", and keeps {names(s.held_back)} from starting"
+        elif c.serves_its_data and not c.cannot_grow:
+            state = LACKS_WRITES
+            later = "it is needed only before a host joins"
+        elif c.needs_restore:
+            state = c.needs_restore
         elif c.serves_its_data:
             state = f"{names(c.broken)} cannot join: {LACKS_WRITES}"
         elif c.viable:
             state, later = "the cluster has no quorum", "it is needed only if no majority can come back"
         why = f"{state}; {what} can restore the cluster"
         way = self.restoring(c, Rank.OFFER if later else Rank.RESTORE, why, source, loses, losses, later)
-        remarks = [state] if s.is_deadlocked or c.serves_its_data else []
+        remarks = [state] if s.is_deadlocked or c.serves_its_data or c.needs_restore else []
         if c.other_source:
             remarks.append(f"the source is {what.removesuffix(',')}")
         way = replace(way, remark="; ".join(remarks))

@@ -68,5 +68,5 @@ def _entry(c: Cluster, deletion: Deletion, via: str) -> Undelete | None:
     if base:
         return Undelete(target, source=with_option(base, f"until=before-delete:{deletion.target}"), via=via)
     return (
-        Undelete(target, source=c.snapshot.url, via=via) if 0 < (c.snapshot.revision or 0) < deletion.revision else None
+        Undelete(target, source=c.undoing.url, via=via) if 0 < (c.undoing.revision or 0) < deletion.revision else None
     )

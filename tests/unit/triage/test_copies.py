@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from runbook.sources.copies.copy import Copy
+from runbook.sources.copies.copy import Copy, Raft
 from runbook.sources.copies.in_store import Shelf
 from runbook.sources.copies.reading import Reading
 from runbook.sources.opening import held_copy
@@ -136,7 +136,7 @@ def test_a_runs_snapshot_counts_unless_it_is_empty_damaged_or_older(tmp_path):
 
 def test_a_restore_does_not_hide_the_backups_from_before_it(tmp_path):
     nightly(tmp_path, 12)
-    survivor, reading = Copy("member://m1", revision=8000, last_write=NOW + 30, restored=True), Reading()
+    survivor, reading = Copy("member://m1", revision=8000, last_write=NOW + 30, raft=Raft(restored_at=1)), Reading()
     Shelf.of(Files(tmp_path)).read(reading, [survivor])
     ranking = reading.ranked([survivor])
     assert (ranking.chosen, [one.revision for one in ranking.newer]) == (survivor, [9000])

@@ -21,7 +21,7 @@ from runbook.survey.cause import Cure
 from runbook.survey.exits import cause_of
 from runbook.survey.facts.etcd import COPIED, EMPTIED, Cluster, Data
 from runbook.survey.facts.snapshot import Source
-from runbook.triage import best_copy
+from runbook.triage import orphan_logs
 from runbook.triage.disk_copies import Offer
 from runbook.triage.member_data import judge
 from runbook.triage.report import Report
@@ -258,7 +258,8 @@ def test_a_snapshot_is_continued_to_the_end_of_the_newest_log(place: str, tmp_pa
         with real.disks_of(members) as disks:
             for disk in disks:
                 disk.read_log()
-            (found,) = best_copy._continued_by_log(cluster("wiped wiped wiped"), Offer(Copy(source.url), source), disks)
+            logs = orphan_logs.of_members(cluster("wiped wiped wiped"), disks)
+            found = orphan_logs.applied(logs, [Offer(Copy(source.url, revision=taken), source)], disks, "/registry")
             assert found.copy.revision == last
 
 

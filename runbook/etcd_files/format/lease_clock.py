@@ -1,0 +1,26 @@
+"""Date data by its Leases. etcd keeps no time, and each Lease has the clock of the machine that renews it. Pure."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+
+ASKED = 5
+"""How many Leases count. Even a cluster of one node renews three: the kubelet's, the scheduler's, the controllers'."""
+_AGREE = 20
+"""Seconds. A kubelet renews its Lease every ten."""
+
+
+def agreed(renewals: Sequence[float]) -> float:
+    """Return the latest time of the largest group that agrees; 0 without a Lease.
+
+    ``renewals`` has one time for each Lease, in seconds since 1970, and begins with the Lease that was written last.
+    """
+    times = [at for at in renewals if at][:ASKED]
+    now = time.time()
+
+    def weight(at: float) -> tuple[int, bool, float]:
+        votes = sum(1 for other in times if at - _AGREE <= other <= at)
+        return votes, at <= now + _AGREE, at
+
+    return max(times, key=weight, default=0.0)

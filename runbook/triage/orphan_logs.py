@@ -1,0 +1,125 @@
+"""Apply the logs of members without a usable database to the best copy that they continue."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import IO
+
+from runbook.base import scratch
+from runbook.base.errors import Refused
+from runbook.base.text import listed
+from runbook.etcd_files.format.bolt import NotBolt
+from runbook.hosts.upload import SourceTrouble
+from runbook.members.recovery import as_copy, comparison
+from runbook.members.recovery.disks import Disk
+from runbook.members.recovery.history import events
+from runbook.members.recovery.keyspace import Keyspace
+from runbook.members.recovery.rebuild import opened, readable
+from runbook.members.recovery.sources import from_snapshot
+from runbook.members.remote_reader import Unreadable
+from runbook.model.plan import Recovery
+from runbook.sources.copies.copy import Copy, Kind, Presence, Raft
+from runbook.survey.facts.etcd import Cluster, Data, OtherSource
+from runbook.survey.facts.snapshot import Source
+from runbook.triage.disk_copies import Offer
+from runbook.triage.given_snapshot import plain_file
+from runbook.triage.member_data import members_in
+from runbook.triage.ways.restoring import with_option
+
+_TRIES = 5
+"""How many copies are opened for that. Each has a position within the log."""
+
+
+def of_members(cluster: Cluster, disks: Sequence[Disk]) -> list[Disk]:
+    """Return the disks with a log of the cluster, the longest first."""
+    left_out = {m.name for m in cluster.members if m.data in (Data.EMPTY, Data.FOREIGN) or m.bare}
+    logs = [disk for disk in disks if disk.log and disk.name not in left_out]
+    return sorted(logs, key=lambda disk: disk.candidate().log_end, reverse=True)
+
+
+def applied(logs: Sequence[Disk], bases: Sequence[Offer], disks: Sequence[Disk], prefix: str) -> Offer | None:
+    """Return the first of the ``bases`` that a log continues, with that log; None if none adds a write to it."""
+    within_reach = [base for base in bases if _as_file(base) and any(_may_reach(log, base.copy) for log in logs)]
+    for base in within_reach[:_TRIES]:
+        with contextlib.suppress(Refused, NotBolt, SourceTrouble, Unreadable):
+            if offer := _continued(base, logs, disks, prefix):
+                return offer if offer.copy.revision > base.copy.revision else None
+    return None
+
+
+def unused(logs: Sequence[Disk], chosen: Copy | None) -> Iterator[str]:
+    """Yield a warning if logs have writes that the chosen copy lacks."""
+    ahead = []
+    for disk in logs:
+        if chosen and disk.log and chosen.presence is not Presence.MEMBER and not as_copy.is_just_restored(disk):
+            last = max((event.revision for event in events(disk, uncertain=True)), default=0)
+            is_of_its_log = _knows_member(chosen, disk) and chosen.is_restored >= disk.log.restored
+            if not is_of_its_log or (chosen.raft.index < disk.log.last_index and not 0 < last <= chosen.revision):
+                ahead.append(disk.name)
+    if ahead:
+        saw = f"the log of {listed(ahead)} may have newer writes, but it continues no copy that may be chosen"
+        yield f"{saw}: keep that log, and name a later backup with --snapshot if there is one"
+
+
+def _knows_member(copy: Copy, disk: Disk) -> bool:
+    ids = {f"{number:x}" for number in (disk.log.node_id, *(disk.log.voters or ()))} if disk.log else set()
+    return not copy.raft.member_ids or not ids.isdisjoint(copy.raft.member_ids)
+
+
+def _may_reach(disk: Disk, copy: Copy) -> bool:
+    index = copy.raft.index
+    return _knows_member(copy, disk) and (not index or disk.entries.first - 1 <= index <= disk.entries.last)
+
+
+def _as_file(base: Offer) -> Source | None:
+    """A directory's database is a snapshot without a checksum. A shipped log has its base as a copy of its own."""
+    if base.copy.kind is Kind.SET_ASIDE and (disk := base.disk):
+        url = f"host://{disk.name}{disk.database_path}"
+        return Source(url, revision=disk.revision, is_database=True, members=members_in(disk.position))
+    return None if base.other else base.snapshot
+
+
+def _continued(base: Offer, logs: Sequence[Disk], disks: Sequence[Disk], prefix: str) -> Offer | None:
+    if not (snapshot := _as_file(base)):
+        return None
+    with contextlib.ExitStack() as held:
+        file = held.enter_context(scratch.room(0)) if base.disk else plain_file(snapshot, disks, held)
+        if file and base.disk:
+            base.disk.copy_database(file)
+        for disk in logs:
+            copy = _replayed(base.copy, file, disk, prefix) if file else _estimated(base.copy, disk)
+            if copy:
+                url = with_option(snapshot.url, f"until={copy.revision}")
+                origin = "the database that was set aside" if base.disk else "the snapshot"
+                what = f"the log of {disk.name} continues {origin} up to revision {copy.revision}"
+                loses = f"only writes that the log of {disk.name} lacks; "
+                loses += "none if that member was up to date, and its log is whole"
+                copy = replace(copy, source=url, kind=Kind.BACKUP, by_clock=False, presence=Presence.MEMBER)
+                return Offer(copy, snapshot, OtherSource(url, copy.revision, what, loses))
+    return None
+
+
+def _replayed(copy: Copy, file: IO[bytes], disk: Disk, prefix: str) -> Copy | None:
+    """Build the snapshot as a run would. After a restore by hand, a log of another history has the same IDs."""
+    with contextlib.suppress(Refused), scratch.room(0) as out, scratch.room(0) as spool, readable():
+        keyspace = Keyspace(opened(file), spool)
+        comparison.ends_as_the_log(keyspace, disk.entries)
+        continued = as_copy.with_log(copy, keyspace, disk, prefix)
+        del keyspace  # it has all keys in memory
+        from_snapshot(file, [disk], Recovery(base=copy.source), out)
+        return continued
+    return None
+
+
+def _estimated(copy: Copy, disk: Disk) -> Copy | None:
+    """For a snapshot that cannot be read yet, go by the revisions that the log's requests show."""
+    first = last = 0
+    for event in events(disk, uncertain=True):
+        first = first or event.revision
+        last = max(last, event.revision)
+    if not (copy.revision and 0 < first <= copy.revision + 1):
+        return None
+    written = as_copy.last_write(disk) or copy.last_write
+    return replace(copy, revision=last, last_write=written, writes=None, raft=Raft(cluster_id=copy.raft.cluster_id))

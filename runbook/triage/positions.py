@@ -1,0 +1,36 @@
+"""Read where a backup stands in its Raft log from a few of its pages, so that it need not be downloaded."""
+
+from __future__ import annotations
+
+import contextlib
+
+from runbook.etcd_files.format.bolt import NotBolt
+from runbook.etcd_files.format.position import Position, position_of
+from runbook.members.recovery.rebuild import opened
+from runbook.members.remote_database import position_at_once
+from runbook.members.remote_reader import Unreadable
+from runbook.model.snapshot_url import PACKED
+from runbook.sources.copies.copy import Copy, State, raft_of
+from runbook.sources.opening.stored import Backup
+from runbook.stores.files import Files
+from runbook.stores.host import HostFiles
+
+
+def glance(backup: Backup) -> Copy | None:
+    """Describe a plain file on this machine or on a host; None for any other, and for one without a position."""
+    if backup.entry.name.endswith(PACKED):
+        return None
+    with contextlib.suppress(NotBolt, Unreadable, OSError):
+        if (position := _position(backup)) and (raft := raft_of(position)).index:
+            return Copy(backup.place, state=State.UNREAD, revision=position.revision, raft=raft)
+    return None
+
+
+def _position(backup: Backup) -> Position | None:
+    store = backup.store
+    if isinstance(store, Files):
+        with (store.path / backup.entry.name).open("rb") as file:
+            return position_of(opened(file))
+    if isinstance(store, HostFiles):
+        return position_at_once(store.ask, store.path_of(backup.entry.name))
+    return None

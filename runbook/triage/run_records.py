@@ -1,0 +1,83 @@
+"""Which data a run has put in place or replaced, by its files on the hosts. Pure."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from urllib.parse import quote
+
+from runbook.model import generation
+from runbook.sources.copies import lineage
+from runbook.sources.copies.copy import CLOCKS_DIFFER, Copy, Kind, Presence
+from runbook.sources.copies.search import Hit
+
+_GENERATION = re.compile(r".*?/(?P<run>[^/]+)(/back-(?P<number>\d{1,6}))?")
+_OF_A_RESTORE = re.compile(r".*/\.(?P<tag>[^/.]+(?P<back>\.back-\d+)?)\.old/member")
+
+
+@dataclass(frozen=True)
+class Records:
+    """The last swap of data that a run has made, ``at`` that time in seconds since 1970. Empty without one."""
+
+    snapshot: str = ""
+    """The path of the snapshot that it has restored."""
+    brought_back: str = ""
+    """For a rollback, the tag of the directory from which that snapshot was made."""
+    at: int = 0
+
+    @classmethod
+    def of(cls, markers: Sequence[Hit]) -> Records:
+        """Read the markers that one host has of its swaps."""
+        swaps = []
+        for marker in markers:
+            directory = posixpath.dirname(marker.path)
+            if not marker.exposed and (parts := _GENERATION.fullmatch(directory)):
+                swaps.append((marker.at, parts["run"], int(parts["number"] or 0), directory))
+        if not swaps:
+            return cls()
+        last_run = max(swaps)[1]
+        generations = sorted((number, at, directory) for at, run, number, directory in swaps if run == last_run)
+        _, at, directory = generations.pop()
+        brought_back = generation.tag(last_run, generations[-1][0]) if generations else ""
+        return cls(f"{directory}/snapshot.db", brought_back, at)
+
+    def left_behind(self, directory: str) -> str:
+        """Return why a directory is not of the present history; "" if no restore has set it aside for good."""
+        if directory.endswith(".discarded/member"):
+            return "a rollback has discarded it"
+        name = _OF_A_RESTORE.fullmatch(directory)
+        if not name or name["tag"] == self.brought_back:
+            return ""
+        return "a rollback has discarded it" if name["back"] else "a restore has replaced it"
+
+    def marked(self, copies: Sequence[Copy]) -> list[Copy]:
+        """Mark the data that the swap has put in place, unless other data seems to have run since."""
+        sources = [copy for copy in copies if self._has_restored(copy) and not copy.unusable]
+        if any(self._outdates(copy, sources) for copy in copies if copy not in sources):
+            return list(copies)
+        return [
+            replace(copy, presence=max(copy.presence, Presence.RESTORED)) if copy in sources else copy
+            for copy in copies
+        ]
+
+    def _outdates(self, copy: Copy, sources: Sequence[Copy]) -> bool:
+        """Return True for a copy from after the swap that cannot come from it: somebody may have gone back by hand."""
+        if copy.unusable or copy.withheld or copy.misfits or copy.last_write <= self.at + CLOCKS_DIFFER:
+            return False
+        return any(lineage.fit_one_log(copy, source) or copy.revision < source.revision for source in sources)
+
+    def _has_restored(self, copy: Copy) -> bool:
+        if self.brought_back and copy.source.endswith(quote(f"/.{self.brought_back}.old/member")):
+            return True
+        return bool(self.snapshot) and copy.source.endswith(self.snapshot)
+
+
+def after_repairs(copies: Sequence[Copy], kept: Sequence[Copy]) -> Iterator[Copy]:
+    """Withhold what a repair has set aside. It has replaced that by the data in the snapshot that it has ``kept``."""
+    saved = (copy.source for copy in kept if not (copy.unusable or copy.withheld))
+    runs = [posixpath.basename(posixpath.dirname(url)) for url in saved if url.endswith("/before-repair.db")]
+    for copy in copies:
+        is_replaced = copy.kind is Kind.SET_ASIDE and any(f"/.{run}." in copy.source for run in runs)
+        yield replace(copy, withheld="a repair has replaced it") if is_replaced else copy
