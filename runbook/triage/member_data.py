@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from runbook.base.errors import Refused
 from runbook.base.text import printable
@@ -27,6 +27,35 @@ from runbook.triage.deletions import with_deletions
 NO_LOG_LOSES = "the writes after revision {}, which only the log had; a running etcd saves them within 0.1 s"
 
 
+@dataclass(frozen=True)
+class _States:
+    """The first stage: each disk's verdict, the election among the logs, and the members with their states."""
+
+    disks: Sequence[Disk]
+    verdicts: Mapping[Disk, Verdict]
+    candidates: Sequence[Candidate]
+    election: Election | None
+    horizon: int
+    """The cluster's last compaction."""
+    suspected: frozenset[str]
+    """The members that may have started empty."""
+    members: tuple[Member, ...]
+
+
+@dataclass(frozen=True)
+class _Vote:
+    """The second stage. ``cluster`` has the members that were outvoted, or a dispute.
+
+    The log of ``winner`` can be applied to each of the ``databases``, of which ``best`` is the first choice.
+    """
+
+    cluster: Cluster
+    election: Election
+    winner: Disk
+    databases: Sequence[Disk] = ()
+    best: Disk | None = None
+
+
 def judge(
     cluster: Cluster,
     disks: Sequence[Disk],
@@ -40,78 +69,119 @@ def judge(
     marks of the cluster's snapshot, if they were read.
     """
     snapshot = snapshot or Marks(revision=cluster.snapshot.revision or 0)
+    states = _states(cluster, disks, configured, snapshot)
+    cluster = replace(cluster, members=states.members, survivor="")
+    if not states.election:
+        return cluster
+    if states.election.dispute:
+        return _with_dispute(cluster, states.election, states.candidates)
+    vote = _vote(cluster, states, states.election)
+    if vote.cluster.dispute:
+        return vote.cluster
+    cluster = with_deletions(vote.cluster, vote.winner, since)
+    cluster = replace(cluster, unconfigured=_is_unconfigured(cluster, states, vote.winner, configured, snapshot))
+    return _with_source(_with_history(cluster, states, vote), disks, vote)
+
+
+def _states(cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bool], snapshot: Marks) -> _States:
     # The verification needs the winner's compaction, and the final election needs the verified databases.
     by_logs = _elected(_candidates(cluster, disks, configured), snapshot)
     horizon = _horizon(disks, by_logs)
     verdicts = dict(zip(disks, in_parallel(disks, lambda disk: disk.verify(horizon)), strict=True))
-    everyone = _candidates(cluster, disks, configured)
-    chosen, field = _elected(everyone, snapshot), field_of(everyone, snapshot)
+    candidates = _candidates(cluster, disks, configured)
+    election = _elected(candidates, snapshot)
+    field = field_of(candidates, snapshot)
     empty = set(field.emptied)
-    if not chosen:  # a database that cannot be read may be older than its log, and the last copy
+    if not election:  # a database that cannot be read may be older than its log, and the last copy
         empty -= {disk.name for disk in disks if verdicts[disk].state is State.DAMAGED and not disk.applied}
-    if any(one.marks and one.marks.set_up for one in everyone):
+    if any(candidate.marks and candidate.marks.set_up for candidate in candidates):
         empty |= {disk.name for disk in disks if disk.detached and configured.get(disk.name) is False}
     members = []
     for m, disk in zip(cluster.members, disks, strict=True):
-        own = elect(everyone, disk.name, snapshot) if chosen and chosen.dispute and disk.log else chosen
-        data = Data.EMPTY if disk.name in empty else _state(m, disk, own, verdicts[disk])
-        judged = _with_exit(_with_disk(m, disk, data, verdicts[disk], own))
-        if data is Data.DAMAGED and disk.is_blank():
-            judged = _emptied(judged)
-        elif judged.id and disk.copied_from:
-            judged = _copied(judged, disk.copied_from)
-        elif data is Data.REMOVED and disk.candidate().is_unknown_to_its_database:
-            judged = _mismatched(judged)
-        members.append(judged)
-    cluster = replace(cluster, members=tuple(members), survivor="")
-    if not chosen:
-        return cluster
-    if chosen.dispute:
-        return _with_dispute(cluster, chosen, everyone)
-    winner = next(disk for disk in disks if disk.name == chosen.winner)
-    intact = {m.name for m in members if m.data is Data.INTACT}
-    prints = {disk.name: one for disk in disks if disk.name in intact and (one := verdicts[disk].fingerprint)}
-    same = [disk for disk in disks if chosen.standing[disk.name] is Standing.SAME]
-    compared = _voted_on(replace(cluster, voters=len(chosen.voters), compacted=horizon), same, winner, prints)
+        of_its_side = elect(candidates, disk.name, snapshot) if election and election.dispute and disk.log else election
+        members.append(_judged_member(m, disk, verdicts[disk], of_its_side, is_empty=disk.name in empty))
+    return _States(disks, verdicts, candidates, election, horizon, frozenset(field.suspected), tuple(members))
+
+
+def _judged_member(m: Member, disk: Disk, verdict: Verdict, election: Election | None, *, is_empty: bool) -> Member:
+    data = Data.EMPTY if is_empty else _state(m, disk, election, verdict)
+    judged = _with_exit(_with_disk(m, disk, data, verdict, election))
+    if data is Data.DAMAGED and disk.is_blank():
+        return _emptied(judged)
+    if judged.id and disk.copied_from:
+        return _copied(judged, disk.copied_from)
+    if data is Data.REMOVED and disk.candidate().is_unknown_to_its_database:
+        return _mismatched(judged)
+    return judged
+
+
+def _vote(cluster: Cluster, states: _States, election: Election) -> _Vote:
+    """Compare the databases of the elected history."""
+    disks = states.disks
+    winner = next(disk for disk in disks if disk.name == election.winner)
+    prints = {}
+    for m, disk in zip(states.members, disks, strict=True):
+        if m.data is Data.INTACT and (fingerprint := states.verdicts[disk].fingerprint):
+            prints[disk.name] = fingerprint
+    same = [disk for disk in disks if election.standing[disk.name] is Standing.SAME]
+    compared = _voted_on(replace(cluster, voters=len(election.voters), compacted=states.horizon), same, winner, prints)
     if compared.dispute:
-        return compared
+        return _Vote(compared, election, winner)
     outvoted = {m.name for m in compared.members if m.data is Data.CORRUPT}
-    ours = (disk for disk in disks if _is_ours(disk, chosen) and disk.name not in outvoted)
-    databases = [disk for disk in ours if _continues(disk, verdicts[disk], winner)]
+    ours = (disk for disk in disks if _is_ours(disk, election) and disk.name not in outvoted)
+    databases = [disk for disk in ours if _continues(disk, states.verdicts[disk], winner)]
     try:
-        used = Shortlist(disks, databases, chosen).best_of_verified() if databases else None
+        best = Shortlist(disks, databases, election).best_of_verified() if databases else None
     except Disputed as dispute:
-        return _with_dispute(cluster, replace(chosen, dispute=dispute.why, histories=dispute.sides), everyone)
-    cluster = with_deletions(compared, winner, since)
-    keeping = {m.name for m in members if not (m.broken or m.learner)}
-    is_the_snapshots = bool(winner.marks and snapshot.real_uid and winner.marks.uid == snapshot.real_uid)
-    answered = [configured[m.name] for m in members if m.serves and m.name in configured]
-    explained = any(deletion.key for deletion in cluster.deletions) or (is_the_snapshots and not snapshot.set_up)
-    explained |= cluster.setup == BY_WORKLOADS and winner.candidate().is_set_up  # etcd was asked only for a Deployment
-    cluster = replace(
+        election = replace(election, dispute=dispute.why, histories=dispute.sides)
+        return _Vote(_with_dispute(cluster, election, states.candidates), election, winner)
+    return _Vote(compared, election, winner, databases, best)
+
+
+def _is_unconfigured(
+    cluster: Cluster, states: _States, winner: Disk, configured: Mapping[str, bool], snapshot: Marks
+) -> bool:
+    """Return True if the serving members lack the object of the cluster's setup, and nothing explains that."""
+    answers = [configured[m.name] for m in states.members if m.serves and m.name in configured]
+    if not answers or any(answers) or any(deletion.key for deletion in cluster.deletions):
+        return False
+    is_the_snapshots = winner.marks and snapshot.real_uid and winner.marks.uid == snapshot.real_uid
+    if is_the_snapshots and not snapshot.set_up:
+        return False
+    return not (cluster.setup == BY_WORKLOADS and winner.candidate().is_set_up)  # etcd was asked only for a Deployment
+
+
+def _with_history(cluster: Cluster, states: _States, vote: _Vote) -> Cluster:
+    """Add what the elected log says of the members and of itself."""
+    keeping = {m.name for m in states.members if not (m.broken or m.learner)}
+    voters = [len(voters_at_start(candidate)) for candidate in states.candidates if candidate.name in keeping]
+    return replace(
         cluster,
-        voters_at_start=min((len(voters_at_start(one)) for one in everyone if one.name in keeping), default=0),
-        roster=_roster(winner, disks, chosen),
-        unconfigured=bool(answered) and not any(answered) and not explained,
-        began_empty=chosen.winner in field.suspected,
-        log_lacks_writes=winner.name in keeping and young_log.lacks_writes(winner),
-        complete=chosen.complete and not any(m.unread for m in members),
+        voters_at_start=min(voters, default=0),
+        roster=_roster(vote.winner, states.disks, vote.election),
+        began_empty=vote.winner.name in states.suspected,
+        log_lacks_writes=vote.winner.name in keeping and young_log.lacks_writes(vote.winner),
+        complete=vote.election.complete and not any(m.unread for m in states.members),
     )
-    if used and winner.log:
-        member = _member_to_name(disks, chosen, databases)
-        used = next((disk for disk in databases if disk.name == member), used)
-        others = cluster.passed_over.joined(passed_over.by(used, disks, chosen))
-        cluster = replace(cluster, survivor=f"member://{member}", passed_over=others)
-    elif used:
-        other_source = OtherSource(
-            url=f"member://{_member_to_name(disks, chosen, [used])}",
-            revision=used.revision,
-            what=f"the verified database of {used.name}, without its log,",
-            loses=NO_LOG_LOSES.format(used.revision),
-            passed_over=passed_over.by(used, disks, chosen),
-        )
-        cluster = replace(cluster, other_source=other_source)
-    return cluster
+
+
+def _with_source(cluster: Cluster, disks: Sequence[Disk], vote: _Vote) -> Cluster:
+    """The last stage: name the members' best data as the source of a restore."""
+    if not (best := vote.best):
+        return cluster
+    if vote.winner.log:
+        member = _member_to_name(disks, vote.election, vote.databases)
+        used = next((disk for disk in vote.databases if disk.name == member), best)
+        others = cluster.passed_over.joined(passed_over.by(used, disks, vote.election))
+        return replace(cluster, survivor=f"member://{member}", passed_over=others)
+    without_log = OtherSource(
+        url=f"member://{_member_to_name(disks, vote.election, [best])}",
+        revision=best.revision,
+        what=f"the verified database of {best.name}, without its log,",
+        loses=NO_LOG_LOSES.format(best.revision),
+        passed_over=passed_over.by(best, disks, vote.election),
+    )
+    return replace(cluster, other_source=without_log)
 
 
 def members_in(position: Position) -> tuple[Written, ...]:

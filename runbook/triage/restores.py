@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import shlex
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 from urllib.parse import unquote
 
@@ -14,7 +14,7 @@ from runbook.base.errors import NextStep, RunbookError
 from runbook.base.text import listed, some
 from runbook.cluster.repair_files import RESET
 from runbook.discovery.draft import preview_command, run_command
-from runbook.discovery.init import Request, plan_from
+from runbook.discovery.init import Made, Request, plan_from
 from runbook.discovery.output_file import free_name, write
 from runbook.hosts.commands import ssh_command
 from runbook.members.recovery import early_copy
@@ -25,7 +25,7 @@ from runbook.stores.sidecar import is_name
 from runbook.survey.cause import Cure
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.certificates import ADMIN
-from runbook.survey.facts.etcd import Cluster, Data, names
+from runbook.survey.facts.etcd import Cluster, Data, Member, names
 from runbook.survey.facts.snapshot import Source
 from runbook.survey.moved_hosts import MovedHost, moved_hosts
 from runbook.triage.deletions import to_undo
@@ -91,92 +91,176 @@ def for_newer(one: Newer, writer: Writer, asked: Request, seen: Sequence[HostFac
     return replace(one, way=replace(way, steps=(fetch, *way.steps)))
 
 
+@dataclass(frozen=True)
+class _Setting:
+    """Where the plan goes, and what the hosts need first. ``at_once``: no preview is advised before the run."""
+
+    out: Path | None
+    at_once: bool
+    starts_kubelets: bool
+    preparation: Work
+
+
+@dataclass(frozen=True)
+class _Hosts:
+    """Who takes part. ``kept`` is by the words of ``--host``, and ``gone`` has the addresses that no plan can have."""
+
+    kept: dict[str, HostFacts]
+    silent: list[Member]
+    gone: set[str]
+    leaves_silent_out: bool
+
+    @property
+    def shrinks(self) -> bool:
+        """Whether the restored cluster has fewer members."""
+        return self.leaves_silent_out or bool(self.gone)
+
+
+@dataclass(frozen=True)
+class _Plan:
+    """A plan's text, and the `init` that writes the same."""
+
+    file: Path
+    init: Request
+    hosts: Sequence[HostFacts]
+    made: Made
+    size: int
+    """Of its snapshot, in bytes."""
+
+    def typed(self, file: Path) -> str:
+        """Return the command that writes it to this file."""
+        return replace(self.init, out=file).typed().removesuffix(" --force")
+
+
 def _planned(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts], stem: str) -> Way:
-    situation, cluster, out = writer.situation, writer.situation.cluster, writer.out
-    # On the host itself, one command shall be enough: the plan is written, and `run` makes the preview's checks.
-    at_once = not out and any(s.place.ssh.is_local for s in seen)
-    if at_once:
-        with contextlib.suppress(OSError, RunbookError):
-            out = own_directory()
-    starts = bool(out) and restoring.can_start_kubelets(situation)
-    needed = restoring.preparation(situation, starts_kubelets=starts and restoring.may_start_kubelets(situation))
-    first = tuple(map(by_hand, (*needed.by_hand, "then run triage again with -o, which writes the plan")))
-    extracts = out and way.id is Cure.POINT and not cluster.lacks_object
-    if needed.by_hand and not extracts:  # the plan's checks would refuse it
-        return replace(way, steps=first)
-    silent = [m for m in cluster.members if m.silent and m.started]
-    gone, left_out = {m.node.host for m in restoring.gone(situation)}, restoring.left_out(situation)
-    awaited = set() if left_out else {m.node.host for m in silent}
-    apis = {m.node.host for m in cluster.clients}  # a restore must stop each of them
-    pairs = zip(asked.hosts, seen, strict=True)
-    kept = {word: s for word, s in pairs if not s.silent or s.place.host in awaited | apis}
-    kept = {word: s for word, s in kept.items() if not (s.setup.unit and s.place.host in gone)}
-    kept = {
-        word: s
-        for word, s in kept.items()
-        if s.setup.member or s.place.host in apis or not (s.setup.api or s.place.host in gone)
-    }
-    file = free_name((out or Path()) / f"{stem or way.id}.yaml")
-    init = replace(asked, verb="init", hosts=tuple(kept), snapshot=way.source, out=file, start_kubelet=starts)
-    init = replace(init, after_a_restore=way.id is Cure.POINT and not cluster.serves_its_data)
-    there = asked.for_plans.added_to(list(kept.values()))
-    source = restoring.source_of(cluster, way)
-    made = plan_from(init, there, replace(source, hints=(BY_TRIAGE, *source.hints)))
-
-    def again(other: Path) -> str:
-        return replace(init, out=other).typed().removesuffix(" --force")
-
-    steps = (
-        [by_hand(f"keep {names(silent)} powered off until reinstalled: the old etcd must never start again")]
-        if left_out
-        else []
-    )
-    if (left_out or gone) and not cluster.stacked:
-        steps.append(by_hand("remove the members that the plan leaves out from --etcd-servers of each API server"))
-    if awaited:
-        steps.append(
-            by_hand(f"bring {names(silent)} back if you can, and run triage again; the run below goes on without it")
-        )
-    checks = writer.checks
-    if checks and needed != Work():  # the others would only find what is to be prepared
-        checks = replace(checks, is_brief=True)
-    is_refused = checks and checks.blockers(made.text, file, source.size)
-    steps += [by_hand(note) for note in made.draft.notes("upload") if note in made.warnings]
-    is_written = bool(out) and not is_refused and restoring.preparation(situation, starts_kubelets=starts) == Work()
-    if is_written:
-        write(file, made.text, False, again)
-    if made.draft.workers or made.draft.notes("workers"):  # a note says that they are unknown
-        steps += _shield_workers(situation)
-    way = replace(way, plan=str(file) if is_written else "", steps=tuple(steps))
+    s = writer.situation
+    stem = stem or way.id
+    setting = _setting(way, writer, seen)
+    again = by_hand(f"then run triage again{'' if setting.out else ' with -o'}, which writes the plan")
+    work_first = (*map(by_hand, setting.preparation.by_hand), again)
+    extracts = setting.out and way.id is Cure.POINT and not s.cluster.lacks_object
+    if setting.preparation.by_hand and not extracts:  # the plan's checks would refuse it
+        return replace(way, steps=work_first)
+    hosts = _hosts(s, asked, seen)
+    plan = _drafted(way, s.cluster, asked, hosts, setting, stem)
+    is_written = _write_if_fit(plan, writer, setting)
+    way = replace(way, plan=str(plan.file) if is_written else "", steps=tuple(_before_the_run(s, hosts, plan.made)))
     if extracts:
-        lost = to_undo(cluster.deletions)[-1].namespace
-        hosts = file if is_written else file.with_name(f"{lost}-hosts.yaml")
-        words = ("runbook", "snapshot", "extract", way.source, "--plan", str(hosts), "-n", lost, "-o", f"{lost}.yaml")
-        way = replace(way, extract=shlex.join(words), before_extract="" if is_written else again(hosts))
-    if needed.by_hand:
-        return replace(way, plan="", steps=first)
+        way = _with_extract(way, s.cluster, plan)
+    if setting.preparation.by_hand:
+        return replace(way, plan="", steps=work_first)
     way = writer.with_run(
-        way, needed.repairs, f"before-{stem or way.id}", "puts etcd.yaml right, and starts the kubelets"
+        way, setting.preparation.repairs, f"before-{stem}", "puts etcd.yaml right, and starts the kubelets"
     )
     if way.blocked_by:
-        return replace(way, steps=(*way.steps, first[-1]))
-    steps, name = list(way.steps), shlex.quote(str(file))
-    if not is_written:
-        steps.append(NextStep(again(file), "writes the plan"))
-    if way.id is Cure.POINT and cluster.quorum and way.source.startswith("member://"):
-        at_once |= situation.facts.largest_database >= early_copy.LARGE  # etcd could compact during a preview
+        return replace(way, steps=(*way.steps, again))
+    writing = () if is_written else (NextStep(plan.typed(plan.file), "writes the plan"),)
+    return replace(way, steps=(*way.steps, *writing, *_running(way, s, plan, setting), *_after_the_run(s, hosts)))
+
+
+def _setting(way: Way, writer: Writer, seen: Sequence[HostFacts]) -> _Setting:
+    s = writer.situation
+    out = writer.out
+    # On the host itself, one command shall be enough: the plan is written, and `run` makes the preview's checks.
+    at_once = not out and any(host.place.ssh.is_local for host in seen)
+    needs_triage = restoring.source_of(s.cluster, way).is_database  # `init` never vouches for such a file
+    if at_once or (needs_triage and not out):
+        with contextlib.suppress(OSError, RunbookError):
+            out = own_directory()
+    starts = bool(out) and restoring.can_start_kubelets(s)
+    preparation = restoring.preparation(s, starts_kubelets=starts and restoring.may_start_kubelets(s))
+    return _Setting(out, at_once, starts, preparation)
+
+
+def _hosts(s: Situation, asked: Request, seen: Sequence[HostFacts]) -> _Hosts:
+    silent = [m for m in s.cluster.members if m.silent and m.started]
+    gone = {m.node.host for m in restoring.gone(s)}
+    leaves_silent_out = bool(restoring.left_out(s))
+    awaited = set() if leaves_silent_out else {m.node.host for m in silent}
+    apis = {m.node.host for m in s.cluster.clients}  # a restore must stop each of them
+    kept = {}
+    for word, host in zip(asked.hosts, seen, strict=True):
+        address = host.place.host
+        if host.silent and address not in awaited | apis:
+            continue
+        if host.setup.unit and address in gone:
+            continue
+        is_worker = not (host.setup.api or address in gone)
+        if host.setup.member or address in apis or is_worker:
+            kept[word] = host
+    return _Hosts(kept, silent, gone, leaves_silent_out)
+
+
+def _drafted(way: Way, cluster: Cluster, asked: Request, hosts: _Hosts, setting: _Setting, stem: str) -> _Plan:
+    file = free_name((setting.out or Path()) / f"{stem}.yaml")
+    init = replace(
+        asked,
+        verb="init",
+        hosts=tuple(hosts.kept),
+        snapshot=way.source,
+        out=file,
+        start_kubelet=setting.starts_kubelets,
+        after_a_restore=way.id is Cure.POINT and not cluster.serves_its_data,
+    )
+    there = asked.for_plans.added_to(list(hosts.kept.values()))
+    source = restoring.source_of(cluster, way)
+    made = plan_from(init, there, replace(source, hints=(BY_TRIAGE, *source.hints)))
+    return _Plan(file, init, there, made, source.size)
+
+
+def _write_if_fit(plan: _Plan, writer: Writer, setting: _Setting) -> bool:
+    """Run the plan's checks, and write it if it can run now."""
+    checks = writer.checks
+    if checks and setting.preparation != Work():  # the others would only find what is to be prepared
+        checks = replace(checks, is_brief=True)
+    if checks and checks.blockers(plan.made.text, plan.file, plan.size):
+        return False
+    if not setting.out or restoring.preparation(writer.situation, starts_kubelets=setting.starts_kubelets) != Work():
+        return False
+    write(plan.file, plan.made.text, False, plan.typed)
+    return True
+
+
+def _with_extract(way: Way, cluster: Cluster, plan: _Plan) -> Way:
+    lost = to_undo(cluster.deletions)[-1].namespace
+    hosts = plan.file if way.plan else plan.file.with_name(f"{lost}-hosts.yaml")
+    words = ("runbook", "snapshot", "extract", way.source, "--plan", str(hosts), "-n", lost, "-o", f"{lost}.yaml")
+    return replace(way, extract=shlex.join(words), before_extract="" if way.plan else plan.typed(hosts))
+
+
+def _before_the_run(s: Situation, hosts: _Hosts, made: Made) -> Iterator[NextStep]:
+    silent = names(hosts.silent)
+    if hosts.leaves_silent_out:
+        yield by_hand(f"keep {silent} powered off until reinstalled: the old etcd must never start again")
+    if hosts.shrinks and not s.cluster.stacked:
+        yield by_hand("remove the members that the plan leaves out from --etcd-servers of each API server")
+    if hosts.silent and not hosts.leaves_silent_out:
+        yield by_hand(f"bring {silent} back if you can, and run triage again; the run below goes on without it")
+    yield from (by_hand(note) for note in made.draft.notes("upload") if note in made.warnings)
+    if made.draft.workers or made.draft.notes("workers"):  # a note says that they are unknown
+        yield from _shield_workers(s)
+
+
+def _running(way: Way, s: Situation, plan: _Plan, setting: _Setting) -> Iterator[NextStep]:
+    at_once = setting.at_once
+    if way.id is Cure.POINT and s.cluster.quorum and way.source.startswith("member://"):
+        at_once |= s.facts.largest_database >= early_copy.LARGE  # etcd could compact during a preview
+    name = shlex.quote(str(plan.file))
     if not at_once:
-        steps.append(NextStep(preview_command(made.draft, there, name), "shows what is lost; changes nothing"))
+        yield NextStep(preview_command(plan.made.draft, plan.hosts, name), "shows what is lost; changes nothing")
     asks = "checks the hosts, shows what is lost, and asks before it changes anything"
-    steps.append(NextStep(run_command(made.draft, there, name), asks if at_once else ""))
-    if not cluster.stacked:
-        grow = by_hand("to grow the cluster again, write a repair plan with `add`")
-        return replace(way, steps=(*steps, *[grow] * bool(left_out or gone)))
-    if unfit := gone - {m.node.host for m in cluster.members if situation.process(m).was_reset}:
-        steps.append(by_hand(f"{listed(sorted(unfit))} can only join again after {RESET}"))
-    if left_out or gone:
-        steps.append(by_hand("to add members again, run the repair plan that the restore names, or triage again"))
-    return replace(way, steps=tuple(steps))
+    yield NextStep(run_command(plan.made.draft, plan.hosts, name), asks if at_once else "")
+
+
+def _after_the_run(s: Situation, hosts: _Hosts) -> Iterator[NextStep]:
+    if not hosts.shrinks:
+        return
+    if not s.cluster.stacked:
+        yield by_hand("to grow the cluster again, write a repair plan with `add`")
+        return
+    if unfit := hosts.gone - {m.node.host for m in s.cluster.members if s.process(m).was_reset}:
+        yield by_hand(f"{listed(sorted(unfit))} can only join again after {RESET}")
+    yield by_hand("to add members again, run the repair plan that the restore names, or triage again")
 
 
 def _key_to_fetch(snapshot: Source, way: Way) -> NextStep | None:
