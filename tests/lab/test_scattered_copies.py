@@ -33,6 +33,11 @@ def is_only_in(scene, kind):
     return best == {kind} and scene.given not in scene.placed
 
 
+def has_an_answer(scene):
+    """The lab keeps its CA, and between a rebuilt cluster and the former one, a person chooses."""
+    return not scene.has_new_ca and all(one.state.history != "rebuilt" for one in scene.placed.values())
+
+
 STORIES = {
     "any": lambda _: True,
     "log": lambda scene: is_only_in(scene, "log"),
@@ -70,7 +75,8 @@ def scene(site, tmp_path, monkeypatch, story, number):
     lab, pool = site
     monkeypatch.setenv(age_keys.IDENTITY, str(pool.key))
     drawn = seeds.chance((story, number)).sample(range(10**6), 1000)
-    made = next(filter(STORIES[story], (scatter(pool, seed) for seed in drawn)))
+    scenes = filter(has_an_answer, (scatter(pool, seed) for seed in drawn))
+    made = next(filter(STORIES[story], scenes))
     print(made)
     for name in (NAMED, "m1"):
         (tmp_path / name).mkdir()

@@ -150,7 +150,8 @@ class _Generator:
         self.pool, self.chance, self.scene = pool, seeds.chance("scattered", seed), Scene()
         self.hosts = list(pool.peers)
         self.line = list(pool.states["first"])
-        life = self.one_of("", "", "", "", *OURS[1:])
+        self.is_tidy = seed % 5 == 0  # one history, and no file that was copied or made by hand
+        life = self.one_of("", "", "new-ca") if self.is_tidy else self.one_of("", "", "", "", *OURS[1:])
         if life == "rolled-back":
             self.line += pool.states["bumped"][:ROLLED_BACK_AFTER]
         if life:
@@ -184,12 +185,13 @@ class _Generator:
         states = self.pool.states[self.one_of("foreign", *CLONES)] if self.sometimes(0.2) else states
         script = self.directory() + script + self.one_of("", "", *PACKERS)
         zone, was_copied, exposed = self.one_of(0, 0, -8, 9) * HOUR, self.sometimes(0.3), self.sometimes()
-        self.scene.has_lies |= was_copied or exposed or not ("%Y-%m-%d_%H" in script or "{seconds}" in script)
+        was_copied = was_copied and not self.is_tidy
+        self.scene.has_lies |= was_copied or not ("%Y" in script or "{seconds}" in script)
         for age, state in enumerate(states[:: -self.one_of(1, 1, 2, 3)][: self.one_of(1, 2, 3, 5, 10, 16)]):
             written = self.pool.now - self.chance.randrange(60) if was_copied else state.at + 5
             flaw = self.one_of(*DAMAGE) if self.sometimes(0.05 if age else 0.25) else ""
             self.add(Placed(self.name(script, state.at + 3 + zone, age), "file", state, written, flaw, exposed))
-        for _ in range(self.one_of(0, 0, 0, 1, 2)):  # any data under a name of this script
+        for _ in range(0 if self.is_tidy else self.one_of(0, 0, 0, 1, 2)):  # any data under a name of this script
             at = self.pool.now + self.one_of(-9600, -1, 0, 9600) * HOUR
             state = self.one_of(*self.line)
             self.scene.has_lies = True
@@ -252,7 +254,7 @@ def scatter(pool: Pool, seed: int) -> Scene:
         made.set_aside(place)
     if made.sometimes(0.35):
         made.store()
-    for _ in range(made.one_of(0, 1, 2, 3)):
+    for _ in range(0 if made.is_tidy else made.one_of(0, 1, 2, 3)):
         made.file_by_hand()
     while not scene.best:
         made.file_by_hand()

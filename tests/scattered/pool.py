@@ -124,7 +124,9 @@ class Writer:
             if hour % 5 == 3:
                 assert "header" in self.etcd.call("kv/compaction", revision=revision - 1, physical=True)
             home = self.pool.home / f"{self.history}-{hour}"
-            state = State(self.history, at, revision, frozenset(self.writes), dict(self.objects), home, frozenset(self.earlier))
+            state = State(
+                self.history, at, revision, frozenset(self.writes), dict(self.objects), home, frozenset(self.earlier)
+            )
             self._keep(state, hour)
             self.earlier.add(home)
 
@@ -190,8 +192,7 @@ def _writer(pool: Pool, history: str, restored: State | None = None, *flags: str
                 where = (f"--name={m.name}", f"--data-dir={m.data}", f"--initial-cluster-token={token}")
                 words = ("snapshot", "restore", restored.snapshot, *where, *own, *flags)
                 box.run("etcdutl", [program.with_name("etcdutl"), *words], 120)
-            for_clients = f"https://cp{m.name[1:]}:2379" if is_at_home else m.url
-            m.start(members, *own, f"--advertise-client-urls={for_clients}", "--heartbeat-interval=100", "--election-timeout=2000")
+            m.start(members, *own, "--heartbeat-interval=100", "--election-timeout=2000")
         for m in members:
             m.wait()
         yield Writer(pool, history, members, restored)

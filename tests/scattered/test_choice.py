@@ -1,9 +1,13 @@
 """A sample of the scenes of ``tests.bench.copies``, and single scenes that need real disks or logs."""
 
+from itertools import product
+
 import pytest
 
 from runbook.etcd_files.format import content
 from runbook.operate.snapshot_supply import local_snapshot
+from runbook.sources.copies import lineage
+from runbook.sources.copies.copy import of_content
 from tests import seeds
 from tests.scattered import pool, without_lab
 from tests.scattered.generator import DATA, Placed, Scene, scatter
@@ -68,3 +72,41 @@ def test_a_plan_can_name_the_log_of_revisions_that_were_used_twice(triage, tmp_p
     with local_snapshot(site.plan(f"latest&name={base.origin.name}&until={last.revision}"), "again", None) as plan:
         built = content.read(plan.snapshot.path)
     assert (built.revision, built.renewed) == (last.revision, last.at)
+
+
+def test_no_snapshot_seems_to_continue_one_that_has_not_led_to_it(triage):
+    states = [state for history in triage.pool.states.values() for state in history]
+    copies = {state: of_content(state.home.name, content.read(state.snapshot)) for state in states}
+    for later, earlier in product(states, repeat=2):
+        seems_to = lineage.continues(copies[later], copies[earlier])
+        if later.history in (earlier.history, "new-ca", "bumped"):
+            assert seems_to == later.continues(earlier), (later, earlier)
+        else:
+            assert not seems_to or later.continues(earlier), (later, earlier)
+
+
+def backup(triage, history):
+    state = triage.pool.states[history][-1]
+    return Placed(f"m1/backup/{history}/etcd.db", "file", state, state.at)
+
+
+@pytest.mark.parametrize("clone", pool.CLONES)
+@pytest.mark.parametrize("kind", ["member", "file"])
+def test_a_clone_does_not_beat_the_original(triage, clone, kind):
+    original = backup(triage, "first")
+    if kind == "member":
+        original = Placed(f"m3/{DATA}", kind, original.state)
+    assert judged(triage, original, backup(triage, clone)).chosen == original
+
+
+@pytest.mark.parametrize("history", ["first", "new-ca", "bumped", "unbumped", "rolled-back"])
+def test_a_later_backup_beats_a_stale_survivor(triage, history):
+    stale = Placed(f"m3/{DATA}", "member", triage.pool.states["first"][11])
+    later = backup(triage, history)
+    assert judged(triage, stale, later).chosen == later
+
+
+def test_between_a_rebuilt_cluster_and_the_former_one_a_person_chooses(triage):
+    files = [backup(triage, "rebuilt"), backup(triage, "first")]
+    judgement = judged(triage, *files)
+    assert (judgement.asks, judgement.newer) == (True, files)

@@ -58,7 +58,11 @@ class Triage:
         own = {name: scene.placed.get(f"{name}/{DATA}") for name in names}
         disks = [self._disk(*pair) for pair in own.items()]
         c = cluster(" ".join("stopped" if own[name] else "reset" if name == scene.reset else "wiped" for name in names))
-        c = replace(c, members=tuple(replace(m, data=Data.UNKNOWN, has_database=bool(own[m.name])) for m in c.members))
+        members = []
+        for m in c.members:
+            node = replace(m.node, peer_urls=(self.pool.loopback[m.name],))
+            members.append(replace(m, node=node, data=Data.UNKNOWN, has_database=bool(own[m.name])))
+        c = replace(c, members=tuple(members))
         aside = [
             Aside(
                 self._disk(host.name, scene.placed[host.name + hit.path]), hit.path, host.withheld(hit), host.unplanned

@@ -165,7 +165,7 @@ def _seems_older(lead: Lead, series: _Series, best: Copy) -> bool:
     if not lead.likely:  # it was left out for its owner, and not for its dates
         return series.has_right_name(lead) and _written(lead) < best.last_write and not best.is_restored
     has_sample = any(series.positions.values()) or any(not file.copy.unusable for file in series.read.values())
-    return series.has_right_name(lead) or has_sample
+    return series.has_right_name(lead) or has_sample or len(series.claims) > 2
 
 
 @dataclass

@@ -9,9 +9,11 @@ from pathlib import Path
 
 import pytest
 
+from runbook.sources import earlier_backups
 from runbook.sources.copies.copy import Copy, Raft
 from runbook.sources.copies.in_store import Shelf
 from runbook.sources.copies.reading import Reading
+from runbook.sources.foreign.belonging import Wanted
 from runbook.sources.opening import held_copy
 from runbook.stores.base import StoreTrouble
 from runbook.stores.files import Files
@@ -226,3 +228,31 @@ def test_a_strangers_file_beside_a_store_does_not_taint_it(tmp_path):
     answer("push", write(tmp_path, {"own.db": taken(1)}) / "own.db", store, "--name", "prod")
     report = triage(tmp_path)
     assert report.situation.cluster.copy_of(report.ways[0].source).revision == 8998
+
+
+@pytest.mark.parametrize("form", ["east", "west", "copied", "saved-later"])
+def test_a_time_chooses_by_content(tmp_path, form):
+    store = tmp_path / "b"
+    zone = {"east": -9, "west": 8}.get(form, 0)
+    for hours in (9, 7, 5, 3, 1):
+        name = f"etcd.db.{hours}" if form == "copied" else f"etcd-{stamp(hours + zone)}.db"
+        write(store, {name: taken(hours)})
+    if form == "saved-later":
+        answer("push", write(tmp_path, {"own.db": taken(0)}) / "own.db", store, "--name", "prod")
+    url = f"file://{store}?at={stamp(4, '%Y-%m-%dT%H:%M:%SZ')}"
+    assert answer("verify", url)["revision"] == 8990
+    assert triage(tmp_path, snapshot=url).situation.cluster.snapshot.revision == 8990
+
+
+@pytest.mark.parametrize("own", [1, 3, 9])
+def test_the_best_backup_before_a_deletion_is_of_any_tool(tmp_path, own):
+    store = write(tmp_path / "b", {f"etcd-{stamp(hours)}.db": taken(hours) for hours in (7, 5, 0)})
+    answer("push", write(tmp_path, {"own.db": taken(own)}) / "own.db", store, "--name", "prod")
+    assert earlier_backups.before(Files(store), 8996, "", Wanted()).revision == (8994 if own == 3 else 8990)
+
+
+def test_only_newer_deltas_of_another_tool_are_named(tmp_path):
+    older, newer = f"Incr-00008001-00008990-{NOW - 9000}", f"Incr-00008999-00009050-{NOW}.gz"
+    write(tmp_path / "b/v2", {f"Full-00000000-00008998-{NOW - HOUR}": taken(1), older: b"[]", newer: b"[]"})
+    for text in (verdict(triage(tmp_path, snapshot=tmp_path / "b")), typed("verify", tmp_path / "b").output):
+        assert (newer in text, older in text) == (True, False)

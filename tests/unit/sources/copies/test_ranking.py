@@ -5,15 +5,11 @@ from dataclasses import replace
 
 import pytest
 
-from runbook.etcd_files.format import inventory
 from runbook.sources.copies.copy import Copy, Evidence, Kind, Writes
 from runbook.sources.copies.ranking import rank
+from tests.support.inventories import packed
 
 BUMP = 10**9
-
-
-def packed(objects):
-    return (inventory.pack([at.to_bytes(8) + f"/registry/secrets/a/{name}".encode() for name, at in objects.items()]),)
 
 
 def copy(source, revision, day, objects, deleted=None, compacted=None, uid="ours", **more):

@@ -1,0 +1,122 @@
+"""The relation of two copies, and what follows from it for members, runs and clocks."""
+
+import time
+from dataclasses import replace
+
+import pytest
+
+from runbook.etcd_files.format import lease_clock
+from runbook.sources.copies.copy import Copy, Kind, Presence, Raft, Writes
+from runbook.sources.copies.lineage import Relation, has_more, relate
+from runbook.sources.copies.ranking import rank
+from runbook.sources.copies.search import Hit
+from runbook.triage import old_data
+from runbook.triage.run_records import Records
+from tests.support.inventories import packed
+from tests.unit.triage.sketches import cluster, decide, report
+
+BUMP = 10**9
+
+
+def copy(revision, index, objects, *, term=2, ids="ab", at="h", ca=b"ours", created=None, bumped_to=0, **more):
+    """Each letter of ``ids`` is a member, and each of ``at`` an address. All history is compacted."""
+    writes = Writes(packed(objects), (), revision, packed(created or {}), bumped_to)
+    raft = Raft(index, term, "", frozenset(ids), frozenset(at))
+    more = {"source": f"at-{revision}", "uid": "ours", "last_write": 5000} | more
+    return Copy(revision=revision, writes=writes, raft=raft, authorities=frozenset([ca]), **more)
+
+
+OBJECTS = {"a": 10, "job": 990}
+MEMBER = copy(1000, 1100, OBJECTS, source="member://freshest", kind=Kind.MEMBER, presence=Presence.MEMBER)
+LATER = copy(2000, 2200, OBJECTS | {"b": 1500})
+RESTORED = {"revision": BUMP + 1050, "index": 60, "ids": "xy", "bumped_to": BUMP + 1000}
+CASES = {
+    "the same state": (copy(1000, 1101, OBJECTS), Relation.SAME),
+    "a later state": (LATER, Relation.CONTINUES),
+    "a later state with an earlier date": (replace(LATER, last_write=1), Relation.CONTINUES),
+    "an earlier state with a later date": (copy(500, 550, {"a": 10}, last_write=9000), Relation.PRECEDES),
+    "a new CA": (copy(2000, 2200, OBJECTS, ca=b"new"), Relation.CONTINUES),
+    "all members replaced": (copy(2000, 2200, OBJECTS, ids="abcd", at="z"), Relation.CONTINUES),
+    "a restore whose last object is gone": (copy(objects={"a": 10}, **RESTORED), Relation.CONTINUES),
+    "a restore of an earlier state": (
+        copy(objects={"a": 10}, **RESTORED | {"bumped_to": BUMP + 900}),
+        Relation.UNKNOWN,
+    ),
+    "the same without a bump": (copy(2000, 1150, {"a": 10}), Relation.UNKNOWN),
+    "a lower term": (copy(2000, 2200, OBJECTS, term=1), Relation.UNKNOWN),
+    "a clone with our CA": (copy(objects=OBJECTS, at="z", **RESTORED), Relation.UNKNOWN),
+    "a clone with its own CA": (copy(objects=OBJECTS, ca=b"new", **RESTORED), Relation.OTHER_CLUSTER),
+    "a rebuilt cluster": (replace(LATER, uid="new"), Relation.OTHER_CLUSTER),
+    "another write": (copy(2000, 2200, {"a": 10, "b": 990}), Relation.FORKED),
+    "another write, overwritten": (copy(2000, 2200, {"a": 10, "b": 1500}, created={"b": 990}), Relation.FORKED),
+}
+
+
+@pytest.mark.parametrize(("other", "relation"), CASES.values(), ids=CASES)
+def test_a_member_loses_only_to_a_copy_that_continues_it(other, relation):
+    mirrored = {Relation.CONTINUES: Relation.PRECEDES, Relation.PRECEDES: Relation.CONTINUES}
+    assert relate(other, MEMBER).relation is relation
+    assert relate(MEMBER, other).relation is mirrored.get(relation, relation)
+    ranking = rank([MEMBER, other])
+    assert ranking.chosen == (other if relation is Relation.CONTINUES else MEMBER)
+    assert not ranking.rivals
+
+
+def test_the_source_of_a_cluster_on_new_machines_is_not_newer():
+    assert not has_more(MEMBER, copy(objects={"a": 10}, at="z", ca=b"new", **RESTORED))
+
+
+@pytest.mark.parametrize("date", [0, 4000])
+def test_what_a_restore_by_hand_has_given_up_does_not_come_back(date):
+    restored = replace(MEMBER, raft=replace(MEMBER.raft, index=8))
+    accident = copy(2000, 2200, {"a": 10}, last_write=date)
+    ranking = rank([restored, accident])
+    assert (ranking.chosen, ranking.newer) == (restored, [accident])
+
+
+def test_an_uncommitted_write_of_a_deposed_leader_is_no_fork():
+    deposed = copy(1001, 1101, OBJECTS | {"lost": 1001}, committed=MEMBER, presence=Presence.MEMBER)
+    later = copy(2000, 2200, OBJECTS | {"b": 1001}, term=3)
+    assert rank([deposed, later]).chosen == later
+
+
+def test_forks_without_a_member_or_a_restore_are_rivals():
+    fork = copy(1900, 2100, OBJECTS | {"c": 1500}, last_write=6000)
+    assert rank([LATER, fork]).rivals == (fork, LATER)
+
+
+@pytest.mark.parametrize("wrong_by", [-3600, 60, 3600, 10**8])
+def test_no_single_lease_dates_a_copy(wrong_by):
+    then = time.time() - 86400
+    assert lease_clock.agreed([then + wrong_by, then, then - 2, then - 10**6]) == then
+
+
+@pytest.mark.parametrize(
+    ("swaps", "present"),
+    [((), None), (("r",), None), (("r", "r/back-1"), "r"), (("r", "r/back-1", "r/back-2"), "r.back-1")],
+)
+def test_only_the_directory_that_a_rollback_has_brought_back_may_be_chosen(swaps, present):
+    records = Records.of([Hit(f"/var/lib/runs/{directory}/swapped", at=1) for directory in swaps])
+    for tag in ("r", "r.back-1", "r.back-2"):
+        assert bool(records.left_behind(f"/var/lib/etcd/.{tag}.old/member")) == (tag != present)
+
+
+def test_a_runs_snapshot_beats_the_backups_that_it_has_given_up_unless_they_went_on():
+    staged = copy(1000, 1100, OBJECTS, source="host://m1/runs/r/snapshot.db")
+    records = Records.of([Hit("/runs/r/swapped", at=6000)])
+    assert rank(records.marked([LATER, staged])).chosen.source == staged.source
+    for since in (copy(objects=OBJECTS, last_write=9000, **RESTORED), replace(LATER, last_write=9000)):
+        assert rank(records.marked([staged, since])).chosen == since
+
+
+@pytest.mark.parametrize(("states", "way"), [("stopped", "survivor"), ("stopped stopped silent", "restart")])
+def test_data_that_went_back_is_not_simply_started(states, way):
+    why = old_data.against_a_start(cluster(states), MEMBER, rank([MEMBER, LATER]))
+    assert decide(cluster(states, needs_restore=why))[0].id == way
+
+
+@pytest.mark.parametrize("lack", [{"log_lacks_writes": True}, {"unexplained": ("host://m1/etcd.db",)}])
+def test_text_json_and_exit_code_agree_on_a_serving_cluster_that_lacks_writes(lack):
+    answer = report(cluster("up", **lack))
+    assert "Verdict: do nothing" in answer.text()
+    assert (answer.document()["recommended"], answer.monitoring_code) == ("nothing", 10)
