@@ -63,7 +63,8 @@ def chosen(c: Cluster, found: Found) -> Cluster:
     ranking = _ranked(offers)
     backups.searched += [Searched("", limit=saw) for saw in orphan_logs.unused(logs, ranking.chosen)]
     c = _with_sources(replace(c, undecided=undecided), offers, ranking, found)
-    if c.viable and (member := next((copy for copy in ranking.copies if copy.source == c.survivor), None)):
+    member = next((copy for copy in ranking.copies if copy.source == c.survivor), None)
+    if c.viable and member and not member.unusable:
         needs_restore = old_data.against_a_start(c, member, ranking)
         c = replace(c, unexplained=old_data.unexplained(member, ranking), needs_restore=needs_restore)
     ranked = {copy.source: copy for copy in ranking.copies}
@@ -112,7 +113,11 @@ def _gathered(c: Cluster, found: Found) -> tuple[list[Offer], dict[Aside, Offer]
     if any(one.copy.unusable in ("", OTHER_CA) for one in others):
         members = list(disk_copies.of_members(c, found.disks, found.prefix))
     if c.serves_its_data and c.survivor and members:
-        others = [one for one in others if one.disk or not old_data.was_saved_meanwhile(one.copy, members[0].copy)]
+        others = [
+            one
+            for one in others
+            if one.disk or not old_data.was_saved_meanwhile(one.copy, members[0].copy, found.disks)
+        ]
     return _distinct([*members, *others]), aside
 
 

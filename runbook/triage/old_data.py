@@ -1,35 +1,44 @@
-"""Whether the members' own data is older than a copy beside it, although a quorum runs or could start on it. Pure."""
+"""Whether the members' own data is older than a copy beside it, although a quorum runs or could start on it."""
 
 from __future__ import annotations
 
-import time
+from collections.abc import Sequence
 
+from runbook.members.recovery.disks import Disk
 from runbook.sources.copies import lineage
-from runbook.sources.copies.copy import CLOCKS_DIFFER, Copy
+from runbook.sources.copies.copy import Copy, Kind
 from runbook.sources.copies.ranking import Ranking, has_replaced
 from runbook.survey.facts.etcd import Cluster
 
 
-def was_saved_meanwhile(copy: Copy, serving: Copy) -> bool:
+def was_saved_meanwhile(copy: Copy, serving: Copy, disks: Sequence[Disk]) -> bool:
     """Return True for a backup that is ahead only because the members have gone on since their disks were read."""
-    is_recent = copy.last_write >= max(serving.last_write, time.time() - CLOCKS_DIFFER)
-    return is_recent and lineage.continues_its_log(copy, serving)
+    if copy.revision <= serving.revision or copy.unusable or not lineage.fit_one_log(copy, serving):
+        return False
+    if lineage.relate(copy, serving).relation is lineage.Relation.FORKED:
+        return False
+    return not 0 < max(disk.revision_now() for disk in disks) < copy.revision
 
 
 def unexplained(member: Copy, ranking: Ranking) -> tuple[str, ...]:
     """Return the copies of this cluster with writes that the members lack, though no restore has given these up."""
     sources = []
     for copy in ranking.newer_than(member):
-        is_of_a_run = copy.abandoned or "/." in copy.source
-        is_ours = lineage.have_one_uid(copy, member) and copy.misfits <= member.misfits
-        was_given_up = member.obeyed or (
-            member.is_restored
-            and not lineage.fit_one_log(member, copy)
-            and (member.raft.restored_at or has_replaced(member, copy))
-        )
-        if is_ours and not (is_of_a_run or was_given_up):
+        is_of_a_run = (
+            copy.kind is Kind.SET_ASIDE and "/." in copy.source
+        )  # the search looks into no other hidden directory
+        is_ours = lineage.have_one_uid(copy, member) and not copy.misfits
+        if is_ours and not (is_of_a_run or _has_given_up(member, copy)):
             sources.append(copy.source)
     return tuple(sources)
+
+
+def _has_given_up(member: Copy, copy: Copy) -> bool:
+    if member.obeyed:
+        return True
+    if lineage.continues(copy, member):
+        return False
+    return has_replaced(member, copy) or bool(member.raft.restored_at and not lineage.fit_one_log(member, copy))
 
 
 def against_a_start(c: Cluster, member: Copy, ranking: Ranking) -> str:

@@ -220,6 +220,13 @@ class Disk:
         except Unreadable as error:
             self.why, self.silent = str(error), isinstance(error, Unanswered)
 
+    def revision_now(self) -> int:
+        """Return the revision that a running etcd has reached since the database was read; 0 if that is unknown."""
+        with contextlib.suppress(Unreadable):
+            if not self.silent and (position := self._position_at_once()):
+                return position.revision
+        return 0
+
     def _position_at_once(self) -> Position | None:
         """Return the position of one commit, if there is a faster way than page by page."""
         return None

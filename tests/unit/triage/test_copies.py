@@ -147,7 +147,9 @@ def test_a_restore_does_not_hide_the_backups_from_before_it(tmp_path):
 def test_a_cluster_that_was_built_anew_does_not_hide_the_former_one(tmp_path):
     anew = cluster_data.real(cluster_data.OTHER_UID, NOW - 2 * HOUR - 60)
     nightly(tmp_path / "m1" / USUAL, 12, lambda hours: taken(hours, anew if hours < 3 else None))
-    assert stamp(3) in verdict(triage(tmp_path)).partition("Newer:")[2]
+    report = triage(tmp_path)
+    assert (report.ways[0].id, [one.copy.revision for one in report.newer[:2]]) == ("investigate", [9000, 8994])
+    assert stamp(3) in verdict(report).partition("Or:")[2]
 
 
 @pytest.mark.parametrize(("count", "read"), [(30, 30), (60, 1)])
