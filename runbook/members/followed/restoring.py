@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import partial
@@ -14,6 +14,7 @@ from runbook.base.background import beside
 from runbook.base.errors import Refused
 from runbook.base.text import plural
 from runbook.etcd_files.format.bolt import NotBolt
+from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.wal import records
 from runbook.etcd_files.wal.entries import Entries
 from runbook.members.followed import segment
@@ -26,7 +27,7 @@ from runbook.model.times import parse_time
 from runbook.sources.copies.copy import Copy, of_sidecar
 from runbook.sources.copies.in_store import Choice, Shelf, missing_disks
 from runbook.sources.copies.reading import Read
-from runbook.sources.selection import beside_own, newest_good, only_others_count, refuse_gap, usable
+from runbook.sources.selection import beside_own, newest_good, of_another_cluster, only_others_count, refuse_gap, usable
 from runbook.stores import catalogue
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.cluster_names import names_of
@@ -149,6 +150,8 @@ def of_any_tool(
     if not is_name(name) and (name or only_others_count(shelf, listed)):
         named = tuple(one for one in shelf.backups if name in ("", one.entry.name))
         return _among_backups(replace(shelf, backups=named), until, listed)
+    if until and shelf.backups and not (name or needs_bundle):
+        return _own_then_others(shelf, cluster, until, listed)
     own = bases(store, cluster, until, name, listed=listed)
     if until or name:
         return iter(own)
@@ -164,12 +167,27 @@ def of_any_tool(
     return iter([replace(base, warnings=(*base.warnings, *found.warnings()))])
 
 
-def _among_backups(shelf: Shelf, until: str, listed: catalogue.Catalogue) -> Iterator[Base]:
+def _own_then_others(shelf: Shelf, cluster: str, until: str, listed: catalogue.Catalogue) -> Iterator[Base]:
+    """A snapshot that was saved after an accident must not hide cron's backup from before it."""
+    oldest = usable(shelf.store, listed, None, datetime.now(UTC), cluster)[-1]
+    others = _among_backups(shelf, until, None, partial(of_another_cluster, oldest))
+    if not _is_before(oldest, until):
+        with contextlib.suppress(StoreTrouble):
+            yield from others
+            return
+    yield from bases(shelf.store, cluster, until, listed=listed)
+    with contextlib.suppress(StoreTrouble):
+        yield from others
+
+
+def _among_backups(
+    shelf: Shelf, until: str, listed: catalogue.Catalogue | None, objection: Callable[[Content], str] = lambda _: ""
+) -> Iterator[Base]:
     """Each is read only when its turn comes. Only the first raises StoreTrouble: later, the caller knows better."""
     revision = int(until) if until.isdecimal() else None
     for number in range(_BACKUPS):
         try:
-            best, chosen = newest_good(shelf, _time(until), revision, listed)
+            best, chosen = newest_good(shelf, _time(until), revision, listed, objection)
         except StoreTrouble:
             if number:
                 return

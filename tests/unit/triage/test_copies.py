@@ -1,14 +1,23 @@
 """Backups with misleading names, dates and places, from the search to the verdict."""
 
+import contextlib
 import gzip
+import io
 import json
 import os
 import time
 from datetime import UTC, datetime
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
+from runbook.base.errors import NotFound
+from runbook.etcd_files.objects.index import Index
+from runbook.members.followed.restoring import of_any_tool
+from runbook.model.plan import Plan
+from runbook.model.repairs import Undelete
+from runbook.operate.deleted_source import Sources
 from runbook.sources import earlier_backups
 from runbook.sources.copies.copy import Copy, Raft
 from runbook.sources.copies.in_store import Shelf
@@ -258,3 +267,26 @@ def test_only_newer_deltas_of_another_tool_are_named(tmp_path):
     write(tmp_path / "b/v2", {f"Full-00000000-00008998-{NOW - HOUR}": taken(1), older: b"[]", newer: b"[]"})
     for text in (verdict(triage(tmp_path, snapshot=tmp_path / "b")), typed("verify", tmp_path / "b").output):
         assert (newer in text, older in text) == (True, False)
+
+
+def test_a_point_in_time_before_all_snapshots_of_runbook_begins_at_another_tools_backup(tmp_path):
+    store = write(tmp_path / "b", {"etcd.db": taken(5)})
+    answer("push", write(tmp_path, {"own.db": taken(1)}) / "own.db", store, "--name", "prod")
+    for until, revisions in (("8995", [8990]), ("before-delete:namespace/shop", [8998, 8990])):
+        assert [base.sidecar.revision for base in of_any_tool(Files(store), "prod", until)] == revisions
+
+
+def test_an_undelete_goes_back_to_the_last_backup_with_the_object(tmp_path):
+    key = b"/registry/configmaps/a/gone"
+    gone = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "gone", "namespace": "a"}}
+    with_it = cluster_data.real() | {key: json.dumps(gone).encode()}
+    nightly(tmp_path / "b", 4, lambda hours: taken(hours, with_it if hours > 1 else None))
+    url = f"file://{tmp_path}/b?latest=verified"
+    reader = SimpleNamespace(object=Index.object, current=lambda _: {})
+    with contextlib.ExitStack() as held:
+        sources = Sources(Plan("prod", ()), [], held, io.StringIO(), reader)
+        (deletion,) = sources.find(Undelete("configmap/a/gone", source=url))
+        assert key in deletion.objects
+        assert stamp(2) in deletion.about.notes[-1]["saw"]
+        with pytest.raises(NotFound):
+            sources.find(Undelete("configmap/a/typo", source=url))
