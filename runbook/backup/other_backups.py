@@ -74,6 +74,8 @@ def readings(backups: Sequence[Backup]) -> dict[Backup, Reading | None]:
     found, budget = {}, AT_ONCE
     for backup in backups:
         reading = _recalled(backup)
+        if end := names.delta_end(backup.entry.name):
+            reading = Reading(end, why="it is a delta file of etcd-backup-restore, which runbook does not apply")
         if reading is None and backup.store.url.startswith("file://") and backup.entry.size <= budget:
             budget -= backup.entry.size
             with contextlib.suppress(OSError, StoreTrouble):  # the row then says that it was not read

@@ -160,7 +160,7 @@ def about_deltas(deltas: Sequence[Backup], chosen: Copy | None) -> Iterator[Choi
         saw = f"runbook does not apply {plural(len(newer), 'delta file')} of etcd-backup-restore, "
         saw += f"with newer writes up to revision {ends[last]}; the last is {last}"
         do = "to keep those writes, let that tool restore them into a directory, and name that directory as the source"
-        yield ChoiceWarning("newer-copy", saw, do)
+        yield ChoiceWarning("newer-deltas", saw, do)
 
 
 def faults(skipped: Sequence[Read]) -> str:

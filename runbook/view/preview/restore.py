@@ -45,6 +45,7 @@ DOUBTFUL = "perhaps only until the API servers start: see the warning above"
 NEWER = {
     "newer-log": "in the store's shipped log",
     "newer-suspect": "in a suspect snapshot",
+    "newer-deltas": "in another tool's delta files",
     "newer-faulty": "in a faulty backup",
     UNSEARCHED: "perhaps in a place that was not searched",
     "later-release": "in files of a later release",

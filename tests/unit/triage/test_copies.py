@@ -265,7 +265,9 @@ def test_the_best_backup_before_a_deletion_is_of_any_tool(tmp_path, own):
 def test_only_newer_deltas_of_another_tool_are_named(tmp_path):
     older, newer = f"Incr-00008001-00008990-{NOW - 9000}", f"Incr-00008999-00009050-{NOW}.gz"
     write(tmp_path / "b/v2", {f"Full-00000000-00008998-{NOW - HOUR}": taken(1), older: b"[]", newer: b"[]"})
-    for text in (verdict(triage(tmp_path, snapshot=tmp_path / "b")), typed("verify", tmp_path / "b").output):
+    assert newer in typed("list", tmp_path / "b").output
+    warned = triage(tmp_path, snapshot=tmp_path / "b").situation.cluster.snapshot.damage
+    for text in (warned, typed("verify", tmp_path / "b").output):
         assert (newer in text, older in text) == (True, False)
 
 
