@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import sys
 from pathlib import Path
 
 import click
 
 from runbook.base import process
+from runbook.cli.confirm import confirm
 from runbook.cli.log_options import logged
 from runbook.cli.options import ACCEPT_MANIFEST, APPROVE_LOCAL, OUTPUT, RUN, SKIP_STEP, WITHOUT, YES
 from runbook.cli.output import ended, listener_for
 from runbook.guidance import run_selection
+from runbook.model.command_lines import again
 from runbook.operate import resume as use_case
+from runbook.operate.consent import Consent
 
 
 @click.command(epilog="Example: runbook resume --without m3")
@@ -42,10 +46,11 @@ def resume(
     """Continue a run that was interrupted, halted or paused.
 
     The journal and the hosts show which steps remain. Also repeats the final checks if they failed, and runs
-    the steps of nodes that were absent.
+    the steps of nodes that were absent. Until the outage has begun, it asks you if more is at stake than you accepted.
     """
     process.outlive_terminal()
     found = run_selection.find(run, "resume")
+    ask = None if yes or not sys.stdin.isatty() else confirm(False, again("resume", found.id, without))
     go_on = use_case.GoOn(accepting, approve_local, skip)
-    past, word = use_case.resume(found, plan_file, listener_for(output), without, go_on)
+    past, word = use_case.resume(found, plan_file, listener_for(output), without, go_on, Consent(ask, yes))
     ended(past, word, output)

@@ -71,5 +71,5 @@ def rollback(
     # Without a terminal, --discard-writes itself is the consent.
     agreed = None if yes or not sys.stdin.isatty() else confirm(False, back.typed(found.id))
     process.outlive_terminal()
-    past, word = use_case.rollback(found, back, listener_for(output), agreed)
+    past, word = use_case.rollback(found, back, listener_for(output), agreed, yes=yes)
     ended(past, word, output)

@@ -71,6 +71,8 @@ class CatchUp:
             self._stopped(kept, {})
         self._is_well()
         self._settled()
+        self.live.operation.caught_up()
+        self.live.copies.share()
 
     def _has_company(self) -> None:
         """Raises Halted if a later run has replaced the others' data: this node could then join no cluster."""

@@ -6,6 +6,7 @@ actual state, and the state tables decide. The engine can be killed at any point
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from itertools import takewhile
 from typing import NoReturn
 
@@ -17,7 +18,7 @@ from runbook.engine.lifecycle import StepRun, in_outage
 from runbook.engine.live_run import LiveRun
 from runbook.engine.undoing import may_undo, safe_to_undo, undo
 from runbook.model.check import CheckStep
-from runbook.model.finding import Severity
+from runbook.model.finding import Finding, Severity
 from runbook.model.generation import OLD
 from runbook.model.reason import CHECK, HOST_LOCKED, NOT_APPROVED, PAUSED, PREPARING_FAILED, Reason
 from runbook.model.states import FINISHED, NOT_BEGUN, StepState, Verdict, first_code, objections
@@ -89,16 +90,20 @@ class Engine(LiveRun):
         self._catch_up(patient=True)
 
     def _review(self, upcoming: StepRun) -> None:
-        """Between the lock step and any other, review the checks before the lock. Undo the run if one blocks."""
+        """Under the lock, renew what was seen before a wait. Undo the run if a finding blocks."""
         locked = self.steps.index(self.lock.run) + 1
         later = self.steps[locked:]
-        if self.back.number or upcoming is not later[0] or any(s.state not in NOT_BEGUN for s in later):
+        if upcoming not in later:
             return
-        for step in (s.step for s in self.steps[:locked] if isinstance(s.step, CheckStep)):
-            self.operation.checks.review(step)
-            findings = self.operation.checks.findings
-            if obstacles := self.advice.obstacles(findings):
-                self._undo_preparing("; ".join(obstacles), self.advice.refusal("checks failed", findings))
+        if not self.back.number and all(s.state in NOT_BEGUN for s in later):
+            for step in (s.step for s in self.steps[:locked] if isinstance(s.step, CheckStep)):
+                self.operation.checks.review(step)
+                self._require_passed(self.operation.checks.findings)
+        self._require_passed(self.operation.reconsider())
+
+    def _require_passed(self, findings: Sequence[Finding]) -> None:
+        if obstacles := self.advice.obstacles(findings):
+            self._undo_preparing("; ".join(obstacles), self.advice.refusal("checks failed", findings))
 
     def _catch_up(self, *, patient: bool, back: bool = False) -> None:
         """Let absent nodes catch up (``back``: undo). Raises Halted if one does not answer, unless ``patient``."""

@@ -35,6 +35,12 @@ class Operation(Protocol):
     checks: Checks
     unjournalled: frozenset[str]
 
+    def reconsider(self) -> Sequence[Finding]:
+        """Before a step under the lock, make sure that the run still does what was accepted. Raises Halted.
+
+        If one of the returned findings blocks, the preparation is undone.
+        """
+
     def before(self, step: Step) -> None:
         """Find out and journal what the step needs to know. Raises Refused, Halted."""
 
@@ -46,6 +52,9 @@ class Operation(Protocol):
 
     def conclude(self) -> None:
         """Wait for the work that has run beside the verification."""
+
+    def caught_up(self) -> None:
+        """Take note that a node which was absent has run its pending steps."""
 
     def objections(self, step: Step, nodes: Sequence[Target]) -> Views:
         """Return the views of the nodes on which the step must not begin, although its probes allow it."""

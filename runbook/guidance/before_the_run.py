@@ -7,7 +7,9 @@ from dataclasses import dataclass
 from runbook.checks.repair.newer_data import NewerData
 from runbook.checks.repair.outcome import noted
 from runbook.checks.repair.quorum import Quorum
-from runbook.model.finding import NO_OLD_DATA, NO_WAY_BACK, Finding, Severity
+from runbook.guidance import stakes
+from runbook.model.finding import Finding, Severity
+from runbook.model.stakes import DataState, Rollback
 from runbook.runs.run_state import RunState
 
 
@@ -29,8 +31,13 @@ def had_no_data(past: RunState) -> bool:
     """Return True if a restore found etcd's data on none of the members, so that there is nothing to go back to."""
     if past.repairs or past.back.number:
         return False
-    bare = {found.host for found in past.findings if found.has(NO_OLD_DATA)}
-    return bool(bare) and bare >= set(past.members)
+    return not past.fresh_hosts and stakes.last_seen(past).rollback is Rollback.NO_DATA and not _data_turned_up(past)
+
+
+def _data_turned_up(past: RunState) -> bool:
+    """Return True if the final count has read a member's old data where the last look had found none."""
+    seen = stakes.last_seen(past).old_data.get(str(past.loss.get("member")))
+    return seen is not None and seen.state is DataState.NONE
 
 
 def was_salvaged(past: RunState) -> bool:
@@ -44,7 +51,7 @@ def has_no_way_back(past: RunState) -> bool:
         return False
     if past.restorable is not None:  # a rollback has looked, and knows more than the checks
         return not past.restorable
-    return had_no_data(past) or was_salvaged(past) or any(found.has(NO_WAY_BACK) for found in past.findings)
+    return stakes.last_seen(past).is_final and not _data_turned_up(past)
 
 
 def voters(past: RunState) -> Voters | None:

@@ -8,7 +8,7 @@ HEALTHY = 18
 """Seconds for which the API of a small, healthy kubeadm cluster was down."""
 DEAD = 31
 """Seconds from typing ``run`` to the first answer of that cluster, after a power cut that destroyed its data."""
-IN_TESTS = f"{HEALTHY} s on a small, healthy test cluster; a dead one was back {DEAD} s after `run` began"
+UNTIL_READY = "until the API servers are ready again"
 OUTAGE_PER_GB, RUN_PER_GB = 2.6, 45
 """Seconds that the outage and a whole run grow by on the lab, which has no API server that loads the objects."""
 SMALL = 32 << 20
@@ -31,7 +31,7 @@ def is_small(octets: int, copying: float | None) -> bool:
 def expected(octets: int | None, copying: float | None = None) -> str:
     """Return the outage for a snapshot of this size. ``copying``: the seconds that it takes on this line, if known."""
     if not octets or is_small(octets, copying):
-        return IN_TESTS
+        return UNTIL_READY
     outage = duration(round(HEALTHY + OUTAGE_PER_GB * octets / 1e9))
     back = duration(round(DEAD + RUN_PER_GB * octets / 1e9 + (copying or 0)))
     line = "plus the copy to each host" if copying is None else "with the copy on this network link"

@@ -16,7 +16,7 @@ from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_sa
 from runbook.guidance.lost_plan import plan_and_source, plan_file
 from runbook.model.generation import OLD, RESTORED
 from runbook.model.plan import Paths
-from runbook.model.reason import BUMP_TOO_SMALL, NEWER_WRITES
+from runbook.model.reason import BUMP_TOO_SMALL, MORE_AT_STAKE, NEWER_WRITES
 from runbook.model.states import StepState
 from runbook.model.step import Effect
 from runbook.runs import first_release
@@ -76,6 +76,12 @@ def _advice(past: RunState, run: str) -> tuple[NextStep, ...]:
     if past.finishing and past.state != "rolling-back":  # an unfinished rollback does the removal itself
         return (NextStep(f"runbook finish {run}", "continues to remove the run's files"),)
     steps = (repairs.advice(past, run) if past.repairs else ()) or _open(past, run)
+    if past.reason == MORE_AT_STAKE:
+        steps = (
+            NextStep(f"runbook resume {run}", "on a terminal: shows what is at stake now, and asks"),
+            NextStep(f"runbook resume {run} --yes", "accepts that, and stops the cluster"),
+            *(step for step in steps if step.verb != "resume"),
+        )
     if has_no_way_back(past):
         return tuple(step for step in steps if step.verb != "rollback")
     return without_finish(steps) if past.only_copy else steps

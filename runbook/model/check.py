@@ -53,8 +53,9 @@ class Check(ABC):
 
     guards_lock: ClassVar[bool] = False
     """Locking a host relies on it, so it is also repeated between the prompt and the lock."""
-    always_repeated: ClassVar[bool] = False
-    """It is repeated under the lock, although it only warns."""
+    ages: ClassVar[bool] = False
+    """Its answer ages while a person waits, so it is repeated after every wait until the outage, even if it only
+    warns. It must not mind the files that the run has prepared."""
     unchanging: ClassVar[str] = ""
     """Why its answer cannot change while the prompt waits. It is then not repeated under the lock."""
     _id: ClassVar[str]
@@ -87,7 +88,7 @@ class Check(ABC):
 
     def is_repeated(self) -> bool:
         """Return True if the check runs again under the lock."""
-        return self.always_repeated or not (self.severity is Severity.WARNS or self.unchanging)
+        return self.ages or not (self.severity is Severity.WARNS or self.unchanging)
 
     def within(self, plan: Plan) -> float:
         """Return for how many seconds a blocking check is repeated; 0 means once."""

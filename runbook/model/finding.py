@@ -10,6 +10,7 @@ from typing import Any
 
 from runbook.base.redaction import redact
 from runbook.base.untrusted import cut, one_line
+from runbook.model.stakes import Stakes
 
 MOST = 2000
 """Maximum length of a finding, in characters. A host's answer may be a thousand times as long."""
@@ -85,6 +86,8 @@ class Finding:
     lines: tuple[str, ...] = ()
     """Masked text that the preview and the question show as it is, such as a diff. No journal has it."""
     for_triage: TriageAdvice | None = field(default=None, compare=False)
+    stakes: Stakes | None = field(default=None, compare=False)
+    """The parts of the stakes that this check has seen."""
 
     @property
     def reference(self) -> str:

@@ -7,11 +7,11 @@ Under the lock, findings from before a prompt or from an earlier engine are rene
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
+from runbook.base.clock import Clock
 from runbook.base.errors import Halted
 from runbook.checks.preflight.connectivity import SILENT
-from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.runner import inspect
 from runbook.engine.live_run import LiveRun
 from runbook.guidance import before_the_run
@@ -23,59 +23,32 @@ from runbook.model.plan import Plan
 from runbook.model.reason import CHECK, NO_ANSWER, Reason
 from runbook.model.states import YES, Verdict, View, Views
 from runbook.model.step import Phase, RunInputs, Step, Target
+from runbook.model.transport import Hosts
 from runbook.model.workers import further
 from runbook.operate import workers
-
-LOSS_AGREED = "loss_agreed"
-"""In a journal's first line: the consent holds only for the loss that the first checks found."""
-
-
-@dataclass
-class Agreed:
-    """``shown`` are the findings at the prompt. ``worse``: only a worse loss has stopped the run."""
-
-    shown: Sequence[Finding]
-    any_loss: bool = False
-    worse: bool = False
-
-    def review(self, found: Sequence[Finding]) -> Sequence[Finding]:
-        """Return a finding that blocks if the loss is worse now."""
-        if self.any_loss or in_the_way(found) or not _worse(_counts(self.shown), _counts(found)):
-            return ()
-        self.worse = True
-        saw = "you may lose more than the summary showed"
-        return [WhatIsLost().blocks("", saw, "start the run again, and read the new summary")]
-
-
-def _counts(findings: Sequence[Finding]) -> list[int] | None:
-    """Return the objects created, changed and deleted, without Leases and events; None if they were not counted."""
-    data = next((f.data for f in findings if f.check == WhatIsLost.id() and "created" in f.data), None)
-    return [data.get(what, 0) for what in ("created", "changed", "deleted")] if data else None
-
-
-def _worse(before: Sequence[int] | None, now: Sequence[int] | None) -> bool:
-    """Return True if a count has grown, can no longer be made, or shows a loss for the first time."""
-    if now is None:
-        return before is not None
-    if before is None:
-        return any(now)
-    return any(new > old for old, new in zip(before, now, strict=True))
+from runbook.procedures.registry import of_run
+from runbook.runs.run_state import RunState
 
 
 class Checking:
-    """The checks of one engine. ``agreed`` is set if the responder was asked."""
+    """The checks of one engine. ``shown`` are the findings at the prompt of a new run, if it had one."""
 
-    def __init__(self, live: LiveRun, agreed: Agreed | None) -> None:
-        self.live, self.agreed = live, agreed
-        self.findings: Sequence[Finding] = agreed.shown if agreed else ()
-        self._fresh = False
+    def __init__(self, live: LiveRun, shown: Sequence[Finding] | None) -> None:
+        self.live = live
+        self.findings: Sequence[Finding] = shown or ()
+        self._prompted = shown is not None
+        self.is_fresh = False
+        """This engine has run all checks of a step."""
+        self.is_current = False
+        """It has run or renewed them, and nobody has waited since."""
 
     def carry_out(self, step: CheckStep) -> Views:
         live = self.live
-        if self.agreed and step.checks is live.procedure.first_checks:
+        if self._prompted and step.checks is live.procedure.first_checks:
             self._renew(step, lambda check: check.guards_lock, live.executor.nodes)
         else:
-            self.findings, self._fresh = decisive(self._inspect(step, step.checks, self._asked(step))), True
+            self.findings = decisive(self._inspect(step, step.checks, self._asked(step)))
+            self.is_fresh = self.is_current = True
         record(live, step, _notable(self.findings))
         views = {n.name: YES for n in self._asked(step)}
         # Once hosts are prepared, a silent host only halts the run (UNKNOWN). The responder waits for it or excludes
@@ -89,19 +62,26 @@ class Checking:
         return views
 
     def review(self, step: CheckStep) -> None:
-        """Only a check with another result is journalled again, also if it passes now."""
-        if self._fresh:
+        """Repeat the checks that can block, or whose answer ages."""
+        if self.is_fresh:
             return
-        live = self.live
-        before = self.findings = self.findings or [one.finding for one in live.past.results if one.step == step.id()]
+        before = self.findings = self.findings or first_findings(self.live.past)
         self._renew(step, Check.is_repeated, self._asked(step))
-        if self.agreed:
-            self.findings = [*self.findings, *self.agreed.review(self.findings)]
-        elif silent := in_the_way(f for f in self.findings if f.silent or f.code in SILENT):
+        self.is_current = True
+        self._record_changes(step, before)
+
+    def take(self, renewed: Sequence[Finding]) -> None:
+        """Take the first checks' findings from a look after a wait. Raises Halted if a host did not answer."""
+        self.findings = renewed
+        self._record_changes(_first_step(self.live.past), first_findings(self.live.past))
+
+    def _record_changes(self, step: Step, before: Sequence[Finding]) -> None:
+        """Only a check with another result is journalled again, also if it passes now."""
+        live = self.live
+        silent = in_the_way(f for f in self.findings if f.silent or f.code in SILENT)
+        if silent and not self._prompted:
             live.run.go("halt", "; ".join(group.said for group in silent), NO_ANSWER)
             raise Halted(reason("the checks cannot be repeated", silent), reference="step-failed", **live.situation())
-        elif live.past.header.get(LOSS_AGREED):
-            self.findings = [*self.findings, *Agreed(before).review(self.findings)]
         old, new = _notable(before), _notable(self.findings)
         for check in dict.fromkeys(f.check for f in (*new, *old)):
             if _outcome(old, check) != _outcome(new, check):
@@ -133,6 +113,22 @@ class Checking:
         """Return the hosts that the step's checks ask: not the workers that an earlier check has found unfit."""
         spared = further(self.live.plan).union(workers.before(self.live.past).unfit)
         return [n for n in self.live.executor.targets(step) if n.name not in spared]
+
+
+def after_a_wait(checks: CheckList, plan: Plan, bound: RunInputs, hosts: Hosts, clock: Clock) -> list[Finding]:
+    """Repeat those of the checks whose answer ages, on the nodes that take part."""
+    nodes = [Target(plan, bound, node) for node in plan.nodes if node.name not in bound.absent]
+    return inspect(checks.only(lambda check: check.ages), plan, bound, hosts, nodes, clock)
+
+
+def first_findings(past: RunState) -> list[Finding]:
+    """Return the journalled findings of the first checks."""
+    step = _first_step(past).id()
+    return [result.finding for result in past.results if result.step == step]
+
+
+def _first_step(past: RunState) -> Step:
+    return next(step for step in of_run(past.header).steps if isinstance(step, CheckStep))
 
 
 def _notable(findings: Sequence[Finding]) -> list[Finding]:

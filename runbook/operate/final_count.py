@@ -1,4 +1,4 @@
-"""Count what a restore has lost, from the old data that the swap has set aside.
+"""Count what a restore or a rollback has lost, from the data that the swap has set aside.
 
 The first checks saw a cluster that went on writing, or none at all. The old data no longer changes, so it is read while
 the restored cluster is verified, over connections of its own. The outage is over by then.
@@ -10,6 +10,7 @@ import contextlib
 import functools
 from collections.abc import Mapping, Sequence
 from concurrent.futures import Future
+from dataclasses import replace
 from pathlib import Path
 from typing import IO, Any
 
@@ -18,7 +19,7 @@ from runbook.base.background import beside
 from runbook.base.debug_log import logger
 from runbook.base.errors import RunbookError
 from runbook.base.files import replace_file
-from runbook.base.text import duration
+from runbook.base.text import duration, listed
 from runbook.engine.live_run import LiveRun
 from runbook.etcd_files import changes
 from runbook.etcd_files.changes import Changes
@@ -48,7 +49,11 @@ def list_salvage(directory: Path, plan: Plan) -> None:
 
 
 def final_count(directory: Path, nodes: Sequence[Target], past: RunState) -> dict[str, Any]:
-    """Return the fields of the journal's line ``loss``. ``nodes`` are all members; ``directory`` is the run's."""
+    """Return the fields of the journal's line ``loss``, or ``discarded`` for a rollback.
+
+    ``nodes`` are all members; ``directory`` is the run's. A restore compares the old data with its own snapshot. A
+    rollback compares the discarded data with the snapshot from which that had started.
+    """
     if nodes[0].plan.restore.snapshot.is_salvaged:
         path, journalled = directory / LIST, list(notes.lines(past.recovery.notes if past.recovery else ()))
         return {"why": SALVAGED, "beside": [], **({"list": str(path)} if path.exists() else _written(path, journalled))}
@@ -56,9 +61,10 @@ def final_count(directory: Path, nodes: Sequence[Target], past: RunState) -> dic
         with contextlib.ExitStack() as held:
             disks = [held.enter_context(contextlib.closing(_set_aside(n))) for n in nodes]
             present = [(n, disk) for n, disk in zip(nodes, disks, strict=True) if n.name not in past.absent]
-            how, account = nodes[0].plan.restore.snapshot.recovery, past.recovery
+            how = nodes[0].plan.restore.snapshot.recovery
+            account = None if past.back.number else past.recovery
             set_aside = bool(how and how.member_dir)
-            snapshot = functools.cache(lambda: _snapshot(*present[0], held))
+            snapshot = functools.cache(lambda: _baseline(present, past, held))
             loss = None if account or past.absent else at_the_stop.count_without_logs(disks, snapshot)
             if loss is None:
                 at_the_stop.read_ends([disk for _, disk in present])
@@ -70,12 +76,25 @@ def final_count(directory: Path, nodes: Sequence[Target], past: RunState) -> dic
         for one in loss.beside
         if one.writes
     ]
-    fields = {"why": loss.why, "beside": beside, **_listed(directory / LIST, loss)}
+    fields: dict[str, Any] = {"why": _lacking(loss, past), "beside": beside}
+    fields |= _listed(directory / (f"discarded-{past.back.number}.txt" if past.back.number else LIST), loss, past)
+    if loss.doubt:
+        fields["doubt"] = loss.doubt
     if loss.changes is None:
         return fields
     summary = loss.changes.summary()
     counts = {key: summary[key] for key in (*changes.VERBS, "named")}
     return {**fields, **counts, "member": loss.member, "revision": loss.revision, "details": _details(summary)}
+
+
+def _lacking(loss: at_the_stop.Loss, past: RunState) -> str:
+    """Say what is not counted. A rollback expects data from a restore: this run's own."""
+    if loss.changes is None:
+        return f"{loss.why}; that leaves out the absent {listed(past.absent)}" if past.absent else loss.why
+    claims_nothing = not (loss.why or loss.changes.created or loss.changes.changed)
+    if claims_nothing and loss.was_restored and not past.back.number:
+        return f"the writes before an earlier restore, which had already replaced the data on {loss.member}"
+    return loss.why
 
 
 def _details(summary: Mapping[str, Any]) -> list[str]:
@@ -89,6 +108,16 @@ def _set_aside(n: Target) -> HostDisk:
     old = f".{n.data_tag}.old"
     logs = f"{n.node.paths.wal_dir}/{old}" if n.node.paths.wal_dir else ""
     return HostDisk(n, member_dir=f"{data_places.hidden(n)}/{old}/member", wal_dir=logs)
+
+
+def _baseline(present: Sequence[tuple[Target, HostDisk]], past: RunState, held: contextlib.ExitStack) -> IO[bytes]:
+    """Open the snapshot to compare with. A member that was absent then lacks that of an earlier generation."""
+    if not past.back.number:
+        return _snapshot(*present[0], held)
+    earlier = past.earlier[-1]
+    n, disk = min(present, key=lambda member: member[0].name in earlier.absent)
+    sha256 = earlier.back.sha256 or past.header["snapshot_sha256"]
+    return _snapshot(replace(n, bound=replace(n.bound, back=earlier.back, sha256=sha256)), disk, held)
 
 
 def _snapshot(n: Target, disk: HostDisk, held: contextlib.ExitStack) -> IO[bytes]:
@@ -105,9 +134,9 @@ def _snapshot(n: Target, disk: HostDisk, held: contextlib.ExitStack) -> IO[bytes
     return copy
 
 
-def _listed(path: Path, loss: at_the_stop.Loss) -> Mapping[str, str]:
+def _listed(path: Path, loss: at_the_stop.Loss, past: RunState) -> Mapping[str, str]:
     """Write the list of all objects. The counts do not depend on it."""
-    lines = loss.changes.lines() if loss.changes else []
+    lines = loss.changes.lines("write discarded" if past.back.number else "") if loss.changes else []
     for one in loss.beside:
         # The restored cluster may have an object of the same name, so these are not "gone".
         lines += [
@@ -134,13 +163,13 @@ class Counting:
         self._live, self._directory = live, directory
         self._result: Future[Mapping[str, Any]] | None = None
 
-    def begin(self) -> None:
-        """Start to count, unless that is under way or done. Call it only after the outage."""
+    def begin(self, *, again: bool = False) -> None:
+        """Start to count, unless that is under way or done and not wanted ``again``. Only for after the outage."""
         live = self._live
-        if self._result or not self._directory or live.back.number or live.plan.repair or live.plan.fresh_hosts:
+        if self._result or not self._directory or live.plan.repair or live.plan.fresh_hosts:
             return
         past = live.past
-        if not past.loss or past.loss.get("failed"):
+        if again or not past.replaced or past.replaced.get("failed"):
             nodes = [Target(live.plan, live.bound, node) for node in live.plan.members]
             self._result = beside(functools.partial(final_count, self._directory, nodes, past))
 
@@ -161,7 +190,10 @@ class Counting:
             logger().error("counting the loss failed", exc_info=True)
             fields = {"why": "runbook has a bug; details are in the run's debug.log", "failed": True}
         self._result = None
-        self._live.journal.append(Event.LOSS, fields)
+        if generation := self._live.back.number:
+            self._live.journal.append(Event.DISCARDED, {**fields, "generation": generation})
+        else:
+            self._live.journal.append(Event.LOSS, fields)
 
 
 def _awaited(result: Future[Mapping[str, Any]], limit: float) -> Mapping[str, Any]:

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Callable
 
 from runbook.engine.engine import Engine
-from runbook.guidance import own_steps, preconditions
+from runbook.guidance import own_steps, preconditions, untold_writes
 from runbook.guidance.approved_plan import bound_plan
 from runbook.model.command_lines import again
 from runbook.model.events import Event
@@ -37,6 +37,8 @@ def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress
         plan, _ = bound_plan(run, past, typed_)
     if never_ran := own_steps.never_ran(past):
         print(never_ran, file=sys.stderr)
+    for warning in untold_writes.warnings(past):  # not part of the question, because --yes skips that
+        print(warning, file=sys.stderr)
     confirm(_question(plan, past))
 
     def work(engine: Engine, journal: Journal) -> None:

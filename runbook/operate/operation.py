@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from runbook.base.errors import Halted
@@ -16,13 +16,16 @@ from runbook.engine.probing import ask_once
 from runbook.hosts.local_command import run_locally
 from runbook.model.check import CheckStep
 from runbook.model.events import Event
+from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.states import Verdict, Views
 from runbook.model.step import Action, Command, Effect, Phase, Result, Step, Target
 from runbook.model.workers import further
 from runbook.operate import changed_manifests, newer_writes, own_steps, removal, workers
-from runbook.operate.checking import Agreed, Checking, record
+from runbook.operate.checking import Checking, record
+from runbook.operate.consent import Consent
 from runbook.operate.final_count import Counting
+from runbook.operate.guard import Guard
 from runbook.operate.relay import relayed
 from runbook.operate.rollback_data import RollbackData
 from runbook.procedures.etcd.steps.own import PlanStep
@@ -34,16 +37,20 @@ class EtcdOperation(Operation):
     """``accepting``: nodes whose changed manifests the responder accepts. ``fetch`` brings the plan's snapshot here."""
 
     live: LiveRun
-    agreed: Agreed | None = None
+    consent: Consent = field(default_factory=Consent)
     accepting: Sequence[str] = ()
     fetch: Callable[[Plan], Plan] = lambda plan: plan
     directory: Path | None = None
     """The run's directory on this machine, if hosts can be reached over further connections to copy files."""
 
     def __post_init__(self) -> None:
-        self.checks = Checking(self.live, self.agreed)
+        self.checks = checks = Checking(self.live, self.consent.shown)
+        self._guard = Guard(self.live, checks, self.consent)
         self.unjournalled = further(self.live.approved)
         self._counting = Counting(self.live, self.directory)
+
+    def reconsider(self) -> Sequence[Finding]:
+        return self._guard.reconsider()
 
     def before(self, step: Step) -> None:
         live = self.live
@@ -60,6 +67,8 @@ class EtcdOperation(Operation):
             live.approved = with_grown_bump(live.approved, live.past, final=True)
             live.plan = live.executor.plan = with_grown_bump(live.plan, live.past, final=True)
             live.executor.bind(live.bound)
+        if step is live.procedure.lock:
+            self._guard.before_locking()
 
     def learn(self) -> Mapping[str, str]:
         """Return the fields of the journal line ``bound``: the SHA-256 of the checked snapshot, and the run's digest.
@@ -82,6 +91,11 @@ class EtcdOperation(Operation):
         return run_locally(command, directory)
 
     def conclude(self) -> None:
+        self._counting.end()
+
+    def caught_up(self) -> None:
+        """Its old data is set aside only now, and may have writes that no other member had."""
+        self._counting.begin(again=True)
         self._counting.end()
 
     def objections(self, step: Step, nodes: Sequence[Target]) -> Views:

@@ -36,7 +36,7 @@ from runbook.operate.deleted_objects import secured
 from runbook.procedures.registry import for_plan
 from runbook.stores.copying import shared_copy
 from runbook.view.preview import repair, restore
-from runbook.view.preview.stakes import Stakes
+from runbook.view.preview.stakes import Summary
 from runbook.view.progress import waiting
 
 
@@ -110,7 +110,7 @@ class Verdict:
         verdict = f"PASSED: `runbook run` would accept this plan now. {stakes.reminder(screen)}"
         return [*stakes.lines(screen), *screen.wrapped(verdict), *closing("", "", self.next, screen)]
 
-    def _stakes(self, screen: Screen, kinds: int) -> Stakes:
+    def _stakes(self, screen: Screen, kinds: int) -> Summary:
         if self.plan.repair:
             return repair.stakes(self.plan, self.bound, for_plan(self.plan), self.findings, screen)
         return restore.stakes(self.plan, self.bound, self.findings, screen, kinds)

@@ -16,8 +16,9 @@ from runbook.model.command_lines import again, step_options
 from runbook.model.events import Event
 from runbook.model.own_step import SKIPPED_STEPS
 from runbook.model.reason import PREPARING_FAILED
-from runbook.operate import changed_manifests, deleted_objects
+from runbook.operate import changed_manifests, deleted_objects, second_look
 from runbook.operate import snapshot_supply as supply
+from runbook.operate.consent import Consent
 from runbook.operate.session import EngineSession, carry_out
 from runbook.operate.step_options import require_correctable, skipped_ids
 from runbook.procedures.registry import of_run
@@ -47,6 +48,7 @@ def resume(
     progress: Progress,
     without: Sequence[str],
     go_on: GoOn,
+    consent: Consent,
 ) -> tuple[RunState, str]:
     """Continue a run. Return its state, and a message if there was nothing to do."""
 
@@ -77,7 +79,19 @@ def resume(
         plan = deleted_objects.for_resume(plan, past, typed_, sys.stderr)
         with supply.Supply(past, bound.sha256, typed_) as bring:
             plan = bring.at_first(plan, of_run(past.header).steps, sys.stderr)
-            on = EngineSession("resume", run, journal, plan, bound, progress, without, bring, accepting=go_on.accepting)
+            second_look.ask_if_worse(consent, plan, bound, past, without)
+            on = EngineSession(
+                "resume",
+                run,
+                journal,
+                plan,
+                bound,
+                progress,
+                without,
+                bring,
+                consent=consent,
+                accepting=go_on.accepting,
+            )
             return carry_out(on, work), ""
 
 

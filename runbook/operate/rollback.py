@@ -2,39 +2,30 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable, Sequence
-from contextlib import closing, suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
 
 from runbook.base import terminal
-from runbook.base.errors import RunbookError, UsageError
-from runbook.base.text import listed, stamp
+from runbook.base.errors import UsageError
+from runbook.base.text import listed
 from runbook.base.untrusted import shown
 from runbook.checks.preflight import cluster_api
-from runbook.checks.preflight.running_keys import listing, living, written
 from runbook.engine.engine import Engine
-from runbook.etcd_files.changes import Changes, by_kind
 from runbook.guidance import own_steps, preconditions
 from runbook.guidance.approved_plan import bound_plan
-from runbook.hosts.commands import is_member
-from runbook.hosts.connecting import hosts_of, targets
 from runbook.model.command_lines import again
 from runbook.model.events import Event
 from runbook.model.generation import OLD, RESTORED, Options
-from runbook.model.plan import Plan
-from runbook.model.step import RunInputs
-from runbook.model.transport import Claim
-from runbook.operate import changed_manifests
+from runbook.operate import changed_manifests, discarded_writes, second_look
+from runbook.operate.consent import Consent
 from runbook.operate.session import EngineSession, carry_out
-from runbook.procedures.kept_data import restored_revision
 from runbook.procedures.replay import replay
 from runbook.runs import directory as runs
 from runbook.runs import local_checks
 from runbook.runs.journal import Journal
 from runbook.runs.run_state import RunState
 from runbook.stores.copying import shared_copy
-from runbook.view.progress import waiting
 from runbook.view.progress.listener import Progress
 
 EMPTY = """End the restored cluster, and empty the new machines?
@@ -66,7 +57,7 @@ class GoBack:
 
 
 def rollback(
-    run: runs.Run, back: GoBack, progress: Progress, confirm: Callable[[str], None] | None = None
+    run: runs.Run, back: GoBack, progress: Progress, confirm: Callable[[str], None] | None = None, *, yes: bool = False
 ) -> tuple[RunState, str]:
     """Put the old data, manifests and services back or, after that, the restored data.
 
@@ -99,9 +90,16 @@ def rollback(
     ]
     if left_out := _own_steps_left_out(run, past, back):
         pauses.append(left_out)
+    consent = Consent(confirm, yes=yes or (back.discard and not confirm))
+    if confirm and past.back.number and past.back.to == back.to:
+        second_look.ask_if_worse(consent, *bound_plan(run, past, back.typed(run.id)), past, back.without)
     if confirm and past.shown and past.back.to != back.to:
-        writes = count_discarded(*bound_plan(run, past, back.typed(run.id)), past)
-        confirm("\n".join([_thrown_away(past, writes), *pauses]))
+        plan, bound = bound_plan(run, past, back.typed(run.id))
+        look = partial(second_look.connected, discarded_writes.look, plan, bound, past, back.without)
+        first = look()
+        consent.request(replace(first, question=lambda: "\n".join([first.question(), *pauses])))
+        if not past.in_outage:
+            consent.settle(look)
     elif confirm and past.fresh_hosts and past.served and not past.consented:
         confirm("\n".join([EMPTY, *pauses]))
     else:
@@ -114,7 +112,9 @@ def rollback(
         typed_ = back.typed(run.id)
         plan, bound = bound_plan(run, replace(past, withheld="") if back.approve_local else past, typed_)
         changed_manifests.named(plan, back.accepting, typed_)
-        on = EngineSession("rollback", run, journal, plan, bound, progress, back.without, accepting=back.accepting)
+        on = EngineSession(
+            "rollback", run, journal, plan, bound, progress, back.without, consent=consent, accepting=back.accepting
+        )
         return carry_out(on, work), ""
 
 
@@ -145,56 +145,3 @@ def _check_source(past: RunState, back: GoBack, run: str) -> None:
         return
     plain = replace(back, options=replace(back.options, source=""))
     raise UsageError(f"--from {shown(source)}: {why}", reference="rollback-source", next=(plain.typed(run),))
-
-
-def _thrown_away(past: RunState, written: DiscardedWrites) -> str:
-    """Describe the effects of a rollback that restores, for the question."""
-    new, kept = past.back.incoming, past.back.outgoing
-    since = stamp(past.outage_to.isoformat()) if past.outage_to else "the API servers were started"
-    said = [
-        f"{'Roll back' if kept == OLD else 'Return'} to the {kept} data?",
-        f"All writes to the cluster since {since} are discarded.",
-        written.words(),
-        "The API is down while the data is swapped.",
-        f"The {new} data is kept on each host until `runbook finish`.",
-    ]
-    return "\n".join(said)
-
-
-@dataclass(frozen=True)
-class DiscardedWrites:
-    """The writes since the current data was put in place. None: could not be counted."""
-
-    revisions: int | None = None
-    objects: Changes | None = None
-
-    def words(self) -> str:
-        """Return the sentences for the question."""
-        if self.revisions is None:
-            return "runbook could not count these writes."
-        if not self.revisions:
-            return "Nothing was written so far."
-        said = f"Revisions written so far: {self.revisions}."
-        if self.objects is None:
-            return f"{said} runbook could not count the objects."
-        kinds = by_kind(self.objects.summary()) or "none created or changed"
-        rest = "Leases, events and deletions are not counted as objects. Deletions are discarded too."
-        return f"{said} Objects: {kinds}.\n{rest}"
-
-
-def count_discarded(plan: Plan, bound: RunInputs, past: RunState) -> DiscardedWrites:
-    """Return what clients wrote to the current data. Reads only. No answer is no reason to refuse the question."""
-    there = [n for n in targets(plan, bound) if n.name not in past.absent and is_member(n)]
-    waiting.say(sys.stderr, "counting the writes that would be discarded")
-    with (
-        suppress(RunbookError),
-        waiting.busy(sys.stderr, "waiting for etcd's list of keys"),
-        closing(hosts_of(plan, Claim(0))(bound)) as hosts,
-    ):
-        if began := restored_revision(hosts, there, past.back, plan.restore.cluster.bump_revision):
-            answers = hosts.ask({n.name: [listing(n)] for n in there}).values()
-            lists = (one for (answer,) in answers if answer.ok and (one := living(answer)))
-            now = max(lists, key=lambda one: one.revision, default=None)
-            if now and now.revision >= began:
-                return DiscardedWrites(now.revision - began, written(now, began) if now.whole else None)
-    return DiscardedWrites()

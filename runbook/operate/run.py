@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import TYPE_CHECKING
 
 from runbook.base.errors import Refused
 from runbook.checks.preflight.snapshot_integrity import summed_up
 from runbook.checks.undelete.beforehand import NO_WORK
+from runbook.guidance import stakes
 from runbook.hosts.connecting import hosts_of
-from runbook.model.finding import Finding
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.plan_digest import plan_digest
 from runbook.model.repairs import as_journalled
@@ -20,7 +21,7 @@ from runbook.operate import approval, deleted_copies, kept_moment
 from runbook.operate import snapshot_supply as supply
 from runbook.operate.absent_hosts import without_silent
 from runbook.operate.binding import full_binding, is_late
-from runbook.operate.checking import LOSS_AGREED, Agreed
+from runbook.operate.consent import Consent, Look
 from runbook.operate.deleted_objects import secured
 from runbook.operate.final_count import list_salvage
 from runbook.operate.preflight import checked, require_files, way_out
@@ -34,10 +35,6 @@ if TYPE_CHECKING:
     from runbook.engine.engine import Engine
     from runbook.operate.prepare import Restore
     from runbook.view.progress.listener import Progress
-
-AGAIN = "\nYou may lose more than the first summary showed. The locks were released, and no host is changed.\n\n"
-LAST = "\nThe loss may be larger. This is the last prompt: later writes are lost too."
-"""It follows the second summary, whose beginning may have left the screen."""
 
 
 @dataclass(frozen=True)
@@ -57,33 +54,36 @@ def start(
     """Carry out a new run from start to end. The binding's absent nodes catch up later.
 
     A snapshot in a store is downloaded first. With ``consent``, all checks run before it gets a summary; it raises if
-    the responder declines. Such a run repeats the checks under the lock, and is undone if one blocks or the loss is
-    worse. After a worse loss, ``ask_again`` asks once more and starts a new run, which only reports a further loss: a
-    busy cluster never stops changing. ``listener`` returns a view for each run, so none reads keys at a question.
+    the responder declines. Such a run repeats the checks under the lock, and is undone if one blocks or more is at
+    stake. ``ask_again`` then asks again and starts a new run. ``listener`` returns a view for each run, so none reads
+    keys at a question.
     """
     if restore.plan.repair:
         return _repair(restore, listener, consent)
     with supply.local_snapshot(restore.plan, f"runbook run {restore.typed}", sys.stderr) as here:
         restore = approval.require_content(restore, here)
         if not consent:
-            return _begin(restore, here, listener())
-        agreed = Agreed(_ask(restore, here, consent))
-        try:
-            return _begin(restore, here, listener(), agreed)
-        except Refused:
-            if not (agreed.worse and ask_again):
-                raise
-        agreed = Agreed(_ask(restore, here, lambda summary: consent(AGAIN + summary + LAST)), any_loss=True)
-        return _begin(restore, here, listener(), agreed)
+            return _begin(restore, here, listener(), Consent(yes=True))
+        agreed = Consent(consent)
+        while True:
+            _ask(restore, here, agreed)
+            try:
+                return _begin(restore, here, listener(), agreed)
+            except Refused:
+                if not (agreed.outgrown and ask_again):
+                    raise
 
 
-def _ask(restore: Restore, plan: Plan, consent: Callable[[str], None]) -> Sequence[Finding]:
-    """Run all checks, and return their findings once the responder has agreed."""
-    verdict = checked(plan, restore.bound, measure=True)
+def _ask(restore: Restore, plan: Plan, consent: Consent) -> None:
+    """Run all checks, and return once the responder has agreed to what they have found."""
+    bound = restore.bound
+    verdict = checked(plan, bound, measure=True)
     if refusal := verdict.refusal():
         raise refusal
-    consent(consent_view.render(plan, restore.bound, restore.note, verdict.findings, verdict.rate))
-    return verdict.findings
+    summary = partial(consent_view.render, plan, bound, restore.note, verdict.findings, verdict.rate)
+    consent.request(Look(stakes.of_plan(plan, bound, verdict.findings), verdict.findings, summary))
+    consent.shown = verdict.findings
+    consent.outgrown = False
 
 
 def _repair(
@@ -107,7 +107,7 @@ def _repair(
             )
         if consent:
             consent(repair_view.question(plan, repair.bound, repair.procedure, verdict.findings))
-    return _begin(repair, plan, listener(), Agreed(verdict.findings) if consent else None, digest)
+    return _begin(repair, plan, listener(), Consent(shown=verdict.findings if consent else None), digest)
 
 
 def _forward(engine: Engine) -> None:
@@ -122,17 +122,15 @@ def _forward(engine: Engine) -> None:
         raise
 
 
-def _begin(
-    restore: Restore, plan: Plan, progress: Progress, agreed: Agreed | None = None, digest: str = ""
-) -> RunState:
+def _begin(restore: Restore, plan: Plan, progress: Progress, consent: Consent, digest: str = "") -> RunState:
     """``plan`` is the restore's, with the snapshot on this machine.
 
     If the first checks complete the binding, the journal's first line has "" for unknown values. ``digest`` is the
     previewed one, if hosts were left out since.
     """
     bound = restore.bound
-    if agreed and not bound.known and plan.restore.snapshot.node:  # the consent is for the file that was checked
-        bound = replace(bound, sha256=summed_up(agreed.shown) or bound.sha256)
+    if consent.shown and not bound.known and plan.restore.snapshot.node:  # the consent is for the file that was checked
+        bound = replace(bound, sha256=summed_up(consent.shown) or bound.sha256)
     connect = hosts_of(plan, Claim(0))
     require_files(plan, bound)
     late = restore.agreed and is_late(plan, bound)
@@ -163,8 +161,8 @@ def _begin(
         "workers": [w.name for w in plan.workers],
         **restore.step_options.header(plan),
     }
-    if agreed and not agreed.any_loss:
-        header[LOSS_AGREED] = True
+    if consent.accepted:
+        header[stakes.AT_THE_PROMPT] = consent.accepted.stored()
     absent = bound.absent
     if plan.repair:
         nodes, absent = [n.name for n in plan.nodes if n.name not in absent], ()
@@ -173,7 +171,7 @@ def _begin(
     list_salvage(run.path, plan)
     with run.locked() as journal:
         kept_moment.hold(plan, run.id)
-        on = EngineSession("run", run, journal, plan, bound, progress, absent, agreed=agreed)
+        on = EngineSession("run", run, journal, plan, bound, progress, absent, consent=consent)
         return carry_out(on, lambda engine, _: _forward(engine))
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import secrets
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -30,7 +30,7 @@ from runbook.model.step import RunInputs
 from runbook.model.transport import Claim
 from runbook.operate import deleted_copies, growing, kept_moment
 from runbook.operate.absent_hosts import declare
-from runbook.operate.checking import Agreed
+from runbook.operate.consent import Consent
 from runbook.operate.operation import EtcdOperation
 from runbook.operate.own_steps import telling_of_undos
 from runbook.planfile import load as planfile
@@ -63,7 +63,7 @@ class EngineSession:
     progress: Progress
     without: Sequence[str] = ()
     supply: Callable[[Plan], Plan] = lambda plan: plan
-    agreed: Agreed | None = None
+    consent: Consent = field(default_factory=Consent)
     accepting: Sequence[str] = ()
 
 
@@ -143,7 +143,7 @@ def _engine(on: EngineSession, procedure: Procedure, progress: Progress) -> Iter
         )
         directory = run.path if isinstance(fleet, Fleet) else None
         with silent_hosts.noted(run.path, traffic.silent_hosts):
-            yield Engine(context, lambda live: EtcdOperation(live, on.agreed, on.accepting, on.supply, directory))
+            yield Engine(context, lambda live: EtcdOperation(live, on.consent, on.accepting, on.supply, directory))
     finally:
         hosts.close()
 

@@ -81,8 +81,8 @@ def update(past: RunState, line: Line) -> None:
             past.manifests = (*past.manifests, accepted)
         case Event.CONSENT:
             past.consented = True
-        case Event.LOSS:
-            past.loss = dict(line)
+        case Event.LOSS | Event.DISCARDED:
+            _counted(past, line)
         case Event.CARD:
             past.by_hand = tuple(line["lines"])
         case Event.SUPERSEDED:
@@ -109,6 +109,15 @@ def _step(past: RunState, line: Line) -> None:
     if line["step"] == _first_stop(past) and line["trigger"] == ADOPTED:
         _outage_begins(past, line)
     _outage(past, line)
+
+
+def _counted(past: RunState, line: Line) -> None:
+    if line.get("failed") and past.replaced:  # the count without a member that has returned is better than none
+        return
+    if line["event"] == Event.LOSS:
+        past.loss = dict(line)
+    else:
+        past.discarded[past.back.number] = dict(line)
 
 
 def _begin(past: RunState, line: Line) -> None:

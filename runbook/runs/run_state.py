@@ -118,6 +118,8 @@ class RunState:
     """The run's final state according to a copy of the journal; "" once the hosts have been asked again."""
     loss: dict[str, Any] = field(default_factory=dict)
     """The line that has counted the restore's loss in the old data; empty until then."""
+    discarded: dict[int, dict[str, Any]] = field(default_factory=dict)
+    """By generation, the line that has counted what a rollback has discarded."""
     other_steps: dict[str, Any] = field(default_factory=dict)
     """The newest build that has continued the run with other steps than the previewed ones; empty if none has."""
     outages: list[tuple[datetime, datetime | None]] = field(default_factory=list)
@@ -209,6 +211,11 @@ class RunState:
         installed = first_release.INSTALLED if self.unsigned else self.header.get("installed", {})
         version, steps = self.header.get("version", ""), self.header.get("steps_digest", "")
         return {"version": version, "installed": installed, "steps_digest": steps}
+
+    @property
+    def replaced(self) -> dict[str, Any]:
+        """The line that has counted the writes in the data which the newest generation has set aside; or empty."""
+        return self.discarded.get(self.back.number, {}) if self.back.number else self.loss
 
     @property
     def only_copy(self) -> tuple[str, ...]:

@@ -14,7 +14,7 @@ import json
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from runbook.cluster import clients, tools
+from runbook.cluster import clients, key_listing, tools
 from runbook.etcd_files.wal.records import ADD_NODE
 from runbook.members import remote_database, remote_reader
 from runbook.model.plan import Node
@@ -252,6 +252,7 @@ class FakeHost(Files):
             tools.WITH_CRICTL: self._once_allowed,
             tools.RUN: lambda args, out, err: self.program(args[3:], out, err),
             tools.GATHER: self._gather,
+            key_listing.LIST: self._list_keys,
         }
         if text in native:
             return (yield from native[text](args, out, err))
@@ -338,6 +339,16 @@ class FakeHost(Files):
     def _untake(self, args: list[str], out: list[str], err: list[str]) -> Step:
         for path in (args[0], args[1], f"{args[1]}.part"):
             yield from self.program(["rm", "-rf", "--", path], out, err)
+        return 0
+
+    def _list_keys(self, args: list[str], out: list[str], err: list[str]) -> Step:
+        yield from ()
+        if not self.world.answers(self):
+            out.append("plain\nfailed no answer\n")
+            return 0
+        revision = self.world.revision(self.lineage())
+        created = [f"configmaps {revision} {revision} default/new-{n}\n" for n in range(self.world.new_objects)]
+        out += ["plain\n", *created, f"page {revision} 1 end\n"]
         return 0
 
     def _untaken(self, args: list[str], out: list[str], err: list[str]) -> Step:

@@ -29,6 +29,8 @@ class World:
     """The hosts together."""
 
     def __init__(self, plan: Plan) -> None:
+        self.new_objects = 0
+        """Objects that clients have created in the data in place."""
         self.plan = plan
         self.violations: list[str] = []
         self.sums: dict[str, str] = {}

@@ -29,6 +29,7 @@ from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Node, Plan
 from runbook.model.recovery_report import Note, RecoveryReport
+from runbook.model.stakes import Stakes
 from runbook.model.step import Command, Target
 from runbook.sources import newer_copies
 from runbook.stores.catalogue import AHEAD
@@ -82,6 +83,7 @@ class _Source:
     dated: bool = False
     compared_with: str = ""
     foreign: tuple[str, ...] = ()
+    stakes: Stakes | None = None
 
     def data(self) -> dict[str, Any]:
         stamp = datetime.fromtimestamp(self.at, UTC).isoformat(timespec="seconds") if self.at else ""
@@ -92,7 +94,7 @@ class _Source:
 class WhatIsLost(OfContent, id="WhatIsLost"):
     """Writes since the snapshot, which a restore loses."""
 
-    always_repeated = True
+    ages = True
     advice = "Ask `runbook triage` for an option that loses less, or save the new objects first."
     severity, always_shown = Severity.WARNS, True
 
@@ -144,6 +146,7 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
         if own := [(node, one) for node, one in running if node.name not in foreign]:
             yield from self._compared(*own[0], content, source, _unseen(plan, own), elsewhere)
             return
+        source = replace(source, stakes=_uncompared([member for _, member in running]))
         held = "; ".join(f"etcd on {name} holds {identity.described(why)}" for name, why in foreign.items())
         do = "check whether you have a newer snapshot" if plan.restore.compared_with_disks else TRIAGE_FIRST
         yield from self._uncounted(content, source, held or silence, do)
@@ -175,6 +178,8 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
         rivals = listed(name for name, standing in _standings(notes).items() if standing == Standing.OTHER)
         diverged = _DIVERGED.format(rivals) if rivals else ""
         if serving and goes_on and serving[1].whole:
+            if "disk" in by_id and "window" not in by_id:
+                source = replace(source, stakes=Stakes(outdated_by=serving[0].name))
             yield from self._compared(*serving, content, source, diverged, elsewhere)
         else:
             why = "" if account.complete else "writes that are not in the log that was read"
@@ -186,7 +191,8 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
         for name, there in apart.items():
             objects = f" with {plural(len(there.keys), 'object')}" if there.whole else ""
             saw = f"{name} serves diverged data, now at revision {there.revision}{objects}; its writes are lost"
-            yield self.warns("", saw, "if clients wrote there what you need, save it first", {"beside": name})
+            warning = self.warns("", saw, "if clients wrote there what you need, save it first", {"beside": name})
+            yield replace(warning, stakes=_uncompared([there]))
         for note in (note for note in notes if note["id"] not in ("changes", *VERBS)):
             data = {"note": note["id"], **note["data"]}
             data |= {"usable": _is_usable(data)} if note["id"] == "disk" else {}
@@ -215,7 +221,7 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
                 "started with an empty disk, or is behind, or the snapshot is from another cluster"
             )
             do = "check that the snapshot is from this cluster; `runbook triage` shows whether a disk has newer data"
-            yield from self._uncounted(content, source, why, do)
+            yield from self._uncounted(content, replace(source, stakes=_uncompared([now])), why, do)
             return
         source = replace(source, says=f"{source.says}, {plural(gap, 'revision')} before the current one on {node.name}")
         if content.prefix != now.prefix:
@@ -246,9 +252,8 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
         if counts := changes.by_kind(summary):
             counts += f"; the first names: {changes.first_names(summary)}"
             lacking = f"Leases, events and {why}" if why else "Leases and events"
-            yield self.warns(
-                "", f"{source.says}; changes since then: {counts}; not counted: {lacking}", SAVE_FIRST, data
-            )
+            saw = f"{source.says}; changes since then: {counts}; not counted: {lacking}"
+            yield replace(self.warns("", saw, SAVE_FIRST, data), stakes=source.stakes)
         else:
             yield self.ok("", f"{source.says}; {f'not counted: {why}' if why else 'no object has changed since'}", data)
         for about, found in summary["named"].items():
@@ -257,7 +262,7 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
 
     def _uncounted(self, content: Content, source: _Source, why: str, do: str) -> Iterator[Finding]:
         saw = f"{source.says}; cannot find out what has changed since then: {why}"
-        yield self.warns("", saw, do, {**source.data(), "why": why})
+        yield replace(self.warns("", saw, do, {**source.data(), "why": why}), stakes=source.stakes)
         yield from self._unfinished(content)
 
     def _unfinished(self, content: Content) -> Iterator[Finding]:
@@ -266,6 +271,11 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
             found = changes.named([key.encode() for key in content.unfinished_jobs])
             saw = f"these Jobs have not ended in the restored data, and may run again: {changes.some(found)}"
             yield self.warns("", saw, NAMED["jobs"][1], {"about": "jobs", **found})
+
+
+def _uncompared(members: Sequence[Living]) -> Stakes:
+    """Without a count of the loss, the number of objects still shows that clients write."""
+    return Stakes(uncompared=max((len(member.keys) for member in members if member.whole), default=None))
 
 
 def _standings(notes: Sequence[Note]) -> dict[str, str]:

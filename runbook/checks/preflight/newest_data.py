@@ -54,6 +54,7 @@ class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
     advice = "Find out why the log ends early. If the members' disks are intact, restore from `member://freshest`."
     skip_on_catch_up = True
     severity = Severity.WARNS
+    ages = True
     collectors = (STATUS,)
 
     def applies(self, plan: Plan) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from runbook.checks.facts.cluster import CONTROL_PLANE_NODES, MEMBER_LIST, STATUS, answering
 from runbook.checks.facts.host import CONFIG
@@ -20,6 +21,7 @@ from runbook.hosts.commands import is_member
 from runbook.model.check import Answers, heard
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
+from runbook.model.stakes import Service, Stakes
 from runbook.model.step import Command, RunInputs, Target
 
 
@@ -31,6 +33,7 @@ class RestoreNeeded(Surveyed, id="RestoreNeeded"):
         "`runbook undelete`. If only one member is broken, ask `runbook triage`."
     )
     skip_on_catch_up = True
+    ages = True
     slow, fetches = True, True
     severity = Severity.WARNS
     collectors = (CONFIG, STATUS, MEMBER_LIST, CONTROL_PLANE_NODES)
@@ -55,6 +58,16 @@ class RestoreNeeded(Surveyed, id="RestoreNeeded"):
 
         ``state`` in the data is ``healthy``, ``failing``, ``unknown``, or a result of ``identity.mismatch``.
         """
+        findings = list(self._state(plan, answers))
+        empty: list[str] = []
+        for finding in findings:
+            if finding.data["state"] == identity.EMPTY and identity.setup_of(plan) is identity.BY_KUBEADM:
+                empty += finding.data["hosts"]
+        stakes = Stakes(service=_service(answers, empty))
+        for finding in findings:
+            yield replace(finding, stakes=stakes)
+
+    def _state(self, plan: Plan, answers: Answers) -> Iterator[Finding]:
         held = {node.name: identity_keys.answered(results) for node, results in heard(answers, plan.members)}
         apis = (config.api for node, config in CONFIG.of(answers).items() if not node.is_member)
         if any(api and api.etcd_prefix != ETCD_PREFIX for api in apis):  # the members' hosts had to find it
@@ -100,6 +113,19 @@ class RestoreNeeded(Surveyed, id="RestoreNeeded"):
         saw = f"the cluster is healthy: {saw}" if known else f"{saw}, but etcd did not say which cluster it holds"
         do = "restore only to undo a mistake; `runbook undelete` brings deleted objects back without an outage"
         return self.warns("", saw, do, {"state": "healthy" if known else "unknown"})
+
+
+def _service(answers: Answers, empty: Sequence[str]) -> Service | None:
+    """One host that serves is enough, unless its etcd is ``empty``."""
+    has_leader = any(status.leader for node, status in answering(answers).items() if node.name not in empty)
+    if empty and not has_leader:
+        return Service.DOWN
+    if any(nodes.answer.ok for node, nodes in CONTROL_PLANE_NODES.of(answers).items() if node.name not in empty):
+        return Service.API
+    if has_leader:
+        return Service.ETCD
+    has_etcdctl = any(members.answer.code not in (126, 127) for members in MEMBER_LIST.of(answers).values())
+    return Service.DOWN if has_etcdctl else None
 
 
 def identity_questions(n: Target) -> list[Command]:

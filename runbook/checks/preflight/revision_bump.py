@@ -100,6 +100,7 @@ class Bump(Surveyed, id="Bump"):
 
     advice = "Set `spec.cluster.bumpRevision` to the number in the message."
     skip_on_catch_up = True
+    ages = True
     slow, fetches = True, True
     collectors = (STATUS,)
 

@@ -9,6 +9,7 @@ or from the path in the plan.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
@@ -27,11 +28,14 @@ from runbook.model import data_places
 from runbook.model.check import Answers, Check, heard
 from runbook.model.finding import NO_WAY_BACK, SETTLED, Finding, Severity
 from runbook.model.plan import Plan
-from runbook.model.step import Command, RunInputs, Target
+from runbook.model.stakes import DataState, OldData, Stakes
+from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.facts.machine import Disk, reserve
 
 LOOK = Script("way_back.LOOK", tools.FIND + shell("rollback_requirements", ""))
 FAULT = shell("old_data_fault", "way_back.FAULT")
+NO_DATA = "there is no data"
+"""The answer of :data:`FAULT` for a member with neither a database nor a log."""
 READING = 60.0
 """Seconds for etcdutl to check the pages of a database."""
 
@@ -41,6 +45,7 @@ class WayBack(Surveyed, id="WayBack"):
 
     advice = "Install an etcd server of the same version, free disk space, or use a workspace without noexec."
     severity = Severity.WARNS
+    ages = True
     collectors = (DISKS,)
 
     def asks(self, n: Target) -> Sequence[Command]:
@@ -92,16 +97,32 @@ class WayBack(Surveyed, id="WayBack"):
     def _old_data(self, plan: Plan, answers: Answers) -> Iterator[Finding]:
         """One host with readable data is enough."""
         faults = {node.name: fault.out.strip() for node, (*_, fault) in heard(answers, plan.members)}
+        stakes = Stakes(
+            old_data={
+                node.name: _data(look, fault) for node, (look, _, fault) in heard(answers, plan.members) if fault.ok
+            }
+        )
         if faults and all(faults.values()):
             kinds = dict.fromkeys(faults.values())
             each = "; ".join(f"{listed(name for name in faults if faults[name] == kind)}: {kind}" for kind in kinds)
             saw = f"no host has readable old data, so a rollback is impossible once API servers have started ({each})"
             do = "make sure that this is the right source; old files stay until `runbook finish`"
-            yield self.warns("", saw, do, NO_WAY_BACK if len(faults) == len(plan.members) else {})
+            warning = self.warns("", saw, do, NO_WAY_BACK if len(faults) == len(plan.members) else {})
+            yield replace(warning, stakes=stakes)
+        elif faults:
+            readable = listed(name for name, fault in faults.items() if not fault)
+            yield replace(self.ok("", f"no damage was found in the old data on {readable}"), stakes=stakes)
 
     def look(self, plan: Plan, bound: RunInputs) -> int | None:
         """The size of a snapshot on this machine."""
         return DiskSpace().look(plan, bound)
+
+
+def _data(look: Result, fault: Result) -> OldData:
+    """Return a member's data, from its answers to :data:`LOOK` and :data:`FAULT`."""
+    state = {"": DataState.READABLE, NO_DATA: DataState.NONE}.get(fault.out.strip(), DataState.DAMAGED)
+    directory = re.search(r"^directory ([0-9.]{1,50})$", look.out, re.MULTILINE)
+    return OldData(state, directory[1] if directory else "")
 
 
 def _short(n: Target, room: Mapping[str, Disk] | None, snapshot: int, database: int, data: int) -> str:

@@ -122,7 +122,7 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
             yield self.blocks(host, facts.saw, facts.do)
             return
         path = plan.restore.snapshot.shown
-        changed = self._changed(bound, host, path, facts.sha256)
+        changed = self.changed(bound, host, path, facts.sha256)
         if changed:
             yield changed
         elif facts.revision == 0:
@@ -135,7 +135,7 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
             finding = say(host, f"{path}: {flaw.found}", flaw.do or MIND)
             yield replace(finding, data=SETTLED) if flaw.id == flaws.ALARM else finding
 
-    def _changed(self, bound: RunInputs, host: str, path: str, sha256: str) -> Finding | None:
+    def changed(self, bound: RunInputs, host: str, path: str, sha256: str) -> Finding | None:
         """Report a file that was replaced after the run was bound to it."""
         if not (bound.known and bound.sha256) or bound.sha256 == sha256:
             return None
@@ -167,7 +167,7 @@ class SnapshotWhole(Check, id="SnapshotWhole"):
             yield self.blocks(node.name, f"{path}: {odd.found}. {odd.do}", do)
             return
         bad = _damage(plan, facts) or _no_keys(status)
-        changed = self._changed(bound, node.name, path, facts.get("whole", ""))
+        changed = self.changed(bound, node.name, path, facts.get("whole", ""))
         if bad and isinstance(copy, SourceProblem):
             # Reading the whole copy shows more: the host misses a cut at a multiple of 512 bytes.
             yield from self._looked(plan, bound, node.name, copy)

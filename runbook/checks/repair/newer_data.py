@@ -122,6 +122,7 @@ class NewerData(Surveyed, id="NewerData"):
     advice = "Restore the cluster from that host's data, or move the data away if you do not want it."
     collectors = (CONFIG, CLUSTER_VIEW)
     downloads = True
+    ages = True
 
     def applies(self, plan: Plan) -> bool:
         """Only `add` and `replace` set data aside."""

@@ -6,9 +6,10 @@ db=$1/member/snap/db wal=${2:-$1/member/wal}
 shift 2
 fault() { echo "$1"; exit 0; }
 bytes() { od -An -t x1 -j "$2" -N "$3" -- "$1" 2> /dev/null | must tr -d ' \n'; }
-[ -s "$db" ] || fault "there is no database"
 newest=
 for file in "$wal"/*.wal; do [ ! -f "$file" ] || newest=$file; done
+[ -s "$db" ] || [ -n "$newest" ] || fault "there is no data"
+[ -s "$db" ] || fault "there is no database"
 [ -n "$newest" ] || fault "there is no write-ahead log"
 # After its length, the first record of each file has the type of a checksum.
 [ "$(bytes "$newest" 8 2)" = 0804 ] || fault "the write-ahead log is damaged"

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import collections
 import functools
+import itertools
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import IO
 
 from runbook.base import scratch
@@ -58,7 +59,8 @@ class Beside:
 class Loss:
     """``changes`` is None if no disk has data to compare. ``why`` says what is not counted; "" if everything is.
 
-    ``member`` is the one whose data was compared, and ``revision`` its last.
+    ``member`` is the one whose data was compared, and ``revision`` its last. ``doubt`` says why the counts may be too
+    high.
     """
 
     changes: Changes | None = None
@@ -66,15 +68,38 @@ class Loss:
     revision: int = 0
     why: str = ""
     beside: list[Beside] = field(default_factory=list)
+    doubt: str = ""
+    was_restored: bool = False
+    """The data is itself from a later restore, so it does not show what was written between the snapshot and that."""
 
 
 @dataclass(frozen=True)
 class Keys:
-    """The live keys at a revision, without Leases and events; and the Jobs among them that have not ended."""
+    """The live keys at a revision, without Leases and events; and the Jobs among them that have not ended.
+
+    ``index`` is the last entry of the log that they include; 0 if it is unknown. Only a snapshot has ``superseded``:
+    the earlier versions of its keys, which are complete above the revision ``compacted``.
+    """
 
     revision: int
     stamps: dict[bytes, Stamp]
     unfinished: set[bytes]
+    index: int = 0
+    superseded: set[tuple[bytes, Stamp]] = field(default_factory=set)
+    compacted: int = 0
+
+    def has_write(self, key: bytes, stamp: Stamp) -> bool:
+        """Return True if this very version of the key is still there."""
+        return self.stamps.get(key) == stamp or (key, stamp) in self.superseded
+
+
+@dataclass(frozen=True)
+class _History:
+    """The history with the most to lose, and the ``members`` that have all of it, the newest log first."""
+
+    election: Election
+    members: Sequence[Disk]
+    behind: Sequence[Disk]
 
 
 def count(
@@ -91,63 +116,118 @@ def count(
     OSError.
     """
     keys = functools.cache(lambda: stored_keys(snapshot()))
-    loss, rest = Loss(), list(disks)
+    beside = []
+    rest = list(disks)
     for hosts in _empty_clusters(disks):
         if not _is_in_account(hosts[0], account) and (own := last_keys(hosts)) and not _continues(own[1], keys()):
-            loss.beside.append(Beside([d.name for d in hosts], own[1].revision - 1, sorted(own[1].stamps)))
+            beside.append(_beside(hosts, own[1]))
             rest = [disk for disk in rest if disk not in hosts]
     source = account.member if account and set_aside else ""
-    return _counted(loss, disks, rest, keys, account, source)
+    while history := _history(disks, rest):
+        counted = _counted(history, keys, account)
+        if isinstance(counted, Beside):
+            beside.append(counted)
+            rest = [disk for disk in rest if disk.name not in counted.hosts]
+            continue
+        gaps = _gaps(disks, history, counted.member, account, source) if counted.changes else []
+        return replace(counted, beside=beside, why=", and ".join(filter(None, [counted.why, *gaps])))
+    if source:
+        return Loss(
+            why=f"no host had any data of the old cluster but that which was set aside on {source}", beside=beside
+        )
+    return Loss(why="no host had the old cluster's data any more", beside=beside)
 
 
-def _counted(
-    loss: Loss,
-    disks: Sequence[Disk],
-    rest: Sequence[Disk],
-    keys: Callable[[], Keys],
-    account: RecoveryReport | None,
-    source: str,
-) -> Loss:
-    """Count on the best of the ``rest`` that is of the snapshot's cluster. ``source`` is as for :func:`_uncounted`."""
-    chosen = _elected(disks, rest)
-    history = [disk for disk in rest if chosen and chosen.standing[disk.name] is Standing.SAME]
-    history.sort(key=lambda disk: disk.candidate().log_end, reverse=True)
-    if not chosen or not history:
-        other = f"no host had any data of the old cluster but that which was set aside on {source}"
-        loss.why = other if source else "no host had the old cluster's data any more"
-        return loss
-    if account and _is_in_account(history[0], account) and _is_unchanged(history[0], account):
-        loss.changes, loss.member, loss.revision = Changes(), history[0].name, account.revision
-    elif found := last_keys(history):
-        disk, last = found
-        if _is_another_cluster(last, keys()):
-            hosts = [one for one in rest if chosen.standing[one.name] in (Standing.SAME, Standing.BEHIND)]
-            loss.beside.append(Beside([one.name for one in hosts], last.revision - 1, sorted(last.stamps)))
-            return _counted(loss, disks, [one for one in rest if one not in hosts], keys, account, source)
-        behind = last.revision < keys().revision and changes.continues(keys().stamps, last.stamps, last.revision)
-        loss.changes = (
-            Changes() if behind else changes.compare(keys().stamps, last.stamps, keys().unfinished.__contains__)
-        )
-        loss.member, loss.revision = disk.name, last.revision
-        history = [one for one in history if one.candidate().log_end <= disk.candidate().log_end]
-    else:
-        loss.why = f"the old data cannot be read: {'; '.join(f'{disk.name}: {disk.why}' for disk in history)}"
-        return loss
-    others = [name for name, standing in chosen.standing.items() if standing is Standing.OTHER]
-    candidates = [disk.candidate() for disk in disks]
-    if not has_every_write(chosen, candidates) or others or chosen.winner not in {disk.name for disk in history}:
-        ran = (d for d in disks if d.name not in unstarted_hosts(chosen, candidates))
-        missing = [d.name for d in ran if d not in history or not d.candidate().intact]
-        loss.why = _uncounted(missing, source if account and not _is_cut(account) else "")
-        if account and account.member in others and not (source or _is_cut(account)):
-            loss.why = _beside_a_rival([disk for disk in disks if disk.name in missing], account)
-            if not (loss.why or chosen.complete):
-                loss.why = f"any writes of the other side that {loss.member} lacked"
-    if any(point_of(disk).differs_from(point_of(other)) for disk in history for other in history):
-        loss.why = ", and ".join(
-            filter(None, [loss.why, "objects that only some members had, since their data differed"])
-        )
+def _beside(hosts: Sequence[Disk], keys: Keys) -> Beside:
+    return Beside([disk.name for disk in hosts], keys.revision - 1, sorted(keys.stamps))
+
+
+def _history(disks: Sequence[Disk], rest: Sequence[Disk]) -> _History | None:
+    """Choose among the ``rest`` of the disks. Return None if none of them has data."""
+    election = _elected(disks, rest)
+    if not election:
+        return None
+    members = [disk for disk in rest if election.standing[disk.name] is Standing.SAME]
+    members.sort(key=lambda disk: disk.candidate().log_end, reverse=True)
+    behind = [disk for disk in rest if election.standing[disk.name] is Standing.BEHIND]
+    return _History(election, members, behind) if members else None
+
+
+def _counted(history: _History, restored: Callable[[], Keys], account: RecoveryReport | None) -> Loss | Beside:
+    """Read the first member that can be read, and compare it, unless it has another cluster than the snapshot."""
+    newest = history.members[0]
+    if account and _is_in_account(newest, account) and _is_unchanged(newest, account):
+        return Loss(Changes(), newest.name, account.revision)
+    readable_member = last_keys(history.members)
+    if not readable_member:
+        reasons = "; ".join(f"{disk.name}: {disk.why}" for disk in history.members)
+        return Loss(why=f"the old data cannot be read: {reasons}")
+    disk, last = readable_member
+    if _is_another_cluster(last, restored()):
+        return _beside(sorted([*history.members, *history.behind], key=lambda member: member.name), last)
+    # The index in a snapshot that was built need not be that of its last write.
+    return compared(disk.name, last, replace(restored(), index=0) if account else restored())
+
+
+def compared(member: str, last: Keys, restored: Keys) -> Loss:
+    """Return what the snapshot lacks of a member's last keys. It is "nothing" only with the proof."""
+    if last.revision < restored.revision and changes.continues(restored.stamps, last.stamps, last.revision):
+        return _of_lower_revision(member, last, restored)
+    undone = changes.compare(restored.stamps, last.stamps, restored.unfinished.__contains__)
+    return Loss(undone, member, last.revision, was_restored=_was_restored_since(last, restored))
+
+
+def _of_lower_revision(member: str, last: Keys, restored: Keys) -> Loss:
+    """The member was behind, or has used revisions again after a restore without a bump. Its last write tells which."""
+    newest = max(last.stamps, key=lambda key: last.stamps[key].changed, default=None)
+    if newest is None or restored.has_write(newest, last.stamps[newest]):
+        return Loss(Changes(), member, last.revision)
+    unproven = [key for key, stamp in last.stamps.items() if not restored.has_write(key, stamp)]
+    created = [key for key in unproven if key not in restored.stamps]
+    changed = [key for key in unproven if key in restored.stamps]
+    loss = Loss(Changes.of(created, changed, (), restored.unfinished.__contains__, last.stamps), member, last.revision)
+    if last.stamps[newest].changed <= restored.compacted:
+        loss.doubt = f"if {member} was only behind, the cluster itself has deleted or changed these before the snapshot"
     return loss
+
+
+def _was_restored_since(last: Keys, restored: Keys) -> bool:
+    """Each revision needs an entry of the log. A restore breaks that rule, because it begins a new log."""
+    return bool(last.index and restored.index) and last.index - restored.index < last.revision - restored.revision
+
+
+def _gaps(
+    disks: Sequence[Disk], history: _History, member: str, account: RecoveryReport | None, source: str
+) -> list[str]:
+    """Say what a count on this member lacks. ``source`` is as for :func:`_uncounted`."""
+    end = next(disk.candidate().log_end for disk in history.members if disk.name == member)
+    covered = replace(history, members=[disk for disk in history.members if disk.candidate().log_end <= end])
+    gaps = [_on_other_members(disks, covered, member, account, source)]
+    points = [point_of(disk) for disk in covered.members]
+    if any(first.differs_from(second) for first, second in itertools.permutations(points, 2)):
+        gaps.append("objects that only some members had, since their data differed")
+    return gaps
+
+
+def _on_other_members(
+    disks: Sequence[Disk], covered: _History, member: str, account: RecoveryReport | None, source: str
+) -> str:
+    """Name the writes that only members outside the ``covered`` history may have had; "" if there can be none."""
+    election = covered.election
+    rivals = [name for name, standing in election.standing.items() if standing is Standing.OTHER]
+    candidates = [disk.candidate() for disk in disks]
+    has_winner = any(disk.name == election.winner for disk in covered.members)
+    if has_winner and has_every_write(election, candidates) and not rivals:
+        return ""
+    ran = [disk for disk in disks if disk.name not in unstarted_hosts(election, candidates)]
+    missing = [disk for disk in ran if disk not in covered.members or not disk.candidate().intact]
+    names = [disk.name for disk in missing]
+    if not account or _is_cut(account):
+        return _uncounted(names, "")
+    if source or account.member not in rivals:
+        return _uncounted(names, source)
+    other_side = "" if election.complete else f"any writes of the other side that {member} lacked"
+    return _beside_a_rival(missing, account) or other_side
 
 
 def count_without_logs(disks: Sequence[HostDisk], snapshot: Callable[[], IO[bytes]]) -> Loss | None:
@@ -176,9 +256,7 @@ def count_without_logs(disks: Sequence[HostDisk], snapshot: Callable[[], IO[byte
     restored = stored_keys(snapshot())
     if not _continues(last, restored):
         return None
-    return Loss(
-        changes.compare(restored.stamps, last.stamps, restored.unfinished.__contains__), best.name, last.revision
-    )
+    return compared(best.name, last, restored)
 
 
 def _uncounted(missing: Sequence[str], source: str) -> str:
@@ -288,7 +366,9 @@ def last_keys(history: Sequence[Disk], *, may_run: bool = False) -> tuple[Disk, 
                     copy_outline(disk, copy)
                 keyspace = Keyspace(opened(copy), spool)
                 replay(keyspace, LogToApply(disk.entries, disk.entries.last))
-                return disk, _keys(keyspace.revision, keyspace.newest_first())
+                return disk, replace(
+                    _keys(keyspace.revision, keyspace.newest_first()), index=max(disk.entries.last, disk.applied)
+                )
         except Refused as error:
             disk.why = error.message
         except (Unreadable, SourceTrouble) as error:
@@ -301,14 +381,20 @@ def stored_keys(file: IO[bytes], *, with_values: bool = True) -> Keys:
     with readable():
         database = opened(file)
         entries = (Change(name, stored) for name, stored, _, _ in database.newest_first(b"key", MOST))
-        return _keys(database.revision(), entries, with_values=with_values)
+        keys = _keys(database.revision(), entries, with_values=with_values)
+        return replace(keys, index=database.applied(), compacted=database.compacted())
 
 
 def _keys(revision: int, newest_first: Iterable[Change], *, with_values: bool = False) -> Keys:
     found, seen = Keys(revision, {}, set()), {b""}
     for change in newest_first:
         key = change.key
-        if key in seen or key.startswith(RESTLESS):
+        if key.startswith(RESTLESS):
+            continue
+        if key in seen:
+            if with_values and key and not change.deletes:
+                entry = change.parsed()
+                found.superseded.add((key, Stamp(entry.changed, entry.created, hash(shortened(entry.value)))))
             continue
         seen.add(key)
         if not change.deletes:
@@ -324,9 +410,16 @@ def _below_registry(found: Keys) -> Keys:
     own, usual = f"{prefix_of(found.stamps)}/".encode(), f"{ETCD_PREFIX}/".encode()
     if own == usual:
         return found
-    moved = {key: usual + key.removeprefix(own) if key.startswith(own) else key for key in found.stamps}
-    stamps = {moved[key]: stamp for key, stamp in found.stamps.items() if not moved[key].startswith(RESTLESS)}
-    return Keys(found.revision, stamps, {moved[key] for key in found.unfinished})
+
+    def moved(key: bytes) -> bytes:
+        return usual + key.removeprefix(own) if key.startswith(own) else key
+
+    return replace(
+        found,
+        stamps={moved(key): stamp for key, stamp in found.stamps.items() if not moved(key).startswith(RESTLESS)},
+        unfinished=set(map(moved, found.unfinished)),
+        superseded={(moved(key), stamp) for key, stamp in found.superseded},
+    )
 
 
 # What a comparison of keys needs of a stopped member, read by its host, so that hardly a value travels.

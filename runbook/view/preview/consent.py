@@ -39,6 +39,14 @@ def render(
     return visible("\n".join(lines))
 
 
+def to_resume(plan: Plan, bound: RunInputs, findings: Sequence[Finding]) -> str:
+    """Return the text for a run that has waited before its outage."""
+    screen = Screen.current()
+    stakes = restore.stakes(plan, bound, findings, screen)
+    question = f"Go on with the restore, and stop this cluster? {stakes.reminder(screen)}"
+    return visible("\n".join([*stakes.lines(screen), *screen.wrapped(question)]))
+
+
 def _circumstances(
     plan: Plan, bound: RunInputs, note: str, findings: Sequence[Finding], rate: float | None
 ) -> list[tuple[str, str]]:
@@ -49,7 +57,7 @@ def _circumstances(
     built = [f.saw for f in findings if f.check == WhatIsLost.id() and f.severity == "ok" and "note" in f.data]
     rate = estimate.packed_rate(plan, findings, rate)
     copying = octets / rate if octets and rate else None
-    outage = f"once all hosts are prepared: {measured_outage.expected(octets, copying)}"
+    outage = f"begins once all hosts are prepared, and lasts {measured_outage.expected(octets, copying)}"
     times = [("Time", estimate.words(estimate.measured(plan), octets, rate)), ("API outage", outage)]
     return [
         *(("Snapshot", text) for text in (note, *built) if text),

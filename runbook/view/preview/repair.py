@@ -15,7 +15,7 @@ from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.step import Phase, RunInputs
 from runbook.view.preview import addresses
-from runbook.view.preview.stakes import Row, Stakes, cluster, labelled, newer_data
+from runbook.view.preview.stakes import Row, Summary, cluster, labelled, newer_data
 
 PHASES = {
     Phase.PREPARE: "PREPARE: nothing is stopped yet",
@@ -68,7 +68,7 @@ def needless(findings: Sequence[Finding]) -> str:
     return "\n".join([*lines, "Nothing to undelete, so no run was started."])
 
 
-def stakes(plan: Plan, bound: RunInputs, procedure: Procedure, findings: Sequence[Finding], screen: Screen) -> Stakes:
+def stakes(plan: Plan, bound: RunInputs, procedure: Procedure, findings: Sequence[Finding], screen: Screen) -> Summary:
     """Sort the findings of a repair's first checks."""
     warnings, final = finding_text.to_read(findings), without_undo(procedure)
     dropped = list(dict.fromkeys(repair.target for repair in plan.repair if repair.changes_members))
@@ -94,7 +94,7 @@ def stakes(plan: Plan, bound: RunInputs, procedure: Procedure, findings: Sequenc
         newer_data(newer, (f"perhaps on {f.host}" for f in newer)) if newer else Row("Newer data", ""),
         Row("Rollback", f"possible until {until}"),
     ]
-    return Stakes(
+    return Summary(
         [f for f in rest if f.has(LATER)],
         [f for f in rest if not f.has(LATER)],
         summary,

@@ -18,12 +18,14 @@ from runbook.checks.preflight.rollback_requirements import WayBack
 from runbook.etcd_files import changes
 from runbook.etcd_files.changes import EFFECTS, VERBS
 from runbook.guidance import findings as finding_text
-from runbook.model.finding import NO_WAY_BACK, Finding
+from runbook.guidance.stakes import figures_in, of_plan
+from runbook.model.finding import Finding
 from runbook.model.plan import Plan
+from runbook.model.stakes import Loss, Rollback, Stakes
 from runbook.model.step import RunInputs
 from runbook.sources import newer_copies
 from runbook.sources.copies.in_store import UNSEARCHED
-from runbook.view.preview.stakes import NONE_KNOWN, Row, Stakes, cluster, labelled, newer_data
+from runbook.view.preview.stakes import NONE_KNOWN, Row, Summary, cluster, labelled, newer_data
 
 LABEL = 17
 KINDS = 3
@@ -59,10 +61,11 @@ OF_DATA = {check.id() for check in (RestoreNeeded, SnapshotChoice, WhatIsLost, W
 """Checks whose warnings come last."""
 
 
-def stakes(plan: Plan, bound: RunInputs, findings: Sequence[Finding], screen: Screen, kinds: int = KINDS) -> Stakes:
+def stakes(plan: Plan, bound: RunInputs, findings: Sequence[Finding], screen: Screen, kinds: int = KINDS) -> Summary:
     """Sort the findings of the first checks. ``kinds``: the most rows for each effect in the table of objects."""
     lost = [f for f in findings if f.check == WhatIsLost.id()]
-    figures = next((f for f in lost if "taken" in f.data or "created" in f.data), None)
+    at_stake = of_plan(plan, bound, findings)
+    figures = figures_in(findings)
     data = figures.data if figures else {}
     told = [f for f in lost if f is figures or "about" in f.data]
     warnings = [f for f in finding_text.to_read(findings) if f not in told]
@@ -78,15 +81,16 @@ def stakes(plan: Plan, bound: RunInputs, findings: Sequence[Finding], screen: Sc
         *labelled(screen, [Row("Do first", text) for text in _do_first(lost, advice if newer else "")], LABEL),
         *(_listing(screen, plan, lost) if any(data.get(verb) for verb in VERBS) else []),
     ]
+    loss = _loss(at_stake.loss, data)
     summary = [
         cluster(plan, bound),
         Row("Source", plan.restore.snapshot.shown),
         Row("Age", _age(data, _revision(lost))),
-        Row("You lose", f"the writes on {beside}; besides, {_loss(data)}" if beside else _loss(data)),
+        Row("You lose", f"the writes on {beside}; besides, {loss}" if beside else loss),
         newer_data(newer, map(_newer, newer)) if newer else Row("Newer data", advice or unknown),
-        Row("Rollback", _rollback(plan, findings, data)),
+        Row("Rollback", _rollback(plan, at_stake)),
     ]
-    return Stakes(
+    return Summary(
         [f for f in rest if f.check not in OF_DATA], [f for f in rest if f.check in OF_DATA], summary, objects
     )
 
@@ -123,24 +127,23 @@ def _age(data: Mapping[str, Any], revision: int | None) -> str:
     return f"{age} ({utc(taken)}{', by the date of the file' if data.get('dated') else ''}){at}"
 
 
-def _loss(data: Mapping[str, Any]) -> str:
+def _loss(loss: Loss | None, data: Mapping[str, Any]) -> str:
     if data.get("salvaged"):
         return "what the warnings above name, and perhaps more"
     everything = "every change that is newer than the source"
-    if not isinstance(data.get("created"), int):
+    if loss is None:
         return everything
-    effects = changes.effects(data)
-    if data.get("at_least"):
-        return f"{everything}; at least {effects}" if effects else everything
-    return effects or "no object so far; Leases and events are not counted"
+    if loss == Loss():
+        return everything if data.get("at_least") else "no object so far; Leases and events are not counted"
+    return f"{everything}, which is at least {loss}" if data.get("at_least") else str(loss)
 
 
-def _rollback(plan: Plan, findings: Sequence[Finding], data: Mapping[str, Any]) -> str:
+def _rollback(plan: Plan, at_stake: Stakes) -> str:
     if plan.fresh_hosts:
         return "only empties the new machines again: they have no old data"
-    if data.get("salvaged") or any(f.has(NO_WAY_BACK) for f in findings):
+    if at_stake.is_final:
         return "IMPOSSIBLE once the API servers start: no host has intact old data"
-    if any(f.check == WayBack.id() for f in finding_text.to_read(findings)):
+    if at_stake.rollback is Rollback.DOUBTFUL:
         return DOUBTFUL
     return "possible with `runbook rollback`, until you type `runbook finish`"
 

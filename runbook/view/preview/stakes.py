@@ -35,7 +35,7 @@ class Row:
 
 
 @dataclass(frozen=True)
-class Stakes:
+class Summary:
     """The parts, in the order of the screen. ``objects`` are formatted lines; ``of_data`` are warnings."""
 
     warnings: Sequence[Finding]

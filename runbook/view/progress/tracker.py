@@ -49,7 +49,7 @@ SENTENCES: Mapping[str, str] = {
     Event.BEGUN: "",  # started before this view; the step's next line reports the result
     Event.CARD: "",  # the error that follows shows the lines
     Event.COPY: "  ! {host} did not save its copy of the journal: {said}",
-    Event.COUNTING: "counting the lost changes in the old data; the cluster serves meanwhile",
+    Event.COUNTING: "counting the lost changes in the replaced data; the cluster serves meanwhile",
     Event.LOCAL: "the plan's local checks, which came from a host, were approved",
     Event.MANIFEST: "{host}: the changed {file} is accepted (sha256 {is}, was {was})",
     Event.PROVEN: "the hosts were asked how the run ended",
@@ -364,8 +364,15 @@ class Tracker:
         self.joining = ""
         return [f"{entry.host} is back, and its pending steps are done"]
 
+    def _stakes(self, entry: Entry) -> list[str]:
+        worse = entry.line.get("worse")
+        changes = worse if isinstance(worse, list) else []
+        return [f"  ! {change.get('text')}" for change in changes if isinstance(change, dict)]
+
     def _loss(self, entry: Entry) -> list[str]:
         return [f"the loss could not be counted again: {entry.line.get('why')}"] if entry.line.get("failed") else []
+
+    _discarded = _loss
 
     def _evidence(self, entry: Entry) -> list[str]:
         step, hosts = entry.step, ", ".join(entry.line["hosts"])

@@ -24,7 +24,7 @@ from runbook.checks.undelete.beforehand import TASK
 from runbook.checks.verify.work_by_hand import WorkByHand
 from runbook.cluster import cluster_api, tools
 from runbook.etcd_files.changes import some
-from runbook.guidance import explanation, own_steps
+from runbook.guidance import explanation, own_steps, stakes
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.findings import OF_ROLLBACK
 from runbook.guidance.outage import last_seen
@@ -35,6 +35,7 @@ from runbook.model.plan import Plan
 from runbook.model.repair_order import discarded
 from runbook.model.repairs import restart_clients
 from runbook.model.services import API_SERVER
+from runbook.model.stakes import Loss
 from runbook.model.step import Effect, RunInputs
 from runbook.procedures.registry import known_checks
 from runbook.runs.directory import Run
@@ -219,7 +220,12 @@ def warning(found: Mapping[str, str]) -> str:
 
 def document(past: RunState, plan: Plan | None) -> dict[str, Any]:
     """Return the loss, the work by hand and the open warnings, for programs."""
-    return {"lost": lost(past), "follow_up": to_do(past, plan), "open_warnings": warnings(past)}
+    return {
+        "lost": lost(past),
+        "stakes": stakes.last_seen(past).stored(),
+        "follow_up": to_do(past, plan),
+        "open_warnings": warnings(past),
+    }
 
 
 def text(past: RunState, plan: Plan | None) -> list[str]:
@@ -270,9 +276,10 @@ def essentials(past: RunState, plan: Plan | None) -> list[str]:
     lines = _wrapped("You lost:", "; ".join(filter(None, (loss(found), _kept(past, plan)))))
     for missing in _salvage_notes(past, "kubeadm", "placeholder"):
         lines += _wrapped("", printable(missing["saw"]))
-    if found["list"] and not (past.back.number or found.get("salvaged")):
-        note = "names the objects that are known" if found["why"] else "names every object"
-        lines += Screen.current().commands([NextStep(f"cat {quote(found['list'])}", note)])
+    counted = found.get("discarded", {}) if past.back.number else found
+    if counted.get("list") and (past.back.number or not found.get("salvaged")):
+        note = "names the objects that are known" if counted["why"] else "names every object"
+        lines += Screen.current().commands([NextStep(f"cat {quote(counted['list'])}", note)])
     return lines
 
 
@@ -327,7 +334,23 @@ def loss(found: Mapping[str, Any]) -> str:
     if found["what"] in (NOTHING, OPEN):
         return "nothing: the old data is complete"
     if found["what"] == SINCE_RESTORE:
-        return "all changes to the restored cluster"
+        return f"all changes to the restored cluster{discarded_objects(found)}"
+    if "discarded" in found:
+        return f"{_since_the_snapshot(found)}; also all changes while the old data was back{discarded_objects(found)}"
+    return _since_the_snapshot(found)
+
+
+def discarded_objects(found: Mapping[str, Any]) -> str:
+    """Return a rollback's count, to follow words about all changes; "" if there is none."""
+    counts = Loss.in_figures(found.get("discarded", {}))
+    if counts is None:
+        return ""
+    why = found["discarded"]["why"]
+    objects = f": {counts}" if counts != Loss() else ", of which none was found but Leases and events"
+    return f"{objects}; not counted: {why}" if why else objects
+
+
+def _since_the_snapshot(found: Mapping[str, Any]) -> str:
     copies = newer_copies.writes_in(found.get("newer_copies", ()))
     if found.get("salvaged"):
         return "; ".join(filter(None, (f"only partly known: {SALVAGED}", copies)))
@@ -338,6 +361,8 @@ def loss(found: Mapping[str, Any]) -> str:
     parts = [*_gone(found), *beside] or [_unchanged(found)]
     if found["deleted"]:
         parts.append(f"{plural(found['deleted'], 'deleted object is', 'deleted objects are')} back")
+    if found.get("doubt"):
+        parts.append(found["doubt"])
     if found["at_least"] and why:
         parts.append(f"not counted: {why}")
     if found.get("estimate"):

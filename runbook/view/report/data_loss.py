@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import asdict
 from typing import Any
 
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.etcd_files.changes import VERBS
+from runbook.guidance import stakes
 from runbook.guidance.before_the_run import with_other_data
 from runbook.guidance.run_selection import ENDED
 from runbook.model.generation import OLD
+from runbook.model.stakes import Loss
 from runbook.model.states import FINISHED
 from runbook.model.step import Effect
 from runbook.runs.run_state import RECOVERED, RunState
@@ -32,8 +35,31 @@ def lost(past: RunState) -> dict[str, Any]:
     there only for a repair, and names the members whose own data its plan gives up; ``warned_of`` has those of them
     that may have had writes of their own, by the checks. ``salvaged`` is there only after a salvage.
     These are there only if they apply: ``newer_copies``, as in the plan; ``dated``, if ``taken`` is only the file's
-    date; ``estimate``, while the final count is still to come.
+    date; ``estimate``, while the final count is still to come; ``doubt``, why the counts may be too high;
+    ``accepted``, the counts that the responder had accepted; ``discarded``, the count of the newest rollback. With the
+    old data back, that count also takes the place of the restore's.
     """
+    document = _since_the_snapshot(past)
+    accepted = stakes.accepted(past)
+    if accepted and accepted.loss:
+        document["accepted"] = asdict(accepted.loss)
+    if past.back.number and (counts := Loss.in_figures(past.replaced)):
+        why = str(past.replaced.get("why", ""))
+        document["discarded"] = {
+            **asdict(counts),
+            "at": past.replaced["at"],
+            "final": True,
+            "at_least": bool(why),
+            "why": why,
+            "list": str(past.replaced.get("list", "")),
+            "saw": list(map(str, _list(past.replaced.get("details")))),
+        }
+        if document["what"] == SINCE_RESTORE:
+            document |= document["discarded"]
+    return document
+
+
+def _since_the_snapshot(past: RunState) -> dict[str, Any]:
     seen = [result for result in past.results if result.check == WhatIsLost.id()]
     newest = [result for result in seen if result.epoch == seen[-1].epoch]
     data = [result.data for result in newest]
@@ -54,6 +80,7 @@ def lost(past: RunState) -> dict[str, Any]:
     optional = {
         "newer_copies": copies if what in (SINCE_SNAPSHOT, OPEN) else [],
         "salvaged": bool(checked.get("salvaged")),
+        "doubt": str(figures.get("doubt", "")),
         "dated": bool(checked.get("dated")),
         "estimate": not (past.loss or past.state in ENDED) and bool(counts["created"] or counts["changed"]),
     }
@@ -86,8 +113,14 @@ def _lacking(figures: Mapping[str, Any], past: RunState, *, counted: bool, early
     if not counted:
         return str(past.loss.get("why") or why)
     later = "the writes between the first checks and the outage" if early else ""
-    again = "the writes while the old data was back" if past.back.number and past.back.to != OLD else ""
+    again = "the writes while the old data was back" if _has_uncounted_return(past) else ""
     return "; ".join(filter(None, (why, later, again)))
+
+
+def _has_uncounted_return(past: RunState) -> bool:
+    """The result shows the count of only the newest rollback."""
+    is_counted = "created" in past.replaced and len(past.earlier) == 2
+    return bool(past.back.number) and past.back.to != OLD and not is_counted
 
 
 def _mapping(value: object) -> Mapping[str, Any]:

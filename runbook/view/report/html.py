@@ -72,7 +72,11 @@ def environment(load: Callable[[str], str]) -> Environment:
         lstrip_blocks=True,
     )
     made.filters |= {"sentence": sentence, "with_code": with_code}
-    made.filters |= {"loss": aftercare.loss, "loss_headline": aftercare.headline}
+    made.filters |= {
+        "loss": aftercare.loss,
+        "loss_headline": aftercare.headline,
+        "discarded": aftercare.discarded_objects,
+    }
     made.filters |= {"duration": duration, "stamp": stamp, "clock": clock, "by_action": by_action}
     return made
 

@@ -8,6 +8,7 @@ from typing import Any
 
 from runbook.base.text import duration, printable
 from runbook.guidance.repairs import NOT_MEASURED, stops_services
+from runbook.model.stakes import Loss
 from runbook.runs.run_state import FOUND
 from runbook.view.preview.follow_up import sentence
 from runbook.view.report import aftercare
@@ -182,9 +183,13 @@ def _left(report: Mapping[str, Any]) -> list[str]:
 
 def _to_do(report: Mapping[str, Any]) -> list[str]:
     """Return the lost changes and the work by hand, which come before all details."""
-    counted = report["lost"]["final"] and report["lost"]["what"] == SINCE_SNAPSHOT and report["lost"]["saw"]
+    lost = report["lost"]
+    counted = lost["saw"] if lost["final"] and lost["what"] == SINCE_SNAPSHOT else []
+    counted = [*counted, *lost.get("discarded", {}).get("saw", ())]
+    if counted and "accepted" in lost:
+        counted.append(f"the responder had agreed to lose {Loss(**lost['accepted'])}")
     details = [*(f"- {escaped(saw)}" for saw in counted), ""] if counted else []
-    lines = _section("What was lost", [f"{escaped(aftercare.loss(report['lost']))}.", "", *details])
+    lines = _section("What was lost", [f"{escaped(aftercare.loss(lost))}.", "", *details])
     work = []
     for number, todo in enumerate(report["follow_up"], 1):
         command = f": {code(todo['command'])}" if todo["command"] else ""

@@ -232,7 +232,10 @@ def _lost(lost: Mapping[str, Any], past: RunState) -> tuple[str, str]:
         return "Nothing", "The cluster has its old data."
     if lost["what"] == data_loss.SINCE_RESTORE:
         times = f" from {html.clock(lost['from'])} to {html.clock(lost['to'])} UTC" if lost["from"] else ""
-        return "All changes", f"made to the restored cluster{times}, before the rollback"
+        return (
+            "All changes",
+            f"made to the restored cluster{times}, before the rollback{aftercare.discarded_objects(lost)}",
+        )
     if not _counts(lost, past):
         return "Not decided", "The run is not over."
     said = aftercare.loss({**lost, "what": data_loss.SINCE_SNAPSHOT})

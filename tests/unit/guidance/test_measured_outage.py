@@ -25,13 +25,13 @@ def of_triage(size: int, line: int = 0) -> str:
     return decision.decide(replace(s, facts=replace(s.facts, line=line)))[0].outage
 
 
-def test_only_the_prompt_gives_the_figures_of_the_real_cluster() -> None:
+def test_the_figures_are_measured_and_no_screen_quotes_them() -> None:
     rows = [row for row in FIGURES.read_text().splitlines() if row.endswith("`realoutage` |")]
     for word, predicted in (("healthy", HEALTHY), ("dead", DEAD)):
         measured = [seconds(row)[0] for row in rows if word in row and seconds(row)]
         assert predicted in measured, "change runbook/guidance/measured_outage.py together with the figures"
     assert seconds(of_triage(2_000_000)) == []
-    assert seconds(expected(2_000_000, 1)) == [HEALTHY, DEAD]
+    assert seconds(expected(2_000_000, 1)) == []
 
 
 def test_the_outage_grows_with_the_size_and_that_of_a_dead_cluster_with_the_line() -> None:

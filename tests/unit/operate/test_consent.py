@@ -18,7 +18,7 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.step import RunInputs
 from runbook.model.trouble import Cause
 from runbook.operate.checking import Checking
-from runbook.operate.run import LAST
+from runbook.operate.consent import LAST
 from runbook.procedures.registry import RESTORE
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
@@ -104,7 +104,7 @@ def under_the_lock(desk: Desk, first: Finding, *later: Finding, yes: int = 9) ->
         (loss(310), [loss(300)], 1),
         (loss(310), [loss(400), loss(500)], 2),
         (loss(310), [loss(300, 5)], 2),
-        (loss(310), [loss(None)], 2),
+        (loss(310), [loss(None)], 1),
         (loss(None), [loss(None)], 1),
         (loss(None), [loss(7)], 2),
     ],
@@ -213,7 +213,7 @@ def test_a_run_has_one_full_pass_whose_findings_are_those_of_its_first_step(desk
     assert passes == [
         ids(RESTORE.first_checks),
         {"Reachable", "Locks", "WorkspaceOwner"},
-        blocking - {"KnownObjects"} | {"WhatIsLost"},
+        blocking - {"KnownObjects", "LoginAddress"} | {"WhatIsLost", "RestoreNeeded", "WayBack", "FollowedLogEnd"},
     ]
     first = [line for line in all_runs()[0].lines() if line.get("step") == "CheckEverything"]
     assert [line.get("to") or line["check"] for line in first] == ["ACTING", "Clocks", "WhatIsLost", "DONE"]
@@ -241,14 +241,6 @@ def test_an_interrupt_under_the_lock_skips_no_check(desk: Desk, silent: bool, co
     with mock.patch.object(Checking, "review", side_effect=KeyboardInterrupt):
         desk.type("run", str(desk.plan_path), code=130)
     desk.type("resume", code=code)
-    assert not replay_run(all_runs()[0]).begun("SaveManifests")
-
-
-def test_a_resume_before_the_second_count_accepts_no_worse_loss(desk: Desk) -> None:
-    while_the_prompt_waits(desk, replace(LOST, data={**LOST.data, "created": 1000}), before=[LOST])
-    with mock.patch.object(Checking, "review", side_effect=KeyboardInterrupt):
-        desk.type("run", str(desk.plan_path), code=130)
-    assert "you may lose more" in desk.type("resume", code=3).err
     assert not replay_run(all_runs()[0]).begun("SaveManifests")
 
 

@@ -9,40 +9,34 @@ import pytest
 
 from runbook.etcd_files.changes import Changes
 from runbook.model.generation import FORWARD, Generation
+from runbook.model.stakes import Service
 from runbook.model.step import Command, Result
-from runbook.operate import rollback
-from runbook.operate.rollback import DiscardedWrites
+from runbook.operate.discarded_writes import DiscardedWrites, count_discarded
 from runbook.runs.run_state import RunState
 from tests.fake.sessions import BOUND, PROCEDURE, plan
 
 FIGURES = '{"hash": 1, "revision": 50, "totalKey": 1, "totalSize": 1}'
 NONE = Changes([], [])
 CASES = {
-    "page {began} 1 end": DiscardedWrites(0, NONE),
-    "page {now} 1 end": DiscardedWrites(9, NONE),
+    "page {began} 1 end": DiscardedWrites(0, NONE, Service.ETCD),
+    "page {now} 1 end": DiscardedWrites(9, NONE, Service.ETCD),
     "pods {now} {now} a/b\nsecrets 3 {now} a/c\npods 4 4 a/d\npage {now} 1 end": DiscardedWrites(
-        9, Changes([b"/registry/pods/a/b"], [b"/registry/secrets/a/c"])
+        9, Changes([b"/registry/pods/a/b"], [b"/registry/secrets/a/c"]), Service.ETCD
     ),
-    "page {now} 1 more\nlate": DiscardedWrites(9),
-    "failed no answer": DiscardedWrites(),
+    "page {now} 1 more\nlate": DiscardedWrites(9, None, Service.ETCD),
+    "failed no answer": DiscardedWrites(service=Service.DOWN),
 }
 
 
 @pytest.mark.parametrize("listing", CASES)
 @pytest.mark.parametrize(("back", "began"), [(FORWARD, 1_000_000_050), (Generation(1, revision=70, bump=500), 570)])
-def test_the_writes(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], listing: str, back: Generation, began: int
-) -> None:
+def test_the_writes(listing: str, back: Generation, began: int) -> None:
     def ask(asks: Mapping[str, Sequence[Command]]) -> dict[str, list[Result]]:
         keys = f"plain\n{listing.format(began=began, now=began + 9)}"
         return {host: [Result(0, FIGURES if c.argv[0] == "cat" else keys) for c in asks[host]] for host in asks}
 
-    def connect(_: object) -> SimpleNamespace:
-        assert capsys.readouterr().err, "the responder is told before the wait"
-        return SimpleNamespace(ask=ask, close=lambda: None)
-
-    monkeypatch.setattr(rollback, "hosts_of", lambda *_: connect)
-    assert rollback.count_discarded(plan(), BOUND, RunState(PROCEDURE.effects, back=back)) == CASES[listing]
+    past = RunState(PROCEDURE.effects, back=back)
+    assert count_discarded(plan(), BOUND, past, SimpleNamespace(ask=ask)) == CASES[listing]
 
 
 def test_each_case_has_its_own_words() -> None:

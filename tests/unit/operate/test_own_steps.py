@@ -136,7 +136,7 @@ def test_a_return_to_the_restored_data_lists_the_steps_and_runs_none(team: Team)
     run = team.restore()
     team.type("rollback", "--discard-writes")
     questions: list[str] = []
-    team.patch.setattr(rollback, "count_discarded", lambda *_: rollback.DiscardedWrites())
+
     rollback.rollback(run, rollback.GoBack("restored", discard=True), Plain(io.StringIO()), questions.append)
     assert "hold-argo" in questions[0]
     assert team.data == {SNAPSHOT}

@@ -86,7 +86,7 @@ def test_the_table_adds_up_to_the_verdict() -> None:
     lines = question(CASES["accident"])
     rows = [int(found[1]) for line in lines if (found := re.match(r".{17} *(\d+) [a-z]+ .*  [a-z]", line))]
     assert sum(rows) == 390 + 1 + 12
-    assert re.findall(r"\d+", next(line for line in lines if line.startswith("You lose"))) == ["390", "1", "12"]
+    assert re.findall(r"\d+", " ".join(lines).partition("You lose")[2].partition("Newer data")[0]) == ["390", "1", "12"]
 
 
 def test_a_narrow_terminal_never_breaks_the_command() -> None:

@@ -1,0 +1,122 @@
+"""Find out what is at stake: from the findings of the checks, or from a run's journal."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from runbook.checks.preflight.data_loss import WhatIsLost
+from runbook.checks.preflight.restore_needed import RestoreNeeded
+from runbook.checks.preflight.rollback_requirements import WayBack
+from runbook.guidance.findings import to_read
+from runbook.model.events import Event
+from runbook.model.finding import NO_OLD_DATA, NO_WAY_BACK, Finding, Severity
+from runbook.model.plan import Plan
+from runbook.model.stakes import DataState, Loss, OldData, Rollback, Service, Stakes
+from runbook.model.step import RunInputs
+from runbook.runs.entries import CheckResult
+from runbook.runs.run_state import RunState
+
+AT_THE_PROMPT = "stakes"
+"""Field of a journal's first line: what the responder has accepted at the prompt of `run`."""
+
+
+def of_plan(plan: Plan, bound: RunInputs, findings: Sequence[Finding]) -> Stakes:
+    """Return the stakes of a restore, from the findings of its first checks."""
+    members = [node.name for node in plan.members]
+    hosts = tuple(name for name in members if name not in bound.absent)
+    stakes = replace(_of_findings(findings, members), hosts=hosts, source=bound.sha256 if bound.known else "")
+    return replace(stakes, rollback=Rollback.NO_DATA) if plan.fresh_hosts else stakes
+
+
+def last_seen(past: RunState) -> Stakes:
+    """Return the stakes of the newest generation, as they were at the last look."""
+    if recorded := _recorded(past, "stakes"):
+        return recorded
+    return Stakes() if past.back.number or past.repairs else _of_findings(past.findings, past.members)
+
+
+def accepted(past: RunState) -> Stakes | None:
+    """Return what the responder has accepted for the newest generation; None if nothing shows that.
+
+    Releases up to 0.5.0 kept no record. Their responder has accepted what the first checks found.
+    """
+    recorded = _recorded(past, "accepted")
+    if recorded or past.back.number or past.repairs:
+        return recorded
+    if at_the_prompt := Stakes.from_stored(past.header.get(AT_THE_PROMPT)):
+        return at_the_prompt
+    results = past.entries(CheckResult)
+    if not results:
+        return None
+    first_command = replace(past, lines=[line for line in past.lines if line["epoch"] <= results[0].epoch])
+    stakes = _of_findings(first_command.findings, past.members)
+    # Before its etcdctl is uploaded, a run cannot tell whether etcd serves.
+    return replace(stakes, service=None) if past.header.get("etcdctl_sha256") else stakes
+
+
+def _recorded(past: RunState, key: str) -> Stakes | None:
+    for line in reversed(past.lines):
+        if line["event"] == Event.STAKES and line.get("generation", 0) == past.back.number:
+            return Stakes.from_stored(line.get(key))
+    return None
+
+
+def figures_in(findings: Sequence[Finding]) -> Finding | None:
+    """Return the finding with the source's age, and with the counts of the loss if there are any."""
+    for finding in findings:
+        if finding.check == WhatIsLost.id() and ("taken" in finding.data or "created" in finding.data):
+            return finding
+    return None
+
+
+def _of_findings(findings: Sequence[Finding], members: Sequence[str]) -> Stakes:
+    """A check states its parts in ``Finding.stakes``. No journal has that, so it is also worked out from the data."""
+    counted = figures_in(findings)
+    figures = counted.data if counted else {}
+    stated = Stakes()
+    for finding in findings:
+        if finding.stakes:
+            stated = finding.stakes.added_to(stated)
+    old_data = {finding.host: OldData(DataState.NONE) for finding in findings if finding.has(NO_OLD_DATA)}
+    if any(finding.has(NO_WAY_BACK) for finding in findings):
+        old_data = dict.fromkeys(members, OldData(DataState.DAMAGED)) | old_data
+    old_data.update(stated.old_data)
+    return replace(
+        stated,
+        service=_service(findings, figures),
+        old_data=old_data,
+        loss=Loss.in_figures(figures),
+        newer_copies=_newer_copies(findings),
+        rollback=_rollback(findings, [old_data.get(name) for name in members]),
+    )
+
+
+def _service(findings: Sequence[Finding], figures: Mapping[str, Any]) -> Service | None:
+    for finding in findings:
+        if finding.check == RestoreNeeded.id() and finding.stakes:
+            return finding.stakes.service
+        if finding.check == RestoreNeeded.id() and finding.severity is Severity.WARNS:
+            return None if "hosts" in finding.data else Service.API
+    # A journal lacks the finding about a failing cluster. If no etcd has listed its keys, it was down.
+    return Service.DOWN if "why" in figures and "created" not in figures else None
+
+
+def _newer_copies(findings: Sequence[Finding]) -> tuple[str, ...]:
+    for finding in findings:
+        copies = finding.data.get("newer_copies")
+        if isinstance(copies, list):
+            return tuple(str(copy.get("source")) for copy in copies if isinstance(copy, dict))
+    return ()
+
+
+def _rollback(findings: Sequence[Finding], members: Sequence[OldData | None]) -> Rollback | None:
+    states = {data.state if data else None for data in members}
+    if states == {DataState.NONE}:
+        return Rollback.NO_DATA
+    if any(finding.has(NO_WAY_BACK) or finding.data.get("salvaged") for finding in findings):
+        return Rollback.DATA_DAMAGED
+    if any(finding.check == WayBack.id() for finding in to_read(findings)):
+        return Rollback.DOUBTFUL
+    return Rollback.POSSIBLE if findings else None

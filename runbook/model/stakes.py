@@ -1,0 +1,206 @@
+"""What a restore or a rollback puts at stake, and how that can get worse while a person waits.
+
+Each part can be unknown. What has become unknown is not worse, because a cluster that stops answering has gained
+nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import Any
+
+from runbook.base.plain_data import Form, Forms, from_plain, to_plain
+from runbook.base.text import listed, plural
+from runbook.base.untrusted import ParseError
+
+
+class Service(StrEnum):
+    """How much of the cluster works, from the least to the most. One that has started again empty is down."""
+
+    DOWN = "down"
+    ETCD = "etcd"
+    API = "api"
+
+
+class DataState(StrEnum):
+    """What a member's data directory has, from the least to the most."""
+
+    NONE = "none"
+    DAMAGED = "damaged"
+    READABLE = "readable"
+
+
+class Rollback(StrEnum):
+    """Whether the old data can come back once the restored API servers have started."""
+
+    POSSIBLE = "possible"
+    DOUBTFUL = "doubtful"
+    DATA_DAMAGED = "data-damaged"
+    NO_DATA = "no-data"
+
+
+def _rank(value: StrEnum) -> int:
+    return list(type(value)).index(value)
+
+
+@dataclass(frozen=True)
+class OldData:
+    """A member's data. ``directory`` changes if another directory is put in its place; "" if it is unknown."""
+
+    state: DataState
+    directory: str = ""
+
+    def is_new_since(self, earlier: OldData) -> bool:
+        """Return True if data was put back, mended or exchanged."""
+        if (
+            self.directory
+            and earlier.directory
+            and self.state is not DataState.NONE
+            and self.directory != earlier.directory
+        ):
+            return True
+        return _rank(self.state) > _rank(earlier.state)
+
+
+@dataclass(frozen=True)
+class Loss:
+    """The objects whose creation, change or deletion is undone, without Leases and events."""
+
+    created: int = 0
+    changed: int = 0
+    deleted: int = 0
+
+    @classmethod
+    def in_figures(cls, figures: Mapping[str, Any]) -> Loss | None:
+        """Return the counts of a finding or a journal's line; None if it has none."""
+        counts: list[Any] = [figures.get("created"), figures.get("changed", 0), figures.get("deleted", 0)]
+        return cls(*counts) if all(isinstance(count, int) for count in counts) else None
+
+    def exceeds(self, other: Loss | None) -> bool:
+        """Return True if any count is higher. Without other counts, each object is news."""
+        other = other or Loss()
+        return self.created > other.created or self.changed > other.changed or self.deleted > other.deleted
+
+    def __str__(self) -> str:
+        """What is lost, as the object of a sentence."""
+        parts = []
+        if self.created:
+            parts.append(plural(self.created, "object that was created", "objects that were created"))
+        if self.changed:
+            parts.append(f"the changes to {plural(self.changed, 'object')}")
+        if self.deleted:
+            parts.append(f"the deletion of {plural(self.deleted, 'object')}")
+        if len(parts) > 1:
+            return f"{listed(parts[:-1])}, and {parts[-1]}"
+        return parts[0] if parts else "no object"
+
+
+@dataclass(frozen=True)
+class Worsening:
+    """One way in which more is at stake. If data or a serving cluster has ``appeared``, it always needs consent."""
+
+    id: str
+    text: str
+    appeared: bool = False
+
+
+@dataclass(frozen=True)
+class Stakes:
+    """None and "" mean unknown, and so does a member that ``old_data`` lacks."""
+
+    hosts: tuple[str, ...] = ()
+    """The members whose data is replaced."""
+    source: str = ""
+    """The SHA-256 of the snapshot."""
+    service: Service | None = None
+    old_data: Mapping[str, OldData] = field(default_factory=dict)
+    loss: Loss | None = None
+    uncompared: int | None = None
+    """The objects in a running etcd that cannot be compared with the snapshot, such as another cluster's."""
+    outdated_by: str = ""
+    """The member that has taken writes since its data was copied to make the snapshot."""
+    newer_copies: tuple[str, ...] = ()
+    rollback: Rollback | None = None
+
+    @property
+    def is_final(self) -> bool:
+        """True if it is known that no rollback can bring old data back."""
+        return self.rollback in (Rollback.DATA_DAMAGED, Rollback.NO_DATA)
+
+    def worse_than(self, accepted: Stakes) -> list[Worsening]:
+        """Return what the person who accepted those stakes does not know. Another source is refused by a check."""
+        worse = [*self._appeared(accepted), *self._grown(accepted)]
+        if copies := [copy for copy in self.newer_copies if copy not in accepted.newer_copies]:
+            worse.append(Worsening("newer-copy", f"There is newer data in {listed(copies)}."))
+        if self.is_final and accepted.rollback and not accepted.is_final:
+            text = "No host has readable old data any more, so a rollback will be impossible."
+            worse.append(Worsening("rollback-lost", text))
+        return worse
+
+    def _appeared(self, accepted: Stakes) -> list[Worsening]:
+        worse = []
+        if self.service and accepted.service and _rank(self.service) > _rank(accepted.service):
+            text = "The cluster serves again." if self.service is Service.API else "etcd serves again."
+            worse.append(Worsening("serves-again", text, appeared=True))
+        hosts = []
+        for host, earlier in accepted.old_data.items():
+            if host in self.old_data and self.old_data[host].is_new_since(earlier):
+                hosts.append(host)
+        if hosts:
+            text = f"Data has appeared in etcd's directory on {listed(hosts)}, and the run replaces it."
+            worse.append(Worsening("data-appeared", text, appeared=True))
+        return worse
+
+    def _grown(self, accepted: Stakes) -> list[Worsening]:
+        worse = []
+        if self.loss and self.loss.exceeds(accepted.loss):
+            earlier = f"You had agreed to lose {accepted.loss}." if accepted.loss else "The loss had not been counted."
+            worse.append(Worsening("loss-grown", f"{earlier} Now you lose {self.loss}."))
+            if self.outdated_by:
+                text = f"The run's copy of the data is outdated, because etcd on {self.outdated_by} went on serving."
+                worse.append(Worsening("copy-outdated", text))
+        if self.uncompared and self.uncompared > (accepted.uncompared or 0):
+            text = f"The etcd that the run replaces has grown to {plural(self.uncompared, 'object')}."
+            worse.append(Worsening("loss-grown", text))
+        return worse
+
+    def added_to(self, accepted: Stakes) -> Stakes:
+        """Return what a person has accepted who has seen both. So a cluster that flaps causes only one question."""
+        old_data = dict(accepted.old_data)
+        for host, data in self.old_data.items():
+            if host not in old_data or data.is_new_since(old_data[host]):
+                old_data[host] = data
+        services = [service for service in (self.service, accepted.service) if service]
+        return Stakes(
+            hosts=self.hosts or accepted.hosts,
+            source=self.source or accepted.source,
+            service=max(services, key=_rank, default=None),
+            old_data=old_data,
+            loss=self.loss if self.loss and self.loss.exceeds(accepted.loss) else accepted.loss or self.loss,
+            uncompared=max(self.uncompared or 0, accepted.uncompared or 0) or None,
+            outdated_by=self.outdated_by or accepted.outdated_by,
+            newer_copies=tuple(dict.fromkeys((*accepted.newer_copies, *self.newer_copies))),
+            rollback=self.rollback or accepted.rollback,
+        )
+
+    def stored(self) -> dict[str, Any]:
+        """Return the form for the journal and for programs."""
+        return dict(to_plain(self, forms=FORMS))
+
+    @classmethod
+    def from_stored(cls, stored: object) -> Stakes | None:
+        """Return None for what cannot be read: an adopted journal is from a host."""
+        try:
+            stakes: Stakes = from_plain(cls, stored, [], forms=FORMS)
+        except ParseError:
+            return None
+        return stakes
+
+
+FORMS: Forms = {
+    Stakes: Form("hosts source service old_data loss uncompared outdated_by newer_copies rollback"),
+    OldData: Form("state directory"),
+    Loss: Form("created changed deleted"),
+}

@@ -1,0 +1,85 @@
+"""What a rollback that restores puts at stake: the writes since the data in place was put there."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+
+from runbook.base.errors import RunbookError
+from runbook.base.text import plural, stamp
+from runbook.checks.preflight.running_keys import listing, living, written
+from runbook.etcd_files.changes import Changes, by_kind
+from runbook.model.generation import OLD
+from runbook.model.plan import Plan
+from runbook.model.stakes import Loss, Service, Stakes
+from runbook.model.step import RunInputs, Target
+from runbook.model.transport import Hosts
+from runbook.operate.consent import Look
+from runbook.procedures.kept_data import restored_revision
+from runbook.runs.run_state import RunState
+
+
+@dataclass(frozen=True)
+class DiscardedWrites:
+    """The writes since the current data was put in place. None: could not be counted."""
+
+    revisions: int | None = None
+    objects: Changes | None = None
+    service: Service | None = None
+
+    @property
+    def loss(self) -> Loss | None:
+        """The counts. A list of keys does not show deletions."""
+        return Loss(len(self.objects.created), len(self.objects.changed)) if self.objects else None
+
+    def words(self) -> str:
+        """Return the sentences for the question."""
+        if self.revisions is None:
+            return "runbook could not count these writes."
+        if not self.revisions:
+            return "Nothing was written so far."
+        revisions = f"So far, etcd has made {plural(self.revisions, 'revision')}."
+        if self.objects is None:
+            return f"{revisions} runbook could not count the objects."
+        kinds = by_kind(self.objects.summary())
+        objects = f"These objects are affected: {kinds}." if kinds else "No object was created or changed."
+        return f"{revisions} {objects}\nLeases, events and deletions are not counted here, but are discarded too."
+
+
+def look(plan: Plan, bound: RunInputs, past: RunState, hosts: Hosts) -> Look:
+    """Return the stakes of replacing the data of the newest generation in ``past``."""
+    writes = count_discarded(plan, bound, past, hosts)
+    members = tuple(node.name for node in plan.members if node.name not in bound.absent)
+    return Look(Stakes(members, service=writes.service, loss=writes.loss), (), partial(_question, past, writes))
+
+
+def count_discarded(plan: Plan, bound: RunInputs, past: RunState, hosts: Hosts) -> DiscardedWrites:
+    """Return what clients wrote to the current data. Reads only. No answer is no reason to refuse the rollback."""
+    members = [Target(plan, bound, node) for node in plan.members if node.name not in bound.absent]
+    with suppress(RunbookError):
+        began = restored_revision(hosts, members, past.back, plan.restore.cluster.bump_revision)
+        running = []
+        for (answer,) in hosts.ask({n.name: [listing(n)] for n in members}).values():
+            member = living(answer) if answer.ok else None
+            if member and member.revision:
+                running.append(member)
+        service = Service.ETCD if any(member.has_leader for member in running) else Service.DOWN
+        newest = max(running, key=lambda member: member.revision, default=None)
+        if not (began and newest and newest.revision >= began):
+            return DiscardedWrites(service=service)
+        return DiscardedWrites(newest.revision - began, written(newest, began) if newest.whole else None, service)
+    return DiscardedWrites()
+
+
+def _question(past: RunState, writes: DiscardedWrites) -> str:
+    returning = past.back.outgoing
+    since = stamp(past.outage_to.isoformat()) if past.outage_to else "the API servers were started"
+    lines = [
+        f"{'Roll back' if returning == OLD else 'Return'} to the {returning} data?",
+        f"All writes to the cluster since {since} are discarded.",
+        writes.words(),
+        "The API is down while the data is swapped.",
+        f"The {past.back.incoming} data is kept on each host until `runbook finish`.",
+    ]
+    return "\n".join(lines)

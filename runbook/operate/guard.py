@@ -1,0 +1,95 @@
+"""The guard before data is given up: compare what is at stake with what was accepted, and journal both."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from runbook.base import process
+from runbook.base.errors import Halted
+from runbook.checks.preflight.data_loss import WhatIsLost
+from runbook.engine.live_run import LiveRun
+from runbook.guidance import stakes as run_stakes
+from runbook.guidance.findings import in_the_way
+from runbook.model.events import Event
+from runbook.model.finding import Finding
+from runbook.model.reason import MORE_AT_STAKE
+from runbook.model.stakes import Stakes, Worsening
+from runbook.operate import newer_writes, second_look
+from runbook.operate.checking import Checking
+from runbook.operate.consent import Consent, Look
+
+
+class Guard:
+    """The guard of one engine. It acts once, and never in an outage."""
+
+    def __init__(self, live: LiveRun, checks: Checking, consent: Consent) -> None:
+        self._live = live
+        self._checks = checks
+        self._consent = consent
+        self._has_acted = False
+
+    def before_locking(self) -> None:
+        """Journal at once what a run without a prompt has accepted, in case it is cut off under the lock."""
+        if self._is_unprompted_start() and not self._consent.ask:
+            self.reconsider()
+
+    def reconsider(self) -> Sequence[Finding]:
+        """Return findings; if one blocks, the preparation must be undone. Raises Halted if consent is missing."""
+        if self._has_acted:
+            return ()
+        self._has_acted = True
+        live = self._live
+        if not second_look.is_due(live.past):
+            return ()
+        look = self._look()
+        if live.plan.repair or in_the_way(look.findings):
+            return look.findings
+        consent = self._consent
+        if consent.accepted is None and not self._is_unprompted_start():
+            consent.accepted = run_stakes.accepted(live.past)
+        worse = consent.worse(look.stakes)
+        covered = consent.covers(look.stakes)
+        if covered and (consent.yes or consent.accepted is None):
+            consent.accept(look.stakes)
+        self._record(look.stakes, worse)
+        if covered:
+            return ()
+        saw = " ".join(["more is at stake than was accepted.", *(change.text for change in worse)])
+        if consent.shown is not None and not process.terminal_lost():
+            # A new run holds no lock while its next prompt waits.
+            consent.outgrown = True
+            return [WhatIsLost().blocks("", saw, "start the run again, and read the new summary")]
+        if newer_writes.promises_all_writes(live.plan) and any(change.id == "copy-outdated" for change in worse):
+            return ()  # the first step of the outage refuses, and no --yes changes that
+        raise self._halt(saw)
+
+    def _is_unprompted_start(self) -> bool:
+        """`run --yes` and `run --approve` accept what their own checks find."""
+        return self._checks.is_fresh and run_stakes.AT_THE_PROMPT not in self._live.past.header
+
+    def _look(self) -> Look:
+        """Ask the hosts only if nothing else has done that since the last wait."""
+        live = self._live
+        look = self._consent.latest
+        if self._checks.is_current and (look is None or in_the_way(look.findings)):
+            findings = self._checks.findings
+            return Look(run_stakes.of_plan(live.plan, live.bound, findings), findings)
+        look = look or second_look.look(live.approved, live.bound, live.past, live.hosts)
+        if not (live.back.number or self._checks.is_current):
+            self._checks.take(look.findings)
+        return look
+
+    def _record(self, stakes: Stakes, worse: Sequence[Worsening]) -> None:
+        fields: dict[str, object] = {
+            "stakes": stakes.stored(),
+            "accepted": (self._consent.accepted or Stakes()).stored(),
+            "worse": [{"id": change.id, "text": change.text} for change in worse],
+        }
+        if self._live.back.number:
+            fields["generation"] = self._live.back.number
+        self._live.journal.append(Event.STAKES, fields)
+
+    def _halt(self, why: str) -> Halted:
+        live = self._live
+        live.run.go("stick" if live.back.number else "halt", why, MORE_AT_STAKE)
+        return Halted(f"halted before the outage, because {why}", reference="more-at-stake", **live.situation())

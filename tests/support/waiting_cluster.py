@@ -1,0 +1,115 @@
+"""A cluster that changes while a person waits. The real commands run on fake hosts, with the real checks that age."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from types import SimpleNamespace
+from unittest import mock
+
+from runbook.base.errors import UsageError
+from runbook.checks.preflight import rollback_requirements
+from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
+from runbook.checks.runner import inspect
+from runbook.cluster import key_listing
+from runbook.model.step import Result, Target
+from runbook.operate.operation import EtcdOperation
+from runbook.procedures.replay import replay_run
+from runbook.runs.directory import all_runs
+from runbook.runs.run_state import RunState
+from tests.fake.desk import Desk
+from tests.fake.machine import FakeHost
+from tests.support import healthy_cluster as healthy
+from tests.support.patching import everywhere
+
+REAL = SimpleNamespace(inspect=inspect)
+"""A desk replaces that function in every module."""
+
+
+@dataclass
+class WaitingCluster:
+    """The person says yes ``agrees`` times, and ``meanwhile`` happens during each of these prompts."""
+
+    desk: Desk
+    serves: bool = True
+    directory: str = "1.1"
+    """The inode and birth of each member's data; "" if there is none."""
+    revision: int = healthy.LIVING
+    agrees: int = 0
+    meanwhile: Callable[[], object] = lambda: None
+    prompts: list[str] = field(default_factory=list)
+
+    def __post_init__(self) -> None:
+        desk = self.desk
+        self.source = desk.home / "s.db"
+        self.source.write_text("s")
+        desk.plan_path.write_text(desk.plan_path.read_text().replace("/s.db", str(self.source)))
+        desk.world.new_objects = 20
+        everywhere(desk.patch, "runbook.operate.checking.inspect", self._inspect)
+        list_keys = FakeHost._list_keys
+
+        def unless_down(host, args, out, err):
+            return (yield from list_keys(host, args, out, err)) if self.serves else 1
+
+        desk.patch.setattr(FakeHost, "_list_keys", unless_down)
+
+    def give_a_terminal(self) -> None:
+        everywhere(self.desk.patch, "runbook.cli.run.confirm", lambda *_, **__: self._answer)
+        for command in ("resume", "rollback"):
+            self.desk.patch.setattr(f"runbook.cli.{command}.sys", mock.Mock())
+
+    def write(self) -> None:
+        self.desk.world.new_objects += 50
+
+    def interrupt(self, step: str, *command: str) -> None:
+        """Type a command, and press Ctrl-C before that step."""
+        before = EtcdOperation.before
+
+        def interrupting(operation, upcoming):
+            if upcoming.id() == step:
+                raise KeyboardInterrupt
+            before(operation, upcoming)
+
+        with mock.patch.object(EtcdOperation, "before", interrupting):
+            self.desk.type(*command, code=130)
+
+    @property
+    def past(self) -> RunState:
+        return replay_run(all_runs()[0])
+
+    def _answer(self, prompt: str) -> None:
+        self.prompts.append(" ".join(prompt.split()))
+        if len(self.prompts) > self.agrees:
+            raise UsageError("declined", reference="not-confirmed")
+        self.meanwhile()
+
+    def _inspect(self, checks, plan, bound, *_, **__):
+        if checks.name != "preflight" or not (plan.snapshot.node or self.source.exists()):
+            return []
+        targets = [Target(healthy.PLAN, healthy.BOUND, node) for node in healthy.NODES]
+        hosts = healthy.FakeHosts(healthy.PLAN, [self._reply])
+        ageing = checks.only(lambda check: check.ages)
+        findings = REAL.inspect(
+            ageing, healthy.bumped(healthy.PLAN, 10**6), healthy.BOUND, hosts, targets, healthy.FakeClock()
+        )
+        if any(isinstance(check, SnapshotWhole) for check in checks):  # the fake's snapshot is no database
+            sha256 = hashlib.sha256(self.source.read_bytes()).hexdigest()
+            whole = replace(SnapshotWhole().ok("", "whole"), value=sha256)
+            findings.append(SnapshotWhole().changed(bound, "", "s.db", sha256) or whole)
+        return findings
+
+    def _reply(self, _, command, usual):
+        words = healthy.plain(command)
+        if rollback_requirements.FAULT in words:
+            return Result(0, "" if self.directory else rollback_requirements.NO_DATA)
+        if rollback_requirements.LOOK in words:
+            return Result(0, f"{usual.out}directory {self.directory}\n")
+        if key_listing.LIST in words:
+            rows = [f"configmaps 99 99 default/new-{number}" for number in range(self.desk.world.new_objects)]
+            return Result(0, healthy.listing(lambda lines: lines.extend(rows)) if self.serves else "plain\nfailed\n")
+        if "etcdctl" in words or "kubectl" in words:
+            if not self.serves:
+                return Result(1, err="connection refused")
+            return replace(usual, out=usual.out.replace(str(healthy.LIVING), str(self.revision)))
+        return usual

@@ -1,0 +1,51 @@
+"""The comparison of a member's last keys with the snapshot, on fixed copies: "nothing" needs the proof."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from runbook.members.recovery.at_the_stop import compared, stored_keys
+from tests.support.snapshot_file import keyspace, snapshot
+
+OLD, BRIEF, AFTER, LATE = (b"/registry/configmaps/a/" + name for name in (b"old", b"brief", b"after", b"late"))
+HISTORY = [(2, OLD, b"v"), (3, BRIEF, b"v"), (4, BRIEF, None), (5, OLD, b"w"), (6, LATE, b"v")]
+COMPACTED = HISTORY[3:]
+
+
+@pytest.fixture
+def keys(tmp_path):
+    def read(history):
+        path = tmp_path / "copy.db"
+        path.write_bytes(snapshot(keyspace(history)))
+        with path.open("rb") as file:
+            return stored_keys(file)
+
+    return read
+
+
+@pytest.mark.parametrize(
+    ("member", "restored", "created", "changed", "is_doubtful"),
+    [
+        pytest.param(HISTORY, HISTORY, [], [], False, id="the same"),
+        pytest.param([*HISTORY, (7, AFTER, b"v")], HISTORY, [AFTER], [], False, id="ahead"),
+        pytest.param(HISTORY[:2], HISTORY, [], [], False, id="behind, with an object that was deleted later"),
+        pytest.param(HISTORY[:4], COMPACTED, [], [], False, id="behind, after the compaction"),
+        pytest.param([HISTORY[0], (3, AFTER, b"v")], HISTORY, [AFTER], [], False, id="a revision used again"),
+        pytest.param([HISTORY[0], (3, OLD, b"x")], HISTORY, [], [OLD], False, id="used again for a change"),
+        pytest.param([HISTORY[0], (3, AFTER, b"v")], COMPACTED, [AFTER], [OLD], True, id="the proof is compacted"),
+    ],
+)
+def test_what_the_snapshot_lacks(keys, member, restored, created, changed, is_doubtful):
+    loss = compared("m1", keys(member), keys(restored))
+    assert (list(loss.changes.created), list(loss.changes.changed)) == (created, changed)
+    assert bool(loss.doubt) == is_doubtful
+
+
+@pytest.mark.parametrize(
+    ("index", "revision", "was_restored"), [(50, 6, False), (60, 9, False), (4, 6, True), (60, 10**9, True)]
+)
+def test_data_from_a_later_restore_is_recognised(keys, index, revision, was_restored):
+    restored = replace(keys(HISTORY), index=50)
+    assert compared("m1", replace(restored, index=index, revision=revision), restored).was_restored == was_restored

@@ -1,0 +1,70 @@
+"""The result is counted from what was replaced, and `finish` names kept data with writes that nobody was told of."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from runbook.operate.final_count import Counting
+from tests.fake.desk import Desk
+from tests.support.waiting_cluster import WaitingCluster
+
+pytestmark = pytest.mark.slow
+
+
+def counted(created, member="m1", why=""):
+    return {"created": created, "changed": 0, "deleted": 0, "member": member, "why": why}
+
+
+@pytest.fixture
+def desk(tmp_path, monkeypatch):
+    """The checks find 20 new objects."""
+    return WaitingCluster(Desk(tmp_path, monkeypatch)).desk
+
+
+def disks_show(desk, *counts):
+    """The fake hosts have no databases, so each count gets the next of these results."""
+    results = iter(counts)
+    desk.patch.setattr("runbook.operate.operation.Counting", lambda live, _: Counting(live, desk.home))
+    desk.patch.setattr("runbook.operate.final_count.final_count", lambda *_: next(results))
+
+
+def lost(desk):
+    return json.loads(desk.type("status", "--output=json").out)["lost"]
+
+
+@pytest.mark.parametrize(
+    ("with_m3", "created", "is_named"),
+    [
+        (counted(20), 20, False),
+        (counted(100, "m3"), 100, True),
+        (counted(20, why="writes that only m3 had"), 20, True),
+        ({"failed": True, "why": "no answer"}, 20, True),
+    ],
+    ids=["nothing", "new writes", "other data", "unread"],
+)
+def test_a_member_that_returns_is_counted(desk, with_m3, created, is_named):
+    disks_show(desk, counted(20), with_m3)
+    desk.silent = {"m3"}
+    desk.restore("--without", "m3")
+    desk.silent = set()
+    desk.type("resume", "--output=json")
+    assert lost(desk)["created"] == created
+    lines = desk.type("finish", "--yes").err.splitlines()
+    assert any("m3" in line and "only copy" in line for line in lines) == is_named
+
+
+def test_each_rollback_counts_what_it_has_discarded(desk):
+    disks_show(desk, counted(30), counted(200), counted(7))
+    desk.restore()
+    desk.type("rollback", "--discard-writes", "--output=json")
+    assert lost(desk)["created"] == 200
+    for words in (["status"], ["report"], ["report", "--output=html"], ["finish"]):
+        typed = desk.type(*words, code=None)
+        assert "200 objects" in " ".join((typed.out + typed.err).split())
+    desk.type("rollback", "--to-restored", "--discard-writes")
+    assert (lost(desk)["created"], lost(desk)["discarded"]["created"]) == (30, 7)
+    warnings = desk.type("finish", "--yes").err
+    assert "30 objects" in warnings
+    assert "200 objects" not in warnings

@@ -1,0 +1,230 @@
+"""What was accepted is what runs: each wait for a person, crossed with each change of the cluster.
+
+A rollback has no source file, and replaces only data that the run has put in place. The wait for an absent member ends
+after the outage, so its row is about the result: see test_untold_writes.py.
+"""
+
+from __future__ import annotations
+
+import pytest
+
+from runbook.checks.runner import inspect
+from runbook.guidance import stakes
+from runbook.model.check import Check
+from runbook.model.finding import Severity
+from runbook.model.step import Target
+from runbook.operate.guard import Guard
+from runbook.procedures.registry import RESTORE
+from runbook.runs.directory import all_runs
+from tests.fake.desk import Desk
+from tests.fake.hosts import FakeHosts
+from tests.support import healthy_cluster as healthy
+from tests.support.waiting_cluster import WaitingCluster
+
+pytestmark = pytest.mark.slow
+
+ROLLBACK = ("rollback", "--discard-writes")
+CHANGES = {
+    "nothing": ({}, lambda cluster: None),
+    "goes down": ({}, lambda cluster: setattr(cluster, "serves", False)),
+    "new writes": ({}, WaitingCluster.write),
+    "serves again": ({"serves": False}, lambda cluster: setattr(cluster, "serves", True)),
+    "data put back": ({"serves": False, "directory": ""}, lambda cluster: setattr(cluster, "directory", "2.2")),
+    "data exchanged": ({"serves": False}, lambda cluster: setattr(cluster, "directory", "2.2")),
+    "source rewritten": ({}, lambda cluster: cluster.source.write_text("another")),
+    "bump outgrown": ({}, lambda cluster: setattr(cluster, "revision", 10**7)),
+}
+"""How the cluster begins, and what happens during the wait."""
+EXIT_CODES = {
+    "nothing": (0, 0),
+    "goes down": (0, 0),
+    "new writes": (2, 0),
+    "serves again": (2, 4),
+    "data put back": (2, 4),
+    "data exchanged": (2, 4),
+    "source rewritten": (3, 3),
+    "bump outgrown": (3, 3),
+}
+"""For a person who declines any further question, and without a terminal."""
+OF_CLIENTS = ("nothing", "goes down", "new writes", "serves again")
+
+
+def prompt(cluster):
+    return ("run", str(cluster.desk.plan_path))
+
+
+def halt(cluster, step="StopApiServers"):
+    cluster.interrupt(step, "run", str(cluster.desk.plan_path), "--yes")
+    return ("resume",)
+
+
+def halt_under_the_lock(cluster):
+    return halt(cluster, "SaveManifests")
+
+
+def adoption(cluster):
+    """The other machine has the journal, but not the snapshot."""
+    halt(cluster)
+    cluster.source.unlink()
+    with all_runs()[0].locked() as journal:
+        journal.epoch += 1
+        journal.append("adopted", {"holder": "colleague", "from": "m1"})
+    return ("resume",)
+
+
+def halt_of_a_release(cluster):
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Guard, "reconsider", lambda _: ())
+        return halt(cluster)
+
+
+def rollback_prompt(cluster):
+    cluster.desk.restore()
+    return ROLLBACK
+
+
+def rollback_halt(cluster):
+    cluster.desk.restore()
+    cluster.interrupt("StopApiServers", *ROLLBACK)
+    return ("resume",)
+
+
+WAITS = {
+    prompt: tuple(CHANGES),
+    halt: tuple(CHANGES),
+    halt_under_the_lock: ("new writes", "serves again", "source rewritten"),
+    adoption: ("new writes", "serves again", "data put back", "source rewritten"),
+    halt_of_a_release: (*OF_CLIENTS, "data put back"),
+    rollback_prompt: OF_CLIENTS,
+    rollback_halt: OF_CLIENTS,
+}
+
+
+def cells():
+    for wait, changes in WAITS.items():
+        for change in changes:
+            yield wait, change, "terminal"
+            if wait not in (prompt, rollback_prompt):
+                yield wait, change, "script"
+
+
+@pytest.fixture
+def desk(tmp_path, monkeypatch):
+    return Desk(tmp_path, monkeypatch)
+
+
+def data_in_place(desk):
+    return [host.lineage() for host in desk.world.hosts.values()]
+
+
+@pytest.mark.parametrize(("wait", "change", "where"), list(cells()))
+def test_each_wait_with_each_change(desk, wait, change, where):
+    beginning, happen = CHANGES[change]
+    cluster = WaitingCluster(desk, **beginning)
+    command = wait(cluster)
+    if wait in (prompt, rollback_prompt):
+        cluster.agrees = 1
+        cluster.meanwhile = lambda: happen(cluster)
+    else:
+        happen(cluster)
+    if where == "terminal":
+        cluster.give_a_terminal()
+    code = EXIT_CODES[change][where == "script"]
+    data = data_in_place(desk)
+    journals = [run.lines() for run in all_runs()]
+
+    typed = desk.type(*command, code=code)
+
+    assert (data_in_place(desk) != data) == (code == 0)
+    assert all("kube-apiserver" in host.containers for host in desk.world.hosts.values())
+    assert len(cluster.prompts) == cluster.agrees + (code == 2)
+    if change == "new writes":
+        assert "70 objects" in (cluster.prompts[-1] if where == "terminal" else " ".join(typed.err.split()))
+    if code == 2 and journals:
+        assert [run.lines() for run in all_runs()] == journals
+    if code == 4:
+        (result,) = desk.results(desk.type("resume", "--output=json", code=4))
+        assert result["reference"] == "more-at-stake"
+        desk.type(*result["next"][1].split()[1:])
+        assert data_in_place(desk) != data
+
+
+@pytest.mark.parametrize("wait", [prompt, halt, rollback_prompt])
+def test_a_busy_cluster_causes_two_questions(desk, wait):
+    cluster = WaitingCluster(desk, agrees=9)
+    command = wait(cluster)
+    cluster.write()
+    cluster.meanwhile = cluster.write
+    cluster.give_a_terminal()
+    assert "170 objects" in " ".join(desk.type(*command).err.split())
+    assert len(cluster.prompts) == 2
+
+
+def test_data_that_appears_after_the_second_question_still_needs_consent(desk):
+    cluster = WaitingCluster(desk, agrees=2)
+    changes = iter([cluster.write, lambda: setattr(cluster, "directory", "2.2")])
+    cluster.meanwhile = lambda: next(changes)()
+    cluster.give_a_terminal()
+    desk.type(*prompt(cluster), code=2)
+    assert len(cluster.prompts) == 3
+
+
+def test_an_answer_at_a_resume_is_remembered(desk):
+    cluster = WaitingCluster(desk, agrees=1)
+    halt(cluster)
+    cluster.write()
+    cluster.give_a_terminal()
+    cluster.interrupt("StopApiServers", "resume")
+    desk.type("resume")
+    assert stakes.accepted(cluster.past).loss.created == 70
+
+
+def test_an_outage_that_has_begun_is_not_held_up(desk):
+    cluster = WaitingCluster(desk, serves=False, directory="")
+    halt(cluster, "StopEtcd")
+    cluster.serves = True
+    cluster.source.write_text("another")
+    cluster.give_a_terminal()
+    desk.type("resume")
+    assert not cluster.prompts
+
+
+@pytest.mark.parametrize("comes_back", [False, True])
+def test_the_result_offers_a_rollback_if_the_data_came_back(desk, comes_back):
+    cluster = WaitingCluster(desk, serves=False, directory="")
+    halt(cluster)
+    cluster.directory = "2.2" if comes_back else ""
+    result = desk.type("resume", "--yes").out
+    assert ("runbook rollback" in result) == comes_back
+    assert "damaged" not in result
+
+
+def test_the_guard_adds_no_round_trip_to_a_run_and_two_to_a_rollback(desk, monkeypatch):
+    ask = FakeHosts.ask
+    reconsider = Guard.reconsider
+    trips = []
+    added = []
+
+    def counting(guard):
+        before = len(trips)
+        findings = reconsider(guard)
+        added.extend([guard._live.past.in_outage] * (len(trips) - before))
+        return findings
+
+    monkeypatch.setattr(FakeHosts, "ask", lambda hosts, asks: trips.append(asks) or ask(hosts, asks))
+    monkeypatch.setattr("runbook.operate.checking.inspect", lambda *_: trips.append("checks") or [])
+    monkeypatch.setattr(Guard, "reconsider", counting)
+    desk.restore()
+    assert added == []
+    desk.type(*ROLLBACK)
+    assert added == [False, False]
+
+
+def test_the_checks_that_age_share_the_round_trips_under_the_lock():
+    def round_trips(wanted):
+        hosts = healthy.FakeHosts(healthy.PLAN)
+        targets = [Target(healthy.PLAN, healthy.BOUND, node) for node in healthy.NODES]
+        inspect(RESTORE.first_checks.only(wanted), healthy.PLAN, healthy.BOUND, hosts, targets, healthy.FakeClock())
+        return len(hosts.asked)
+
+    assert round_trips(Check.is_repeated) == round_trips(lambda check: check.severity is not Severity.WARNS)
