@@ -17,7 +17,6 @@ from runbook.checks.surveyed import Surveyed, examined, looked
 from runbook.cluster import etcd
 from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.hosts.commands import is_member
-from runbook.hosts.parallel import Fleet
 from runbook.members.recovery.account import BUILT_EARLIER
 from runbook.members.recovery.disks import host_disks
 from runbook.model.check import Answers, heard
@@ -125,7 +124,7 @@ class Bump(Surveyed, id="Bump"):
         if not plan.restore.cluster.bump_may_grow or answering(answers) or _on_disks(plan):
             return 0
         nodes = [Target(plan, bound, node) for node in STATUS.of(answers)]
-        if not (nodes and isinstance(hosts, Fleet)):
+        if not nodes:
             return 0
         with host_disks(nodes) as disks:
             return max((disk.revision for disk in disks if disk.settled and disk.revision <= HIGHEST), default=0)
@@ -146,6 +145,7 @@ class Bump(Surveyed, id="Bump"):
             bump = max(bump, billions(highest, snapshot))
             saw = f"the cluster has reached revision {highest}, so the bump grows to {bump}"
             yield self.warns("", saw, "no action needed: the plan names no bump", {**NO_ACTION, GROWN: bump})
+            return
         restored = snapshot + bump
         if bump == 0:
             do = "set spec.cluster.bumpRevision: 1000000000 in the plan"
