@@ -53,16 +53,15 @@ def bound_plan(run: runs.Run, past: RunState, typed: str, *, settings: bool = Tr
             means="a run can continue only with its approved plan",
             next=lost_plan.edited(run, past, typed),
         )
-    plan = planfile.load(run.plan_path, base=base)
+    plan = with_grown_bump(planfile.load(run.plan_path, base=base), past)
     if not settings:  # the responder has just named a file with settings
         pass
     elif not past.settings_base:
         plan = local_checks.held_back(plan, past)
     else:
         _as_journalled(run, past)
-        newer = planfile.load(run.settings_path, base=Path(past.settings_base))
+        newer = with_grown_bump(planfile.load(run.settings_path, base=Path(past.settings_base)), past)
         plan = local_checks.held_back(_with_settings(plan, newer), past)
-    plan = with_grown_bump(plan, past)
     # "" if the last engine ended before its first checks did. Nothing was changed then, and the next engine determines
     # it.
     sha256 = _required(run, header, "snapshot_sha256") or ("" if plan.repair else RunInputs.sha256)

@@ -67,10 +67,10 @@ class Consent:
         lines = [look.question()]
         if self.accepted and (worse := self.worse(look.stakes)):
             lines += ["", *Screen.current().wrapped(" ".join([MORE, *(change.text for change in worse)]))]
-        self.questions += 1
-        if self.questions >= QUESTIONS:
+        if self.questions + 1 >= QUESTIONS:
             lines.append(LAST)
         self.ask(visible("\n".join(lines)))
+        self.questions += 1  # one that nobody has answered does not count
         self.accept(look.stakes)
 
     def settle(self, look_again: Callable[[], Look]) -> None:

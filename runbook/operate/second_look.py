@@ -5,11 +5,12 @@ from __future__ import annotations
 import hashlib
 import sys
 from collections.abc import Callable, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import replace
 from functools import partial
 
 from runbook.base.clock import RealClock
+from runbook.base.errors import TerminalClosed
 from runbook.checks.preflight.rollback_requirements import WayBack
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
 from runbook.guidance import stakes
@@ -50,7 +51,8 @@ def ask_if_worse(consent: Consent, plan: Plan, bound: RunInputs, past: RunState,
     """Ask before a run continues. No engine has started, so a person who declines leaves the run as it was."""
     if consent.ask and is_due(past) and not (plan.repair or plan.fresh_hosts or missing_files(plan)):
         consent.accepted = stakes.accepted(past)
-        consent.settle(partial(connected, look, plan, bound, past, without))
+        with suppress(TerminalClosed):  # the guard then records a halt, of which the webhooks are told
+            consent.settle(partial(connected, look, plan, bound, past, without))
 
 
 def connected(looking: Looking, plan: Plan, bound: RunInputs, past: RunState, without: Sequence[str]) -> Look:

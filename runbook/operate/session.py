@@ -12,7 +12,7 @@ from typing import Any
 from runbook import __version__
 from runbook.base import debug_log
 from runbook.base.clock import RealClock
-from runbook.base.errors import Halted, Interrupted, RunbookError, TerminalClosed, Unverified
+from runbook.base.errors import Halted, Interrupted, RunbookError, Unverified
 from runbook.base.process import polite_end
 from runbook.base.redaction import redact
 from runbook.engine.context import RunContext
@@ -91,9 +91,6 @@ def carry_out(on: EngineSession, work: Callable[[Engine, Journal], None]) -> Run
         try:
             with _engine(on, procedure, progress) as engine, telling_of_undos(engine):
                 work(engine, journal)
-        except TerminalClosed as error:
-            past = _record_halt(journal, "the run has a question, but its terminal was closed")
-            failure = Halted(error.message, reference="terminal-closed", **next_steps.describe(past, run.id))
         except RunbookError as error:
             failure = error
         except KeyboardInterrupt:
@@ -164,17 +161,12 @@ def _may_log_in(plan: Plan, run: runs.Run, journal: Journal) -> None:
         raise Halted(message, reference="login-files-missing", **next_steps.remembered(past, run.id))
 
 
-def _record_halt(journal: Journal, why: str) -> RunState:
-    """Journal a halt that did not come from the engine, and return the run's state."""
+def _interrupted(run: runs.Run, journal: Journal) -> Interrupted:
     past = replay(journal.lines)
     if past.state in UNDER_WAY:
         with contextlib.suppress(Halted):  # disk full: the run can be resumed without this line
-            journal.append(Event.STATE, {"from": past.state, "to": "halted", "why": why})
-    return replay(journal.lines)
-
-
-def _interrupted(run: runs.Run, journal: Journal) -> Interrupted:
-    past = _record_halt(journal, "interrupted")
+            journal.append(Event.STATE, {"from": past.state, "to": "halted", "why": "interrupted"})
+        past = replay(journal.lines)
     return Interrupted(
         "interrupted; commands already started on the hosts keep running",
         reference="interrupted",

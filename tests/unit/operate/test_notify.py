@@ -11,14 +11,15 @@ from collections.abc import Iterator
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
-from runbook.base.errors import Halted, TerminalClosed
+from runbook.base import process
+from runbook.base.errors import Halted
 from runbook.base.waits import WAITS
+from runbook.cli.confirm import confirm
 from runbook.model.finding import Finding, Severity
-from runbook.model.step import Step
-from runbook.operate.operation import EtcdOperation
 from runbook.procedures.replay import replay
 from runbook.runs.directory import Run, all_runs
 from runbook.runs.journal import Journal
@@ -28,6 +29,7 @@ from tests.fake.desk import Desk
 from tests.fake.hosts import EngineKilled, Fuse
 from tests.fake.world import FakeHost
 from tests.patience import patient
+from tests.support.waiting_cluster import WaitingCluster
 from tests.support.webhook_server import SECRET, Hook, accepting, refusing, serving, silent
 from tests.waits import set_waits
 
@@ -93,18 +95,25 @@ def test_a_run_that_is_killed_and_resumed_tells_of_its_outage_once(desk: Desk, h
     assert hook.events == ["outage", "complete"]
 
 
-def test_a_question_for_a_closed_terminal_is_a_halt(desk: Desk, hook: Hook) -> None:
-    def ask(_: EtcdOperation, step: Step) -> None:
-        if step.id() == "RestoreAside":
-            raise TerminalClosed("nobody answers", reference="terminal-closed")
+@pytest.mark.parametrize("answers", [0, 1])
+def test_a_question_for_a_closed_terminal_is_a_halt(desk: Desk, hook: Hook, answers: int) -> None:
+    cluster = WaitingCluster(desk)
+    cluster.interrupt("StopApiServers", "run", str(desk.plan_path), "--yes")
+    cluster.write()
+    cluster.give_a_terminal()
+    hook.posts.clear()
+    typed = iter(["yes"] * answers)
 
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(EtcdOperation, "before", ask)
-        run = desk.restore(code=4)
-    assert replay(run.lines()).state == "halted"
+    def answer() -> str | None:
+        cluster.write()
+        return next(typed, None)
+
+    desk.patch.setattr("runbook.cli.resume.confirm", confirm)
+    desk.patch.setattr("runbook.cli.confirm.sys", Mock())
+    desk.patch.setattr(process, "read_answer", answer)
+    desk.type("resume", code=4)
     assert hook.events == ["halted"]
-    desk.type("resume")
-    assert hook.events == ["halted", "outage", "complete"]
+    assert all("kube-apiserver" in host.containers for host in desk.world.hosts.values())
 
 
 def test_a_halted_run_in_the_format_for_slack(desk: Desk, hook: Hook) -> None:
