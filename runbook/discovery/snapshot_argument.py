@@ -181,7 +181,7 @@ def _parsed(word: str, again: Callable[[str], str], for_triage: bool) -> Named:
     word = through_store(with_fixed_times(word, datetime.now(UTC)), Path.cwd())
     if for_triage and word.startswith("file:///") and not os.path.isdir(f"{unquote(word[7:])}/member"):
         word = word.rstrip("/")  # the slash would make it a data directory
-    elif for_triage and "?" not in word and word.partition("://")[0] in OBJECTS and is_store(word):
+    elif "?" not in word and word.partition("://")[0] in OBJECTS and is_store(word):
         word = f"{word.rstrip('/')}?{LATEST}"
     place, mark, query = word.partition("?")
     if "://" not in word and ("until=" in query or os.path.isdir(f"{place}/member")):

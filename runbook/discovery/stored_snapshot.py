@@ -41,7 +41,7 @@ def store_at(url: str, seen: Sequence[HostFacts]) -> Iterator[Store]:
     nodes = tuple(replace(s.node, name=s.label, paths=s.setup.paths) for s in seen if not s.silent)
     store = open_store(StoreLocation(url), Plan("init", nodes) if nodes else None)
     store.plan = ""
-    with contextlib.closing(store) if isinstance(store, HostFiles) else contextlib.nullcontext():
+    with contextlib.closing(store) if isinstance(store, HostFiles) else contextlib.nullcontext(), store.one_listing():
         yield store
 
 
@@ -78,13 +78,15 @@ def _looked_up(url: str, seen: Sequence[HostFacts], with_log: bool) -> Source:
     except (StoreTrouble, TimeoutError) as error:
         why = str(error) or f"no answer within {STORE_TIMEOUT:g} s"
         is_gone = isinstance(error, NoneFits) or getattr(error, "reason", "") == NO_DIRECTORY
+        if with_log and not (reference.name or is_gone):  # nothing has shown that the store has no log
+            url = f"{reference.place_url}?latest"
         state = None if reference.name else StoreState(reference.place_url, trouble="" if is_gone else why)
         return Source(url, damage=f"{url} was not checked: {why}", store=state, absent=is_gone)
 
 
 def _of_hosts(url: str, store: Store, reference: Reference, seen: Sequence[HostFacts], with_log: bool) -> Source:
     """In a store that clusters share, look only at the snapshots with the hosts' CAs."""
-    listed = catalogue.read(store, datetime.now(UTC))
+    listed = catalogue.read_newest(store, datetime.now(UTC), reference.moment)
     name = cluster_names.of_hosts(listed.items, fingerprints_of(seen))
     own = cluster_names.of_cluster(listed.items, name)
     if own is not None:
@@ -132,7 +134,8 @@ def _strange_owner(store: Store, name: str) -> str:
 
 def _failed(listed: catalogue.Catalogue) -> str:
     """Name the newest snapshot if it is unusable. One that lacks only its sidecar may be on its way."""
-    last = max(listed.items, key=lambda item: item.sidecar.taken if item.sidecar else item.entry.at, default=None)
+    dated = [item for item in listed.items if not item.misdated]
+    last = max(dated, key=lambda item: item.sidecar.taken if item.sidecar else item.entry.at, default=None)
     if last and not last.entry.size:
         return f"{last.name} (the file is empty)"
     return f"{last.name} ({last.why})" if last and last.sidecar and last.why else ""

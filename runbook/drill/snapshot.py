@@ -221,7 +221,7 @@ def _recent(drill: Drill, store: Store, record: Record) -> list[Sidecar]:
     A restore skips those that are damaged, truncated or missing. A drill must report them.
     """
     listed = catalogue.read(store, record.began)
-    every = [*(item.sidecar for item in listed.items if item.sidecar), *listed.orphans]
+    every = [*(item.sidecar for item in listed.items if item.sidecar and not item.misdated), *listed.orphans]
     own = [one for one in every if (one.verified or one.damaged) and not one.suspect]
     own.sort(key=lambda one: (one.taken, one.name), reverse=True)
     names = cluster_names.names_of(listed.items, drill.name or (own[0].cluster if own else ""))
@@ -233,7 +233,7 @@ def _recent(drill: Drill, store: Store, record: Record) -> list[Sidecar]:
     newer = [item for item in listed.items if cluster_of(item.name) == own[0].cluster and item.name > own[0].name]
     if newer:
         item = max(newer, key=lambda item: item.name)
-        broken = item.why and not item.suspect and record.began - item.entry.at > UPLOAD
+        broken = item.why and not (item.suspect or item.misdated) and record.began - item.entry.at > UPLOAD
         record.note("newer", "failed" if broken else "warned", f"{item.name} is newer: {item.why or 'not verified'}")
     return own
 

@@ -108,7 +108,21 @@ def find(
     """
     if reference.name:
         return _named(store, reference.name)
-    listed = listed or catalogue.read(store, now)
+    with store.one_listing():
+        listed = listed or catalogue.read_newest(store, now, reference.moment)
+        return _choose(store, reference, now, cluster, listed, own_only=own_only, needs_bundle=needs_bundle)
+
+
+def _choose(
+    store: Store,
+    reference: Reference,
+    now: datetime,
+    cluster: str,
+    listed: catalogue.Catalogue,
+    *,
+    own_only: bool,
+    needs_bundle: bool,
+) -> Found:
     shelf = None if own_only else Shelf.of(store)
     if shelf and only_others_count(shelf, listed):
         best, chosen = newest_good(shelf, reference.moment, listed=listed)
@@ -280,7 +294,7 @@ def usable(
         if disks := store.missing_disks():
             what, do = "; ".join((what, *disks)), f"{_MOUNT}; or {do}"
         raise NoneFits(what, do)
-    ahead = [i.name for i in seen if i.ahead]
+    ahead = [i.name for i in seen if i.ahead and not i.misdated]
     if ahead and until is None:  # if the clock here is behind, an old snapshot would look like the newest
         what = f"{store.url} has {ahead[0]}, which is from the future according to this machine's clock ({utc(now)})"
         raise NoneFits(

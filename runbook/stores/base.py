@@ -1,15 +1,16 @@
 """The interface of all stores. Each kind of store has its own module.
 
-A store holds files by name in one flat namespace. A file is complete or absent, and only a sidecar is ever overwritten.
-So every file with a visible name can be read.
+A store holds files by name in one flat namespace. A file is complete or absent, and only a sidecar or a hold is ever
+overwritten. So every file with a visible name can be read.
 """
 
 from __future__ import annotations
 
+import contextlib
 import re
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import IO, ClassVar
 
@@ -21,6 +22,8 @@ from runbook.model.snapshot_url import about
 
 NO_DIRECTORY = "no-directory"
 """The reason of a StoreTrouble if the store's directory does not exist."""
+FULL = "full"
+"""The reason of a StoreTrouble if the store has no room, or its quota is used up."""
 DEPTH = 8
 """How many folders deep a search goes."""
 MOST_LISTED = 100_000
@@ -73,6 +76,8 @@ class Entry:
     name: str
     size: int
     at: datetime
+    tag: str = field(default="", compare=False, repr=False)
+    """Changes with the content; "" if the store lists no such thing."""
 
 
 class Store(ABC):
@@ -88,7 +93,7 @@ class Store(ABC):
     unlisted: tuple[str, ...] = ()
     """The folders that the last :meth:`tree` has left out: too deep, too many, or not readable."""
     at_once: ClassVar[int] = 1
-    """How many small files may be read in parallel."""
+    """How many small files may be read or removed in parallel."""
 
     @abstractmethod
     def trial(self) -> None:
@@ -100,6 +105,14 @@ class Store(ABC):
     @abstractmethod
     def entries(self) -> list[Entry]:
         """Return all files, including those of other tools."""
+
+    @contextlib.contextmanager
+    def one_listing(self) -> Iterator[None]:
+        """Let the store answer all questions about its list from one look, for a block that only reads."""
+        yield
+
+    def be_patient(self) -> None:  # noqa: B027 - only an object store repeats requests
+        """Repeat every failed request for as long as a transfer's: a backup's next chance is hours away."""
 
     def tree(self) -> list[Entry]:
         """Like :meth:`entries`, with the files in its folders. :meth:`read` takes their paths."""

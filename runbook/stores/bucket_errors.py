@@ -5,7 +5,7 @@ from __future__ import annotations
 import html
 import re
 
-from runbook.stores.base import StoreTrouble, server_message
+from runbook.stores.base import FULL, StoreTrouble, server_message
 from runbook.stores.bucket import PROVIDERS
 
 _CODE = re.compile(r"<Code>\s*([A-Za-z0-9.]+)\s*</Code>")
@@ -90,6 +90,8 @@ def trouble(url: str, what: str, said: str, *, removing: bool = False) -> StoreT
         reason, why = "checksum", "the store refuses the upload's checksum, or its absence"
     elif number == "501" or code == "NotImplemented" or (number == "400" and _CONDITION.search(words)):
         reason, why = "not-implemented", "the store does not support this request"
+    elif number == "507" or code.endswith(("QuotaExceeded", "StorageFull")):
+        reason, why, do = FULL, "the store is full", "raise its quota, or lower spec.keep or spec.follow.keep"
     elif number.startswith("5") or number in ("408", "429", "499") or code in _BUSY:
         reason, why, do = "server-error", "the store reports an internal error", "try again later"
     elif code in _REGION or "incorrectly configured region" in said:

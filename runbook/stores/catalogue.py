@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor
-from dataclasses import dataclass, field
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
+from functools import cached_property, partial
 
+from runbook.base.background import beside
 from runbook.cluster.identity import described
 from runbook.stores.base import Entry, NotThere, Store, StoreTrouble
+from runbook.stores.hold import is_hold
 from runbook.stores.sidecar import (
     BUNDLE,
     MAX_BYTES,
@@ -21,11 +23,15 @@ from runbook.stores.sidecar import (
     is_name,
     named_time,
 )
+from runbook.stores.sidecar_cache import SidecarCache
 
 EVIDENCE = ".drill."
 """In the name of each file that a drill writes."""
 AHEAD = timedelta(minutes=5)
 """Tolerated clock difference: a snapshot may be dated this far in the future."""
+
+RECENT = 16
+"""How many of a cluster's newest snapshots :func:`read_newest` always reads."""
 
 _FAILURES = 3
 """After so many failed reads in a row, the older sidecars are not asked for: each may take ten seconds."""
@@ -49,6 +55,8 @@ class Item:
     ahead: bool = False
     suspect: bool = False
     later: bool = False
+    misdated: bool = False
+    """It is ``ahead``, but a good snapshot has later writes. So its own date is wrong, and not this machine's."""
 
     @property
     def name(self) -> str:
@@ -72,6 +80,10 @@ class Catalogue:
     """The segments of each followed log, oldest first, by the name of its base snapshot."""
     bundled: frozenset[str] = frozenset()
     """The names of the snapshots and orphans whose bundles are there."""
+
+    @cached_property
+    def _not_good(self) -> list[Item]:
+        return [item for item in self.items if not item.good]
 
     def segments(self, base: str) -> list[str]:
         """Return the names of a snapshot's segments, oldest first."""
@@ -99,12 +111,12 @@ class Catalogue:
 
     def unread(self, cluster: str, since: datetime | None = None, until: datetime | None = None) -> list[Item]:
         """Return a later release's snapshots of ``cluster`` ("": of any) in a period, newest first, by their names."""
-        own = [(named_time(i.name), i) for i in self.items if i.later and cluster in ("", cluster_of(i.name))]
+        own = [(named_time(i.name), i) for i in self._not_good if i.later and cluster in ("", cluster_of(i.name))]
         return [item for at, item in own if at is None or (since or at) <= at <= (until or at)]
 
     def faulty(self, cluster: str, after: datetime, until: datetime | None = None) -> list[Item]:
         """Return the incomplete, damaged or unverified snapshots of ``cluster`` in a period, newest first."""
-        bad = (i for i in self.items if not (i.good or i.suspect or i.ahead or i.later or i.trouble))
+        bad = (i for i in self._not_good if i.misdated or not (i.suspect or i.ahead or i.later or i.trouble))
         own = [(_dated(i.name), i) for i in bad if cluster_of(i.name) == cluster]
         own.sort(key=lambda pair: pair[0], reverse=True)
         return [item for at, item in own if after < at <= (until or at)]
@@ -115,71 +127,179 @@ class Catalogue:
         return next(good, None)
 
 
-def read(store: Store, now: datetime) -> Catalogue:
+def read(store: Store, now: datetime, cache: SidecarCache | None = None) -> Catalogue:
     """Read the store's list and all sidecars. A problem with a sidecar is reported on its snapshot.
 
     ``now`` must have a time zone. Raises StoreTrouble if the store fails before a cluster's newest good snapshot is
     known. Whoever selects a snapshot must still look for newer ones that are :meth:`Catalogue.unreadable`.
     """
-    entries = store.entries()
-    sizes = {e.name: e.size for e in entries}
-    ours = [e for e in entries if is_name(e.name)]
-    theirs = {e.name + SUFFIX for e in ours}
-    lone = [e.name for e in entries if e.name.endswith(SUFFIX) and is_name(e.name[: -len(SUFFIX)])]
-    lone = [name for name in lone if name not in theirs and sizes[name] <= MAX_BYTES]
-    items = _items(store, ours, sizes, now)
-    orphans = [s for name in lone if (s := _orphan(store, name))]
-    known = {e.name for e in ours} | theirs | {o.name + SUFFIX for o in orphans}
-    named = (*(e.name for e in ours), *(o.name for o in orphans))
-    bundled = frozenset(name for name in named if name + BUNDLE in sizes)
-    known |= {name + BUNDLE for name in bundled}
-    logs: dict[str, list[Entry]] = {}
-    for entry in sorted(entries, key=lambda e: e.name):
-        if base := base_of(entry.name):
-            logs.setdefault(base, []).append(entry)
-            known.add(entry.name)
-    foreign = [e.name for e in entries if e.name not in known and EVIDENCE not in e.name]
-    return Catalogue(tuple(_sorted(items)), tuple(orphans), tuple(foreign), logs, bundled)
+    reader = _Reader(store, now, cache)
+    reader.read(reader.snapshots)
+    if cache:
+        cache.save()
+    return reader.catalogue(reader.lone_sidecars())
+
+
+def read_newest(store: Store, now: datetime, until: datetime | None = None) -> Catalogue:
+    """Like :func:`read`, with only the snapshots that can decide ``?latest``, or the choice for the time ``until``.
+
+    The number of sidecars that are read does not grow with the store. The result is of no use for pruning.
+    """
+    reader = _Reader(store, now)
+    by_cluster: dict[str, list[Entry]] = {}
+    for entry in reader.snapshots:
+        by_cluster.setdefault(cluster_of(entry.name), []).append(entry)
+    for series in by_cluster.values():
+        _read_end(reader, series)
+        if until:
+            _read_end(reader, [entry for entry in series if _dated(entry.name) <= until])
+        if len(by_cluster) > 1:  # the CAs show whose a name is, and a pushed file may have none
+            reader.read_until(series, lambda sidecar: bool(sidecar.fingerprints))
+        reader.read([max(series, key=lambda entry: entry.at)])  # a clock that was behind gave it an old name
+        _read_last_restore(reader, series)
+    return reader.catalogue(reader.lone_sidecars()[:RECENT])
+
+
+def _read_end(reader: _Reader, series: Sequence[Entry]) -> None:
+    """Read back to a good snapshot, and to two good bases: a moment just after a base may be in the previous log."""
+    reader.read(series[:RECENT])
+    reader.read_until(series)
+    bases = [entry for entry in series if entry.name in reader.logs]
+    if newest := reader.read_until(bases):
+        reader.read_until([entry for entry in bases if entry.name < newest.name])
+
+
+def _read_last_restore(reader: _Reader, series: Sequence[Entry]) -> None:
+    """Find the end of the previous history by bisection. It may have writes that the newest snapshot lacks."""
+    present = reader.read_until(series)
+    waiting = list(series)
+    position = len(waiting) - 1  # the oldest first: most stores have one history
+    while present and waiting:
+        (item,) = reader.read([waiting[position]])
+        if not (item.good and item.sidecar):
+            del waiting[position]
+        elif item.sidecar.revision <= present.revision and item.sidecar.cluster_id in ("", present.cluster_id):
+            waiting = waiting[position + 1 :]
+        else:
+            waiting = waiting[:position]
+        position = len(waiting) // 2
 
 
 def _dated(name: str) -> datetime:
     return named_time(name) or _NEVER
 
 
-def _items(store: Store, ours: Sequence[Entry], sizes: Mapping[str, int], now: datetime) -> list[Item]:
-    """Read the sidecars, newest first, so that no old file keeps a newer snapshot from being found."""
-    items: list[Item] = []
-    failures: list[StoreTrouble] = []
-    order = sorted(ours, key=lambda e: (_dated(e.name), e.name), reverse=True)
-    asked: list[Future[Item]] = []
-    with ThreadPoolExecutor(store.at_once) as pool:
-        for number, entry in enumerate(order):
+class _Reader:
+    """A store's list, and the sidecars that were read so far. ``snapshots`` has the newest name first."""
+
+    def __init__(self, store: Store, now: datetime, cache: SidecarCache | None = None) -> None:
+        self._store = store
+        self._now = now
+        self._cache = cache
+        self._files = {entry.name: entry for entry in store.entries()}
+        self._items: dict[str, Item] = {}
+        self._failures: list[StoreTrouble] = []
+        self._clusters_with_good: set[str] = set()
+        self.snapshots = [entry for entry in self._files.values() if is_name(entry.name)]
+        self.snapshots.sort(key=lambda entry: (_dated(entry.name), entry.name), reverse=True)
+        self.logs: dict[str, list[Entry]] = {}
+        for name in sorted(self._files):
+            if base := base_of(name):
+                self.logs.setdefault(base, []).append(self._files[name])
+
+    def read(self, entries: Sequence[Entry]) -> list[Item]:
+        """Read these snapshots' sidecars, in order, so that no old file keeps a newer snapshot from being found."""
+        waiting = [entry for entry in entries if entry.name not in self._items]
+        asked: list[Callable[[], Item]] = []
+        for number, entry in enumerate(waiting):
+            if len(self._failures) >= _FAILURES:
+                self._note_failure(entry, self._failures[-1])
+                continue
+            asked += map(self._ask, waiting[len(asked) : number + self._store.at_once])
             try:
-                if len(failures) >= _FAILURES:
-                    raise failures[-1]
-                for one in order[len(asked) : number + store.at_once]:
-                    asked.append(pool.submit(_item, store, one, sizes.get(one.name + SUFFIX), now))
-                items.append(asked[number].result())
-                failures.clear()
+                self._items[entry.name] = asked[number]()
             except StoreTrouble as error:
-                if not error.of_one_file:
-                    if not any(item.good and cluster_of(item.name) == cluster_of(entry.name) for item in items):
-                        raise
-                    failures.append(error)
-                why = error.what if len(failures) <= _FAILURES else "the store failed on several newer ones"
-                items.append(Item(entry, None, f"unreadable metadata file: {why}", trouble=error))
-    return items
+                self._note_failure(entry, error)
+                continue
+            self._failures.clear()
+            if self._items[entry.name].good:
+                self._clusters_with_good.add(cluster_of(entry.name))
+        return [self._items[entry.name] for entry in entries]
+
+    def read_until(self, entries: Sequence[Entry], fits: Callable[[Sidecar], bool] = bool) -> Sidecar | None:
+        """Return the first good snapshot that fits. Each batch is about as large as all earlier ones."""
+        start = 0
+        while batch := entries[start : 2 * start + 1]:
+            for item in self.read(batch):
+                if item.good and item.sidecar and fits(item.sidecar):
+                    return item.sidecar
+            start += len(batch)
+        return None
+
+    def lone_sidecars(self) -> list[str]:
+        """Return the names of the sidecars without a snapshot, the newest first."""
+        names = []
+        for name, entry in self._files.items():
+            snapshot = name.removesuffix(SUFFIX)
+            if snapshot not in self._files and is_name(snapshot) and entry.size <= MAX_BYTES:
+                names.append(name)
+        return sorted(names, key=lambda name: _dated(name.removesuffix(SUFFIX)), reverse=True)
+
+    def catalogue(self, lone_sidecars: Sequence[str]) -> Catalogue:
+        """Return what was read, with these sidecars as orphans."""
+        orphans = [sidecar for name in sorted(lone_sidecars) if (sidecar := _orphan(self._store, name))]
+        names = [entry.name for entry in self.snapshots] + [orphan.name for orphan in orphans]
+        bundled = frozenset(name for name in names if name + BUNDLE in self._files)
+        known = set()
+        for name in names:
+            known.update([name, name + SUFFIX, name + BUNDLE])
+        for log in self.logs.values():
+            known.update(entry.name for entry in log)
+        foreign = [name for name in self._files if not (name in known or EVIDENCE in name or is_hold(name))]
+        items = _with_misdated(_sorted(list(self._items.values())))
+        return Catalogue(tuple(items), tuple(orphans), tuple(foreign), self.logs, bundled)
+
+    def _ask(self, entry: Entry) -> Callable[[], Item]:
+        """Start a read, and return the function that waits for it."""
+        file = self._files.get(entry.name + SUFFIX)
+        work = partial(_item, self._store, self._cache, entry, file, self._now)
+        if self._store.at_once == 1 or not file or (self._cache and self._cache.get(file)):
+            return work
+        return beside(work).result
+
+    def _note_failure(self, entry: Entry, error: StoreTrouble) -> None:
+        if not error.of_one_file:
+            if cluster_of(entry.name) not in self._clusters_with_good:
+                raise error
+            self._failures.append(error)
+        why = error.what if len(self._failures) <= _FAILURES else "the store failed on several newer ones"
+        self._items[entry.name] = Item(entry, None, f"unreadable metadata file: {why}", trouble=error)
 
 
-def _item(store: Store, entry: Entry, octets: int | None, now: datetime) -> Item:
-    """``octets`` is the size of the sidecar in bytes, None if there is no sidecar."""
+def _with_misdated(items: Sequence[Item]) -> list[Item]:
+    """Mark the snapshots from the future that their cluster's newest good one overtakes. The good ones come first."""
+    newest: dict[str, Sidecar] = {}
+    marked = list(items)
+    for position, item in enumerate(items):
+        if not item.sidecar:
+            continue
+        if item.good:
+            newest.setdefault(item.sidecar.cluster, item.sidecar)
+        elif item.ahead and (good := newest.get(item.sidecar.cluster)) and good.overtakes(item.sidecar):
+            why = f"dated in the future ({item.sidecar.at}), although {good.name} has a higher revision"
+            marked[position] = replace(item, why=why, misdated=True)
+    return marked
+
+
+def _item(store: Store, cache: SidecarCache | None, entry: Entry, file: Entry | None, now: datetime) -> Item:
+    """``file`` is the sidecar as the store lists it, None if there is none."""
     bare = Item(entry, None, "no metadata file (.json): the upload was interrupted, or the file was removed")
-    if octets is None:
+    if file is None:
         return bare
-    if octets > MAX_BYTES:
-        return Item(entry, None, f"the metadata file has {octets} bytes, so runbook did not write it")
+    if file.size > MAX_BYTES:
+        return Item(entry, None, f"the metadata file has {file.size} bytes, so runbook did not write it")
     try:
-        sidecar = Sidecar.from_json(store.read_small(entry.name + SUFFIX, MAX_BYTES))
+        sidecar = cache.read(file) if cache else Sidecar.from_json(store.read_small(file.name, MAX_BYTES))
     except NotThere:
         return bare  # removed in the meantime
     except LaterSidecar as error:

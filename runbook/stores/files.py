@@ -23,6 +23,7 @@ from runbook.cluster import mounts
 from runbook.model.plan import Paths
 from runbook.stores.base import (
     DEPTH,
+    FULL,
     MOST_LISTED,
     NO_DIRECTORY,
     NUMBERED,
@@ -232,6 +233,8 @@ class Files(Store):
             yield
         except OSError as error:
             reason = {PermissionError: "denied", FileNotFoundError: NO_DIRECTORY}.get(type(error), "")
+            if error.errno in (errno.ENOSPC, errno.EDQUOT):
+                reason = FULL
             said = f"cannot {what} {self.url}: {error.strerror or error}"
             if reason == NO_DIRECTORY and (disks := self._unmounted(mounts.ABOVE)):
                 raise StoreTrouble("; ".join((said, *map(str, disks))), "mount the disk", reason) from error
@@ -242,7 +245,7 @@ class Files(Store):
             case errno.ENOENT | errno.ENOTDIR:
                 return f"create the directory or mount it; to check: ls -ld {self.path}"
             case errno.ENOSPC | errno.EDQUOT:
-                return f"free some space in {self.path} (df -h), or remove older snapshots: runbook snapshot prune"
+                return f"free some space in {self.path} (df -h), or lower spec.keep or spec.follow.keep"
             case errno.EACCES | errno.EPERM | errno.EROFS:
                 return f"let the user that runs this command write to it; to check: ls -ld {self.path}"
         return f"check the directory: ls -l {self.path}"

@@ -27,7 +27,7 @@ from runbook.hosts.session import Ended, Frame, Lost, Session
 from runbook.hosts.upload import NodeFile, SourceTrouble
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result
-from runbook.stores.base import DEPTH, NO_DIRECTORY, AlreadyThere, Entry, NotThere, Store, StoreTrouble, below
+from runbook.stores.base import DEPTH, FULL, NO_DIRECTORY, AlreadyThere, Entry, NotThere, Store, StoreTrouble, below
 from runbook.stores.copying import host_files
 
 SECONDS = 60.0
@@ -234,9 +234,9 @@ class HostFiles(Store):
                 f"on {node.host}, create the directory: mkdir -m 700 {self._dir}",
                 NO_DIRECTORY,
             )
-        if "No space" in said:
+        if "No space" in said or "quota exceeded" in said:
             return StoreTrouble(
-                f"cannot {what} {self.url}: {said}", f"on {node.host}, free some disk space: df -h {self._dir}"
+                f"cannot {what} {self.url}: {said}", f"on {node.host}, free some disk space: df -h {self._dir}", FULL
             )
         return StoreTrouble(
             f"cannot {what} {self.url}: {said}", f"on {node.host}, check the directory: ls -ld {self._dir}"

@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import itertools
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Future
 from typing import TYPE_CHECKING, TypeVar
 
@@ -26,8 +26,8 @@ from runbook.stores.bucket import Bucket
 from runbook.stores.bucket_errors import is_missing, is_taken, trouble
 from runbook.stores.stall_warning import Silence, Tell, nobody
 
-if TYPE_CHECKING:
-    from obstore import GetOptions, GetResult, PutMode, PutResult  # the library has these for type checkers only
+if TYPE_CHECKING:  # the library has these for type checkers only
+    from obstore import GetOptions, GetResult, ListResult, ObjectMeta, PutMode, PutResult
 
 T = TypeVar("T")
 _READ, _WRITE, _REMOVE = "read {} in", "write {} into", "remove {} from"
@@ -81,6 +81,8 @@ class _Source:
 class Objects(Store):
     """The objects directly below one prefix of a bucket. Objects of deeper prefixes belong to others."""
 
+    at_once = 16
+
     def __init__(self, place: StoreLocation, tell: Tell = nobody) -> None:
         """Does not connect yet. Raises StoreTrouble for invalid settings or credentials.
 
@@ -91,9 +93,36 @@ class Objects(Store):
         self._bucket = Bucket(place)
         self._conditional = True
         """False once the store has said that it cannot refuse to overwrite."""
-        self._quick = self._bucket.client(
-            WAITS.store_first_request, min(WAITS.store_silence, WAITS.store_first_request * 2)
-        )
+        self._keeps_listing = False
+        self._listing: ListResult[Sequence[ObjectMeta]] | None = None
+        self._set_patience(WAITS.store_first_request)
+
+    def be_patient(self) -> None:
+        """See :class:`Store`."""
+        self._set_patience(WAITS.store_transfer)
+
+    def _set_patience(self, seconds: float) -> None:
+        silence = WAITS.store_first_request * 2
+        self._quick = self._bucket.client(seconds, min(WAITS.store_silence, silence))
+        self._quick_limit = seconds + silence
+
+    @contextlib.contextmanager
+    def one_listing(self) -> Iterator[None]:
+        """See :class:`Store`. Two days of a shipped log fill 35 pages."""
+        is_nested = self._keeps_listing
+        self._keeps_listing = True
+        try:
+            yield
+        finally:
+            if not is_nested:
+                self._keeps_listing = False
+                self._listing = None
+
+    def _list(self) -> ListResult[Sequence[ObjectMeta]]:
+        listing = self._listing or self._call("list", "", self._quick, obstore.list_with_delimiter)
+        if self._keeps_listing:
+            self._listing = listing
+        return listing
 
     @property
     def _store(self) -> ObjectStore:
@@ -104,13 +133,13 @@ class Objects(Store):
 
     def entries(self) -> list[Entry]:
         """Return the objects, sorted by name, without the "directories" that a provider's console creates."""
-        found = self._call("list", "", self._quick, lambda store: obstore.list_with_delimiter(store)["objects"])
-        entries = [Entry(o["path"], o["size"], o["last_modified"]) for o in found if o["path"]]
+        found = self._list()["objects"]
+        entries = [Entry(o["path"], o["size"], o["last_modified"], o["e_tag"] or "") for o in found if o["path"]]
         return sorted(entries, key=lambda e: e.name)
 
     def tree(self) -> list[Entry]:
         """See :class:`Store`. One listing of everything is quicker than one for each folder."""
-        top = self._call("list", "", self._quick, obstore.list_with_delimiter)
+        top = self._list()
         found, self.unlisted = list(top["objects"]), ()
         if top["common_prefixes"]:
             deeper = self._call("list", "", self._store, _in_folders)
@@ -124,7 +153,7 @@ class Objects(Store):
 
     def folders(self) -> list[str]:
         """See :class:`Store`."""
-        return list(self._call("list", "", self._quick, obstore.list_with_delimiter)["common_prefixes"])
+        return list(self._list()["common_prefixes"])
 
     def version(self, name: str) -> str:
         """See :class:`Store`. Trouble is left for the download to report."""
@@ -332,7 +361,7 @@ class Objects(Store):
 
     def _call(self, what: str, name: str, store: ObjectStore, work: Callable[[ObjectStore], T]) -> T:
         """Call the library and translate its errors. Ctrl-C does not wait for the call."""
-        most = WAITS.store_first_request * 3 if store is self._quick else WAITS.store_transfer + WAITS.store_silence
+        most = self._quick_limit if store is self._quick else WAITS.store_transfer + WAITS.store_silence
         with self._translated(what, name), self._silence.waiting("not answered", most):
             return awaited(beside(lambda: work(store)), self._silence.look)
 

@@ -25,6 +25,7 @@ MAX_BYTES = 1 << 20
 """More than any sidecar has: 2,000 kinds of objects take 100 KiB."""
 SUFFIX = ".json"
 BUNDLE = ".bundle"
+_ONLY_IF_SET = ("bundle", "base", "new_cluster", "leaderless")
 _STAMP = "%Y%m%dt%H%M%Sz"
 CLUSTER = r"[a-z0-9]([-a-z0-9]{0,38}[a-z0-9])?"
 _NAME = re.compile(rf"(?P<cluster>{CLUSTER})-(?P<at>\d{{8}}t\d{{6}}z)-[0-9a-f]{{4}}\.db(\.zst)?(\.age)?")
@@ -74,7 +75,7 @@ def named_time(name: str) -> datetime | None:
     """Return the time in a snapshot's name; None if it has none."""
     found = _NAME.fullmatch(name)
     try:
-        return datetime.strptime(found["at"], _STAMP).replace(tzinfo=UTC) if found else None
+        return datetime.fromisoformat(found["at"].upper()) if found else None
     except ValueError:
         return None
 
@@ -142,12 +143,18 @@ class Sidecar:
     suspect: str = ""
     """Why it is not of the cluster of the store's good snapshots: see :func:`runbook.cluster.identity.mismatch`."""
     bundle: StoredBundle | None = None
+    base: bool = False
+    """The follower took it. A base of 0.5.0 or older is known only by its log."""
+    new_cluster: bool = False
+    """A person has said that this is the cluster to back up from now on."""
+    leaderless: bool = False
+    """Its member had no leader, so the data may be much older than ``at``."""
     read: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
     """The document that this was read from, which may have keys of a later release."""
 
     def document(self) -> dict[str, Any]:
         """Return the keys that this program knows."""
-        left_out = ("read",) if self.bundle else ("read", "bundle")
+        left_out = ["read", *(key for key in _ONLY_IF_SET if not getattr(self, key))]
         return {key: value for key, value in asdict(replace(self, read={})).items() if key not in left_out}
 
     def json(self) -> str:
@@ -167,6 +174,17 @@ class Sidecar:
     def order(self) -> tuple[datetime, int, str]:
         """Sorts older snapshots first. A time has whole seconds, so the revision decides within one."""
         return self.taken, self.revision, self.name
+
+    def is_of_another_cluster(self, other: Sidecar) -> bool:
+        """Return True if their UIDs differ. A cluster that is rebuilt on the same addresses keeps etcd's ID."""
+        uids = {sidecar.identity.uid for sidecar in (self, other) if sidecar.identity}
+        return len(uids - {""}) > 1
+
+    def overtakes(self, other: Sidecar) -> bool:
+        """Return True if this has a higher revision of the same etcd cluster, whatever their dates say."""
+        if self.revision <= other.revision or self.is_of_another_cluster(other):
+            return False
+        return bool(self.cluster_id) and self.cluster_id == other.cluster_id
 
     @staticmethod
     def from_json(text: str | bytes) -> Sidecar:
@@ -257,6 +275,9 @@ _FIELDS: Mapping[str, tuple[Test, bool]] = {
     "signature": (_text, False),
     "identity": (lambda value: value is None or isinstance(value, dict), False),
     "suspect": (_text, False),
+    "base": (lambda value: isinstance(value, bool), False),
+    "new_cluster": (lambda value: isinstance(value, bool), False),
+    "leaderless": (lambda value: isinstance(value, bool), False),
     "bundle": (lambda value: value is None or isinstance(value, dict), False),
 }
 """The test for each key, and whether the key is required."""

@@ -34,6 +34,9 @@ class Facts:
     identity: Identity | None = None
     suspect: str = ""
     damaged: str = ""
+    base: bool = False
+    new_cluster: bool = False
+    leaderless: bool = False
 
 
 def rfc3339(at: datetime) -> str:

@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
-from functools import partial
+from functools import cached_property, partial
 from typing import IO, Any
 
 from runbook.base import formats, sshsig
@@ -72,6 +72,11 @@ class Base:
                 previous = found.header.sha256
                 yield found
 
+    @cached_property
+    def end(self) -> segment.Header | None:
+        """The last header of the log. Raises StoreTrouble and LaterSegment."""
+        return segment.newest_header(self.store, self.segments)
+
     def copy_at(self, end: segment.Header) -> Copy:
         """Describe the snapshot with its log, up to this segment."""
         own = of_sidecar(f"{self.store.url}?latest", self.sidecar)
@@ -82,17 +87,18 @@ class Base:
 
         Raises StoreTrouble and LaterSegment.
         """
-        if later.cluster_id not in ("", self.sidecar.cluster_id):
+        if later.cluster_id not in ("", self.sidecar.cluster_id) or later.is_of_another_cluster(self.sidecar):
             return None
         try:
-            end = segment.newest_header(self.store, self.segments)
+            end = self.end
         except StoreTrouble:
             # An archived log must not hide a snapshot that was taken after its last segment was written.
             written = [entry.at for entry in self.store.entries() if entry.name in self.segments[-1:]]
             if written and written[0] < later.taken - catalogue.AHEAD:
                 return None
             raise
-        reaches = end and end.revision >= later.revision and end.at >= (later.taken - catalogue.AHEAD).timestamp()
+        since = later.taken if later.new_cluster else later.taken - catalogue.AHEAD
+        reaches = end and end.revision >= later.revision and end.at >= since.timestamp()
         return end if reaches else None
 
 
@@ -112,7 +118,7 @@ def bases(
     Raises StoreTrouble, and Refused if no snapshot is old enough.
     """
     now = datetime.now(UTC)
-    listed = listed or catalogue.read(store, now)
+    listed = listed or _catalogue_for(store, now, until, name)
     good = usable(store, listed, None, now, cluster)
     names, latest, disks = sorted(names_of(listed.items, good[0].cluster)), _time(until), missing_disks(store)
     every = []
@@ -145,8 +151,22 @@ def of_any_tool(
     store: Store, cluster: str, until: str, name: str = "", *, needs_bundle: bool = False
 ) -> Iterator[Base]:
     """Like :func:`bases`, with other tools' backups. Beside runbook's own, one is taken only if it is the latest."""
+    with store.one_listing():
+        return _of_any_tool(store, cluster, until, name, needs_bundle)
+
+
+def _catalogue_for(store: Store, now: datetime, until: str, name: str) -> catalogue.Catalogue:
+    """Names show where a time is, but not where a revision or a deletion is."""
+    if is_name(name):
+        return catalogue.read_newest(store, now, named_time(name))
+    if until and not _time(until):
+        return catalogue.read(store, now)
+    return catalogue.read_newest(store, now, _time(until))
+
+
+def _of_any_tool(store: Store, cluster: str, until: str, name: str, needs_bundle: bool) -> Iterator[Base]:
     now, shelf = datetime.now(UTC), Shelf.of(store)
-    listed = catalogue.read(store, now)
+    listed = _catalogue_for(store, now, until, name)
     if not is_name(name) and (name or only_others_count(shelf, listed)):
         named = tuple(one for one in shelf.backups if name in ("", one.entry.name))
         return _among_backups(replace(shelf, backups=named), until, listed)
@@ -157,7 +177,7 @@ def of_any_tool(
         return iter(own)
     (base,) = own
     try:
-        end = segment.newest_header(store, base.segments)
+        end = base.end
     except segment.LaterSegment:  # the restore from that log names the format
         return iter(own)
     good = usable(store, listed, None, now, cluster)
@@ -222,18 +242,22 @@ def _is_before(sidecar: Sidecar, until: str) -> bool:
 
 def _not_covered(newest_first: Sequence[Base]) -> Iterator[Base]:
     """A newer snapshot must not hide the log of an older base that goes further. Each name has a log of its own."""
-    for number, base in enumerate(newest_first):
-        followed = {one.sidecar.cluster: one for one in reversed(newest_first[number:]) if one.segments}
+    followed: dict[str, Base] = {}
+    rivals = []
+    for base in reversed(newest_first):
+        if base.segments:
+            followed[base.sidecar.cluster] = base
+        rivals.append([older for older in followed.values() if older is not base])
+    for base, older_bases in zip(newest_first, reversed(rivals), strict=True):
         with contextlib.suppress(segment.LaterSegment):  # that log may go further: the restore from it names the format
-            if not any(_goes_further(older, base) for older in followed.values() if older is not base):
+            if not any(_goes_further(older, base) for older in older_bases):
                 yield base
 
 
 def _goes_further(older: Base, base: Base) -> bool:
     if not (end := older.end_after(base.sidecar)):
         return False
-    own = segment.newest_header(base.store, base.segments) if base.segments else None
-    return own is None or own.revision < end.revision
+    return base.end is None or base.end.revision < end.revision
 
 
 def not_read(unread: Sequence[catalogue.Item]) -> str:

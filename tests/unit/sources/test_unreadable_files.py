@@ -12,6 +12,7 @@ from runbook.model.snapshot_url import Reference
 from runbook.sources.selection import find
 from runbook.stores import catalogue
 from runbook.stores.base import StoreTrouble
+from runbook.stores.objects import Objects
 from runbook.stores.sidecar import SUFFIX, segment_name
 from runbook.stores.upload import Facts, ship
 from tests.support.mock_store import RESET, error, impatient, serving
@@ -103,12 +104,13 @@ def test_another_cluster_s_snapshot_is_no_substitute(mock):
     assert chosen(mock.open(), cluster="test") == theirs
 
 
-def test_a_store_that_stops_answering_is_not_asked_for_every_sidecar(mock):
+def test_a_store_that_stops_answering_is_not_asked_for_every_sidecar(mock, monkeypatch):
+    monkeypatch.setattr(Objects, "at_once", 2)
     new, *old = stored(mock, *range(1, 8))
     spoil(mock, error(503, "SlowDown"), *old)
     mock.requests.clear()
     assert chosen(mock.open()) == new
-    assert sum(request.name.endswith(SUFFIX) for request in mock.requests) == 4
+    assert sum(request.name.endswith(SUFFIX) for request in mock.requests) in (4, 5)
 
 
 def test_an_archived_log_of_an_old_base(mock):
