@@ -9,7 +9,9 @@ import time
 from collections.abc import Mapping
 from pathlib import Path
 
+from runbook.cluster.identity import lasting
 from runbook.model.backup_plan import Backup
+from runbook.stores.sidecar import Sidecar
 from runbook.view.textfile import Textfile
 
 PREFIX = "runbook_snapshot_"
@@ -20,6 +22,11 @@ KNOWN = {
     _SUCCESS: "Time when the newest stored snapshot was taken. A suspect snapshot does not count.",
     "suspect": "1 if the last stored snapshot is of an empty or foreign cluster, else 0.",
     "members_differ": "1 if the last attempt saw members with different data, and so pruned nothing, else 0.",
+    "members_unusable": "Members of the plan that could not have given a current snapshot at the last attempt.",
+    "members_unplanned": "Members of the cluster that the plan does not have.",
+    "prune_blocked": "1 if a hold, a wrong clock or the store has kept the last attempt from pruning, else 0.",
+    "restorable_timestamp_seconds": "At the last attempt, ?latest had all writes up to this time; 0 if it would fail.",
+    "objects": "Objects in the newest snapshot, without events and leases.",
     _AGE: "Age of the newest verified snapshot when this file was written. It does not grow between two runs, so an "
     f"alert uses time() - {PREFIX}{_SUCCESS}.",
     "verified_timestamp_seconds": "Time when a snapshot was last read completely and verified.",
@@ -31,6 +38,11 @@ KNOWN = {
 """Help text by metric. All are gauges with the label ``cluster``."""
 _METRICS = Textfile(PREFIX, KNOWN)
 file, read = _METRICS.file, _METRICS.read
+
+
+def objects(sidecar: Sidecar) -> dict[str, float]:
+    """Return the number of lasting objects as a metric, if they were counted."""
+    return {"objects": lasting(sidecar.kinds)} if sidecar.kinds else {}
 
 
 def write(directory: Path, cluster: str, values: Mapping[str, float], now: float) -> None:

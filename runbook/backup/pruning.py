@@ -1,30 +1,31 @@
-"""Remove old snapshots that no tier of the plan keeps, and never a file that runbook did not write.
-
-A snapshot is removed first, its sidecar last. After an interruption the sidecar still names the cluster, and the next
-prune removes it.
-"""
+"""Apply the retention policy (:mod:`runbook.model.retention`) to a store. Only runbook's own files are removed."""
 
 from __future__ import annotations
 
+import itertools
 import time
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from runbook.backup.arguments import Tell, Where, _no_plan, translate_errors
+from runbook.backup.removal import CHANGED, Removal
 from runbook.base.text import columns, plural, size, stamp
 from runbook.base.waits import WAITS
-from runbook.model.retention import Keep, Taken, reasons
-from runbook.stores import catalogue
+from runbook.model.backup_plan import Backup, Follow
+from runbook.model.retention import Keep, Taken, decide
+from runbook.runs.directory import state_path
+from runbook.stores import catalogue, hold
 from runbook.stores.base import Store, StoreTrouble
-from runbook.stores.catalogue import Catalogue
+from runbook.stores.catalogue import Catalogue, Item
 from runbook.stores.sealing import Counted
-from runbook.stores.sidecar import BUNDLE, SUFFIX, Sidecar, base_of, cluster_of
+from runbook.stores.sidecar import SUFFIX, Sidecar, base_of, cluster_of
+from runbook.stores.sidecar_cache import SidecarCache
 from runbook.stores.upload import rfc3339
 
-ACTIVE = timedelta(days=1)
-"""A log that has grown within this time may have newer data than any snapshot, so its base is kept."""
+HOSTS_LAG = timedelta(minutes=30)
+"""By how much the time that the hosts have given may be behind: a whole backup lies between."""
 TRUSTED = timedelta(hours=1)
 """A snapshot that was stored or verified within this time is not read again, or each backup would travel twice."""
 
@@ -33,10 +34,18 @@ TRUSTED = timedelta(hours=1)
 class Verdict:
     """The decision about one snapshot. ``why``: the reasons to keep it; () to remove it."""
 
-    name: str
-    size: int
-    at: str
+    sidecar: Sidecar
     why: tuple[str, ...]
+
+    @property
+    def name(self) -> str:
+        """The file name in the store."""
+        return self.sidecar.name
+
+    @property
+    def at(self) -> str:
+        """When the snapshot was taken."""
+        return self.sidecar.at
 
 
 @dataclass(frozen=True)
@@ -53,37 +62,158 @@ class Pruning:
     """The snapshots and orphans that have a bundle in the store."""
     to_read: Sidecar | None = None
     """The snapshot that must prove to be unchanged before any other is removed."""
+    held: str = ""
+    """Why nothing may be removed now."""
 
 
-def judge(found: Catalogue, cluster: str, keep: Keep, now: datetime) -> Pruning:
-    """Decide which snapshots of this cluster to keep. Other clusters in the same store have their own plans.
+@dataclass
+class Outcome:
+    """The result of pruning after a backup. ``is_blocked``: the store grows until a person acts."""
 
-    A snapshot with any problem is kept: a person must decide. Only suspect ones expire, or they would fill the store.
-    """
-    own = [i for i in found.items if i.sidecar and i.sidecar.cluster == cluster]
-    judged = [(i, i.sidecar) for i in own if i.sidecar and (i.suspect or not i.why)]
-    taken = [Taken(i.name, sidecar.taken, i.good, i.suspect, sidecar.revision) for i, sidecar in judged]
-    why = reasons(taken, keep, now)
-    if (base := found.followed(cluster)) and base.name in why:
-        end = found.logs[base.name][-1].at
-        # After the loss of a cluster, its log stays the newest data for however long the outage lasts.
-        if now - end < ACTIVE or not any(t.verified and t.at and t.at > end for t in taken):
-            why[base.name].append("base of the shipped log")
-    bundled = [sidecar for item, sidecar in judged if item.good and sidecar.bundle]
-    if bundled and not why[newest := max(bundled, key=lambda sidecar: sidecar.order).name]:
-        why[newest].append("has the newest bundle")
-    complete = [sidecar for sidecar in bundled if sidecar.bundle and not sidecar.bundle.is_incomplete]
-    if complete and not why[newest := max(complete, key=lambda sidecar: sidecar.order).name]:
-        why[newest].append("has the newest complete bundle")
-    verdicts = [Verdict(i.name, i.entry.size, i.sidecar.at, tuple(why.get(i.name, [i.why]))) for i in own if i.sidecar]
-    orphans = tuple(s.name for s in found.orphans if s.cluster == cluster)
-    goes = tuple(v for v in verdicts if not v.why)
-    stay = {i.name for i in found.items} - {v.name for v in goes}
-    baseless = (name for name in found.logs if cluster_of(name) == cluster and name not in stay)
-    segments = tuple(segment for name in baseless for segment in found.segments(name))
-    unreadable = tuple(item.name for item in found.unreadable(cluster))
-    to_read = _to_read([sidecar for item, sidecar in judged if item.good], stay, now)
-    return Pruning(tuple(v for v in verdicts if v.why), goes, orphans, segments, unreadable, found.bundled, to_read)
+    removed: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+    is_blocked: bool = False
+    made_room: bool = False
+
+
+def _always() -> None:
+    """Let pruning go on."""
+
+
+class Pruner:
+    """The way in which every command prunes a plan's store. ``may_go_on`` raises to end the removals."""
+
+    def __init__(self, backup: Backup, store: Store, tell: Tell, may_go_on: Callable[[], None] = _always) -> None:
+        self._backup = backup
+        self._store = store
+        self._tell = tell
+        self._may_go_on = may_go_on
+        self._cache = SidecarCache(store, state_path() / "metadata")
+
+    def listed(self) -> Catalogue:
+        """Read the whole store. Raises StoreTrouble."""
+        return catalogue.read(self._store, datetime.now(UTC), self._cache)
+
+    def judge(self, listed: Catalogue, hosts_time: datetime | None = None) -> Pruning:
+        """Decide what goes. With ``hosts_time``, a clock that jumps ahead here expires nothing. Raises StoreTrouble."""
+        backup = self._backup
+        now = datetime.now(UTC)
+        held = hold.read(self._store, backup.name) or clock(self._store, listed, backup.name, now)
+        if hosts_time:
+            now = min(now, hosts_time + HOSTS_LAG)
+        return judge(listed, backup.name, backup.keep, now, backup.follow.keep, held)
+
+    def carry_out(self, pruning: Pruning, locked: list[str]) -> Iterator[str]:
+        """Like :func:`carry_out`. A hold that appears meanwhile ends the removals."""
+        try:
+            yield from carry_out(self._store, pruning, locked, self._tell, self._look_again)
+        except StoreTrouble as error:
+            if error.reason == CHANGED:
+                self._cache.clear()
+            raise
+
+    def unattended(self, listed: Catalogue | None = None, hosts_time: datetime | None = None) -> Outcome:
+        """Prune without a question. A failing store only adds a warning, because backups must go on."""
+        outcome = Outcome()
+        locked: list[str] = []
+        try:
+            listed = listed or self.listed()
+            pruning = self.judge(listed, hosts_time)
+            outcome.warnings += _warnings(pruning, listed, self._backup.name)
+            outcome.is_blocked = bool(pruning.held)
+            outcome.made_room = bool(pruning.goes or pruning.segments)
+            for name in self.carry_out(pruning, locked):
+                self._tell(f"pruned {name}")
+                outcome.removed.append(name)
+        except StoreTrouble as error:
+            outcome.warnings.append(f"some old snapshots were not removed: {error}")
+            outcome.is_blocked = True
+        if locked:
+            self._tell(locked_note(locked))
+        return outcome
+
+    def make_room(self, hosts_time: datetime | None = None) -> Outcome:
+        """Prune a store that has refused a file as full."""
+        self._tell(f"{self._store.url} is full: removing what the plan does not keep")
+        outcome = self.unattended(hosts_time=hosts_time)
+        for warning in outcome.warnings:
+            self._tell(f"warning: {warning}")
+        return outcome
+
+    def _look_again(self) -> None:
+        if held := hold.read(self._store, self._backup.name):
+            raise StoreTrouble(held, "")
+        self._may_go_on()
+
+
+def clock(store: Store, listed: Catalogue, cluster: str, now: datetime) -> str:
+    """Return why this machine's clock may be behind, or "". Its new snapshots would then look like old ones."""
+    for item in listed.items:
+        is_ahead = item.ahead or item.entry.at > now + catalogue.AHEAD
+        if is_ahead and not item.misdated and cluster_of(item.name) == cluster:
+            return (
+                f"{store.url} has {item.name} with a date in the future, so a clock is wrong: compare `date -u` on "
+                "this machine and on the store's; no old snapshot is removed until the clocks agree, or that file is gone"
+            )
+    return ""
+
+
+def _warnings(pruning: Pruning, listed: Catalogue, cluster: str) -> Iterator[str]:
+    if pruning.held:
+        yield f"nothing is pruned: {pruning.held}"
+    for item in listed.items:
+        if item.misdated and cluster_of(item.name) == cluster:
+            yield f"{item.name} is {item.why}; remove that file from the store, or it looks newest when its date comes"
+
+
+def judge(
+    listed: Catalogue, cluster: str, keep: Keep, now: datetime, log_keep: float = Follow.keep, held: str = ""
+) -> Pruning:
+    """Turn the policy's decision about one cluster into files. Other clusters in the store have their own plans."""
+    snapshots = [(item, item.sidecar) for item in listed.items if item.sidecar and item.sidecar.cluster == cluster]
+    taken = [_taken(item, sidecar, listed) for item, sidecar in snapshots]
+    decision = decide(taken, keep, timedelta(seconds=log_keep), now, held=bool(held))
+    verdicts = [
+        Verdict(replace(sidecar, name=item.name), tuple(decision.why[item.name])) for item, sidecar in snapshots
+    ]
+    kept = tuple(verdict for verdict in verdicts if verdict.why)
+    unreadable = tuple(item.name for item in listed.unreadable(cluster))
+    if held:
+        return Pruning(kept, (), unreadable=unreadable, held=held)
+
+    unjudged = {item.name for item in listed.items} - decision.why.keys()
+    segments = []
+    for base in listed.logs:
+        if cluster_of(base) == cluster and base not in decision.logs and base not in unjudged:
+            segments += listed.segments(base)
+    good = [sidecar for item, sidecar in snapshots if item.good]
+    return Pruning(
+        kept,
+        goes=tuple(verdict for verdict in verdicts if not verdict.why),
+        orphans=tuple(sidecar.name for sidecar in listed.orphans if sidecar.cluster == cluster),
+        segments=tuple(segments),
+        unreadable=unreadable,
+        bundled=listed.bundled,
+        to_read=_to_read(good, {verdict.name for verdict in kept}, now),
+    )
+
+
+def _taken(item: Item, sidecar: Sidecar, listed: Catalogue) -> Taken:
+    log = listed.logs.get(item.name, ())
+    uid = sidecar.identity.uid if sidecar.identity else ""
+    return Taken(
+        item.name,
+        sidecar.taken,
+        verified=item.good,
+        suspect=item.suspect,
+        revision=sidecar.revision,
+        problem="" if item.suspect else item.why,  # suspect ones expire, or they would fill the store
+        is_base=sidecar.base or bool(log),
+        log_end=max((segment.at for segment in log), default=None),
+        has_bundle=bool(sidecar.bundle),
+        has_complete_bundle=bool(sidecar.bundle and not sidecar.bundle.is_incomplete),
+        history=f"{sidecar.cluster_id} {uid}" if sidecar.cluster_id else "",
+    )
 
 
 def _to_read(good: Sequence[Sidecar], stay: set[str], now: datetime) -> Sidecar | None:
@@ -98,7 +228,11 @@ def _to_read(good: Sequence[Sidecar], stay: set[str], now: datetime) -> Sidecar 
 
 
 def carry_out(
-    store: Store, pruning: Pruning, locked: list[str] | None = None, tell: Callable[[str], None] = lambda _: None
+    store: Store,
+    pruning: Pruning,
+    locked: list[str] | None = None,
+    tell: Tell = lambda _: None,
+    may_go_on: Callable[[], None] = _always,
 ) -> Iterator[str]:
     """Remove snapshots, oldest first, and yield the name of each removed one.
 
@@ -108,39 +242,18 @@ def carry_out(
     """
     if pruning.to_read:
         _require_unchanged(store, pruning.to_read, tell)
-    refused: list[StoreTrouble] = []
-
-    def removed(name: str) -> bool:
-        try:
-            store.remove(name)
-        except StoreTrouble as error:
-            if error.transient:
-                raise
-            if error.reason != "locked":
-                refused.append(error)
-            elif locked is not None:
-                locked.append(name)
-            return False
-        return True
-
-    def remove_rest(name: str) -> None:
-        if name not in pruning.bundled or removed(name + BUNDLE):
-            removed(name + SUFFIX)
-
-    staying = set()
-    for verdict in sorted(pruning.goes, key=lambda v: v.at):
-        if removed(verdict.name):
-            remove_rest(verdict.name)
-            yield verdict.name
-        else:
-            staying.add(verdict.name)
+    removal = Removal(store, pruning.bundled, may_go_on, [] if locked is None else locked)
+    yield from removal.snapshots(
+        sorted((verdict.sidecar for verdict in pruning.goes), key=lambda sidecar: sidecar.order)
+    )
     for name in pruning.orphans:
-        remove_rest(name)
-    for name in sorted(pruning.segments, reverse=True):  # from the end, so that an interruption leaves no gap
-        if base_of(name) not in staying and not removed(name):
-            staying.add(base_of(name))
-    if refused:
-        raise refused[0]
+        removal.orphan(name)
+    staying = {verdict.name for verdict in pruning.goes} - removal.gone
+    for base, segments in itertools.groupby(pruning.segments, base_of):
+        if base not in staying:
+            removal.log(list(segments))
+    if removal.refused:
+        raise removal.refused[0]
 
 
 def _require_unchanged(store: Store, sidecar: Sidecar, tell: Callable[[str], None]) -> None:
@@ -170,29 +283,31 @@ def locked_note(locked: Sequence[str]) -> str:
 
 
 def prune(at: Where, *, dry_run: bool, confirm: Callable[[str], None], tell: Tell) -> tuple[dict[str, Any], str]:
-    """Remove the snapshots that no tier keeps. Raises UsageError without a plan, because only a plan has tiers."""
+    """Remove the snapshots and logs that the plan does not keep. Raises UsageError without a plan."""
     backup = at.backup
     if backup is None:
         raise _no_plan(at.word, "prune")
-    now = datetime.now(UTC)
+    pruner = Pruner(backup, at.store, tell)
     gone: list[str] = []
     locked: list[str] = []
     with translate_errors(
         [at.typed("list")], "snapshots that were reported as removed are gone; all others are unchanged"
     ):
-        listed = catalogue.read(at.store, now)
+        listed = pruner.listed()
         for warning in at.store.missing_disks():
             tell(f"warning: {warning}")
         for item in listed.unread(backup.name):
             tell(f"warning: {item.name} is kept and not counted: it is {item.why}")
-        judged = judge(listed, backup.name, backup.keep, now)
+        judged = pruner.judge(listed)
+        for warning in _warnings(judged, listed, backup.name):
+            tell(f"warning: {warning}")
         if not dry_run and (judged.goes or judged.orphans or judged.segments):
             names = [v.name for v in judged.goes] + [f"{name}.json (its snapshot is gone)" for name in judged.orphans]
             many = f"{len(judged.goes)} of {plural(len(judged.goes) + len(judged.kept), 'snapshot')} of {backup.name}"
             many += f" and {len(judged.orphans)} metadata files without a snapshot" if judged.orphans else ""
             many += f" and {plural(len(judged.segments), 'log segment')}" if judged.segments else ""
             confirm("\n".join([f"  {name}" for name in names] + [f"Remove these ({many}) from {at.store.url}?"]))
-            for name in carry_out(at.store, judged, locked, tell):
+            for name in pruner.carry_out(judged, locked):
                 tell(f"removed {name}")
                 gone.append(name)
     if judged.unreadable:
@@ -207,6 +322,8 @@ def prune(at: Where, *, dry_run: bool, confirm: Callable[[str], None], tell: Tel
         "removed": gone,
         "locked": locked,
         "orphans": list(judged.orphans),
+        "segments": len(judged.segments),
+        "held": judged.held,
     }
     rows = [("", "TAKEN", "NAME", "KEPT FOR")]
     rows += [("keep", stamp(v.at), v.name, ", ".join(v.why)) for v in judged.kept]
@@ -214,4 +331,6 @@ def prune(at: Where, *, dry_run: bool, confirm: Callable[[str], None], tell: Tel
     verb = "remove" if dry_run else "removed"
     rows += [(verb, stamp(v.at), v.name, "") for v in judged.goes if v.name not in locked]
     text = "\n".join(columns(rows)) if len(rows) > 1 else f"{at.store.url} has no snapshot of {backup.name}."
+    if judged.segments:
+        text += f"\n\nlog segments that the plan does not keep: {len(judged.segments)}"
     return document, text

@@ -4,23 +4,45 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Iterator, Sequence
+import time
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import TypeVar
 
 from runbook.backup import metrics, verify
 from runbook.backup.arguments import Source, Tell, Where, translate_errors
 from runbook.backup.origin import Origin
+from runbook.backup.pruning import Pruner
 from runbook.backup.suspicion import Baseline
 from runbook.backup.verify import PIECE, Proof, naming
 from runbook.base.sshsig import load_key
-from runbook.base.text import size
+from runbook.base.text import duration, size
 from runbook.checks.preflight.data_loss import taken
+from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.format.trailer import NotASnapshot
+from runbook.model.backup_plan import Schedule
 from runbook.model.plan import StoreLocation
 from runbook.sources.opening.flaws import Use
 from runbook.stores import catalogue, upload
+from runbook.stores.base import FULL, StoreTrouble
 from runbook.stores.sidecar import Sidecar
+
+T = TypeVar("T")
+QUIET = 45.0
+"""Seconds without a renewed Lease that show frozen data. Controllers renew theirs every 2 s, and kubelets every 10."""
+SLOWEST = 2e6
+"""Bytes per second at which etcdctl is expected to save at least. The file's date is that of its last byte."""
+
+
+@dataclass(frozen=True)
+class Pushed:
+    """The stored snapshot, and warnings. ``is_stale``: one of them says that it lacks the cluster's present data."""
+
+    sidecar: Sidecar
+    warnings: list[str]
+    is_stale: bool
 
 
 def push(
@@ -32,18 +54,19 @@ def push(
     tell: Tell,
     *,
     new_cluster: bool = False,
-) -> tuple[Sidecar, list[str]]:
-    """Verify a local snapshot and store it; with ``new_cluster`` never as suspect. Return it, and warnings.
+) -> Pushed:
+    """Verify a local snapshot and store it; with ``new_cluster`` never as suspect.
 
     Raises RunbookError, and then leaves nothing incomplete in the store.
     """
     backup = at.backup
     name = backup.name if backup else cluster
+    at.store.be_patient()
     with translate_errors([at.typed("list")]):
-        at.store.trial()
+        _with_room(at, tell, at.store.trial)
         warnings = at.store.covering_disks()
         listed = catalogue.read(at.store, datetime.now(UTC))
-    baseline = Baseline() if new_cluster else Baseline.of(listed, name)
+    baseline = Baseline(new_cluster=True) if new_cluster else Baseline.of(listed, name)
     with _proven(file, tell) as (path, proof):
         for warning in proof.warnings:
             tell(f"warning: {warning}")
@@ -64,16 +87,48 @@ def push(
         facts = baseline.judged(facts)
         key = load_key(backup.sign) if backup and backup.sign else None
         keys = backup.recipients if backup else tuple(recipients)
+        compress = backup.compress if backup else True
+        stale = staleness(proof.content, proof.facts.size, backup.schedule if backup else Schedule(), time.time())
+
+        def ship() -> Sidecar:
+            return upload.ship(at.store, _pieces(path, proof), facts, keys, compress=compress, sign=key)
+
         with translate_errors([at.typed("list")]):
-            made = upload.ship(
-                at.store, _pieces(path, proof), facts, keys, compress=backup.compress if backup else True, sign=key
-            )
+            made = _with_room(at, tell, ship)
+    if stale:
+        warnings.append(stale)
     warnings += [baseline.warning(made)] if made.suspect else []
     warnings += ["a pushed snapshot has no bundle: `snapshot save` stores one"] * bool(backup and backup.bundle)
     # An old snapshot that is good says nothing about the cluster as it is now, so it does not end the alert.
     if backup and (made.suspect or new_cluster or not listed.suspects(name, made.taken)):
         warnings += metrics.record(backup, {"suspect": float(bool(made.suspect))})
-    return made, warnings
+    if backup and not made.suspect and all(made.order > other.order for other in baseline.snapshots[:1]):
+        values = {"restorable_timestamp_seconds": made.taken.timestamp(), **metrics.objects(made)}
+        warnings += metrics.record(backup, values)
+    return Pushed(made, list(dict.fromkeys(warnings)), bool(stale))
+
+
+def staleness(content: Content, octets: int, schedule: Schedule, now: float) -> str:
+    """Say why a file does not have the cluster's present data; "" if nothing shows that."""
+    if not content.renewed:
+        return ""
+    written = min(now, content.touched[3] / 1e9)
+    if written - content.renewed <= QUIET + octets / SLOWEST and now - content.renewed <= QUIET + schedule.deadline:
+        return ""
+    return (
+        f"the snapshot's newest Lease is {duration(now - content.renewed)} old, and the snapshot gets that date: the "
+        "file is an old one, or its member has lost its peers, or the cluster takes no writes"
+    )
+
+
+def _with_room(at: Where, tell: Tell, write: Callable[[], T]) -> T:
+    """Repeat a write after pruning a full store: the CronJob's own prune runs only after a push."""
+    try:
+        return write()
+    except StoreTrouble as error:
+        if error.reason != FULL or not at.backup or not Pruner(at.backup, at.store, tell).make_room().made_room:
+            raise
+    return write()
 
 
 @contextlib.contextmanager

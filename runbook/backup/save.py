@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
+import contextlib
 import shlex
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
-from functools import cache
+from functools import cache, cached_property
 
-from runbook.backup import bundling, metrics, pruning
+from runbook.backup import bundling, metrics, pruning, restorable
 from runbook.backup.capture import Damaged, Order, Taking
 from runbook.backup.differing_members import LISTING
 from runbook.backup.etcd_tools import Tool, brought
 from runbook.backup.inspection import Inspection
-from runbook.backup.member_choice import Chosen, choose, targets
+from runbook.backup.member_choice import Chosen, choose, targets, typed
 from runbook.backup.suspicion import Baseline
 from runbook.base import untrusted
 from runbook.base.background import beside
@@ -36,10 +37,10 @@ from runbook.hosts.parallel import connect
 from runbook.model.backup_plan import Backup
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import Claim
-from runbook.stores import catalogue, upload
-from runbook.stores.base import Store, StoreTrouble
+from runbook.stores import catalogue, hold, upload
+from runbook.stores.base import FULL, Store, StoreTrouble
 from runbook.stores.registry import open_store
-from runbook.stores.sidecar import BUNDLE, SUFFIX, Sidecar, cluster_of
+from runbook.stores.sidecar import BUNDLE, SUFFIX, Sidecar
 
 Tell = Callable[[str], None]
 """Called with each progress message."""
@@ -60,63 +61,185 @@ def save(backup: Backup, tell: Tell, *, new_cluster: bool = False) -> Saved:
 
     Raises RunbookError, StoreTrouble, NotASnapshot, NoKey, and then leaves nothing incomplete behind.
     """
-    began, at = time.monotonic(), datetime.now(UTC)
-    values: dict[str, float] = {"last_run_timestamp_seconds": at.timestamp(), "last_run_success": 0}
-    warnings: list[str] = []
-    pruned: list[str] = []
+    saving = _Saving(backup, tell, new_cluster)
     try:
-        bring = brought(backup.hosts)
-        store = open_store(backup.store, backup.hosts, tell)
-        wrong = clock(store, backup.name, at)
-        store.trial()
-        warnings += store.covering_disks()
-        baseline = Baseline() if new_cluster else Baseline.read(store, backup.name)
-        warnings += [wrong] if wrong else []
-        enter_lab(backup.hosts)
-        hosts = connect(targets(backup), Claim(0))
-        tell("asking the members")
+        sidecar = saving.run()
+    except BaseException:
+        saving.warnings += metrics.record(backup, saving.values)
+        for text in dict.fromkeys(saving.warnings):  # the error does not include the warnings
+            tell(f"warning: {text}")
+        raise
+    saving.warnings += metrics.record(backup, saving.values)
+    return Saved(sidecar, time.monotonic() - saving.began, tuple(saving.pruned), tuple(dict.fromkeys(saving.warnings)))
+
+
+class _Saving:
+    """The stages of one backup. They add to the metrics' ``values`` and to the ``warnings``, which outlast an error."""
+
+    def __init__(self, backup: Backup, tell: Tell, new_cluster: bool) -> None:
+        self.backup = backup
+        self.tell = tell
+        self.new_cluster = new_cluster
+        self.began = time.monotonic()
+        self.values: dict[str, float] = {"last_run_timestamp_seconds": time.time(), "last_run_success": 0}
+        self.warnings: list[str] = []
+        self.pruned: list[str] = []
+        self._hosts_time: datetime | None = None
+        self._is_hold_unrecorded = False
+
+    @cached_property
+    def store(self) -> Store:
+        store = open_store(self.backup.store, self.backup.hosts, self.tell)
+        store.be_patient()
+        return store
+
+    @cached_property
+    def pruner(self) -> pruning.Pruner:
+        return pruning.Pruner(self.backup, self.store, self.tell)
+
+    def run(self) -> Sidecar:
         try:
-            chosen = choose(backup, hosts, at)
-        finally:
-            hosts.close()
-        warnings += chosen.warnings
-        values["members_differ"] = int(chosen.members_differ)
+            sidecar, unbundled = self._store_snapshot()
+        except StoreTrouble as error:
+            if error.reason != FULL or not self._make_room():
+                raise
+            sidecar, unbundled = self._store_snapshot()
+        self.values |= _success(sidecar, time.monotonic() - self.began)
+        shortfall = _shortfall(self.backup, sidecar, unbundled)
+        self.values["last_run_success"] = int(shortfall is None)
+        self._prune()
+        if shortfall:
+            raise shortfall
+        return sidecar
+
+    def _store_snapshot(self) -> tuple[Sidecar, str]:
+        """Return the sidecar, and why the bundle has failed. The store is tried before any host does work."""
+        bring = brought(self.backup.hosts)
+        listed, stored = self._look()
+        try:
+            self.store.trial()
+        except StoreTrouble as error:
+            if error.reason == FULL:  # whether it may be pruned depends on the members
+                self._release_if_agreed(self._choose(datetime.now(UTC)))
+            raise
+        self.warnings += self.store.covering_disks()
+        baseline = Baseline(new_cluster=True) if self.new_cluster else Baseline.of(listed, self.backup.name)
+        at = datetime.now(UTC)
+        chosen = self._choose(at)
         damaged: list[Damaged] = []
         for member in (chosen, *chosen.spares):
-            _announce(backup, member, bring, tell)
+            if not member.status.leader and member.status.revision < stored.revision:
+                true = f"no snapshot was taken, because the store has newer data, at revision {stored.revision}"
+                raise _without_leader(self.backup, member.target.name, true)
+            _announce(self.backup, member, bring, self.tell)
             try:
-                sidecar, unread, unbundled = _taken(backup, store, baseline, member, bring, at, tell)
+                sidecar, unread, unbundled = _taken(self.backup, self.store, baseline, member, bring, at, self.tell)
                 break
             except Damaged as error:
                 damaged.append(error)
-                warnings.append(f"{error.message}. No old snapshot is removed. Run `runbook triage --deep`")
+                self.warnings.append(f"{error.message}. No old snapshot is removed. Run `runbook triage --deep`")
+                self._hold(f"{member.target.name} gave a damaged snapshot")
         else:
-            warnings += _discard(store, damaged[1:])
+            self.warnings += _discard(self.store, damaged[1:])
             raise damaged[0]
-        if damaged:
-            values["members_differ"] = 1
-            warnings += [] if sidecar.suspect else _discard(store, damaged)
-        warnings += unread
-        warnings += [baseline.warning(sidecar)] if sidecar.suspect else []
-        values |= _success(sidecar, time.monotonic() - began)
-        pruned = [] if wrong or damaged or chosen.members_differ else _pruned(backup, store, tell, warnings)
-        if unbundled:
-            values["last_run_success"] = 0
-            how = "with an incomplete bundle" if sidecar.bundle else "without a bundle"
-            raise Refused(
-                unbundled,
-                reference="bundle-not-stored",
-                true=f"the snapshot was stored as {sidecar.name}, {how}",
-                means="new machines get what is missing only if another snapshot's bundle has it",
-                next=(NextStep(f"runbook snapshot save {shlex.quote(str(backup.file))}", "once the problem is fixed"),),
-            )
-    except BaseException:
-        warnings += metrics.record(backup, values)
-        for text in warnings:  # the error does not include the warnings
-            tell(f"warning: {text}")
-        raise
-    warnings += metrics.record(backup, values)
-    return Saved(sidecar, time.monotonic() - began, tuple(pruned), tuple(warnings))
+        self.warnings += unread
+        if sidecar.suspect:
+            self.warnings.append(baseline.warning(sidecar))
+        elif damaged:
+            self.warnings += _discard(self.store, damaged)
+        else:
+            self._release_if_agreed(chosen)
+        return sidecar, unbundled
+
+    def _look(self) -> tuple[catalogue.Catalogue, restorable.Restorable]:
+        listed = self.pruner.listed()
+        stored = restorable.of(self.store, listed, self.backup.name)
+        self.values["restorable_timestamp_seconds"] = stored.at
+        return listed, stored
+
+    def _choose(self, at: datetime) -> Chosen:
+        enter_lab(self.backup.hosts)
+        hosts = connect(targets(self.backup), Claim(0))
+        self.tell("asking the members")
+        try:
+            chosen = choose(self.backup, hosts, at)
+        except Refused as error:
+            if error.reference == "several-clusters":
+                self._hold("the members belonged to different clusters")
+            raise
+        finally:
+            hosts.close()
+        self.warnings += chosen.warnings
+        self.values |= {"members_differ": 0, "members_unusable": chosen.unusable, "members_unplanned": chosen.unplanned}
+        self._hosts_time = chosen.hosts_time
+        if chosen.members_differ:
+            self._hold("the members had different data")
+        return chosen
+
+    def _hold(self, reason: str) -> None:
+        self.values |= {"members_differ": 1, "prune_blocked": 1}
+        try:
+            hold.place(self.store, self.backup.name, reason, datetime.now(UTC))
+        except StoreTrouble as error:
+            self._is_hold_unrecorded = True
+            self.warnings.append(f"the store did not take the hold, so stop all other commands that prune it: {error}")
+
+    def _release_if_agreed(self, chosen: Chosen) -> None:
+        if not chosen.members_agree:
+            return
+        try:
+            hold.release(self.store, self.backup.name)
+        except StoreTrouble as error:
+            self.warnings.append(f"the members agree, but a hold could not be ended: {error}")
+
+    def _make_room(self) -> bool:
+        if self._is_hold_unrecorded:
+            return False
+        outcome = self.pruner.make_room(self._hosts_time)
+        self.pruned += outcome.removed
+        self.values["prune_blocked"] = int(outcome.is_blocked)
+        return outcome.made_room
+
+    def _prune(self) -> None:
+        listed = None
+        with contextlib.suppress(StoreTrouble):  # the pruner tries again, and warns
+            listed, _ = self._look()
+        if self._is_hold_unrecorded:
+            return
+        metrics.record(self.backup, self.values)  # a long prune may outlast the service's deadline
+        outcome = self.pruner.unattended(listed, self._hosts_time)
+        self.pruned += outcome.removed
+        self.warnings += outcome.warnings
+        self.values["prune_blocked"] = int(outcome.is_blocked)
+
+
+def _shortfall(backup: Backup, sidecar: Sidecar, unbundled: str) -> Refused | None:
+    """Return the error for a snapshot that was stored, but is not the backup that the plan asks for."""
+    if sidecar.leaderless:
+        return _without_leader(backup, sidecar.member, f"its data was stored as {sidecar.name}")
+    if not unbundled:
+        return None
+    how = "with an incomplete bundle" if sidecar.bundle else "without a bundle"
+    return Refused(
+        unbundled,
+        reference="bundle-not-stored",
+        true=f"the snapshot was stored as {sidecar.name}, {how}",
+        means="new machines get what is missing only if another snapshot's bundle has it",
+        next=(NextStep(typed("save", backup), "once the problem is fixed"),),
+    )
+
+
+def _without_leader(backup: Backup, member: str, true: str) -> Refused:
+    return Refused(
+        f"no member of {backup.name} can provide a current snapshot: {member} answers, but has no leader",
+        reference="no-member-fit",
+        true=true,
+        means="the cluster has lost its quorum, or goes on without this member; other members may have later writes",
+        next=(
+            NextStep("runbook triage --help", "triage finds out which it is"),
+            NextStep(typed("save", backup), "once a member has a leader"),
+        ),
+    )
 
 
 def _announce(backup: Backup, chosen: Chosen, bring: Sequence[Tool], tell: Tell) -> None:
@@ -134,20 +257,6 @@ def _discard(store: Store, attempts: Sequence[Damaged]) -> list[str]:
     except StoreTrouble as error:
         return [f"a damaged snapshot stays in the store: {error.what}"]
     return []
-
-
-def clock(store: Store, cluster: str, now: datetime) -> str:
-    """Return a warning if the store's newest files have times in the future, else "".
-
-    Raises StoreTrouble if the store cannot be read, and so before any host does work.
-    """
-    ahead = [e.name for e in store.entries() if e.at > now + catalogue.AHEAD and cluster_of(e.name) == cluster]
-    if not ahead:
-        return ""
-    return (
-        f"{store.url} has {ahead[-1]} with a date in the future, so a clock is wrong: compare `date -u` on this "
-        "machine and on the store's; no old snapshot is removed until the clocks agree"
-    )
 
 
 def _taken(
@@ -179,6 +288,7 @@ def _taken(
             member=chosen.target.name,
             cluster_id=f"{chosen.status.cluster_id:x}",
             fingerprints=dict(chosen.fingerprints),
+            leaderless=not chosen.status.leader,
         )
 
         inspection = Inspection(taking.pieces(), taking.size, off_disk=bool(backup.recipients), required=not revision)
@@ -252,6 +362,8 @@ def _content(chosen: Chosen, program: str, revision: int) -> tuple[Identity | No
         f"--cert={paths.etcd_cert}",
         f"--key={paths.etcd_key}",
     )
+    if not chosen.status.leader:  # the listing needs a quorum
+        return None, {}, "the objects could not be counted by kind: the member has no leader"
     gets = [
         Command((*etcdctl, f"--endpoints={url}", *words), changes=False)
         for words in identity_keys.questions(chosen.prefix, revision)
@@ -276,29 +388,12 @@ def _kinds(result: Result, prefix: str) -> tuple[dict[str, int], str]:
     return dict(sorted(kinds.items(), key=lambda pair: (-pair[1], pair[0]))), ""
 
 
-def _pruned(backup: Backup, store: Store, tell: Tell, warnings: list[str]) -> list[str]:
-    """Return the pruned snapshots. A store error only adds a warning, because the new snapshot was stored."""
-    gone: list[str] = []
-    locked: list[str] = []
-    try:
-        now = datetime.now(UTC)
-        judged = pruning.judge(catalogue.read(store, now), backup.name, backup.keep, now)
-        for name in pruning.carry_out(store, judged, locked, tell):
-            tell(f"pruned {name}")
-            gone.append(name)
-    except StoreTrouble as error:
-        warnings.append(f"some old snapshots were not removed: {error.what}; {error.do}")
-    if locked:
-        tell(pruning.locked_note(locked))
-    return gone
-
-
 def _success(sidecar: Sidecar, seconds: float) -> dict[str, float]:
-    """A suspect snapshot leaves the figures of the newest good one, so that the alert on its age fires too."""
-    if sidecar.suspect:
-        return {"last_run_success": 1, "suspect": 1}
+    """A doubtful snapshot leaves the figures of the newest good one, so that the alert on its age fires too."""
+    if sidecar.suspect or sidecar.leaderless:
+        return {"suspect": int(bool(sidecar.suspect))}
     return {
-        "last_run_success": 1,
+        **metrics.objects(sidecar),
         "suspect": 0,
         "last_success_timestamp_seconds": sidecar.taken.timestamp(),
         "verified_timestamp_seconds": datetime.fromisoformat(sidecar.verified).timestamp(),

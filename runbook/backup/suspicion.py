@@ -21,16 +21,19 @@ class Baseline:
     snapshots: tuple[Sidecar, ...] = ()
     unreadable: bool = False
     """The cluster has snapshots whose sidecars cannot be read here. They may be good ones."""
+    new_cluster: bool = False
+    """A person has said that the next snapshot is of the right cluster."""
 
     @staticmethod
     def read(store: Store, cluster: str) -> Baseline:
         """Raises StoreTrouble."""
-        return Baseline.of(catalogue.read(store, datetime.now(UTC)), cluster)
+        return Baseline.of(catalogue.read_newest(store, datetime.now(UTC)), cluster)
 
     @staticmethod
     def of(listed: catalogue.Catalogue, cluster: str) -> Baseline:
         """Snapshots from the future count too: a wrong clock must not leave the store without protection."""
-        own = [i.sidecar for i in listed.items if i.sidecar and (i.good or i.ahead) and not i.sidecar.suspect]
+        dated = [item for item in listed.items if not item.misdated]
+        own = [i.sidecar for i in dated if i.sidecar and (i.good or i.ahead) and not i.sidecar.suspect]
         own.sort(key=lambda one: (one.taken, one.revision, one.name), reverse=True)
         unreadable = bool(listed.unreadable(cluster) or listed.unread(cluster))
         # A new name must not make the first snapshot of a wiped cluster a good one.
@@ -45,6 +48,8 @@ class Baseline:
 
     def judged(self, facts: Facts, *, counted: bool = True) -> Facts:
         """Return the facts, marked if the snapshot is suspect. ``counted``: their ``kinds`` are known."""
+        if self.new_cluster:
+            return replace(facts, new_cluster=True)
         new = Profile(facts.identity, facts.kinds if counted else None, facts.fingerprints, revision=facts.revision)
         if (reference := self.reference) is None:
             return replace(facts, suspect=identity.EMPTY) if self.unreadable and new.stage is Stage.EMPTY else facts

@@ -227,10 +227,11 @@ def _has_lost_its_objects(new: Profile, known: Profile) -> bool:
             return known.identity.kube_system or known.identity.kubeadm_config
         if new.kinds is not None and known.kinds and known.kinds.get("namespaces") and not new.kinds.get("namespaces"):
             return True
-    return new.kinds is not None and 2 * _lasting(new.kinds) < _lasting(known.kinds or {})
+    return new.kinds is not None and 2 * lasting(new.kinds) < lasting(known.kinds or {})
 
 
-def _lasting(kinds: Mapping[str, int]) -> int:
+def lasting(kinds: Mapping[str, int]) -> int:
+    """Count the objects, without those that come and go by themselves."""
     return sum(count for kind, count in kinds.items() if kind not in _SHORT_LIVED)
 
 

@@ -26,8 +26,8 @@ from runbook.stores.base import Store
 from runbook.stores.sealing import PIECE, Unsealable
 from runbook.stores.sidecar import Sidecar, segment_name
 
-Admit = Callable[[upload.Facts], None]
-"""Raises if a snapshot with these facts must not become a base."""
+Admit = Callable[[upload.Facts], upload.Facts]
+"""Returns the facts to store. Raises if a snapshot with these facts must not become a base."""
 
 
 @dataclass
@@ -40,6 +40,8 @@ class Chain:
     head: Header
     count: int = 0
     fault: str = ""
+    is_superseded: bool = False
+    """A later snapshot shows that the cluster was replaced on purpose."""
 
     def append(self, header: Header, entries: Sequence[bytes]) -> None:
         """Store the next segment. Raises StoreTrouble; AlreadyThere if another follower was faster."""
@@ -54,7 +56,7 @@ def newest(backup: Backup, store: Store, key: Key | None) -> Chain | None:
 
     Raises StoreTrouble, and Refused if a later release has written it: this program cannot compare it with the cluster.
     """
-    listed = catalogue.read(store, datetime.now(UTC))
+    listed = catalogue.read_newest(store, datetime.now(UTC))
     item = listed.followed(backup.name)
     since = item.sidecar.taken + timedelta(seconds=1) if item and item.sidecar else None
     if unread := [one for one in listed.unread(backup.name, since) if listed.segments(one.name)]:
@@ -68,7 +70,17 @@ def newest(backup: Backup, store: Store, key: Key | None) -> Chain | None:
         return None
     chain = Chain(store, key, item.sidecar, head, len(names))
     chain.fault = item.why or _fault(backup, chain, names[-1])
+    chain.is_superseded = any(
+        _supersedes(other.sidecar, chain) for other in listed.items if other.good and other.sidecar
+    )
     return chain
+
+
+def _supersedes(snapshot: Sidecar, chain: Chain) -> bool:
+    """Only ``--new-cluster`` makes another cluster's snapshot a good one, and 0.5.0 left no other sign of it."""
+    if snapshot.cluster != chain.base.cluster or snapshot.base or snapshot.taken.timestamp() < chain.head.at:
+        return False
+    return snapshot.new_cluster or snapshot.is_of_another_cluster(chain.base)
 
 
 def _later(message: str) -> Refused:
@@ -122,11 +134,11 @@ def begin(
         head = Header(database.applied(), "", int(at.timestamp()), database.revision())
         origin = (status.version, kubernetes, member.name, status.cluster_id, fingerprints)
         facts = upload.Facts(backup.name, at, head.revision, dict(found.kinds), *origin, found.identity)
-        admit(facts)
         file.seek(0)
         pieces = iter(lambda: file.read(PIECE), b"")
         files = member.bundle() if backup.bundle else bundling.Read()
         warnings += [files.why, *files.warnings]
+        facts = admit(replace(facts, base=True))
         base = upload.ship(
             *(store, pieces, facts, backup.recipients),
             compress=backup.compress,

@@ -6,6 +6,7 @@ import contextlib
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from datetime import datetime
 from functools import partial
 
 from runbook.backup.follow import chain as chains
@@ -24,7 +25,7 @@ from runbook.etcd_files.format.trailer import NotASnapshot
 from runbook.hosts.upload import SourceTrouble
 from runbook.members.remote_reader import Unreadable
 from runbook.model.backup_plan import Backup
-from runbook.stores.base import AlreadyThere, Store, StoreTrouble
+from runbook.stores.base import FULL, AlreadyThere, Store, StoreTrouble
 from runbook.stores.upload import Facts
 
 IDLE = 60
@@ -53,8 +54,18 @@ def unavailable() -> Iterator[None]:
 class Follower:
     """``revision`` is the newest that a member has reported. The store has all writes up to the time ``current``."""
 
-    def __init__(self, backup: Backup, store: Store, members: Sequence[Member], tell: Callable[[str], None]) -> None:
-        """Raises UsageError for an unusable signing key."""
+    def __init__(
+        self,
+        backup: Backup,
+        store: Store,
+        members: Sequence[Member],
+        tell: Callable[[str], None],
+        before_storing: Callable[[], None] = lambda: None,
+    ) -> None:
+        """``before_storing`` may raise to end a round. Raises UsageError for an unusable signing key."""
+        self._before_storing = before_storing
+        self.lacks_room = False
+        """Whether the store was too full for something in the last round."""
         self._backup, self._store, self._members, self._tell = backup, store, members, tell
         self._key = load_key(backup.sign) if backup.sign else None
         self.chain: Chain | None = None
@@ -88,11 +99,25 @@ class Follower:
 
     def round(self) -> None:
         """Bring the store up to date. Raises RunbookError."""
-        with unavailable():
+        self.lacks_room = False
+        with self._storing():
             try:
                 self._round()
             except AlreadyThere:  # from another follower, or from a write that only seemed to fail
                 self.look()
+
+    def hosts_time(self) -> datetime | None:
+        """Return the time on a member's host, as a second opinion; None if it does not answer."""
+        return (self.tail.member if self.tail else self._members[0]).clock()
+
+    @contextlib.contextmanager
+    def _storing(self) -> Iterator[None]:
+        with unavailable():
+            try:
+                yield
+            except StoreTrouble as error:
+                self.lacks_room = error.reason == FULL
+                raise
 
     def _round(self) -> None:
         tail = self.tail
@@ -129,7 +154,7 @@ class Follower:
                 broken += [(member, status, error)] if isinstance(error, Broken) else []
         doubted = 0
         for member, status, why in broken:
-            needs_proof = not self._has_the_data(status, why)
+            needs_proof = not (self._is_superseded() or self._has_the_data(status, why))
             if needs_proof and not self._is_new(status):
                 doubted += 1
                 continue
@@ -169,11 +194,19 @@ class Follower:
             return False
         return not self.chain or status.revision >= self.chain.head.revision
 
+    def _is_superseded(self) -> bool:
+        return bool(self.chain and self.chain.is_superseded)
+
     def _is_new(self, status: Status) -> bool:
         """A restore without a bump lowers the revision. It also changes the cluster ID, unlike a member that lags."""
         return bool(self.chain and status.cluster_id != self.chain.base.cluster_id)
 
-    def _admit(self, needs_proof: bool, facts: Facts) -> None:
+    def _admit(self, needs_proof: bool, facts: Facts) -> Facts:
+        self._require_same_cluster(needs_proof, facts)
+        self._before_storing()
+        return replace(facts, new_cluster=self._intended or self._is_superseded())
+
+    def _require_same_cluster(self, needs_proof: bool, facts: Facts) -> None:
         """Raise Suspect unless a snapshot is of the cluster that the store has."""
         if self._intended:
             return
@@ -193,7 +226,7 @@ class Follower:
         if time.time() < max(self._retry, chain.base.taken.timestamp() + self._backup.follow.base):
             return
         try:
-            with unavailable():
+            with self._storing():
                 new = self._new_base(tail, status, "spec.follow.base has passed")
         except (RunbookError, Suspect) as error:
             self._retry = time.time() + REST
@@ -233,6 +266,7 @@ class Follower:
                 self._tell(f"following {tail.member.name} after entry {chain.head.last} of {chain.base.name}")
             idle = status and not more and status.at >= chain.head.at + IDLE
             while chain.head.last < tail.committed or not chain.count or idle:
+                self._before_storing()
                 _append(chain, tail, status)
                 idle = False
             if chain is self.chain:

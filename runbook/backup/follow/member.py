@@ -7,12 +7,14 @@ import json
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from datetime import UTC, datetime
 from typing import IO
 from urllib.parse import urlsplit
 
 from runbook.backup import bundling
 from runbook.backup.member_choice import described, require_unlocked
 from runbook.base.shell import load
+from runbook.base.untrusted import whole
 from runbook.cluster import clients
 from runbook.hosts import remote_command
 from runbook.hosts.address import Address
@@ -27,6 +29,7 @@ from runbook.supervisors.registry import supervisor
 
 STATUS = load(__file__, "member_status", "member.STATUS")
 READ = load(__file__, "read_log", "member.READ")
+CLOCK = "date +%s"
 TIME = 15.0
 """Seconds for the status, which shows a dead member. Reads get more, because they yield to a busy host."""
 
@@ -69,6 +72,11 @@ class Member:
             return Status(f"{cluster:x}", revision, applied, term, str(said["version"]), at)
         except (ValueError, KeyError, TypeError):
             raise Unreadable(f"etcd does not answer: {result.tail(2)}") from None
+
+    def clock(self) -> datetime | None:
+        """Return the host's time; None if it does not answer."""
+        seconds = whole(self._run(CLOCK).out.strip(), 11)
+        return datetime.fromtimestamp(seconds, UTC) if seconds else None
 
     def locate(self) -> None:
         """Learn from etcd's manifest where the data is: a restore into a new directory moves it, and no plan knows.
@@ -115,7 +123,7 @@ class Member:
         self._link.drop()
 
     def _run(self, script: str, *words: str) -> Result:
-        limit = TIME if script == STATUS else remote_reader.TIME
+        limit = TIME if script in (STATUS, CLOCK) else remote_reader.TIME
         command = Command(("nice", "sh", "-c", script, "runbook", *words), limit, changes=False)
         return self._ask([command])[0]
 

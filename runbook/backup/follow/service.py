@@ -7,29 +7,28 @@ import itertools
 import time
 from collections.abc import Callable
 from concurrent.futures import Future
-from dataclasses import replace
-from datetime import UTC, datetime, timedelta
+from datetime import datetime
+from functools import partial
 
 from runbook.backup import pruning
 from runbook.backup.follow.chain import Chain
 from runbook.backup.follow.follower import Follower, unavailable
 from runbook.backup.follow.member import Member
+from runbook.backup.follow.plan_file import PlanChanged, PlanFile, check
 from runbook.backup.member_choice import targets
-from runbook.backup.save import clock
 from runbook.base.background import beside
-from runbook.base.errors import HostLocked, Refused, RunbookError, UsageError
+from runbook.base.errors import HostLocked, Refused, RunbookError
 from runbook.hosts.connecting import enter_lab
-from runbook.model.backup_plan import Backup
-from runbook.stores import catalogue
-from runbook.stores.base import StoreTrouble
+from runbook.model.backup_plan import Backup, Follow
 from runbook.stores.registry import open_store
-from runbook.stores.sidecar import cluster_of
 from runbook.view.textfile import Textfile
 
 GIVE_UP_AFTER = 60.0
 """Seconds of failed rounds after which a follower that has worked gives up."""
 LOOK = 60
 """Rounds between two checks that the store still has the whole chain."""
+PRUNE_EVERY = 3600.0
+"""Seconds between two prunes under one base: logs expire and holds end meanwhile."""
 METRICS = Textfile(
     "runbook_follow_",
     {
@@ -39,74 +38,170 @@ METRICS = Textfile(
         "lag_revisions": "Revisions that the member had at the last look, and the store does not have.",
         "revision": "Revision that the stored log has reached.",
         "base_timestamp_seconds": "Time when the base snapshot was taken.",
+        "plan_invalid": "1 if the changed plan is unusable, so the previous plan ships and nothing is pruned, else 0.",
+        "prune_blocked": "1 if a hold, a wrong clock, the store or an invalid plan keeps it from pruning, else 0.",
     },
 )
 Tell = Callable[[str], None]
 
 
-def check(backup: Backup) -> None:
-    """Raise UsageError if this plan cannot be followed."""
-    if not backup.recipients:
-        raise UsageError(f"{backup.file}: spec.encrypt.recipients is empty", reference="follow-needs-recipients")
-    if backup.store.url.startswith("host://"):
-        raise UsageError(f"{backup.file}: spec.store.url is {backup.store.url}", reference="follow-store-on-host")
-
-
 def follow(backup: Backup, tell: Tell, *, once: bool, new_base: bool) -> Chain:
-    """Follow until interrupted; return only with ``once``. Raises RunbookError."""
+    """Follow until interrupted, always by today's plan; return only with ``once``. Raises RunbookError."""
     check(backup)
-    with contextlib.ExitStack() as held, unavailable():
-        members = [held.enter_context(contextlib.closing(Member(n))) for n in targets(backup)]
-        store = open_store(backup.store, None, tell)
-        follower = Follower(backup, store, members, tell)
-        try:
-            with contextlib.suppress(Refused) if new_base else contextlib.nullcontext():  # a later release's log
-                follower.look()
-            if new_base:
-                follower.start_anew()
-            enter_lab(backup.hosts)
-            return _loop(backup, follower, tell, once)
-        except BaseException:
-            _measure(backup, follower, tell, up=False)
-            raise
-
-
-def _loop(backup: Backup, follower: Follower, tell: Tell, once: bool) -> Chain:
-    rounds, deadline, failures, pruned_for = itertools.count(1), 0.0, 0, ""
-    pruned: Future[None] | None = None
-    waiting = False
+    plan = PlanFile(backup)
     while True:
-        began = time.monotonic()
-        try:
-            if next(rounds) % LOOK == 0:
-                with unavailable():
+        backup = plan.backup
+        with contextlib.ExitStack() as held, unavailable():
+            members = [held.enter_context(contextlib.closing(Member(n))) for n in targets(backup)]
+            follower = Follower(backup, open_store(backup.store, None, tell), members, tell, plan.refresh)
+            service = Service(plan, follower, tell)
+            try:
+                with contextlib.suppress(Refused) if new_base else contextlib.nullcontext():  # a later release's log
                     follower.look()
-            follower.round()
-            deadline, failures, waiting = time.monotonic() + backup.follow.every + GIVE_UP_AFTER, 0, False
-        except RunbookError as error:
-            if not once and (lock := _lock(follower, error)):
-                # A restore takes as long as it takes, and backups are needed most right after it.
-                if not waiting:
-                    tell(f"waiting for a restore to end: {lock.message}")
-                deadline, failures, waiting = time.monotonic() + backup.follow.every + GIVE_UP_AFTER, 1, True
-            elif time.monotonic() > deadline:
+                if new_base:
+                    follower.start_anew()
+                enter_lab(backup.hosts)
+                return service.loop(once=once)
+            except PlanChanged:
+                tell(f"{backup.file} has changed: going on with the new plan")
+                new_base = new_base and not follower.chain
+                _forget_metrics(backup, plan.backup)
+            except BaseException:
+                service.measure(up=False)
                 raise
-            else:
-                failures += 1
-                tell(f"warning: {error.message}; trying again")
-        _measure(backup, follower, tell, up=not failures)
-        if (
-            (chain := follower.chain)
-            and chain.count
-            and chain.base.name != pruned_for
-            and (not pruned or pruned.done())
-        ):
-            # Removing thousands of segments takes minutes, and shipping must not wait.
-            pruned_for, pruned = chain.base.name, beside(lambda: prune(backup, tell))
-        if once and chain and pruned:
-            pruned.result()
-            return chain
-        time.sleep(max(failures, began + backup.follow.every - time.monotonic()))
+
+
+class Service:
+    """The rounds under one version of the plan."""
+
+    def __init__(self, plan: PlanFile, follower: Follower, tell: Tell) -> None:
+        self._plan = plan
+        self._backup = plan.backup
+        self._follower = follower
+        self._tell = tell
+        self._told_fault = ""
+        self._pruning: Future[None] | None = None
+        self._pruned_for = ""
+        self._next_prune = 0.0
+        self._is_blocked: bool | None = None
+        """None until the first prune has ended."""
+
+    def loop(self, *, once: bool) -> Chain:
+        """Raises PlanChanged and RunbookError."""
+        every = self._backup.follow.every
+        rounds = itertools.count(1)
+        deadline = 0.0
+        failures = 0
+        is_waiting = False
+        was_refused = False
+        while True:
+            began = time.monotonic()
+            self._refresh()
+            try:
+                if next(rounds) % LOOK == 0 or was_refused:  # somebody may have saved with --new-cluster
+                    with unavailable():
+                        self._follower.look()
+                self._round()
+                deadline = time.monotonic() + every + GIVE_UP_AFTER
+                failures = 0
+                is_waiting = was_refused = False
+            except RunbookError as error:
+                was_refused = error.reference == "follow-other-history"
+                if not once and (lock := _lock(self._follower, error)):
+                    # A restore takes as long as it takes, and backups are needed most right after it.
+                    if not is_waiting:
+                        self._tell(f"waiting for a restore to end: {lock.message}")
+                    deadline = time.monotonic() + every + GIVE_UP_AFTER
+                    failures = 1
+                    is_waiting = True
+                elif time.monotonic() > deadline:
+                    raise
+                else:
+                    failures += 1
+                    self._tell(f"warning: {error.message}; trying again")
+            if not failures:
+                self._prune_if_due()
+            if once and self._pruning:
+                self._pruning.result()
+            self.measure(up=not failures)
+            if once and (chain := self._follower.chain) and chain.count:
+                return chain
+            self._sleep(max(failures, began + every - time.monotonic()))
+
+    def _refresh(self) -> None:
+        self._plan.refresh()
+        if self._plan.fault and self._plan.fault != self._told_fault:
+            means = "the changed plan is unusable, so the previous one ships, and nothing is pruned"
+            self._tell(f"warning: {means}: {self._plan.fault}")
+        self._told_fault = self._plan.fault
+
+    def _sleep(self, seconds: float) -> None:
+        """A changed plan need not wait for the end of a long ``follow.every``."""
+        while seconds > Follow.every:
+            time.sleep(Follow.every)
+            seconds -= Follow.every
+            self._refresh()
+        time.sleep(seconds)
+
+    def _round(self) -> None:
+        try:
+            self._follower.round()
+        except RunbookError:
+            if not self._follower.lacks_room or self._plan.fault:
+                raise
+            outcome = self._pruner().make_room(self._follower.hosts_time())
+            self._is_blocked = outcome.is_blocked
+            if not outcome.made_room:
+                raise
+            self._follower.round()
+
+    def _prune_if_due(self) -> None:
+        """Removing thousands of segments takes a while, and shipping must not wait."""
+        chain = self._follower.chain
+        if not chain or not chain.count or self._plan.fault or (self._pruning and not self._pruning.done()):
+            return
+        if chain.base.name != self._pruned_for or self._follower.lacks_room or time.monotonic() > self._next_prune:
+            self._pruned_for = chain.base.name
+            self._next_prune = time.monotonic() + PRUNE_EVERY
+            self._pruning = beside(partial(self._prune, self._follower.hosts_time()))
+
+    def _prune(self, hosts_time: datetime | None) -> None:
+        outcome = pruning.Outcome(is_blocked=True)  # nobody else sees an error of this thread
+        try:
+            outcome = self._pruner().unattended(hosts_time=hosts_time)
+        except PlanChanged:
+            self._pruned_for = ""
+        finally:
+            self._is_blocked = outcome.is_blocked
+        for warning in outcome.warnings:
+            self._tell(f"warning: {warning}")
+
+    def _pruner(self) -> pruning.Pruner:
+        def may_go_on() -> None:
+            if not self._plan.has(self._backup):
+                raise PlanChanged
+
+        return pruning.Pruner(self._backup, open_store(self._backup.store, None, self._tell), self._tell, may_go_on)
+
+    def measure(self, *, up: bool) -> None:
+        """Write the metrics, if the plan asks for them."""
+        backup = self._backup
+        if not backup.metrics:
+            return
+        path = METRICS.file(backup.metrics, backup.name)
+        values = METRICS.read(path) | {"up": float(up), "plan_invalid": float(bool(self._plan.fault))}
+        if self._plan.fault or self._is_blocked is not None:
+            values["prune_blocked"] = float(bool(self._plan.fault or self._is_blocked))
+        if chain := self._follower.chain:
+            values["shipped_timestamp_seconds"] = max(self._follower.current, chain.head.at)
+            values["lag_revisions"] = max(0, self._follower.revision - chain.head.revision)
+            values |= {"revision": chain.head.revision, "base_timestamp_seconds": chain.base.taken.timestamp()}
+        if shipped := values.get("shipped_timestamp_seconds"):
+            values["lag_seconds"] = round(time.time() - shipped, 3)
+        try:
+            METRICS.write(path, backup.name, values)
+        except OSError as error:
+            self._tell(f"warning: cannot write metrics to {backup.metrics} (spec.metrics): {error.strerror}")
 
 
 def _lock(follower: Follower, error: RunbookError) -> HostLocked | None:
@@ -120,36 +215,8 @@ def _lock(follower: Follower, error: RunbookError) -> HostLocked | None:
     return None
 
 
-def prune(backup: Backup, tell: Tell) -> None:
-    """Apply ``spec.keep`` and ``spec.follow.keep``. A failure is only a warning."""
-    try:
-        store = open_store(backup.store, None, tell)
-        now = datetime.now(UTC)
-        if wrong := clock(store, backup.name, now):
-            tell(f"warning: {wrong}")
-            return
-        listed, limit = catalogue.read(store, now), now - timedelta(seconds=backup.follow.keep)
-        judged = pruning.judge(listed, backup.name, backup.keep, now)
-        earlier = sorted(base for base in listed.logs if cluster_of(base) == backup.name)[:-1]
-        old = {name for base in earlier if listed.logs[base][-1].at < limit for name in listed.segments(base)}
-        for name in pruning.carry_out(store, replace(judged, segments=tuple({*judged.segments, *old}))):
-            tell(f"pruned {name}")
-    except StoreTrouble as error:
-        tell(f"warning: some old snapshots or logs were not removed: {error}")
-
-
-def _measure(backup: Backup, follower: Follower, tell: Tell, *, up: bool) -> None:
-    if not backup.metrics:
-        return
-    path = METRICS.file(backup.metrics, backup.name)
-    values = METRICS.read(path) | {"up": float(up)}
-    if chain := follower.chain:
-        values["shipped_timestamp_seconds"] = max(follower.current, chain.head.at)
-        values["lag_revisions"] = max(0, follower.revision - chain.head.revision)
-        values |= {"revision": chain.head.revision, "base_timestamp_seconds": chain.base.taken.timestamp()}
-    if shipped := values.get("shipped_timestamp_seconds"):
-        values["lag_seconds"] = round(time.time() - shipped, 3)
-    try:
-        METRICS.write(path, backup.name, values)
-    except OSError as error:
-        tell(f"warning: cannot write metrics to {backup.metrics} (spec.metrics): {error.strerror}")
+def _forget_metrics(previous: Backup, present: Backup) -> None:
+    """A file that nobody writes any more would raise the alert about a dead follower."""
+    if previous.metrics and (previous.metrics, previous.name) != (present.metrics, present.name):
+        with contextlib.suppress(OSError):
+            METRICS.file(previous.metrics, previous.name).unlink()

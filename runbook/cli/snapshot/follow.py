@@ -19,7 +19,11 @@ KEPT = "no host was changed, and the store keeps what was shipped"
 @BACKUP_PLAN
 @click.option("--once", is_flag=True, help="Bring the store up to date, then exit.")
 @click.option(
-    "--new-base", is_flag=True, help="Start with a new snapshot, even if the cluster seems to have lost data."
+    "--new-base",
+    "--new-cluster",
+    "new_base",
+    is_flag=True,
+    help="Start with a new snapshot, even if the cluster seems to have lost data.",
 )
 @OUTPUT
 @logged
@@ -27,7 +31,7 @@ def follow(plan: str, once: bool, new_base: bool, output: str) -> None:
     """Take a snapshot, then ship the write-ahead log to the store every few seconds, encrypted.
 
     Continues where the store ends, and writes nothing on any host. A restore plan reads the result as STORE?latest or
-    STORE?until=MOMENT. During a restore it waits, and then takes a new snapshot.
+    STORE?until=MOMENT. During a restore it waits, and then takes a new snapshot. A changed plan applies at once.
     Exit code 8: the store or the cluster did not answer.
     """
     backup, again = plan_of(plan, "follow", tell), typed("follow", plan)

@@ -18,9 +18,9 @@ from runbook.cli.snapshot.output import show, store_of, tell
 @OUTPUT
 @logged
 def prune(plan: str, dry_run: bool, yes: bool, output: str) -> None:
-    """Delete the snapshots that spec.keep of the plan does not keep.
+    """Delete the snapshots and logs that spec.keep and spec.follow.keep do not keep.
 
-    Never deletes the newest verified snapshot, or files that runbook did not write.
+    Never deletes the newest verified snapshot, or files that runbook did not write, or anything under a hold.
     """
     at = store_of(plan)
     document, text = work(at, dry_run=dry_run, confirm=confirm(yes, at.typed("prune")), tell=tell)

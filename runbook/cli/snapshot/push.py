@@ -38,7 +38,7 @@ from runbook.planfile.formats import plan_name
     "--fail-if-suspect",
     is_flag=True,
     envvar="RUNBOOK_FAIL_IF_SUSPECT",
-    help="Exit with 3 after storing a suspect snapshot. Also set by RUNBOOK_FAIL_IF_SUSPECT=1.",
+    help="Exit with 3 after storing a suspect or stale snapshot. Also set by RUNBOOK_FAIL_IF_SUSPECT=1.",
 )
 @ENDPOINT
 @REGION
@@ -65,13 +65,14 @@ def push(
     known = origin(member, etcd, pki, tell)
     at = store_of(where, endpoint, region)
     _named(at, cluster, recipients)
-    made, warnings = work(file, at, cluster, recipients, known, tell, new_cluster=new_cluster)
+    pushed = work(file, at, cluster, recipients, known, tell, new_cluster=new_cluster)
+    made = pushed.sidecar
     if not made.stored.recipients:
         tell(
             "warning: the snapshot is not encrypted: anyone who can read the store can read every Secret of the "
             "cluster. To encrypt snapshots, use --recipient KEY, or spec.encrypt.recipients in the backup plan"
         )
-    for warning in warnings:
+    for warning in pushed.warnings:
         tell(f"warning: {warning}")
     if made.suspect and fail_if_suspect:
         raise Refused(
@@ -81,8 +82,16 @@ def push(
             means="the cluster may have lost its data",
             next=(at.typed("list"),),
         )
+    if pushed.is_stale and fail_if_suspect:
+        raise Refused(
+            f"{at.store.url}/{made.name} has no write after {made.at}",
+            reference="snapshot-stale",
+            true="the snapshot is stored with that date, so it hides no newer one",
+            means="the cluster's later writes may be in no backup",
+            next=(at.typed("list"),),
+        )
     text = f"{at.store.url}/{made.name}\nrevision {made.revision}, {size(made.size)}, stored {size(made.stored.size)}"
-    document = json.loads(made.json()) | {"store": at.store.url, "warnings": warnings}
+    document = json.loads(made.json()) | {"store": at.store.url, "warnings": pushed.warnings}
     show(document, text + sealed(made) + suspicion(made), output)
 
 
