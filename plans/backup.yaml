@@ -39,10 +39,12 @@ spec:
     image: registry.example.com/runbook:0.6.0     # an image with runbook: docs/install.md
     etcdImage: registry.k8s.io/etcd:3.5.21-0      # the image of the cluster's own etcd
     secret: runbook-store       # a Secret with the store's credentials as environment variables
+    imagePullSecret: ""         # a Secret with the login for your registry
+    serviceAccount: ""          # for a workload identity, such as IRSA
   follow:                       # for `runbook snapshot follow`: docs/backups.md
     every: 5s                   # ships the write-ahead log
     base: 6h                    # takes a new base snapshot
-    keep: 48h                   # removes older logs, even if their base is kept
+    keep: 48h                   # how far back the log reaches; its bases stay as long
   drill:                        # `runbook snapshot schedule -o DIR` then also writes a weekly drill
     identityFile: ""            # the private key, if the snapshots are encrypted
   metrics: /var/lib/node_exporter/textfile_collector

@@ -57,7 +57,10 @@ def _document(item: catalogue.Item, now: datetime) -> dict[str, Any]:
 
 def _table(found: catalogue.Catalogue, at: Where, now: datetime) -> str:
     if not found.items:
-        return f"{at.store.url} has no snapshot. Check the prefix: snapshots of runbook in its folders do not count."
+        text = f"{at.store.url} has no snapshot. Check the prefix: snapshots of runbook in its folders do not count."
+        if not at.store.machine:
+            text += "\nA bucket with versions or Object Lock may still have deleted ones: see docs/reference/stores.md."
+        return text
     rows = [("", "AGE", "REVISION", "SIZE", "STORED", "VERIFIED", "ENCRYPTED", "NAME")]
     for item in found.items:
         side = item.sidecar

@@ -1,4 +1,4 @@
-"""Choose the member to take a snapshot from: a healthy one with the best data, preferably a follower.
+"""Choose the member to take a snapshot from: one with the best data and a leader, preferably a follower.
 
 All hosts are asked in parallel, and every unusable one is reported. Nothing is changed.
 """
@@ -17,15 +17,16 @@ from runbook.backup.etcd_tools import offered
 from runbook.base import untrusted
 from runbook.base.errors import HostLocked, NextStep, Refused
 from runbook.checks.preflight import client_access, etcd_tools, workspace
-from runbook.cluster import clients as kube
 from runbook.cluster import etcd, kubeadm_certificates, tools
 from runbook.cluster.etcd import EndpointStatus
 from runbook.cluster.host_config import ETCD_PREFIX, ApiServerConfig
+from runbook.cluster.member_questions import members_listing, own_status
 from runbook.hosts.commands import runtime_command, script, ssh_command
 from runbook.model import host_lock
 from runbook.model.backup_plan import Backup
 from runbook.model.plan import Node
 from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.model.timeouts import longer
 from runbook.model.transport import LOCK, Hosts
 from runbook.supervisors.registry import supervisor
 from runbook.survey.causes.certificates import EXPIRED, EXPIRES_SOON
@@ -33,11 +34,11 @@ from runbook.survey.certificate_flaws import flaws
 from runbook.survey.collectors import certificates
 from runbook.survey.discovering.setup import READ_LOCK
 from runbook.survey.facts.certificates import ETCD_CA, ETCD_CLIENT, Credential
+from runbook.survey.facts.member import MemberState
+from runbook.survey.requests import roster_in, state_in
 
-HEALTHY = 12.0
-"""Seconds within which a usable member reports its status."""
 SKEW = 60.0
-"""Seconds by which a host's clock may differ from this machine's without a warning."""
+"""Seconds by which a host's clock may differ from this machine's without a warning; the login counts too."""
 
 
 @dataclass(frozen=True)
@@ -56,6 +57,14 @@ class Chosen:
     members_differ: bool = False
     spares: tuple[Chosen, ...] = ()
     """The other usable members with the same data, for the case that this one's snapshot is damaged."""
+    members_agree: bool = False
+    """Every member of the plan is usable, has a leader, and has the same data."""
+    unusable: int = 0
+    """How many members of the plan cannot give a current snapshot."""
+    unplanned: int = 0
+    """How many members of the cluster the plan lacks."""
+    hosts_time: datetime | None = None
+    """The latest of the hosts' clocks."""
 
     @property
     def node(self) -> Node:
@@ -79,6 +88,7 @@ class _Heard:
     unfit: str = ""
     """Why a client cannot use its certificate."""
     tools: dict[str, str] = field(default_factory=dict)
+    members: Sequence[etcd.Member] = ()
 
 
 def targets(backup: Backup) -> list[Target]:
@@ -89,13 +99,12 @@ def targets(backup: Backup) -> list[Target]:
 def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
     """Ask all hosts and choose a member. Raises Refused if none is usable, HostLocked during a restore."""
     asked = targets(backup)
-    answers = hosts.ask({t.name: _questions(t) for t in asked})
-    for target in asked:
-        _free(backup, target, answers[target.name][0])
-    heard = [_judged(target, answers[target.name]) for target in asked]
+    heard = _ask_all(backup, hosts, asked)
     able = [h for h in heard if h.status and not h.why]
+    current = [h for h in able if h.status and h.status.leader]
     if not able:
         raise _none(backup, heard)
+    able = current or able
     clusters = {h.status.cluster_id for h in able if h.status}
     if len(clusters) > 1:
         raise _two_clusters(backup, able)
@@ -115,19 +124,53 @@ def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
         how = f"{abs(skew):.0f} s {'ahead of' if skew > 0 else 'behind'}"
         warns.append(f"the clock of {best.target.name} is {how} this machine's clock")
     prefix = next((h.prefix for h in (best, *heard) if h.prefix), ETCD_PREFIX)
+    unplanned = _unplanned(best.members, heard)
+    if unplanned:
+        warns.append(
+            f"the plan lacks the members {', '.join(unplanned)}, so their data is neither compared nor saved if the "
+            "others fail: add them to spec.nodes"
+        )
     first, *spares = (
         Chosen(h.target, h.status, h.kubernetes, h.fingerprints, tuple(warns), prefix, h.tools, differ)
         for h in able
         if h.status and difference.place_of(h.target.name) == difference.place_of(best.target.name)
     )
-    return replace(first, spares=tuple(spares))
+    return replace(
+        first,
+        spares=tuple(spares),
+        members_agree=not differ and len(current) == len(heard),
+        unusable=len(heard) - len(current),
+        unplanned=len(unplanned),
+        hosts_time=max((h.now for h in heard if h.now), default=None),
+    )
+
+
+def _ask_all(backup: Backup, hosts: Hosts, asked: Sequence[Target]) -> list[_Heard]:
+    """Raises HostLocked during a restore."""
+    questions = {n.name: _questions(n) for n in asked}
+    results = hosts.ask({n.name: [*questions[n.name].values(), *etcd_tools.inventory(n)] for n in asked})
+    heard = []
+    for n in asked:
+        answers = dict(zip(questions[n.name], results[n.name], strict=False))
+        _free(backup, n, answers["lock"])
+        heard.append(_judged(n, answers, results[n.name][len(answers) :]))
+    return heard
+
+
+def _unplanned(members: Sequence[etcd.Member], heard: Sequence[_Heard]) -> list[str]:
+    """Return the names of the voters that are no node of the plan."""
+    ids = {h.status.member_id for h in heard if h.status}
+    names = {h.target.name for h in heard}
+    voters = [member for member in members if member.name and not member.is_learner]
+    return [member.name for member in voters if member.id not in ids and member.name not in names]
 
 
 def described(
     backup: Backup, n: Target, ask: Callable[[Sequence[Command]], Sequence[Result]]
 ) -> tuple[str, dict[str, str]]:
     """Return one host's Kubernetes version and CA fingerprints, as far as known. Raises HostLocked during a restore."""
-    lock, config, certs = ask(_questions(n)[:3])
+    questions = _questions(n)
+    lock, config, certs = ask([questions["lock"], questions["config"], questions["certificates"]])
     _free(backup, n, lock)
     found = _Heard(n)
     _certificates(found, certs)
@@ -136,32 +179,29 @@ def described(
 
 def require_unlocked(backup: Backup, n: Target, ask: Callable[[Sequence[Command]], Sequence[Result]]) -> None:
     """Raise HostLocked during a restore."""
-    _free(backup, n, ask(_questions(n)[:1])[0])
+    _free(backup, n, ask([_questions(n)["lock"]])[0])
 
 
-def _last(heard: _Heard) -> tuple[bool, bool]:
-    """Sort key: members that report errors or no leader last; prefer followers over the leader, which has more work."""
+def _last(heard: _Heard) -> tuple[int, bool, bool]:
+    """Sort key: errors last, and followers before the busier leader. Without a leader, the furthest first."""
     status = heard.status
-    return (
-        bool(status and (status.errors or not status.leader)),
-        bool(status and status.leader == status.member_id),
-    )
+    if status is None:
+        return 0, True, True
+    return 0 if status.leader else -status.revision, bool(status.errors), status.leader == status.member_id
 
 
-def _questions(n: Target) -> Sequence[Command]:
-    wait = min(n.plan.timeouts.command, HEALTHY)
+def _questions(n: Target) -> dict[str, Command]:
     paths = n.node.paths
-    return [
-        script(READ_LOCK, LOCK, paths.workspace),
-        supervisor(n).read_config(),
-        certificates.question(_files(n.node)),
-        kube.etcdctl(n, "endpoint", "status", "-w", "json", timeout=wait, early=True),
-        kube.etcdctl(n, "endpoint", "health", timeout=wait, early=True),
-        client_access.handshakes(n, client_access.pairs(paths)),
-        script(TIDY, directory(n)),
-        script(workspace.LOOK, paths.workspace),
-        *etcd_tools.inventory(n),
-    ]
+    return {
+        "lock": script(READ_LOCK, LOCK, paths.workspace),
+        "config": supervisor(n).read_config(),
+        "certificates": certificates.question(_files(n.node)),
+        "status": longer(own_status(n)),
+        "members": members_listing(n),
+        "tls": client_access.handshakes(n, client_access.pairs(paths)),
+        "tidy": script(TIDY, directory(n)),
+        "workspace": script(workspace.LOOK, paths.workspace),
+    }
 
 
 def _files(node: Node) -> list[Credential]:
@@ -189,20 +229,21 @@ def _free(backup: Backup, target: Target, result: Result) -> None:
     )
 
 
-def _judged(target: Target, results: Sequence[Result]) -> _Heard:
+def _judged(target: Target, answers: Mapping[str, Result], inventory: Sequence[Result]) -> _Heard:
     """Evaluate one host's answers; report only the first reason why it is unusable."""
     found = _Heard(target)
-    silent = next((r for r in results if r.unknown), None)
+    needed = [answer for name, answer in answers.items() if name != "members"]
+    silent = next((r for r in (*needed, *inventory) if r.unknown), None)
     if silent:
         found.why, found.do = silent.tail(), ssh_command(target.node, "true")
         return found
-    _, config, certs, status, health, tls, _, place, *inventory = results
+    found.members = roster_in(answers["members"]).members
     uploads = offered(target.plan)
     found.tools = {name: it.path for name, it in tools.found(inventory[-1]).items() if it.path}
-    api = supervisor(target).parse_config(config).api
+    api = supervisor(target).parse_config(answers["config"]).api
     found.kubernetes, found.prefix = _kubernetes(api), api.etcd_prefix if api else ""
     path = target.node.paths.workspace
-    loose = workspace.open_places(place, path)
+    loose = workspace.open_places(answers["workspace"], path)
     if loose is None:
         found.why, found.do = f"the owner of {path} cannot be read", ssh_command(target.node, "ls", "-ld", path)
     elif loose:  # root runs etcdctl from there
@@ -212,10 +253,10 @@ def _judged(target: Target, results: Sequence[Result]) -> _Heard:
         where = " on the host" if target.plan.runs_as.etcd_unit else ", neither on the host nor in etcd's image"
         found.why = f"etcdctl not found{where}"
         found.do = "install the package etcd-client on the host, or set spec.tools.etcdctl or spec.tools.upload"
-    elif (expired := _certificates(found, certs))[0]:
+    elif (expired := _certificates(found, answers["certificates"]))[0]:
         found.why, found.do = expired
     else:
-        _etcd(found, status, health, client_access.verdicts(tls))
+        _etcd(found, state_in(answers["status"]), client_access.verdicts(answers["tls"]))
     unknown = ("crictl", "kubectl") if target.plan.runs_as.etcd_unit else ()  # the host may have no API server
     if lack := etcd_tools.lacks(inventory[:2], (*uploads, *unknown)):
         found.warns.append(str(lack))
@@ -263,29 +304,27 @@ def _renewal(n: Target, path: str) -> str:
     )
 
 
-def _etcd(found: _Heard, status: Result, health: Result, tried: Sequence[client_access.Tried]) -> None:
+def _etcd(found: _Heard, state: MemberState, tried: Sequence[client_access.Tried]) -> None:
     look = runtime_command(found.target.node, "crictl", "ps", "-a", "--name", "etcd")
     if unit := found.target.plan.runs_as.etcd_unit:
         look = ssh_command(found.target.node, "systemctl", "status", unit)
-    try:
-        found.status = next(iter(etcd.endpoint_status(status.out)), None) if status.out.strip() else None
-    except untrusted.ParseError as error:
-        found.why, found.do = str(error), look
-        return
+    found.status = state.status
     is_refused = found.status is None and any(t.verdict in ("refused", "unusable") for t in tried[:1])
     if is_refused or client_access.is_denied(tried):
         path = found.target.node.paths.etcd_cert
         why = found.unfit or tried[0].why
         found.why, found.do = f"etcd rejects {path}: {why}", client_access.remedy(found.target.node, tried)
     elif found.status is None:
-        found.why, found.do = f"etcd does not answer: {status.tail(1)}", look
+        found.why, found.do = f"etcd does not answer: {state.said}", look
     elif found.status.is_learner:
         found.why, found.do = "the member is a learner, which has no vote and may lack data", look
     elif any("CORRUPT" in error for error in found.status.errors):
         found.why = "the member has the alarm CORRUPT: its data differs from that of the other members"
         found.do = "replace that member; its snapshot would have damaged data"
-    elif not health.ok:
-        found.why, found.do = f"etcd is not healthy: {health.tail(1)}", look
+    elif not state.has_leader:
+        found.warns.append(f"etcd has no leader, so its data may be old; to look at it: {look}")
+    elif state.lacks_space:
+        found.warns.append("etcd has the alarm NOSPACE, and takes no writes; `runbook triage` plans the repair")
     else:
         found.warns += [f"etcd says: {error}" for error in found.status.errors]
 

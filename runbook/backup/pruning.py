@@ -11,7 +11,7 @@ from typing import Any
 
 from runbook.backup.arguments import Tell, Where, _no_plan, translate_errors
 from runbook.backup.removal import CHANGED, Removal
-from runbook.base.text import columns, plural, size, stamp
+from runbook.base.text import columns, plural, size, stamp, utc
 from runbook.base.waits import WAITS
 from runbook.model.backup_plan import Backup, Follow
 from runbook.model.retention import Keep, Taken, decide
@@ -100,6 +100,8 @@ class Pruner:
         now = datetime.now(UTC)
         held = hold.read(self._store, backup.name) or clock(self._store, listed, backup.name, now)
         if hosts_time:
+            if not held and now - hosts_time > timedelta(days=1):
+                held = f"this machine's clock says {utc(now)}, and the hosts' {utc(hosts_time)}; correct the wrong one"
             now = min(now, hosts_time + HOSTS_LAG)
         return judge(listed, backup.name, backup.keep, now, backup.follow.keep, held)
 
@@ -153,7 +155,7 @@ def clock(store: Store, listed: Catalogue, cluster: str, now: datetime) -> str:
         if is_ahead and not item.misdated and cluster_of(item.name) == cluster:
             return (
                 f"{store.url} has {item.name} with a date in the future, so a clock is wrong: compare `date -u` on "
-                "this machine and on the store's; no old snapshot is removed until the clocks agree, or that file is gone"
+                "this machine and on the store's; if both are right, remove that file"
             )
     return ""
 

@@ -362,12 +362,12 @@ def _content(chosen: Chosen, program: str, revision: int) -> tuple[Identity | No
         f"--cert={paths.etcd_cert}",
         f"--key={paths.etcd_key}",
     )
-    if not chosen.status.leader:  # the listing needs a quorum
-        return None, {}, "the objects could not be counted by kind: the member has no leader"
     gets = [
         Command((*etcdctl, f"--endpoints={url}", *words), changes=False)
         for words in identity_keys.questions(chosen.prefix, revision)
     ]
+    if not chosen.status.leader:  # the listing needs a quorum
+        return identity_keys.answered(_ask(n, gets)), {}, "the objects could not be counted by kind without a leader"
     ask = script(key_listing.LIST, url, "", str(LISTING), str(revision), "", *etcdctl, timeout=LISTING + 30)
     *got, listing = _ask(n, [*gets, replace(ask, large=True)])
     return (identity_keys.answered(got), *_kinds(listing, chosen.prefix))

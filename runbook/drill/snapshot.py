@@ -29,7 +29,7 @@ from runbook.sources.opening.flaws import Flawed, Use
 from runbook.sources.opening.held_copy import HeldCopy
 from runbook.sources.opening.opener import Download, Opened, open_snapshot
 from runbook.sources.selection import Found, NoneFits, find, refuse_gap
-from runbook.stores import catalogue, cluster_names
+from runbook.stores import bundles, catalogue, cluster_names
 from runbook.stores.base import Store
 from runbook.stores.sealing import Locked
 from runbook.stores.sidecar import Sidecar, cluster_of, is_signed
@@ -70,7 +70,12 @@ def _by_kind() -> Iterator[None]:
 def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record: Record) -> Opened:
     """Put the plain snapshot into ``directory``. Raises Refused for a bad backup, StoreTrouble, and OSError."""
     if drill.follow and (drill.until or not Shelf.of(store).is_another_tools):
-        return _followed(drill, store, keys, directory, record)
+        try:
+            return _followed(drill, store, keys, directory, record)
+        except Refused as error:
+            if drill.require_log or drill.until or error.reference != "followed-log-missing":
+                raise
+            record.note("followed", "warned", error.message)
     with record.phase("select"):
         found, newest = _chosen(drill, store, record)
         if not found.chosen:  # the choice among other tools' backups has these warnings already
@@ -122,6 +127,8 @@ def _followed(drill: Drill, store: Store, keys: list[Any], directory: Path, reco
         except NoneFits as error:
             raise Refused(str(error), reference="drill-no-snapshot") from error
         _note_missing_disks(store, record)
+        if bases[0].faulty:
+            record.note("newer", "warned", restoring.not_good(bases[0].faulty).saw)
     path = directory / "snapshot.db"
     with record.phase("fetch"), open(os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600), "w+b") as out:
         for base in bases:
@@ -148,7 +155,12 @@ def _followed(drill: Drill, store: Store, keys: list[Any], directory: Path, reco
     record.rpo = max(0, round((record.began - end).total_seconds()))
     with record.phase("verify"):
         verified = _verified(open_snapshot(path, Use.IDENTIFY, name=name, wanted=tuple(drill.wanted.values())), record)
-    _judge_bundle(store, found.sidecar, keys, verified.path, verified.content, record)
+    candidates = bundles.along_log(store, base.sidecar, account.revision, log.end, drill.signed_by)
+    fitting = stored.first_that_fits(store, candidates, keys, verified, drill.signed_by)
+    if fitting and fitting[0].order < candidates[0].order:
+        fitting = None  # a restore would fall back on an older bundle, but a drill must report the newest
+    judged = fitting[0] if fitting else next(iter(candidates), found.sidecar)
+    _judge_bundle(store, judged, keys, verified.path, verified.content, record)
     return verified
 
 

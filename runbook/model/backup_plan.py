@@ -38,6 +38,8 @@ class Schedule:
     image: str = ""
     etcd_image: str = ""
     secret: str = ""
+    pull_secret: str = ""
+    service_account: str = ""
 
     @property
     def when(self) -> str:

@@ -39,6 +39,7 @@ class Drill:
     random_within: float = 0.0
     follow: bool = False
     """Restore the followed log: to its end, or to the moment ``until``."""
+    require_log: bool = field(default=True, kw_only=True)
     until: str = ""
     identity_file: Path | None = None
     signed_by: tuple[str, ...] = ()

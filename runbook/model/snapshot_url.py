@@ -28,7 +28,7 @@ SEALED = (".db.zst", ".db.age", ".db.zst.age")
 PACKED = (".gz", ".tgz", ".zst", ".zstd", ".tzst", ".xz", ".txz", ".bz2", ".tbz", ".tbz2", ".tar", ".zip")
 """Endings of other tools' packed files. They only route a URL through its store: the content tells the format."""
 LATEST = "latest=verified"
-CHOICES = "?latest=verified or ?at=TIME"
+CHOICES = "?latest=verified or ?at=TIME; in a restore, ?latest includes the shipped log"
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._=+@:-]*")
 _UNREADABLE = re.compile(r"\.(lz4|7z|age|gpg)\Z")
 _FILE = re.compile(r"\.|\d{4}|snapshot(?!s)", re.IGNORECASE)

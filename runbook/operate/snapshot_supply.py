@@ -57,7 +57,7 @@ from runbook.stores.copying import shared_copy
 from runbook.stores.registry import open_store
 from runbook.stores.sealing import Unsealable
 from runbook.stores.sidecar import is_signed
-from runbook.supervisors.kubeadm.stored import for_new_machines
+from runbook.supervisors.kubeadm.stored import first_that_fits, for_new_machines
 from runbook.view.progress import waiting
 
 _KIND = Script("snapshot.KIND", f'f=$1; [ ! -d "$f" ] || echo directory; [ -f "$f" ] || exit 0{file_kind.LOOK}')
@@ -194,7 +194,9 @@ def recovered(plan: RestorePlan, held: contextlib.ExitStack, stream: TextIO) -> 
 def bundle_beside(plan: RestorePlan) -> Bundle | None:
     """Return the bundle of a snapshot that was fetched or built; None if there is none that this machine can open."""
     source = plan.snapshot
+    revision = 0
     if source.base and source.account:
+        revision = source.account.revision
         source = replace(source.base, name=source.account.base)
     if not source.store:
         return None
@@ -203,7 +205,10 @@ def bundle_beside(plan: RestorePlan) -> Bundle | None:
         with _translate_errors(source.store):
             identities, _ = _keys(source, source.name, "")
             store = _open(plan)
-            return bundles.read(store, bundles.nearest(store, _found(store, plan).sidecar), identities)
+            sidecar = _found(store, plan).sidecar
+            if sidecar and revision:
+                sidecar = next(iter(bundles.along_log(store, sidecar, revision, sidecar.taken.timestamp())), sidecar)
+            return bundles.read(store, bundles.nearest(store, sidecar), identities)
     except SnapshotUnavailable:
         return None
 
@@ -308,6 +313,11 @@ def _from_store(
             built = _built(replace(plan, snapshot=chosen), how, held, stream, log)
             with _building():
                 warnings = tuple(dict.fromkeys((*base.warnings, *in_store.strange_owner(store, name))))
+            if log and base.segments and plan.fresh_hosts:
+                with _translate_errors(_place(source), name):
+                    bundle, doubts = _bundle_at_the_end(built, log)
+                built = replace(built, snapshot=replace(built.snapshot, bundle=bundle))
+                warnings += doubts
             return replace(built, snapshot=replace(built.snapshot, base=source, warnings=warnings))
         except SnapshotUnavailable as error:
             failures.append(error)
@@ -318,6 +328,23 @@ def _from_store(
         warning = restoring.not_good(first.faulty)
         saw, do = [*saw, warning.saw], f"{do.removesuffix('.')}; also {warning.do}"
     raise SnapshotUnavailable("; ".join(saw), do, failures[0].next, failures[0].reference)
+
+
+def _bundle_at_the_end(built: RestorePlan, log: restoring.StoredLog) -> tuple[Bundle | None, tuple[ChoiceWarning, ...]]:
+    """The control plane may have changed since the base. If no bundle fits, the base's stays, and a check says why."""
+    store = log.base.store
+    revision = built.snapshot.account.revision if built.snapshot.account else log.base.sidecar.revision
+    candidates = bundles.along_log(store, log.base.sidecar, revision, log.end, log.signed_by)
+    data = open_snapshot(built.snapshot, Use.IDENTIFY)
+    fitting = first_that_fits(store, candidates, log.identities, data, log.signed_by, built.rebuild.files)
+    if not fitting:
+        return built.snapshot.bundle, ()
+    sidecar, bundle = fitting
+    if sidecar.order >= candidates[0].order:
+        return bundle, ()
+    saw = f"taking {bundle.name}: the newer one of {candidates[0].name} is unreadable, or does not fit data and plan"
+    do = "if the control plane has changed between the two, verify that snapshot, and write the plan again"
+    return bundle, (ChoiceWarning("newer-faulty", saw, do),)
 
 
 def _built(

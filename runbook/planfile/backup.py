@@ -21,7 +21,14 @@ from runbook.planfile.rules import ETCD_RUNS_AS, SPEC, Complaint, View, choice, 
 from runbook.planfile.sources import local
 
 STORE = (*SPEC, "store")
-_SCHEDULE = {"etcdImage": "etcd_image"}
+_SCHEDULE = {"etcdImage": "etcd_image", "imagePullSecret": "pull_secret", "serviceAccount": "service_account"}
+_STORE_KEYS = {
+    "url": "url",
+    "endpoint": "endpoint",
+    "region": "region",
+    "serverSideEncryption": "server_side",
+    "kmsKey": "kms_key",
+}
 
 
 def errors(view: View) -> Iterator[Complaint]:
@@ -70,6 +77,11 @@ def _options(view: View, scheme: str) -> Iterator[Complaint]:
     for key in ("endpoint", "region"):
         if scheme in ("file", "host") and view.get((*STORE, key), ""):
             yield (*STORE, key), f"{key} is only for object stores, and the store is {scheme}://; remove {key}"
+    yield from encryption_errors(view, scheme)
+
+
+def encryption_errors(view: View, scheme: str) -> Iterator[Complaint]:
+    """Yield the errors of the store's settings for server-side encryption."""
     server_side = view.get((*STORE, "serverSideEncryption"), "")
     if server_side and scheme != "s3":
         key = "serverSideEncryption"
@@ -98,19 +110,11 @@ def warnings(view: View) -> Iterator[Complaint]:
 def build(data: Values, file: Path, text: bytes, base: Path) -> Backup:
     """Build the plan from checked values; this cannot fail. Relative local paths start from the directory ``base``."""
     spec = data["spec"]
-    store = spec["store"]
-    place = StoreLocation(
-        url=store["url"],
-        endpoint=store.get("endpoint", ""),
-        region=store.get("region", ""),
-        server_side=store.get("serverSideEncryption", ""),
-        kms_key=store.get("kmsKey", ""),
-    )
     metrics = spec.get("metrics", "")
     return Backup(
         name=data["metadata"]["name"],
         ticket=data["metadata"].get("ticket", ""),
-        store=place,
+        store=built_store(spec["store"]),
         hosts=_hosts(data, file, text, base),
         compress=spec.get("compress", True),
         bundle=spec.get("bundle", False),
@@ -124,6 +128,16 @@ def build(data: Values, file: Path, text: bytes, base: Path) -> Backup:
         file=file,
         text=text,
     )
+
+
+def built_store(store: Values) -> StoreLocation:
+    """Build ``spec.store`` from checked values."""
+    return StoreLocation(**{name: store.get(key, "") for key, name in _STORE_KEYS.items()})
+
+
+def written_store(place: StoreLocation) -> dict[str, str]:
+    """Return ``spec.store`` for a plan that is derived from this one."""
+    return {key: getattr(place, name) for key, name in _STORE_KEYS.items() if getattr(place, name)}
 
 
 def _hosts(data: Values, file: Path, text: bytes, base: Path) -> Plan:

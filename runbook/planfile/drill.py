@@ -10,8 +10,9 @@ from typing import Any
 from runbook.model.drill_plan import Drill, DrillSchedule
 from runbook.model.durations import parse_age
 from runbook.model.object_name import rbac_path, secret_path
-from runbook.model.plan import OwnCheck, StoreLocation
+from runbook.model.plan import OwnCheck
 from runbook.model.recovery_url import fixed_until
+from runbook.planfile.backup import built_store, encryption_errors
 from runbook.planfile.builder import Values
 from runbook.planfile.moments import deletion_errors
 from runbook.planfile.rules import SPEC, Complaint, View
@@ -25,6 +26,7 @@ def errors(view: View) -> Iterator[Complaint]:
     for where in ((*SPEC, "store", "url"), (*SPEC, "evidence", "url")):
         if str(view.get(where)).startswith("host://"):
             yield where, f"found host://, but {NO_HOSTS}"
+    yield from encryption_errors(view, str(view.get((*SPEC, "store", "url"))).partition(":")[0])
     name = view.get((*SPEC, "snapshot", "name"), "")
     if name and view.get((*SPEC, "snapshot", "choose"), ""):
         yield (*SPEC, "snapshot", "choose"), "name and choose exclude each other; remove one of them"
@@ -57,11 +59,12 @@ def build(data: Values, file: Path, text: bytes) -> Drill:
         return local(values[key], file.parent.absolute()) if values.get(key) else None
 
     return Drill(
-        store=StoreLocation(store["url"], store.get("endpoint", ""), store.get("region", "")),
+        store=built_store(store),
         name=data["metadata"]["name"],
         snapshot=snapshot.get("name", ""),
         random_within=parse_age(snapshot.get("within", "168h")) if snapshot.get("choose") == "random" else 0.0,
         follow=snapshot.get("choose") == "follow",
+        require_log=snapshot.get("requireLog", True),
         until=fixed_until(str(snapshot["until"]), datetime.now(UTC)) if snapshot.get("until") else "",
         identity_file=path(snapshot, "identityFile"),
         signed_by=tuple(snapshot.get("signedBy", ())),

@@ -8,7 +8,7 @@ import json
 import posixpath
 import tarfile
 from collections.abc import Mapping, Sequence
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import pyrage
@@ -78,6 +78,28 @@ def nearest(store: Store, sidecar: Sidecar | None, signed_by: Sequence[str] = ()
         do = "only a backup plan with `bundle: true` stores one; without it, new machines need the CAs from elsewhere"
         raise NoBundle(f"{store.url} has no {'signed ' * bool(signed_by)}bundle of this snapshot's cluster", do)
     return min(others, key=lambda pair: pair[0])[1]
+
+
+def along_log(store: Store, base: Sidecar, revision: int, end: float, signed_by: Sequence[str] = ()) -> list[Sidecar]:
+    """Return the snapshots whose bundles may fit a revision of a base's log, which ends at the time ``end``.
+
+    The last one before that revision comes first, and then the earlier ones back to the base. The next one after it
+    comes last: a new key may have been in use before it was saved. Raises StoreTrouble.
+    """
+    until = datetime.fromtimestamp(end, UTC) + timedelta(days=1)
+    before: list[Sidecar] = []
+    after: list[Sidecar] = []
+    for item in catalogue.read_period(store, datetime.now(UTC), base.cluster, base.taken, until).items:
+        snapshot = item.sidecar
+        if not (item.good and snapshot and snapshot.bundle) or (signed_by and not is_signed(snapshot, signed_by)):
+            continue
+        if snapshot.cluster_id != base.cluster_id or snapshot.is_of_another_cluster(base):
+            continue
+        if snapshot.revision > revision:
+            after = [snapshot]
+        elif snapshot.revision >= base.revision:
+            before.append(snapshot)
+    return before + after
 
 
 def _archive(bundle: Bundle) -> bytes:

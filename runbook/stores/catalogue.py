@@ -160,6 +160,14 @@ def read_newest(store: Store, now: datetime, until: datetime | None = None) -> C
     return reader.catalogue(reader.lone_sidecars()[:RECENT])
 
 
+def read_period(store: Store, now: datetime, cluster: str, since: datetime, until: datetime) -> Catalogue:
+    """Like :func:`read`, with only one cluster's snapshots of a period."""
+    reader = _Reader(store, now)
+    in_period = [entry for entry in reader.snapshots if since <= _dated(entry.name) <= until]
+    reader.read([entry for entry in in_period if cluster_of(entry.name) == cluster])
+    return reader.catalogue(())
+
+
 def _read_end(reader: _Reader, series: Sequence[Entry]) -> None:
     """Read back to a good snapshot, and to two good bases: a moment just after a base may be in the previous log."""
     reader.read(series[:RECENT])

@@ -55,9 +55,50 @@ class Case:
     says: str
     given: dict[str, str]
     speaks: dict[int, dict[str, str]] = field(default_factory=dict)
+    follows: bool = False
 
 
+def a_day(**changed: str) -> dict[str, str]:
+    """All series of a good day with log shipping. An empty text leaves one out."""
+    saves = series(*((n * 6 * 3600, 6 * H) for n in range(4)))
+    values = {f"snapshot_{name}_timestamp_seconds": saves for name in ("last_success", "verified", "restorable")}
+    for name in ("suspect", "members_differ", "members_unusable", "members_unplanned", "prune_blocked"):
+        values[f"snapshot_{name}"] = "0x1440"
+    values |= {
+        "snapshot_last_run_success": "1x1440",
+        "snapshot_size_bytes": "9x1440",
+        "snapshot_objects": "9000-1x1440",
+    }
+    values |= {"follow_plan_invalid": "0x1440", "follow_prune_blocked": "0x1440"}
+    values |= {"follow_shipped_timestamp_seconds": "0+60x1440"}
+    return {f"runbook_{name}{TIMER}": text for name, text in (values | changed).items() if text}
+
+
+ALL_DAY: dict[int, dict[str, str]] = {hour * H - 1: {} for hour in range(1, 25)}
+STOPPED = {"EtcdLogShippingStopped": ""}
 CASES = [
+    Case("a good day", a_day(), ALL_DAY, follows=True),
+    Case("a good day without log shipping", a_day(follow_shipped_timestamp_seconds=""), ALL_DAY),
+    Case("a CronJob from a plan with follow", {JOB_SUCCESS: series((0, 6 * H))}, {5 * H: {}}, follows=True),
+    Case(
+        "the follower dies, and a snapshot is taken",
+        a_day(follow_shipped_timestamp_seconds="0+60x60 3600x1380"),
+        {70: {}, 80: STOPPED, 3 * H: STOPPED | {"EtcdRestoreWouldLoseWrites": "2h 0m 0s"}, 6 * H + 9: STOPPED},
+        follows=True,
+    ),
+    Case("the follower never worked", a_day(follow_shipped_timestamp_seconds=""), {20: STOPPED}, follows=True),
+    Case(
+        "saves succeed, but ?latest fails",
+        a_day(follow_shipped_timestamp_seconds="", snapshot_restorable_timestamp_seconds="0x1440"),
+        {13 * H: {"EtcdRestoreWouldLoseWrites": "13h 0m 0s"}},
+    ),
+    Case("a wide deletion", a_day(snapshot_objects="2062x60 62x60"), {59: {}, 62: {"EtcdSnapshotObjectsLost": "62"}}),
+    Case("an invalid plan", a_day(follow_plan_invalid="1x60"), {5: {}, 20: {"EtcdBackupPlanInvalid": ""}}),
+    Case("save cannot prune", a_day(snapshot_prune_blocked="1x300"), {H: {}, 3 * H: {"EtcdBackupPruningBlocked": ""}}),
+    Case("follow cannot prune", a_day(follow_prune_blocked="1x300"), {3 * H: {"EtcdBackupPruningBlocked": ""}}),
+    Case("a member reboots during one save", a_day(snapshot_members_unusable="1x360 0x1080"), ALL_DAY),
+    Case("a dead member", a_day(snapshot_members_unusable="1x600"), {7 * H: {"EtcdBackupMembersMissing": "1"}}),
+    Case("new members", a_day(snapshot_members_unplanned="2x600"), {7 * H: {"EtcdBackupMembersMissing": "2"}}),
     Case(
         "a timer that is punctual, and then is not",
         {SUCCESS: series((0, 6 * H), (6 * 3600, 20 * H)), VERIFIED: series((0, 6 * H), (6 * 3600, 20 * H))},
@@ -135,7 +176,7 @@ CASES = [
 
 def filled(annotations: dict[str, str], value: str) -> dict[str, str]:
     """As Prometheus puts the value in."""
-    for template in ("{{ $value | humanizeDuration }}", "{{ $value | humanize1024 }}"):
+    for template in ("{{ $value | humanizeDuration }}", "{{ $value | humanize1024 }}", "{{ $value }}"):
         annotations = {key: text.replace(template, value) for key, text in annotations.items()}
     return annotations
 
@@ -143,14 +184,14 @@ def filled(annotations: dict[str, str], value: str) -> dict[str, str]:
 @pytest.mark.parametrize("case", CASES, ids=lambda case: str(case.says))
 def test_when_an_alert_speaks(case: Case, promtool: Path, tmp_path: Path) -> None:
     """And every other one is silent then."""
-    groups = rules(backup(tmp_path))["spec"]["groups"]
+    groups = rules(backup(tmp_path, follow={}) if case.follows else backup(tmp_path))["spec"]["groups"]
     (tmp_path / "rules.yaml").write_text(yaml.safe_dump({"groups": groups}))
     every = {rule["alert"]: rule for group in groups for rule in group["rules"]}
     wanted: list[dict[str, Any]] = []
     for minute, speaking in case.speaks.items():
         for name, rule in every.items():
             labels = rule["labels"]
-            if name in ("EtcdSnapshotFailed", "EtcdSnapshotShrunk", "EtcdSnapshotSuspect", "EtcdSnapshotMembersDiffer"):
+            if rule["expr"].startswith("runbook_"):  # no aggregation drops the label
                 labels = labels | {"instance": "ops1:9100"}
             told = {"exp_labels": labels, "exp_annotations": filled(rule["annotations"], speaking.get(name, ""))}
             expected = [told] if name in speaking else []

@@ -182,14 +182,14 @@ def test_nobody_answers(desk: Keeper) -> None:
     assert desk.stored() == []
 
 
-def test_without_a_quorum_nothing_is_taken(desk: Keeper) -> None:
+def test_without_a_quorum_the_data_is_stored_and_the_command_fails(desk: Keeper) -> None:
     for host in desk.lab.nodes[:2]:
         desk.lab.crash(host.name)
     done = desk.save(code=3)
     assert "no-member-fit" in done.stderr
     assert "crictl ps -a --name etcd" in done.stderr, "the host that is left answers, and its etcd is at fault"
     make_whole(desk.lab)
-    assert desk.stored() == []
+    assert [snapshot["leaderless"] for snapshot in desk.listed()["snapshots"]] == [True]
 
 
 def test_an_expired_certificate_is_named_with_its_renewal(desk: Keeper) -> None:

@@ -23,7 +23,7 @@ from tests.lab.podkit import Pod, image_with_runbook
 
 pytestmark = pytest.mark.lab
 STORE = "/mnt/backups"
-STEPS = ["save", "hand-over", "status", "verify", "push"]
+STEPS = ["save", "leader", "hand-over", "status", "verify", "push"]
 
 
 @pytest.fixture

@@ -114,7 +114,7 @@ class Service:
                     deadline = time.monotonic() + every + GIVE_UP_AFTER
                     failures = 1
                     is_waiting = True
-                elif time.monotonic() > deadline:
+                elif time.monotonic() > deadline and (once or not self._plan.fault):  # no restart would succeed
                     raise
                 else:
                     failures += 1

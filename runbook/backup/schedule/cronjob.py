@@ -24,11 +24,16 @@ from runbook.cluster.kubeadm_certificates import pki
 from runbook.model.backup_plan import Backup
 from runbook.model.durations import format_duration
 from runbook.model.network_address import url_address
+from runbook.planfile.backup import written_store
 from runbook.planfile.writer import document, scalar
 from runbook.view.templating import fill
 
 DAY = 24 * 3600
 KEPT = 7 * DAY
+LOG_STALE = 300
+"""Seconds after which log shipping counts as stopped."""
+MOST_LOST = 3600
+"""Seconds of writes whose loss is critical for a plan with log shipping."""
 HOST_IP = "HOST_IP"
 """The variable with the address of the pod's node; Kubernetes sets it."""
 FIND_IMAGE = "kubectl -n kube-system get pod -l component=etcd -o jsonpath='{.items[*].spec.containers[0].image}'"
@@ -50,7 +55,9 @@ def cronjob(it: Facts) -> str:
     values = it.values | {
         "file_word": shlex.quote(backup.file.name),
         "secret": schedule.secret or None,
-        "open_store": None if schedule.secret or it.directory else backup.store.url,
+        "pull_secret": schedule.pull_secret or None,
+        "service_account": schedule.service_account or None,
+        "open_store": None if schedule.secret or schedule.service_account or it.directory else backup.store.url,
         "plan": document(plan_inside(backup)).splitlines(),
         "starting_deadline": max(60, min(3600, int(it.shortest / 2))),
         "kept": max(KEPT, it.stale),
@@ -74,8 +81,12 @@ def cronjob(it: Facts) -> str:
 def alerts(it: Facts) -> str:
     """Return the PrometheusRule."""
     file = shlex.quote(str(it.backup.file)).replace("{{", '{{ "{{" }}')  # begins a Prometheus template
+    follow = it.backup.follow
     values = it.values | {
         "plan_file": file,
+        "followed": it.backup.name if follow.wanted else None,
+        "log_stale": int(max(LOG_STALE, 3 * follow.every)),
+        "most_lost": int(min(it.stale, max(MOST_LOST, 3 * follow.every))) if follow.wanted else it.stale,
         "stale": it.stale,
         "two_intervals": format_duration(it.stale),
         "window": format_duration(max(DAY, 3 * it.longest)),
@@ -90,20 +101,14 @@ def _quote(value: object, _line: str) -> str:
 
 def plan_inside(backup: Backup) -> dict[str, Any]:
     """Return the plan for ``push`` and ``prune`` in the pod, without the unused SSH, tools, paths and metrics."""
-    place = backup.store
-    store = {
-        "url": place.url,
-        "endpoint": place.endpoint,
-        "region": place.region,
-        "serverSideEncryption": place.server_side,
-        "kmsKey": place.kms_key,
-    }
     keep = backup.keep
-    spec: dict[str, Any] = {"store": {key: value for key, value in store.items() if value}, "compress": backup.compress}
+    spec: dict[str, Any] = {"store": written_store(backup.store), "compress": backup.compress}
     if backup.recipients:
         spec["encrypt"] = {"recipients": list(backup.recipients)}
     spec["keep"] = {tier: getattr(keep, tier) for tier in ("last", "hourly", "daily", "weekly", "monthly")}
-    spec["schedule"] = {"cron": backup.schedule.when}
+    if backup.follow.wanted:  # the pod prunes the log too
+        spec["follow"] = {"keep": format_duration(backup.follow.keep)}
+    spec["schedule"] = {"cron": backup.schedule.when, "deadline": format_duration(backup.schedule.deadline)}
     spec["nodes"] = [{"name": n.name, "host": n.host, "peerURLs": list(n.peer_urls)} for n in backup.hosts.nodes]
     metadata = {"name": backup.name, **({"ticket": backup.ticket} if backup.ticket else {})}
     return {"apiVersion": "runbook/v1", "kind": "EtcdBackup", "metadata": metadata, "spec": spec}

@@ -17,6 +17,7 @@ from runbook.base.files import replace_file
 from runbook.model.backup_plan import Backup
 from runbook.model.cron import parse_cron
 from runbook.model.durations import format_duration
+from runbook.planfile.backup import written_store
 from runbook.planfile.writer import Noted, document
 from runbook.view import units as installed_units
 from runbook.view.templating import fill
@@ -24,6 +25,8 @@ from runbook.view.units import calendar, quote
 
 WEEKLY = "30 3 * * sun"
 _TEMPORARY = ("/tmp", "/var/tmp", "/run", "/dev/shm")  # noqa: S108 - nothing is written there
+_HOMES = ("/home", "/root", "/var/home", "/var/roothome")
+SELINUX = Path("/sys/fs/selinux/enforce")
 _CREDENTIALS = {"s3": "AWS_", "gs": "GOOGLE_", "az": "AZURE_"}
 """How the variables of each store begin."""
 
@@ -63,6 +66,9 @@ def steps(backup: Backup, files: Sequence[Path], env: Mapping[str, str]) -> Iter
     folder, names = shlex.quote(str(units[0].parent)), " ".join(file.name for file in units if file not in timed)
     install = f"(cd {folder} && {sudo}install -m 644 {' '.join(file.name for file in units)} {installed_units.SYSTEM})"
     yield NextStep(f"{check} && {install} && {sudo}systemctl daemon-reload", "installs the units")
+    if backup.follow.wanted:
+        restart = f"{sudo}systemctl try-restart runbook-follow-{backup.name}.service"
+        yield NextStep(restart, "if log shipping already runs, it gets this unit and this version of runbook")
     yield NextStep(f"{sudo}systemctl enable --now {names}", "starts them")
     for service in (file.name for file in units if file in timed):
         yield NextStep(f"{sudo}systemctl start {service}", "tries it once")
@@ -75,11 +81,28 @@ def warnings(backup: Backup, program: Path, env: Mapping[str, str]) -> Iterator[
         yield f"the services cannot start {program}: {move}"
     if any(map(program.is_relative_to, _TEMPORARY)):
         yield f"the backups stop once a boot or a clean-up removes {program}: {move}"
+    if _is_in_a_home(program) and _selinux_enforces():
+        yield (
+            f"SELinux is enforcing, and its usual policy lets no service start {program} from a home directory "
+            "(203/EXEC): install runbook below /opt or /usr/local, and type this command again"
+        )
     if not backup.drill:
         yield "the plan has no spec.drill, so nothing tests that these snapshots can be restored"
     logins = [node.ssh for node in backup.hosts.nodes]
     if "SSH_AUTH_SOCK" in env and any(not (ssh.is_local or ssh.identity_file) for ssh in logins):
         yield "a service has no SSH agent: if you log in through one, set spec.ssh.identityFile to a key's file"
+
+
+def _is_in_a_home(program: Path) -> bool:
+    """A link in /usr/local/bin does not help: the label of its target counts."""
+    return any(program.is_relative_to(home) or program.resolve().is_relative_to(home) for home in _HOMES)
+
+
+def _selinux_enforces() -> bool:
+    try:
+        return SELINUX.read_text().strip() == "1"
+    except OSError:
+        return False
 
 
 def _texts(it: Facts, program: Path, directory: Path) -> dict[str, str]:
@@ -113,10 +136,12 @@ def _user() -> str:
 
 def _drill_plan(it: Facts) -> str:
     backup = it.backup
-    store = {"url": backup.store.url, "endpoint": backup.store.endpoint, "region": backup.store.region}
+    snapshot: dict[str, object] = {"identityFile": str((backup.drill and backup.drill.identity_file) or "")}
+    if backup.follow.wanted:
+        snapshot |= {"choose": "follow", "requireLog": False}  # the first drill may be faster than the first base
     spec = {
-        "store": {key: value for key, value in store.items() if value},
-        "snapshot": {"identityFile": str((backup.drill and backup.drill.identity_file) or "")},
+        "store": written_store(backup.store),
+        "snapshot": snapshot,
         "targets": {"rpo": format_duration(it.stale)},
         "schedule": {"cron": WEEKLY, "overdue": "192h"},
         "metrics": str(backup.metrics or ""),

@@ -75,7 +75,7 @@ class Base:
     @cached_property
     def end(self) -> segment.Header | None:
         """The last header of the log. Raises StoreTrouble and LaterSegment."""
-        return segment.newest_header(self.store, self.segments)
+        return segment.newest_header(self.store, self.segments) if self.segments else None
 
     def copy_at(self, end: segment.Header) -> Copy:
         """Describe the snapshot with its log, up to this segment."""

@@ -12,12 +12,13 @@ from typing import IO, Any
 from runbook.base.text import listed, plural
 from runbook.etcd_files.format.content import Content
 from runbook.model.bundle import Bundle, File
+from runbook.sources.opening.opener import Opened
 from runbook.sources.selection import Found
 from runbook.stores import bundles
 from runbook.stores.base import Store
 from runbook.stores.sealing import Locked, Unsealable
 from runbook.stores.sidecar import Sidecar, StoredBundle
-from runbook.supervisors.kubeadm import archived, comparison, fit, needs
+from runbook.supervisors.kubeadm import archived, comparison, control_plane, fit, needs
 
 
 def for_new_machines(
@@ -65,6 +66,33 @@ def read_completed(
         if is_ours and (more := comparison.completed(own, other)) != own:
             return replace(more, name=f"{own.name} (completed from {other.name})")
     return own
+
+
+def first_that_fits(
+    store: Store,
+    candidates: Sequence[Sidecar],
+    keys: Sequence[Any],
+    snapshot: Opened,
+    signed_by: Sequence[str] = (),
+    planned: Sequence[str] = (),
+) -> tuple[Sidecar, Bundle] | None:
+    """Return the first of these snapshots whose bundle has the CAs and keys for other data, with that bundle.
+
+    One with exactly the ``planned`` files is preferred: a plan or a run may be older than the newest bundle.
+    Raises StoreTrouble, NotBolt and OSError.
+    """
+    unplanned = None
+    for sidecar in candidates:
+        try:
+            bundle = read_completed(store, sidecar, bundles.nearest(store, sidecar), keys, signed_by, planned)
+        except Unsealable:
+            continue
+        if fit.judge(bundle, snapshot.path, snapshot.content).faults:
+            continue
+        if not planned or set(planned) == set(control_plane.of(bundle).files):
+            return sidecar, bundle
+        unplanned = unplanned or (sidecar, bundle)
+    return unplanned
 
 
 class State(StrEnum):

@@ -16,6 +16,14 @@ from runbook.base.errors import UsageError
 from tests.support.backup_plan import VERSIONS, Json, backup, cronjob, faults, rules
 
 WRITTEN = {
+    "runbook_follow_plan_invalid",
+    "runbook_follow_prune_blocked",
+    "runbook_follow_shipped_timestamp_seconds",
+    "runbook_snapshot_members_unplanned",
+    "runbook_snapshot_members_unusable",
+    "runbook_snapshot_objects",
+    "runbook_snapshot_prune_blocked",
+    "runbook_snapshot_restorable_timestamp_seconds",
     "runbook_snapshot_last_success_timestamp_seconds",
     "runbook_snapshot_last_run_success",
     "runbook_snapshot_members_differ",

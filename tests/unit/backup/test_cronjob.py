@@ -15,7 +15,7 @@ from runbook.base.errors import UsageError
 from runbook.cli.main import cli
 from runbook.cli.snapshot.schedule import SHARED
 from runbook.model.backup_plan import Backup
-from runbook.planfile.load import load_backup
+from runbook.planfile.load import load_backup, read_backup
 from tests.support.backup_plan import IMAGES, NODES, VERSIONS, Json, backup, containers, cronjob, faults
 from tests.support.golden import golden
 
@@ -111,13 +111,13 @@ def test_no_container_has_more_rights_than_it_needs(any_backup: Backup) -> None:
         assert rights["readOnlyRootFilesystem"] is True
         assert rights["allowPrivilegeEscalation"] is False
         assert {"requests", "limits"} == set(container["resources"])
-        assert (rights.get("runAsUser") == 0) == (container["name"] in ("save", "hand-over"))
+        assert (rights.get("runAsUser") == 0) == (container["name"] in ("save", "leader", "hand-over"))
 
 
 def test_only_saving_sees_the_certificates_and_only_pushing_the_credentials(tmp_path: Path) -> None:
     made = cronjob(backup(tmp_path, schedule={"secret": "etcd-store"}))[1]
     keys = {c["name"]: [m["mountPath"] for m in c["volumeMounts"] if PKI in m["mountPath"]] for c in containers(made)}
-    assert keys.pop("save") == [f"{PKI}/ca.crt", f"{PKI}/server.crt", f"{PKI}/server.key"]
+    assert keys.pop("leader") == keys.pop("save") == [f"{PKI}/ca.crt", f"{PKI}/server.crt", f"{PKI}/server.key"]
     assert keys.pop("push") == [f"{PKI}/ca.crt"]  # no secret: by it the sidecar names the cluster
     assert not any(keys.values())
     assert [c["name"] for c in containers(made) if "envFrom" in c] == ["push"]
@@ -237,3 +237,13 @@ def test_shared_credentials_are_warned_of(store: Json | None, more: list[str], t
     assert done.exit_code == 0, done.output
     assert (SHARED in done.stderr) is (store is not FILE and "rules" not in more)
     assert SHARED not in done.stdout
+
+
+def test_the_pod_gets_its_logins_and_prunes_the_log_by_the_plan(tmp_path: Path) -> None:
+    schedule = {"imagePullSecret": "registry", "serviceAccount": "backups"}
+    config, job = cronjob(backup(tmp_path, schedule=schedule, follow={"keep": "168h"}))
+    pod = job["spec"]["jobTemplate"]["spec"]["template"]["spec"]
+    assert (pod["imagePullSecrets"], pod["serviceAccountName"]) == ([{"name": "registry"}], "backups")
+    assert faults(job, VERSIONS[0]) == []
+    inside, _ = read_backup(config["data"]["backup.yaml"].encode(), tmp_path / "inside.yaml")
+    assert inside.follow.keep == 168 * 3600

@@ -11,9 +11,11 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
+import pyrage
 import pytest
 
 from runbook.backup.follow import service
+from runbook.backup.pruning import Pruner
 from runbook.base.errors import RunbookError
 from runbook.checks.preflight.newest_data import SnapshotChoice
 from runbook.cluster.identity import Identity
@@ -28,7 +30,7 @@ from tests.lab.conftest import eventually
 from tests.support import wal
 from tests.support.cluster_data import CONFIG, NAMESPACE, OTHER_UID, UID, namespace_json
 from tests.support.drills import Drills
-from tests.support.following import Site
+from tests.support.following import LocalMember, Site
 from tests.support.local_copies import with_copies
 from tests.support.members import Member, cluster
 from tests.support.mounts import unmounted_here
@@ -196,7 +198,7 @@ def test_an_empty_cluster_does_not_hide_the_log_and_a_restored_one_gets_a_base(s
         assert site.build()["revision"] == new.state()[0] > 1000
 
 
-def test_a_log_goes_with_its_base_and_no_other_snapshot_hides_it(site: Site) -> None:
+def test_a_base_stays_with_its_log_and_no_other_snapshot_hides_it(site: Site) -> None:
     for _ in range(3):
         site.follow(follow=AT_ONCE)
         time.sleep(1)
@@ -208,11 +210,14 @@ def test_a_log_goes_with_its_base_and_no_other_snapshot_hides_it(site: Site) -> 
     def logs() -> set[str]:
         return {path.name.rsplit(".", 2)[0] for path in site.files(".log")}
 
-    service.prune(site.backup(keep={"last": 3}), print)
-    assert logs() == {base.name for base in bases[-2:]}
-    service.prune(site.backup(follow={"keep": "1s"}), print)
-    assert (logs(), site.files(".age")) == ({bases[-1].name}, bases[-2:])
-    service.prune(site.backup(keep={"last": 1}), print)
+    def prune(**spec: object) -> None:
+        assert not Pruner(site.backup(**spec), site.shelf.store, print).unattended().is_blocked
+
+    prune(keep={"last": 1})
+    assert logs() == {base.name for base in bases}
+    prune(follow={"keep": "1s"})
+    assert (logs(), site.files(".age")) == ({bases[-1].name}, bases)
+    prune(keep={"last": 1})
     assert (site.files(".age"), len(site.files(saved.name)), site.build()["revision"]) == (bases[-1:], 1, last)
 
 
@@ -319,3 +324,52 @@ def test_the_source_that_triage_chooses_brings_the_shipped_writes_back(site, mon
     found = with_copies(sketches.cluster("wiped", survivor=""), site.home, snapshot=site.shelf.path)
     site.keys = {"from": sketches.decide(found)[0].source}
     assert_latest_is(site, member.state())
+
+
+@pytest.mark.parametrize("uid", [UID, OTHER_UID])
+def test_a_save_with_new_cluster_counts_for_the_follower(site: Site, uid: str) -> None:
+    set_up(etcd := site.members[0])
+    site.follow()
+    etcd.kill()
+    shutil.rmtree(etcd.data)
+    etcd.start([etcd])
+    etcd.wait()
+    set_up(etcd, uid)
+    assert failure(site.follow) == (3, "follow-other-history")
+    site.shelf.put(hours=0, now=datetime.now(UTC), revision=1, identity=Identity(True, True, uid), new_cluster=True)
+    site.follow()
+    assert_latest_is(site, etcd.state())
+
+
+def test_a_running_follower_stores_nothing_more_for_a_key_that_the_plan_has_dropped(site: Site, monkeypatch) -> None:
+    (etcd,) = site.members
+    login = {"knownHostsFile": "key.pub"}
+    dropped = str(pyrage.x25519.Identity.generate().to_public())
+    site.follow(encrypt={"recipients": [dropped]})
+    plan = site.backup(encrypt={"recipients": [dropped]}, ssh=login)
+    (old_base,) = site.files(".age")
+    old_log = site.files(".log")
+    etcd.put("secret")
+
+    class Edited(LocalMember):
+        def locate(self) -> None:
+            site.backup(ssh=login)  # in the middle of a round
+
+    monkeypatch.setattr(service, "Member", lambda _: Edited(plan, etcd.data, etcd))
+    assert service.follow(plan, print, once=True, new_base=False).base.stored.recipients == (PUBLIC,)
+    assert site.files(f"{old_base.name}.*.log") == old_log
+    assert_latest_is(site, etcd.state())
+
+
+def test_a_scheduled_drill_takes_the_log_as_soon_as_there_is_one(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    eventually("etcd knows its version", site.members[0].has_cluster_version)
+    drills = Drills(site.home, monkeypatch)
+    follower = site.follow()
+    last = site.members[0].put(KEY, "shipped")
+    follower.round()
+    for revision in (last, last - 1):
+        drills.run(snapshot={"choose": "follow", "requireLog": False, **site.keys})
+        (evidence,) = site.files(".drill.json")
+        assert json.loads(evidence.read_text())["predicate"]["snapshot"]["revision"] == revision
+        for file in (evidence, *site.files(".log")):
+            file.unlink()

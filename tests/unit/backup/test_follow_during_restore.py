@@ -11,6 +11,7 @@ from unittest import mock
 import pytest
 
 from runbook.backup.follow import service
+from runbook.backup.follow.plan_file import PlanFile
 from runbook.base.errors import HostLocked, RunbookError, Unavailable
 from tests.support.backup_plan import backup
 from tests.support.following import LocalMember, Site
@@ -24,6 +25,7 @@ class Scripted:
     """A follower whose rounds end as listed: with an error or None, and whether a host is locked then."""
 
     chain = None
+    lacks_room = False
 
     def __init__(self, rounds: list[tuple[RunbookError | None, bool]]) -> None:
         self.rounds: Iterator[tuple[RunbookError | None, bool]] = iter(rounds)
@@ -62,7 +64,7 @@ def test_only_a_restore_is_waited_for(
     clock = FakeClock(1)
     monkeypatch.setattr(service, "time", SimpleNamespace(monotonic=clock.monotonic, sleep=clock.sleep))
     with pytest.raises(end):
-        service._loop(backup(tmp_path), Scripted(rounds), lambda _: None, once)
+        service.Service(PlanFile(backup(tmp_path)), Scripted(rounds), lambda _: None).loop(once=once)
 
 
 def test_the_data_directory_is_the_manifests(tmp_path: Path) -> None:

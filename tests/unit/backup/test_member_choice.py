@@ -2,29 +2,25 @@
 
 from __future__ import annotations
 
-import json
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any, cast
 from unittest.mock import MagicMock, Mock
 
 import pytest
 
 from runbook.backup import save
-from runbook.backup.capture import TIDY
 from runbook.backup.member_choice import choose
 from runbook.base.errors import Refused
-from runbook.checks.preflight import etcd_tools, workspace
-from runbook.cluster import key_listing, tools
-from runbook.model.step import Command, Result, Target
+from runbook.checks.preflight import workspace
+from runbook.model.step import Result
 from runbook.model.transport import Hosts
-from runbook.stores import catalogue
+from runbook.stores import catalogue, hold
 from runbook.stores.files import Files
+from tests.support.backup_members import Differing, WithoutPrograms
 from tests.support.backup_plan import backup
 from tests.support.golden_errors import raises_golden
-from tests.support.healthy_cluster import BOUND, PLAN, healthy
 from tests.support.store import SAMPLE
 
 
@@ -54,52 +50,10 @@ def test_no_program_runs_as_root_from_where_others_can_replace_it(tmp_path: Path
         choose(backup(tmp_path), cast("Hosts", Answering(said)), datetime.now(UTC))
 
 
-class WithoutPrograms:
-    """Healthy hosts without crictl. Only etcd's image has etcdctl and etcdutl."""
-
-    def ask(self, questions: dict[str, Any]) -> dict[str, list[Result]]:
-        return {host: [self._answer(host, asked) for asked in commands] for host, commands in questions.items()}
-
-    def _answer(self, host: str, asked: Command) -> Result:
-        own = {etcd_tools.MISSING: "crictl\n", tools.WHERE: "etcdctl image 3.5.24 /a\netcdutl image 3.5.24 /b\n"}
-        own |= {TIDY: "", "health": ""}
-        known = [out for word, out in own.items() if word in asked.argv]
-        return Result(0, known[0]) if known else healthy(Target(PLAN, BOUND, PLAN.node(host)), asked)
-
-
 def test_a_backup_uses_the_images_tools_and_warns_of_what_a_restore_would_lack(tmp_path: Path) -> None:
     chosen = choose(backup(tmp_path), cast("Hosts", WithoutPrograms()), datetime.now(UTC))
     assert chosen.tools == {"etcdctl": "/a", "etcdutl": "/b"}
     assert sum("cri-tools" in warning for warning in chosen.warnings) == 3
-
-
-class Differing(WithoutPrograms):
-    """Members at one log entry, each with its revision, and a letter for each of its objects.
-
-    A capital is an object that was updated, and a star is kubeadm's ConfigMap.
-    """
-
-    def __init__(self, members: str) -> None:
-        self.members = {f"m{n}": member.split(":") for n, member in enumerate(members.split(), 1)}
-
-    def close(self) -> None:
-        """There is nothing to close."""
-
-    def _answer(self, host: str, asked: Command) -> Result:
-        revision, objects = self.members[host]
-        if key_listing.LIST in asked.argv:
-            rows = ["plain", *(f"secrets 2 {4 if name.isupper() else 2} a/{name.lower()}" for name in objects)]
-            if "*" in objects:
-                rows.append("configmaps 2 2 kube-system/kubeadm-config")
-            rows.append("page 9 1 end")
-            return Result(0, "\n".join(rows)) if objects else Result(1)
-        answer = super()._answer(host, asked)
-        if "status" not in asked.argv:
-            return answer
-        (said,) = json.loads(answer.out)
-        said["Status"]["header"]["revision"] = int(revision)
-        said["Status"]["raftAppliedIndex"] = said["Status"]["raftIndex"]
-        return Result(0, json.dumps([said]))
 
 
 @pytest.mark.parametrize(
@@ -128,19 +82,6 @@ def test_of_members_that_differ_the_best_is_saved(tmp_path: Path, members: str, 
     assert (chosen.members_differ, usual.members_differ, len(chosen.warnings)) == (True, False, len(usual.warnings) + 1)
 
 
-@pytest.mark.parametrize(("members", "pruned"), [("9:a 9:a 9:a", ("old",)), ("9:ab 5:a 9:ab", ())])
-def test_nothing_is_pruned_while_members_differ(tmp_path: Path, monkeypatch, members: str, pruned: tuple) -> None:
-    monkeypatch.setattr(save, "connect", lambda *_: Differing(members))
-    monkeypatch.setattr(save, "open_store", lambda *_: SimpleNamespace(entries=list, trial=list, covering_disks=list))
-    monkeypatch.setattr(save, "_taken", lambda *_: (SimpleNamespace(suspect=""), [], ""))
-    monkeypatch.setattr(save, "_success", lambda *_: {})
-    gauges = {}
-    monkeypatch.setattr(save.metrics, "record", lambda _, values: gauges.update(values) or [])
-    monkeypatch.setattr(save, "_pruned", lambda *_: ["old"])
-    assert save.save(backup(tmp_path), print, new_cluster=True).pruned == pruned
-    assert gauges["members_differ"] == (0 if pruned else 1)
-
-
 def test_a_difference_that_nobody_refutes_stops_the_pruning(tmp_path: Path) -> None:
     class FallingSilent(Differing):
         def ask(self, questions):
@@ -167,7 +108,6 @@ def test_after_a_damaged_snapshot_the_next_member_is_tried(tmp_path: Path, monke
     for name, answer in answers.items():
         monkeypatch.setattr(save, name, Mock(return_value=answer))
     monkeypatch.setattr(save, "Taking", taking)
-    monkeypatch.setattr(save, "_pruned", lambda *_: pytest.fail("pruned"))
     monkeypatch.setattr(save.metrics, "record", lambda _, values: gauges.update(values) or [])
     plan = replace(backup(tmp_path), recipients=(), bundle=False)
     if is_saved := "none" in faults:
@@ -176,5 +116,6 @@ def test_after_a_damaged_snapshot_the_next_member_is_tried(tmp_path: Path, monke
     else:
         with pytest.raises(Refused, match="is damaged"):
             save.save(plan, print, new_cluster=True)
+    assert hold.read(store, plan.name)
     assert list(tried.values()) == faults.split()
     assert [item.good for item in catalogue.read(store, datetime.now(UTC)).items] == [is_saved]

@@ -13,10 +13,12 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
+from runbook.backup.schedule import unit_files
 from runbook.backup.schedule.render import render
 from runbook.base.errors import UsageError
 from runbook.cli.snapshot.schedule import schedule
 from runbook.model.cron import parse_cron
+from runbook.planfile.load import load_drill
 from runbook.view.units import calendar, word
 from tests.support.backup_plan import S3, Json, backup, units
 
@@ -154,3 +156,21 @@ def test_the_service_starts_the_one_file_and_not_what_it_unpacked(
     monkeypatch.setenv("PEX", f"/opt/{name}")
     typed = CliRunner().invoke(schedule, [str(backup(tmp_path).file), "--systemd"])
     assert f"\nExecStart=/opt/{name} snapshot save" in typed.stdout
+
+
+def test_the_drill_has_the_plans_store_and_its_log(tmp_path: Path) -> None:
+    plan = backup(tmp_path, follow={}, drill={})
+    *_, file = unit_files.write(plan, Path("/usr/local/bin/runbook"), tmp_path / "units")
+    drill, _ = load_drill(file)
+    assert (drill.store, drill.store.kms_key, drill.follow) == (plan.store, "alias/etcd", True)
+
+
+@pytest.mark.parametrize(
+    ("mode", "home", "warns"), [("1", "/home/a", True), ("0", "/home/a", False), ("1", "/opt", False)]
+)
+def test_selinux_starts_no_program_from_a_home(tmp_path: Path, monkeypatch, mode: str, home: str, warns: bool) -> None:
+    (tmp_path / "enforce").write_text(mode)
+    monkeypatch.setattr(unit_files, "SELINUX", tmp_path / "enforce")
+    (tmp_path / "link").symlink_to(f"{home}/runbook")
+    warnings = unit_files.warnings(backup(tmp_path), tmp_path / "link", {})
+    assert any("SELinux" in warning for warning in warnings) == warns

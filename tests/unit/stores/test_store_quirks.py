@@ -215,7 +215,7 @@ def test_a_snapshot_that_the_list_lacks_stays_with_its_sidecar(mock):
         ),
         ("s3", error(403, "InvalidObjectState", "wrong storage class"), "archived", "wrong storage class"),
         ("s3", error(400, "KMS.DisabledException", "key/1 is disabled"), "kms-key", "key/1 is disabled"),
-        ("s3", error(403, "QuotaExceeded", "1\n  TiB\x1b[2J"), "denied", "1 TiB"),
+        ("s3", error(403, "QuotaExceeded", "1\n  TiB\x1b[2J"), "full", "1 TiB"),
         ("s3", Answer(413, "<html><h1>Too large for nginx</h1></html>"), "", "Too large for nginx"),
         ("s3", error(400, "Bad", "see https://host/a?sig=hidden " + "x " * 500), "", "see …"),
         ("gs", error(403, "UserProjectAccountProblem", "Billing is off."), "denied", "Billing is off"),

@@ -14,7 +14,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from runbook.backup import metrics, pruning, save
+from runbook.backup import metrics, pruning
 from runbook.etcd_files.format.trailer import NotASnapshot, Proven
 from runbook.model.retention import Keep
 from runbook.stores import catalogue, upload
@@ -267,11 +267,11 @@ def test_an_interrupted_pruning_is_ended_by_the_next(store: Files) -> None:
 def test_a_clock_that_jumped_is_told_of_and_nothing_is_pruned_then(store: Files) -> None:
     told = shipped(store)
     now = datetime.now(UTC)
-    assert save.clock(store, "prod", now) == ""
+    assert pruning.clock(store, catalogue.read(store, now), "prod", now) == ""
     ahead = (now + timedelta(hours=1)).timestamp()
     os.utime(store.path / told.name, (ahead, ahead))
-    golden(save.clock(store, "prod", now))
-    assert save.clock(store, "other", now) == ""
+    golden(pruning.clock(store, catalogue.read(store, now), "prod", now))
+    assert pruning.clock(store, catalogue.read(store, now), "other", now) == ""
 
 
 def test_no_age_makes_anything_go_so_a_clock_that_is_ahead_loses_nothing(store: Files) -> None:

@@ -13,7 +13,7 @@ metadata:
     app.kubernetes.io/managed-by: runbook
 spec:
   groups:
-    # Source: the metrics that `runbook snapshot save` writes for node_exporter's textfile collector (spec.metrics),
+    # Source: the metrics that `snapshot save` and `follow` write for node_exporter's textfile collector (spec.metrics),
     # on the machine with the systemd timer. Silent if there are none.
     - name: etcd-backup-timer
       rules:
@@ -84,6 +84,99 @@ spec:
               The newest snapshot has {{ $value | humanize1024 }}B. Either etcd was defragmented, or many objects were deleted, or another cluster's etcd is being saved. Compare revisions and sizes, and do not prune until the reason is clear.
               Type next:
                 runbook snapshot list ${plan_file}
+        # Deletions do not shrink etcd's file, so its size does not show them.
+        - alert: EtcdSnapshotObjectsLost
+          expr: |
+            runbook_snapshot_objects{cluster="${cluster}"}
+            <= 0.5 * max_over_time(runbook_snapshot_objects{cluster="${cluster}"}[${window}])
+          labels: {severity: warning, cluster: ${cluster}}
+          annotations:
+            summary: |-
+              The etcd snapshot of ${cluster} has at most half as many objects as before
+            description: |
+              It has {{ $value }} objects. If the deletion was not meant, bring them back before the older snapshots are pruned.
+              Type next:
+                runbook snapshot list ${plan_file}
+                runbook triage --host HOST
+        # The later of what the last save has found in the store, and what the follower has shipped.
+        - alert: EtcdRestoreWouldLoseWrites
+          expr: |
+            time() - max by (cluster) (
+              runbook_follow_shipped_timestamp_seconds{cluster="${cluster}"}
+              > runbook_snapshot_restorable_timestamp_seconds{cluster="${cluster}"}
+              or runbook_snapshot_restorable_timestamp_seconds{cluster="${cluster}"}
+              or runbook_follow_shipped_timestamp_seconds{cluster="${cluster}"}
+            ) > ${most_lost}
+          for: 300s
+          labels: {severity: critical, cluster: ${cluster}}
+          annotations:
+            summary: |-
+              A restore of ${cluster} would lose more writes than its backup plan intends
+            description: |
+              The store lacks the writes of the last {{ $value | humanizeDuration }}. If that is decades, ?latest finds nothing that it can restore.
+              Type next:
+                runbook snapshot list ${plan_file}
+                journalctl -u ${unit}.service
+                journalctl -u runbook-follow-${cluster}.service
+                runbook snapshot save ${plan_file}
+        # A dead follower leaves its last metrics behind, and one that never worked has none.
+        - alert: EtcdLogShippingStopped
+          expr: |
+            time() - max by (cluster) (runbook_follow_shipped_timestamp_seconds{cluster="${cluster}"}) > ${log_stale}
+            or (max by (cluster) (runbook_snapshot_last_run_success{cluster="${followed}"}) unless on (cluster) runbook_follow_shipped_timestamp_seconds{cluster="${cluster}"})
+          for: 600s
+          labels: {severity: warning, cluster: ${cluster}}
+          annotations:
+            summary: |-
+              The etcd log of ${cluster} is not being shipped
+            description: |
+              A restore would lose the writes since the log or the last snapshot ended. If you have given up log shipping, remove spec.follow and the file runbook_follow_${cluster}.prom, and apply the rules again.
+              Type next:
+                systemctl status runbook-follow-${cluster}.service
+                journalctl -u runbook-follow-${cluster}.service
+        - alert: EtcdBackupPlanInvalid
+          expr: |
+            runbook_follow_plan_invalid{cluster="${cluster}"} == 1
+          for: 600s
+          labels: {severity: warning, cluster: ${cluster}}
+          annotations:
+            summary: |-
+              The changed backup plan of ${cluster} is unusable
+            description: |
+              Log shipping goes on with the previous plan, prunes nothing, and would not survive a restart.
+              Type next:
+                runbook validate ${plan_file}
+                journalctl -u runbook-follow-${cluster}.service
+        - alert: EtcdBackupPruningBlocked
+          expr: |
+            max by (cluster) (runbook_snapshot_prune_blocked{cluster="${cluster}"}) == 1
+            or
+            max by (cluster) (runbook_follow_prune_blocked{cluster="${cluster}"}) == 1
+          for: 2h
+          labels: {severity: warning, cluster: ${cluster}}
+          annotations:
+            summary: |-
+              Old etcd snapshots of ${cluster} are not being removed
+            description: |
+              The store has a hold or refuses deletions, a clock is wrong, or the plan is invalid. Backups stop once the store is full.
+              Type next:
+                runbook snapshot prune ${plan_file} --dry-run
+                journalctl -u ${unit}.service
+                journalctl -u runbook-follow-${cluster}.service
+        # Two runs must see it, so that a reboot raises no alert.
+        - alert: EtcdBackupMembersMissing
+          expr: |
+            runbook_snapshot_members_unusable{cluster="${cluster}"} + runbook_snapshot_members_unplanned{cluster="${cluster}"} > 0
+          for: ${first_run}
+          labels: {severity: warning, cluster: ${cluster}}
+          annotations:
+            summary: |-
+              Backups of ${cluster} do not reach all etcd members
+            description: |
+              Members that cannot give a snapshot, or that spec.nodes lacks: {{ $value }}. Backups stop if the others fail too.
+              Type next:
+                journalctl -u ${unit}.service
+                runbook triage --host HOST
     # Source: kube-state-metrics, because the CronJob has no textfile collector. Silent if there is no such CronJob.
     - name: etcd-backup-cronjob
       rules:
@@ -116,7 +209,7 @@ spec:
             summary: |-
               A job that saves etcd of ${cluster} has failed
             description: |
-              The name of the failed container is the failed step: save, hand-over, status, verify or push. push also fails after storing a snapshot of an empty or foreign cluster.
+              The name of the failed container is the failed step: save, leader, hand-over, status, verify or push. push also fails after storing a snapshot of an empty or foreign cluster, or one whose Leases have stopped.
               Type next:
                 kubectl -n ${namespace} get pods -l app.kubernetes.io/name=etcd-backup,app.kubernetes.io/instance=${cluster}
                 kubectl -n ${namespace} describe pod POD

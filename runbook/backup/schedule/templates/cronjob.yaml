@@ -70,6 +70,9 @@ spec:
           dnsPolicy: Default
           # The job tries again with a new pod, so the logs of the failed one are kept.
           restartPolicy: Never
+          imagePullSecrets: [{name: ${pull_secret}}]
+          # For a workload identity, which brings a token of its own.
+          serviceAccountName: ${service_account}
           # Nothing here uses the API server.
           automountServiceAccountToken: false
           enableServiceLinks: false
@@ -111,7 +114,33 @@ spec:
                 - {name: etcd-ca, mountPath: ${etcd_ca}, readOnly: true}
                 - {name: etcd-cert, mountPath: ${etcd_cert}, readOnly: true}
                 - {name: etcd-key, mountPath: ${etcd_key}, readOnly: true}
-            # 2. etcdctl writes the file with mode 0600. Now its group may read it, so no later container needs root.
+            # 2. A member that has lost its peers still gives a snapshot, of frozen data. This read needs a leader.
+            - name: leader
+              image: ${etcd_image}
+              imagePullPolicy: IfNotPresent
+              command:
+                - etcdctl
+                - ${client_flags}
+                - get
+                - health
+                - --consistency=l
+                - --keys-only
+                - --command-timeout=20s
+              env: [{name: ${host_ip}, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}]
+              resources: {requests: {cpu: 50m, memory: 128Mi}, limits: {cpu: "1", memory: 512Mi}}
+              securityContext:
+                runAsNonRoot: false
+                runAsUser: 0
+                runAsGroup: 0
+                allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
+                capabilities: {drop: [ALL]}
+              terminationMessagePolicy: FallbackToLogsOnError
+              volumeMounts:
+                - {name: etcd-ca, mountPath: ${etcd_ca}, readOnly: true}
+                - {name: etcd-cert, mountPath: ${etcd_cert}, readOnly: true}
+                - {name: etcd-key, mountPath: ${etcd_key}, readOnly: true}
+            # 3. etcdctl writes the file with mode 0600. Now its group may read it, so no later container needs root.
             - name: hand-over
               image: ${image}
               imagePullPolicy: IfNotPresent
@@ -127,7 +156,7 @@ spec:
               terminationMessagePolicy: FallbackToLogsOnError
               volumeMounts:
                 - {name: work, mountPath: /work}
-            # 3. Verify that etcd's own tool can read it. The log shows revision, keys and size.
+            # 4. Verify that etcd's own tool can read it. The log shows revision, keys and size.
             - name: status
               image: ${etcd_image}
               imagePullPolicy: IfNotPresent
@@ -144,7 +173,7 @@ spec:
               terminationMessagePolicy: FallbackToLogsOnError
               volumeMounts:
                 - {name: work, mountPath: /work}
-            # 4. Verify the checksum at the end of the file. etcdctl and etcdutl check it only when they restore.
+            # 5. Verify the checksum at the end of the file. etcdctl and etcdutl check it only when they restore.
             - name: verify
               image: ${image}
               imagePullPolicy: IfNotPresent
@@ -158,7 +187,7 @@ spec:
               volumeMounts:
                 - {name: work, mountPath: /work}
           containers:
-            # 5. Store it outside the cluster: hashed, compressed and encrypted in one pass. Then delete old snapshots
+            # 6. Store it outside the cluster: hashed, compressed and encrypted in one pass. Then delete old snapshots
             # according to spec.keep, but never the newest verified one.
             - name: push
               image: ${image}
@@ -175,7 +204,7 @@ spec:
                 - {name: TMPDIR, value: /work}
                 - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
                 - {name: ETCD, value: ${etcd_version}}
-                # The pod writes no metrics, so only a failed job can report a snapshot of an empty or foreign cluster.
+                # The pod writes no metrics, so only a failed job can report an empty, foreign or frozen cluster.
                 - {name: RUNBOOK_FAIL_IF_SUSPECT, value: "1"}
               envFrom: [{secretRef: {name: ${secret}}}]
               resources: {requests: {cpu: 50m, memory: 128Mi}, limits: {cpu: "1", memory: 512Mi}}

@@ -1,0 +1,54 @@
+"""Hosts that answer the questions of `snapshot save`."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+from runbook.backup.capture import TIDY
+from runbook.checks.preflight import etcd_tools
+from runbook.cluster import key_listing, tools
+from runbook.model.step import Command, Result, Target
+from tests.support.healthy_cluster import BOUND, PLAN, healthy
+
+
+class WithoutPrograms:
+    """Healthy hosts without crictl. Only etcd's image has etcdctl and etcdutl."""
+
+    def ask(self, questions: dict[str, Any]) -> dict[str, list[Result]]:
+        return {host: [self._answer(host, asked) for asked in commands] for host, commands in questions.items()}
+
+    def _answer(self, host: str, asked: Command) -> Result:
+        own = {etcd_tools.MISSING: "crictl\n", tools.WHERE: "etcdctl image 3.5.24 /a\netcdutl image 3.5.24 /b\n"}
+        own |= {TIDY: ""}
+        known = [out for word, out in own.items() if word in asked.argv]
+        return Result(0, known[0]) if known else healthy(Target(PLAN, BOUND, PLAN.node(host)), asked)
+
+
+class Differing(WithoutPrograms):
+    """Members at one log entry, each with its revision, and a letter for each of its objects.
+
+    A capital is an object that was updated, and a star is kubeadm's ConfigMap.
+    """
+
+    def __init__(self, members: str) -> None:
+        self.members = {f"m{n}": member.split(":") for n, member in enumerate(members.split(), 1)}
+
+    def close(self) -> None:
+        """There is nothing to close."""
+
+    def _answer(self, host: str, asked: Command) -> Result:
+        revision, objects = self.members[host]
+        if key_listing.LIST in asked.argv:
+            rows = ["plain", *(f"secrets 2 {4 if name.isupper() else 2} a/{name.lower()}" for name in objects)]
+            if "*" in objects:
+                rows.append("configmaps 2 2 kube-system/kubeadm-config")
+            rows.append("page 9 1 end")
+            return Result(0, "\n".join(rows)) if objects else Result(1)
+        answer = super()._answer(host, asked)
+        if "status" not in asked.argv:
+            return answer
+        (said,) = json.loads(answer.out)
+        said["Status"]["header"]["revision"] = int(revision)
+        said["Status"]["raftAppliedIndex"] = said["Status"]["raftIndex"]
+        return Result(0, json.dumps([said]))

@@ -1,0 +1,234 @@
+"""`save`, `follow` and `prune` on one store: holds, a full store, and a plan that changes."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
+
+from runbook.backup import metrics, pruning, push, save
+from runbook.backup.arguments import Where
+from runbook.backup.follow import service
+from runbook.backup.follow.plan_file import PlanChanged, PlanFile
+from runbook.base.errors import Refused
+from runbook.model.backup_plan import Schedule
+from runbook.model.step import Result
+from runbook.stores import hold
+from runbook.stores.base import StoreTrouble
+from runbook.stores.sidecar import SUFFIX, is_name
+from tests.support.backup_members import Differing
+from tests.support.backup_plan import NODES, backup
+from tests.support.memory_store import MemoryStore
+
+AGREE = "90:a 90:a 90:a"
+DIFFER = "90:ab 50:a 90:ab"
+DENIED = StoreTrouble("access denied", "", "denied")
+
+
+def ago(hours):
+    return datetime.now(UTC) - timedelta(hours=hours)
+
+
+class Members(Differing):
+    """``status`` replaces values in each member's status."""
+
+    def __init__(self, members=AGREE, dead="", **status):
+        super().__init__(members)
+        self.dead = dead
+        self.status = status
+
+    def _answer(self, host, asked):
+        answer = super()._answer(host, asked)
+        if "status" not in asked.argv:
+            return answer
+        (document,) = json.loads(answer.out)
+        document["Status"] |= self.status
+        return Result(1) if host == self.dead else Result(0, json.dumps([document]))
+
+
+class Site:
+    def __init__(self, home, monkeypatch):
+        self.home = home
+        self.store = MemoryStore()
+        self.old = [self.store.put(ago(hours), 10 - hours) for hours in (3, 2, 1)]
+        self.write_plan()
+        choose = save.choose
+        monkeypatch.setenv("RUNBOOK_STATE_DIR", str(home / "state"))
+        monkeypatch.setattr(save, "connect", lambda *_: self.members)
+        monkeypatch.setattr(save, "choose", lambda *given: replace(choose(*given), hosts_time=None))
+        monkeypatch.setattr(save, "_taken", self._taken)
+        for module in (save, service):
+            monkeypatch.setattr(module, "open_store", lambda *_: self.store)
+
+    def _taken(self, _plan, store, _baseline, chosen, _tools, at, _tell):
+        facts = {"leaderless": not chosen.status.leader, "kinds": {"secrets": 7, "events": 90}}
+        return store.put(at, chosen.status.revision, **facts), [], ""
+
+    def write_plan(self, last=1, **spec):
+        keep = {"last": last, "daily": 0, "weekly": 0, "monthly": 0}
+        usual = {"keep": keep, "store": {"url": self.home.as_uri()}, "ssh": {"knownHostsFile": "backup.yaml"}}
+        self.plan = backup(self.home, name="prod", metrics=".", **usual | spec)
+
+    def save(self, members=AGREE, **changes):
+        self.members = Members(members, **changes)
+        return save.save(self.plan, print)
+
+    def prune(self, confirm=print):
+        at = Where("backup.yaml", self.plan.store, self.store, self.plan)
+        return pruning.prune(at, dry_run=False, confirm=confirm, tell=print)[0]
+
+    def follow(self, during_the_round=None):
+        chain = SimpleNamespace(count=1, base=self.old[-1], head=SimpleNamespace(at=1, revision=1))
+        follower = Mock(chain=chain, lacks_room=False, current=1, revision=1, hosts_time=lambda: None)
+        follower.round.side_effect = during_the_round
+        service.Service(PlanFile(self.plan), follower, print).loop(once=True)
+        return service.METRICS.read(service.METRICS.file(self.home, "prod"))
+
+    def metric(self, name):
+        return metrics.read(metrics.file(self.home, "prod")).get(name)
+
+    def count(self):
+        return sum(map(is_name, self.store.files))
+
+
+@pytest.fixture
+def site(tmp_path, monkeypatch):
+    return Site(tmp_path, monkeypatch)
+
+
+@pytest.mark.parametrize("command", [Site.save, Site.prune, Site.follow])
+def test_each_command_keeps_a_log_for_follow_keep_and_no_longer(site, command):
+    expired = site.store.ship(site.store.put(ago(55), 1), 0, ago(49), 2)
+    base = site.store.put(ago(49), 2)
+    young = [site.store.ship(base, 0, ago(49), 2), site.store.ship(base, 1, ago(47), 3)]
+    command(site)
+    assert expired not in site.store.files
+    assert {base.name, *young} <= set(site.store.files)
+    assert site.count() == 2
+
+
+def test_a_hold_binds_all_commands_until_all_members_agree(site):
+    site.save(DIFFER)
+    assert site.metric("members_differ") == site.metric("prune_blocked") == 1
+    assert site.prune()["held"]
+    assert site.follow()["prune_blocked"] == 1
+    site.save(DIFFER, dead="m2")
+    assert (site.count(), site.metric("members_unusable")) == (5, 1)
+    site.save()
+    assert (len(site.store.files), site.metric("prune_blocked")) == (2, 0)
+
+
+def test_a_hold_ends_without_the_right_to_delete(site, monkeypatch):
+    site.save(DIFFER)
+    with monkeypatch.context() as patch:
+        patch.setattr(site.store, "remove", Mock(side_effect=DENIED))
+        site.save()
+    assert site.metric("prune_blocked") == 1
+    assert len(site.prune()["removed"]) == 4
+
+
+@pytest.mark.parametrize("content", [b"", b"[]", b'{"format": "runbook/hold/v2", "held": false}'])
+def test_a_hold_that_cannot_be_understood_holds(site, content):
+    site.store.write("prod.hold.json", [content])
+    assert site.prune()["removed"] == []
+
+
+def test_a_hold_that_appears_during_the_prompt_counts(site):
+    with pytest.raises(Refused):
+        site.prune(lambda _: hold.place(site.store, "prod", "they differ", ago(0)))
+    assert site.count() == 3
+
+
+def test_a_cached_sidecar_is_read_again_before_its_snapshot_goes(site):
+    site.write_plan(last=3)
+    site.prune()
+    site.store.reads.clear()
+    site.prune()
+    assert site.store.reads == ["prod.hold.json"]
+    site.store.files[site.old[0].name + SUFFIX] = replace(site.old[0], damaged="rot").json().encode()
+    site.write_plan()
+    with pytest.raises(Refused):
+        site.prune()
+    assert [kept["name"] for kept in site.prune()["kept"]] == [site.old[2].name, site.old[0].name]
+
+
+def test_credentials_that_may_not_delete_do_not_try_every_snapshot(site, monkeypatch):
+    for hours in range(4, 100):
+        site.store.put(ago(hours), 1)
+    monkeypatch.setattr(site.store, "remove", Mock(side_effect=DENIED))
+    site.save()
+    assert site.store.remove.call_count < 20
+
+
+def test_a_full_store_is_pruned_by_the_policy_and_no_further(site):
+    site.store.most_files = len(site.store.files)
+    for last, members in ((3, AGREE), (2, DIFFER)):
+        site.write_plan(last)
+        with pytest.raises(StoreTrouble):
+            site.save(members)
+        assert site.count() == 3
+    assert site.save().pruned == (site.old[0].name, site.old[1].name)
+
+
+def test_a_plan_that_changes_during_a_round_is_not_pruned_by(site):
+    site.follow(lambda: site.write_plan(last=1000))
+    assert site.count() == 3
+
+
+@pytest.mark.parametrize("spec", [None, {"encrypt": {"recipients": []}}, {"sign": "no-such-key"}])
+def test_with_an_unusable_plan_the_follower_ships_and_prunes_nothing(site, spec):
+    running = site.plan
+    site.write_plan(**spec) if spec else running.file.write_text("spec: [")
+    site.plan = running
+    values = site.follow()
+    assert (values["up"], values["plan_invalid"], values["prune_blocked"], site.count()) == (1, 1, 1, 3)
+    site.write_plan(last=2)
+    file = PlanFile(running)
+    with pytest.raises(PlanChanged):
+        file.refresh()
+    assert file.backup.keep.last == 2
+
+
+def test_a_full_etcd_is_saved_with_a_warning(site):
+    saved = site.save(errors=["memberID:1 alarm:NOSPACE "])
+    assert any("NOSPACE" in warning for warning in saved.warnings)
+    assert site.metric("objects") == 7
+    assert site.metric("restorable_timestamp_seconds") == saved.sidecar.taken.timestamp()
+
+
+@pytest.mark.parametrize(("members", "count"), [(AGREE, 4), ("5:a 5:a 5:a", 3)])
+def test_data_without_a_leader_is_stored_unless_it_would_hide_newer_data_and_is_no_success(site, members, count):
+    site.write_plan(last=9)
+    with pytest.raises(Refused) as raised:
+        site.save(members, leader=0)
+    assert (raised.value.reference, site.count(), site.metric("last_run_success")) == ("no-member-fit", count, 0)
+    assert site.metric("restorable_timestamp_seconds") == site.old[-1].taken.timestamp()
+
+
+def test_members_that_the_plan_lacks_are_counted(site):
+    site.write_plan(nodes=NODES[:1])
+    site.save()
+    assert site.metric("members_unplanned") == 2
+
+
+@pytest.mark.parametrize(("revision", "is_blocked"), [(50, False), (500, True)])
+def test_a_snapshot_from_the_future_matters_only_while_it_may_be_the_newest(site, revision, is_blocked):
+    future = site.store.put(ago(-8760), revision)
+    saved = site.save()
+    assert any(future.name in warning for warning in saved.warnings)
+    assert (site.metric("prune_blocked"), site.count()) == (is_blocked, 5 if is_blocked else 2)
+    assert (site.metric("restorable_timestamp_seconds") == 0) == is_blocked
+
+
+@pytest.mark.parametrize(
+    ("lease_age", "file_age", "size", "is_stale"),
+    [(12, 2, 1e6, False), (70, 2, 1e6, True), (900, 600, 4e9, False), (86_400, 86_399, 1e6, True)],
+)
+def test_a_pushed_file_is_stale_if_its_leases_had_stopped_or_it_is_old(lease_age, file_age, size, is_stale):
+    now = 1e9
+    content = SimpleNamespace(renewed=now - lease_age, touched=(0, 0, 0, (now - file_age) * 1e9))
+    assert bool(push.staleness(content, size, Schedule(), now)) == is_stale
