@@ -55,6 +55,8 @@ class Chosen:
     tools: Mapping[str, str] = field(default_factory=dict)
     """The paths of etcdctl and etcdutl on the host, which may be in etcd's image."""
     members_differ: bool = False
+    is_current: bool = True
+    """Whether the member has caught up with a leader."""
     spares: tuple[Chosen, ...] = ()
     """The other usable members with the same data, for the case that this one's snapshot is damaged."""
     members_agree: bool = False
@@ -90,6 +92,11 @@ class _Heard:
     tools: dict[str, str] = field(default_factory=dict)
     members: Sequence[etcd.Member] = ()
 
+    @property
+    def is_current(self) -> bool:
+        """A member lists the others only once it has applied all that a leader has committed, also under an alarm."""
+        return bool(self.status and self.status.leader and self.members)
+
 
 def targets(backup: Backup) -> list[Target]:
     """Return every host of the plan."""
@@ -101,7 +108,7 @@ def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
     asked = targets(backup)
     heard = _ask_all(backup, hosts, asked)
     able = [h for h in heard if h.status and not h.why]
-    current = [h for h in able if h.status and h.status.leader]
+    current = [h for h in able if h.is_current]
     if not able:
         raise _none(backup, heard)
     able = current or able
@@ -131,7 +138,7 @@ def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
             "others fail: add them to spec.nodes"
         )
     first, *spares = (
-        Chosen(h.target, h.status, h.kubernetes, h.fingerprints, tuple(warns), prefix, h.tools, differ)
+        Chosen(h.target, h.status, h.kubernetes, h.fingerprints, tuple(warns), prefix, h.tools, differ, h.is_current)
         for h in able
         if h.status and difference.place_of(h.target.name) == difference.place_of(best.target.name)
     )
@@ -187,7 +194,7 @@ def _last(heard: _Heard) -> tuple[int, bool, bool]:
     status = heard.status
     if status is None:
         return 0, True, True
-    return 0 if status.leader else -status.revision, bool(status.errors), status.leader == status.member_id
+    return 0 if heard.is_current else -status.revision, bool(status.errors), status.leader == status.member_id
 
 
 def _questions(n: Target) -> dict[str, Command]:
@@ -197,7 +204,7 @@ def _questions(n: Target) -> dict[str, Command]:
         "config": supervisor(n).read_config(),
         "certificates": certificates.question(_files(n.node)),
         "status": longer(own_status(n)),
-        "members": members_listing(n),
+        "members": longer(members_listing(n)),
         "tls": client_access.handshakes(n, client_access.pairs(paths)),
         "tidy": script(TIDY, directory(n)),
         "workspace": script(workspace.LOOK, paths.workspace),
@@ -321,8 +328,8 @@ def _etcd(found: _Heard, state: MemberState, tried: Sequence[client_access.Tried
     elif any("CORRUPT" in error for error in found.status.errors):
         found.why = "the member has the alarm CORRUPT: its data differs from that of the other members"
         found.do = "replace that member; its snapshot would have damaged data"
-    elif not state.has_leader:
-        found.warns.append(f"etcd has no leader, so its data may be old; to look at it: {look}")
+    elif not found.is_current:
+        found.warns.append(f"etcd follows no leader, so its data may be old; to look at it: {look}")
     elif state.lacks_space:
         found.warns.append("etcd has the alarm NOSPACE, and takes no writes; `runbook triage` plans the repair")
     else:

@@ -11,11 +11,11 @@ from typing import Any
 
 from runbook.backup.arguments import Tell, Where, _no_plan, translate_errors
 from runbook.backup.removal import CHANGED, Removal
+from runbook.base.state_directory import state_path
 from runbook.base.text import columns, plural, size, stamp, utc
 from runbook.base.waits import WAITS
 from runbook.model.backup_plan import Backup, Follow
 from runbook.model.retention import Keep, Taken, decide
-from runbook.runs.directory import state_path
 from runbook.stores import catalogue, hold
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.catalogue import Catalogue, Item

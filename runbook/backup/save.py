@@ -128,7 +128,7 @@ class _Saving:
         chosen = self._choose(at)
         damaged: list[Damaged] = []
         for member in (chosen, *chosen.spares):
-            if not member.status.leader and member.status.revision < stored.revision:
+            if not member.is_current and member.status.revision < stored.revision:
                 true = f"no snapshot was taken, because the store has newer data, at revision {stored.revision}"
                 raise _without_leader(self.backup, member.target.name, true)
             _announce(self.backup, member, bring, self.tell)
@@ -231,7 +231,7 @@ def _shortfall(backup: Backup, sidecar: Sidecar, unbundled: str) -> Refused | No
 
 def _without_leader(backup: Backup, member: str, true: str) -> Refused:
     return Refused(
-        f"no member of {backup.name} can provide a current snapshot: {member} answers, but has no leader",
+        f"no member of {backup.name} can provide a current snapshot: {member} answers, but follows no leader",
         reference="no-member-fit",
         true=true,
         means="the cluster has lost its quorum, or goes on without this member; other members may have later writes",
@@ -288,7 +288,7 @@ def _taken(
             member=chosen.target.name,
             cluster_id=f"{chosen.status.cluster_id:x}",
             fingerprints=dict(chosen.fingerprints),
-            leaderless=not chosen.status.leader,
+            leaderless=not chosen.is_current,
         )
 
         inspection = Inspection(taking.pieces(), taking.size, off_disk=bool(backup.recipients), required=not revision)
@@ -366,7 +366,7 @@ def _content(chosen: Chosen, program: str, revision: int) -> tuple[Identity | No
         Command((*etcdctl, f"--endpoints={url}", *words), changes=False)
         for words in identity_keys.questions(chosen.prefix, revision)
     ]
-    if not chosen.status.leader:  # the listing needs a quorum
+    if not chosen.is_current:  # the listing needs a quorum
         return identity_keys.answered(_ask(n, gets)), {}, "the objects could not be counted by kind without a leader"
     ask = script(key_listing.LIST, url, "", str(LISTING), str(revision), "", *etcdctl, timeout=LISTING + 30)
     *got, listing = _ask(n, [*gets, replace(ask, large=True)])

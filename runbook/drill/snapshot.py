@@ -224,7 +224,7 @@ def _accepted(drill: Drill, store: Store, name: str, record: Record) -> Found:
 def _is_of(cluster: str, sidecar: Sidecar, store: Store, record: Record) -> bool:
     if sidecar.cluster == cluster:
         return True
-    return sidecar.cluster in cluster_names.names_of(catalogue.read(store, record.began).items, cluster)
+    return sidecar.cluster in cluster_names.names_of(catalogue.read_newest(store, record.began).items, cluster)
 
 
 def _recent(drill: Drill, store: Store, record: Record) -> list[Sidecar]:
@@ -232,7 +232,8 @@ def _recent(drill: Drill, store: Store, record: Record) -> list[Sidecar]:
 
     A restore skips those that are damaged, truncated or missing. A drill must report them.
     """
-    listed = catalogue.read(store, record.began)
+    read = catalogue.read if drill.random_within else catalogue.read_newest
+    listed = read(store, record.began)
     every = [*(item.sidecar for item in listed.items if item.sidecar and not item.misdated), *listed.orphans]
     own = [one for one in every if (one.verified or one.damaged) and not one.suspect]
     own.sort(key=lambda one: (one.taken, one.name), reverse=True)

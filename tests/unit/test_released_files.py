@@ -6,19 +6,21 @@ import io
 import json
 import re
 import shutil
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pyrage
 import pytest
 import yaml
 
+from runbook.backup import pruning
 from runbook.base.errors import UsageError
 from runbook.cli.main import cli
 from runbook.drill.evidence import audit
 from runbook.model import repairs
 from runbook.model.host_lock import holder_of
 from runbook.model.plan_digest import plan_digest
+from runbook.model.retention import Keep
 from runbook.operate import kept_moment
 from runbook.operate import snapshot_supply as supply
 from runbook.operate.adopt import host_copies, journal_choice
@@ -38,6 +40,7 @@ from tests.compat import options, shapes
 from tests.compat.files import Laptop, cut, host_copy
 from tests.compat.releases import FIRST, RELEASES, RESUMABLE, SECOND, WITH_FACTS, WITH_REPAIRS
 from tests.fake.desk import Desk
+from tests.support.store import Shelf
 
 each_release = pytest.mark.parametrize("release", RELEASES, ids=str)
 each_resumable = pytest.mark.parametrize("release", RESUMABLE, ids=str)
@@ -311,6 +314,21 @@ def test_a_signed_and_followed_log_gives_the_writes_after_its_snapshot(release, 
         built = supply.recovered(planfile.load(laptop.home / "plan.yaml"), held, io.StringIO())
         assert b"the snapshot" in built.path.read_bytes()
     assert built.account.revision > json.loads(next(store.glob("*.age.json")).read_text())["revision"]
+
+
+@each_resumable
+def test_pruning_keeps_a_log_with_its_base_for_follow_keep(release, laptop):
+    path, _ = laptop.store(release)
+    shelf = Shelf(path)
+    written = set(path.iterdir())
+    (base,) = catalogue.read(shelf.store, datetime.now(UTC)).items
+    end = datetime.fromtimestamp(max(file.stat().st_mtime for file in path.glob("*.log")), UTC)
+    for hours, left in ((47, written), (49, set(path.glob("*.drill.*")))):
+        now = end + timedelta(hours=hours)
+        shelf.put(now=now, cluster=base.sidecar.cluster)
+        judged = pruning.judge(catalogue.read(shelf.store, now), base.sidecar.cluster, Keep(last=1), now)
+        list(pruning.carry_out(shelf.store, judged))
+        assert written & set(path.iterdir()) == left
 
 
 @pytest.mark.slow

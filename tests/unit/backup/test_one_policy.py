@@ -65,7 +65,7 @@ class Site:
             monkeypatch.setattr(module, "open_store", lambda *_: self.store)
 
     def _taken(self, _plan, store, _baseline, chosen, _tools, at, _tell):
-        facts = {"leaderless": not chosen.status.leader, "kinds": {"secrets": 7, "events": 90}}
+        facts = {"leaderless": not chosen.is_current, "kinds": {"secrets": 7, "events": 90}}
         return store.put(at, chosen.status.revision, **facts), [], ""
 
     def write_plan(self, last=1, **spec):
@@ -207,6 +207,15 @@ def test_data_without_a_leader_is_stored_unless_it_would_hide_newer_data_and_is_
         site.save(members, leader=0)
     assert (raised.value.reference, site.count(), site.metric("last_run_success")) == ("no-member-fit", count, 0)
     assert site.metric("restorable_timestamp_seconds") == site.old[-1].taken.timestamp()
+
+
+def test_a_member_that_names_a_leader_but_cannot_catch_up_is_not_chosen(site):
+    class Stuck(Members):
+        def _answer(self, host, asked):
+            return Result(1) if host != "m3" and "list" in asked.argv else super()._answer(host, asked)
+
+    chosen = save.choose(site.plan, Stuck(), ago(0))
+    assert (chosen.target.name, chosen.spares, chosen.unusable) == ("m3", (), 2)
 
 
 def test_members_that_the_plan_lacks_are_counted(site):

@@ -501,7 +501,6 @@ def test_a_manifest_that_lies_aside_is_put_back_by_the_next_command(desk: Desk) 
         ["--host", "x y@10.0.1.10"],
         [*ALL, "--snapshot", "none.db"],
         [*ALL, "--snapshot", "sftp://a/b"],
-        [*ALL, "--snapshot", "s3://backups/prod"],
         [*ALL, "--snapshot", "s3://backups/prod?latest=any"],
         [*ALL, "--snapshot", "etcd.db.part"],
         [*ALL, "--snapshot", "host://m1/../x"],
@@ -530,7 +529,7 @@ def test_bad_usage(desk: Desk, args: list[str], monkeypatch: pytest.MonkeyPatch)
     [
         ([*ALL, "--snapshot", "none.db"], "ls -l {home}"),
         ([*ALL, "--snapshot", "no/such/none.db"], "ls -l {home}"),
-        ([*ALL, "--snapshot", "s3://a/b"], "runbook init {all} --identity-file {home}/key --snapshot FILE"),
+        ([*ALL, "--snapshot", "sftp://a/b"], "runbook init {all} --identity-file {home}/key --snapshot FILE"),
         ([*ALL, "--snapshot", "ftp://a/b"], "runbook init {all} --identity-file {home}/key --snapshot FILE"),
         ([*ALL, "--identity-file", "no/key"], "ls -l {home}"),
         ([*ALL, "--identity-file", "etcd.db"], "ls -l {home}"),

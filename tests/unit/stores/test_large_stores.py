@@ -8,7 +8,7 @@ from unittest.mock import Mock
 import pytest
 
 from runbook.cluster.identity import Identity
-from runbook.discovery import stored_snapshot
+from runbook.discovery import snapshot_argument, stored_snapshot
 from runbook.members.followed import restoring
 from runbook.model.snapshot_url import Reference
 from runbook.sources.selection import find
@@ -62,6 +62,14 @@ def test_latest_lists_once_and_reads_few_files(mock):
     assert next(restoring.of_any_tool(mock.open(), "prod", "")).sidecar == sidecars[5]
     assert sum(not request.name for request in mock.requests) == 1
     assert len(mock.requests) < 25
+
+
+def test_init_takes_a_bare_bucket_with_its_log(mock, monkeypatch):
+    store = MemoryStore()
+    store.ship(store.put(NOW, 1), 0, NOW, 2)
+    mock.files = store.files
+    monkeypatch.setattr(stored_snapshot, "open_store", lambda *_: mock.open())
+    assert snapshot_argument.source(snapshot_argument.named("s3://bucket/p", str)).url == "s3://bucket/p?latest"
 
 
 def test_a_backup_outlasts_a_store_that_is_busy_at_first(mock, monkeypatch):
