@@ -336,7 +336,8 @@ def test_a_save_with_new_cluster_counts_for_the_follower(site: Site, uid: str) -
     etcd.wait()
     set_up(etcd, uid)
     assert failure(site.follow) == (3, "follow-other-history")
-    site.shelf.put(hours=0, now=datetime.now(UTC), revision=1, identity=Identity(True, True, uid), new_cluster=True)
+    now = datetime.now(UTC).replace(microsecond=0)
+    site.shelf.put(hours=0, now=now, revision=1, identity=Identity(True, True, uid), new_cluster=True)
     site.follow()
     assert_latest_is(site, etcd.state())
 
