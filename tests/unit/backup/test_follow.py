@@ -336,6 +336,7 @@ def test_a_save_with_new_cluster_counts_for_the_follower(site: Site, uid: str) -
     etcd.wait()
     set_up(etcd, uid)
     assert failure(site.follow) == (3, "follow-other-history")
+    time.sleep(1)  # snapshots are ordered by their second
     now = datetime.now(UTC).replace(microsecond=0)
     site.shelf.put(hours=0, now=now, revision=1, identity=Identity(True, True, uid), new_cluster=True)
     site.follow()
