@@ -195,6 +195,7 @@ Opening = Callable[[Link, str, str, int], Session]
 def _other_node(address: Address, recorded: str) -> Unreachable:
     text = f"{address.host} now leads to the host that this run has locked as {recorded}, and not to {address.name}"
     check = f"that the plan has {address.name}'s own address, and no virtual IP"
+    check += "; `runbook resume --plan FILE` takes a corrected copy"
     return Unreachable(address, Trouble(text, Cause.OTHER_NODE, check), Again.NEVER)
 
 
