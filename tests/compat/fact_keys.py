@@ -10,10 +10,11 @@ def lines(kind, seen):
     inner = get_args(kind)
     if is_dataclass(kind) and kind not in seen:
         seen.add(kind)
-        names = [one.name for one in fields(kind)]
-        keys = saved.FORMS[kind].names if hasattr(saved, "FORMS") else names  # 0.4.0 has no forms
+        keys = {field.name: field.name for field in fields(kind)}
+        if hasattr(saved, "FORMS"):  # 0.4.0 has none
+            keys = saved.FORMS[kind].names
         yield " ".join([kind.__name__, *keys])
-        inner = map(get_type_hints(kind).get, names)
+        inner = map(get_type_hints(kind).get, keys.values())
     for one in inner:
         yield from lines(one, seen)
 

@@ -21,7 +21,7 @@ from runbook.lab.guest import kernel
 from runbook.stores.copying import boot_key
 from tests.compat import digests, fact_keys, options
 from tests.compat.incidents import BEFORE_THE_DELETION, INCIDENTS, lose_the_shop
-from tests.compat.releases import FIRST, RELEASES, WITH_FACTS, WITH_REPAIRS, run
+from tests.compat.releases import FIRST, RELEASES, WITH_FACTS, WITH_REPAIRS, WITH_SPARE_KEYS, run
 from tests.compat.responder import Responder
 from tests.lab import repairkit
 
@@ -159,6 +159,8 @@ def kept_copies(release, at, out):
     undelete, kept = repairkit.plan(at, *INCIDENTS["undelete"].repair), out / "kept"
     at.killed(release, ("run", undelete, "--yes"), {"event": "finding"})
     shutil.copytree(at.home / "state/deleted", kept / "state/deleted")
+    if release in WITH_SPARE_KEYS:
+        shutil.copytree(at.home / "state/undeleted", kept / "state/undeleted")
     shutil.copy(undelete, kept / "undelete.yaml")
     keys = {"deleted": at.sh("m1", "sha512sum /etc/kubernetes/pki/sa.key").split()[0], "copies": {}}
     at.released(release, "rollback")
@@ -170,6 +172,11 @@ def kept_copies(release, at, out):
             shutil.copytree(directory, kept / "state/copies" / directory.name)
             keys["copies"][directory.suffix[1:]] = boot_key.read(directory.suffix[1:]).hex()
         boot_key.destroy(directory.suffix[1:])
+    if release in WITH_SPARE_KEYS:
+        keys["host"] = {
+            "etcd-key-sum": at.sh("m1", "sha256sum < /etc/kubernetes/pki/etcd/server.key"),
+            "machine-id": at.lab.exec("m1", ["cat", "/etc/machine-id"]).stdout,
+        }
     (kept / "keys.json").write_text(json.dumps(keys, indent=1) + "\n")
 
 

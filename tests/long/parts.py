@@ -81,7 +81,7 @@ DRAWS = {
         Draw("faults/test_power_cuts", ("*ext4-all", "*xfs-data", "the_guard")),
     ),
     "compat": (
-        Draw("compat/test_interface", ("*0.4.0",)),
+        Draw("compat/test_interface", ("*0.5.0",)),
         Draw("compat/test_killed_runs", most=2),
         Draw("compat/test_killed_operations", most=2),
         Draw("compat/test_killed_repairs", most=2),

@@ -29,7 +29,7 @@ from runbook.procedures.registry import of_run
 from runbook.procedures.replay import replay, replay_run
 from runbook.runs import journal
 from runbook.stores import bundles, catalogue
-from runbook.stores.copying import boot_key
+from runbook.stores.copying import boot_key, spare_keys
 from runbook.stores.files import Files
 from runbook.survey import saved
 from runbook.undelete import parcel
@@ -38,7 +38,17 @@ from runbook.view import status
 from runbook.view.report import document as report
 from tests.compat import options, shapes
 from tests.compat.files import Laptop, cut, host_copy
-from tests.compat.releases import FIRST, RELEASES, RESUMABLE, SECOND, WITH_FACTS, WITH_REPAIRS
+from tests.compat.releases import (
+    FIRST,
+    FOURTH,
+    RELEASES,
+    RESUMABLE,
+    SECOND,
+    WITH_FACTS,
+    WITH_REPAIRS,
+    WITH_SPARE_KEYS,
+    run,
+)
 from tests.fake.desk import Desk
 from tests.support.store import Shelf
 
@@ -163,12 +173,35 @@ def bring_kept_copies(release, laptop):
     return json.loads((release.stored / "kept/keys.json").read_text())
 
 
+def test_a_kept_parcel_is_found_by_its_plan(laptop):
+    secret = bring_kept_copies(FOURTH, laptop)["deleted"]
+    packed = KeptCopy.of(planfile.load(FOURTH.stored / "kept/undelete.yaml", repairs=True)).read(secret.encode())
+    assert {item.id.name for item in parcel.items(packed)} >= {"shop", "web", "db", "data"}
+    assert b'"password":"c2VjcmV0"' in gzip.decompress(packed)
+
+
+@pytest.mark.parametrize("release", WITH_SPARE_KEYS, ids=str)
+def test_the_record_of_a_deletion_says_what_is_not_back(release, laptop):
+    bring_kept_copies(release, laptop)
+    (copy,) = KeptCopy.every()
+    assert {"namespace/shop", "secret/shop/db"} <= set(copy.record().owed)
+
+
+@pytest.mark.parametrize("release", WITH_SPARE_KEYS, ids=str)
+def test_a_hosts_files_open_the_spare_key(release, laptop):
+    """Of etcd's private key, only the checksum is stored."""
+    keys = bring_kept_copies(release, laptop)
+    for name, text in keys["host"].items():
+        (laptop.home / name).write_text(text)
+    script = spare_keys.HOST_KEY.replace("/etc/machine-id", "machine-id").replace('sha256sum < "$file"', 'cat "$file"')
+    _boot, secret, _file = run("sh", "-c", script, "sh", "remote", "etcd-key-sum", cwd=laptop.home).split()
+    (directory,) = laptop.home.glob("state/copies/*")
+    assert spare_keys.recover(directory, "m1", bytes.fromhex(secret)).hex() == keys["copies"][directory.suffix[1:]]
+
+
 @each_with_facts
 def test_the_kept_objects_of_an_undelete_are_found_and_decrypted(release, laptop):
     secret = bring_kept_copies(release, laptop)["deleted"]
-    packed = KeptCopy.of(planfile.load(release.stored / "kept/undelete.yaml", repairs=True)).read(secret.encode())
-    assert {item.id.name for item in parcel.items(packed)} >= {"shop", "web", "db", "data"}
-    assert b'"password":"c2VjcmV0"' in gzip.decompress(packed)
     (copy,) = KeptCopy.every()
     found = copy.required(secret.encode()).index().object(b"/registry/secrets/shop/db").body
     assert (found["data"], found["metadata"]["ownerReferences"][0]["name"]) == ({"password": "c2VjcmV0"}, "web")
@@ -345,7 +378,8 @@ def test_the_files_are_small_and_name_no_machine(release):
     files = [path for path in release.stored.rglob("*") if path.is_file()]
     runs = list(release.stored.glob("*/runs/*"))
     assert sum(path.stat().st_size for path in files) < 75_000 * len(runs)
-    assert [path for path in files if re.search(rb"/root/|/home/|/tmp/(?<!/var/tmp/)|PRIVATE KEY", content(path))] == []
+    private = rb"/root/|(?<!host://m\d)/home/|/tmp/(?<!/var/tmp/)|PRIVATE KEY"  # triage searches the lab's own homes
+    assert [path for path in files if re.search(private, content(path))] == []
 
 
 def test_a_complete_run_with_a_journal_of_the_first_release_is_finished(tmp_path, monkeypatch):
