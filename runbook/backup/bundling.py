@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import reduce
 
+from runbook.backup import kubeadm_settings
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
+from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.hosts.parallel import connect
 from runbook.model.bundle import Bundle
 from runbook.model.sequels import ask_whole
@@ -26,15 +28,19 @@ class Read:
     warnings: tuple[str, ...] = ()
 
 
-def read(n: Target) -> Read:
+def read(n: Target, prefix: str = ETCD_PREFIX) -> Read:
     """Read the files of all the plan's hosts. The bundle has those of ``n``, and what only the others have."""
     targets = [replace(n, place=node) for node in n.plan.members]
     with contextlib.closing(connect(targets, Claim(0))) as hosts:
         answers = ask_whole(hosts.ask, {one.name: [capture.question(one)] for one in targets})
-    return judge(n, {name: result for name, (result,) in answers.items()})
+        files = {name: result for name, (result,) in answers.items()}
+        made = judge(n, files)
+        if made.bundle is None or made.bundle.cluster_configuration:
+            return made
+        return judge(n, files, hosts.ask({n.name: kubeadm_settings.questions(n, prefix)})[n.name])
 
 
-def judge(n: Target, answers: Mapping[str, Result]) -> Read:
+def judge(n: Target, answers: Mapping[str, Result], of_etcd: Sequence[Result] = ()) -> Read:
     """Make the bundle of the hosts' answers. Whatever it lacks, it is stored: the CAs are irreplaceable."""
     try:
         own = capture.parse(n.node, answers[n.name])
@@ -58,6 +64,8 @@ def judge(n: Target, answers: Mapping[str, Result]) -> Read:
             f"the hosts differ, so the bundle has the files of {found[0].host} and what only others have: {differences}"
         )
     bundle = capture.within_limit(reduce(comparison.united, found))
+    if of_etcd:
+        bundle = kubeadm_settings.added(bundle, of_etcd)
     if lacks := needs.lacks(bundle):
         causes = f"; on {n.name}, {listed(own.causes)}" if own.causes else ""
         return Read(replace(bundle, complete=False), f"the bundle lacks {listed(lacks)}{causes}", tuple(warnings))

@@ -263,7 +263,7 @@ def _taken(
     backup: Backup, store: Store, baseline: Baseline, chosen: Chosen, bring: tuple[Tool, ...], at: datetime, tell: Tell
 ) -> tuple[Sidecar, list[str], str]:
     """Return the stored snapshot's sidecar, warnings about what could not be read, and why the bundle has failed."""
-    files = bundling.read(chosen.target) if backup.bundle else bundling.Read()
+    files = bundling.read(chosen.target, chosen.prefix) if backup.bundle else bundling.Read()
     unbundled = [files.why]
     key = load_key(backup.sign) if backup.sign else None
     order = Order(chosen.target, f"{backup.name}-{int(at.timestamp())}", chosen.status.db_size, bring, chosen.tools)

@@ -69,6 +69,8 @@ def _missing(view: ServiceView) -> Problem:
         )
         if not any(service.configured for service in view.all.services):
             remedy += f"; create {posixpath.dirname(own.origin)} if that is missing too"
+        if own.name == ETCD and view.host.disks and not view.host.disks.database:
+            remedy = f"stop the kubelet on {host}, so that no empty cluster starts; then, {remedy}"
     found = view.at_next_start(causes.MANIFEST_MISSING, says, remedy)
     if own.moved_to:
         return replace(found, prevents=frozenset())

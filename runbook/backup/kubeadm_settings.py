@@ -1,0 +1,39 @@
+"""Read kubeadm's two ConfigMaps from etcd, for the bundle of a cluster whose API server does not answer."""
+
+from __future__ import annotations
+
+import base64
+from collections.abc import Sequence
+from dataclasses import replace
+
+from runbook.base import untrusted
+from runbook.base.errors import Refused
+from runbook.cluster import clients
+from runbook.etcd_files.objects.decoding import decode
+from runbook.model.bundle import Bundle
+from runbook.model.step import Command, Result, Target
+
+
+def questions(n: Target, prefix: str) -> list[Command]:
+    """Return the questions for :func:`added`. ``prefix`` is the API server's ``--etcd-prefix``."""
+    keys = (f"{prefix}/configmaps/kube-system/{name}" for name in ("kubeadm-config", "kubelet-config"))
+    return [clients.etcdctl(n, "get", key, "--consistency=s", "-w", "json", early=True) for key in keys]
+
+
+def added(bundle: Bundle, answers: Sequence[Result]) -> Bundle:
+    """Return the bundle with the settings that it lacks, as far as etcd has shown them."""
+    of_kubeadm, of_kubelet = answers
+    return replace(
+        bundle,
+        cluster_configuration=bundle.cluster_configuration or _text(of_kubeadm, "ClusterConfiguration"),
+        kubelet_configuration=bundle.kubelet_configuration or _text(of_kubelet, "kubelet"),
+    )
+
+
+def _text(answer: Result, key: str) -> str:
+    """Return "" if the ConfigMap is missing or encrypted."""
+    try:
+        value = base64.b64decode(untrusted.load(answer.out)["kvs"][0]["value"])
+        return str(decode(value).body["data"][key])
+    except (Refused, ValueError, LookupError, TypeError):
+        return ""

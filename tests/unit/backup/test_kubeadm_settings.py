@@ -1,0 +1,22 @@
+"""A bundle gets kubeadm's settings from etcd if the API server does not answer."""
+
+import base64
+import json
+
+from runbook.backup import kubeadm_settings
+from runbook.model.bundle import Bundle
+from runbook.model.step import Result
+
+
+def stored(value):
+    return Result(0, json.dumps({"kvs": [{"value": base64.b64encode(value).decode()}]}))
+
+
+def test_only_what_etcd_shows_plainly_is_taken():
+    config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {}, "data": {"ClusterConfiguration": "a: b"}}
+    answers = [stored(json.dumps(config_map).encode()), stored(b"k8s:enc:aescbc:v1:key:\xff")]
+    empty = Bundle(host="m1", manifests="/m", files=(), cluster_configuration="", kubelet_configuration="")
+    bundle = kubeadm_settings.added(empty, answers)
+    assert bundle.cluster_configuration == "a: b"
+    assert bundle.kubelet_configuration == ""
+    assert kubeadm_settings.added(empty, [Result(None), Result(0, "{}")]) == empty
