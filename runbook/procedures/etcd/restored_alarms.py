@@ -8,7 +8,6 @@ from runbook.cluster import clients
 from runbook.cluster.commands import in_generation, script
 from runbook.model.step import Command, Target
 from runbook.procedures.etcd import scripts
-from runbook.procedures.etcd.repair.scripts import COMPACT, DEFRAGMENT
 
 
 def clear(n: Target) -> list[Command]:
@@ -18,8 +17,8 @@ def clear(n: Target) -> list[Command]:
     wait = n.plan.timeouts.restore
     command = script(
         scripts.CLEAR_ALARMS,
-        COMPACT,
-        DEFRAGMENT,
+        scripts.COMPACT,
+        scripts.DEFRAGMENT,
         in_generation(n, "snapshot.json"),
         str(n.plan.restore.cluster.bump_revision),
         ",".join(node.client_urls[0] for node in n.present),

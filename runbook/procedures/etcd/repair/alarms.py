@@ -12,6 +12,7 @@ from runbook.model.repairs import CORRUPT, NOSPACE, ClearAlarm
 from runbook.model.step import Action, Command, Probe, Scope, Step, Target
 from runbook.procedures.etcd.repair import etcd, scripts
 from runbook.procedures.etcd.repair.base import Group, RepairStep
+from runbook.procedures.etcd.scripts import COMPACT, DEFRAGMENT
 
 
 def _urls(n: Target, at: int) -> str:
@@ -28,7 +29,7 @@ class Compact(RepairStep, id="Compact"):
 
     def do(self, n: Target) -> Sequence[Action]:
         wait, revision = n.plan.timeouts.restore, cast("ClearAlarm", self.repair).compact_to
-        return [script(scripts.COMPACT, str(revision), *etcd.etcdctl(n, wait), timeout=wait), self.mark(n)]
+        return [script(COMPACT, str(revision), *etcd.etcdctl(n, wait), timeout=wait), self.mark(n)]
 
 
 class Defragment(RepairStep, id="Defragment"):
@@ -40,7 +41,7 @@ class Defragment(RepairStep, id="Defragment"):
 
     def do(self, n: Target) -> Sequence[Action]:
         urls, wait = _urls(n, self.at), n.plan.timeouts.restore
-        return [script(scripts.DEFRAGMENT, urls, *clients.etcdctl_words(n, wait), timeout=wait), self.mark(n)]
+        return [script(DEFRAGMENT, urls, *clients.etcdctl_words(n, wait), timeout=wait), self.mark(n)]
 
 
 class DisarmNoSpace(RepairStep, id="DisarmNoSpace"):
@@ -55,7 +56,7 @@ class DisarmNoSpace(RepairStep, id="DisarmNoSpace"):
 
     def do(self, n: Target) -> Sequence[Action]:
         wait, failed = n.plan.timeouts.restore, in_run(n, "disarming-failed")
-        words = (scripts.COMPACT, scripts.DEFRAGMENT, failed, _urls(n, self.at), n.node.client_urls[0])
+        words = (COMPACT, DEFRAGMENT, failed, _urls(n, self.at), n.node.client_urls[0])
         return [script(scripts.DISARM, *words, *clients.etcdctl_words(n, wait), timeout=wait), self.mark(n)]
 
     def done(self, n: Target) -> Probe:

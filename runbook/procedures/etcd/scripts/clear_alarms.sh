@@ -1,4 +1,4 @@
-# Arguments: the texts of the repair's compact.sh and defragment.sh, the snapshot's figures, the bump, the members' client
+# Arguments: the texts of compact.sh and defragment.sh, the snapshot's figures, the bump, the members' client
 # URLs with commas, the host's own, then etcdctl with its flags, but without an endpoint.
 #
 # NOSPACE is disarmed last, so that an attempt that is cut off is repeated. But etcd does not compact under CORRUPT, and
