@@ -359,7 +359,7 @@ def test_what_a_step_has_shown_a_moment_ago_counts_for_it_alone_and_not_for_long
 def test_what_still_runs_on_a_host_is_not_undone(monkeypatch: pytest.MonkeyPatch) -> None:
     """Although nothing of the step can be seen there yet."""
     life = Life(plan())
-    life.session("forward", Fuse(401))
+    life.until("StopEtcd", "ACTING")
     with monkeypatch.context() as patched:
         still_running(patched)
         life.session("backward")
