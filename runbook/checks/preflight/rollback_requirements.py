@@ -17,7 +17,7 @@ from runbook.base.shell import Script
 from runbook.base.text import listed, size
 from runbook.base.untrusted import whole
 from runbook.checks.facts.host import DISKS
-from runbook.checks.preflight.disk_space import WAL, DiskSpace, snapshot_size
+from runbook.checks.preflight.disk_space import WAL, DiskSpace, Sizes, snapshot_size
 from runbook.checks.preflight.workspace_programs import move_or_remount, noexec, noexec_mount, remount
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Surveyed
@@ -113,7 +113,7 @@ class WayBack(Surveyed, id="WayBack"):
             readable = listed(name for name, fault in faults.items() if not fault)
             yield replace(self.ok("", f"no damage was found in the old data on {readable}"), stakes=stakes)
 
-    def look(self, plan: Plan, bound: RunInputs) -> int | None:
+    def look(self, plan: Plan, bound: RunInputs) -> Sizes:
         """The size of a snapshot on this machine."""
         return DiskSpace().look(plan, bound)
 
