@@ -11,6 +11,7 @@ from runbook.checks import concerns
 from runbook.checks.facts.host import CONFIG, member_configs
 from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Surveyed
+from runbook.cluster.host_config import MemberConfig
 from runbook.hosts.commands import is_member, script, ssh_command
 from runbook.model import data_places
 from runbook.model.check import Answers, Check, heard
@@ -118,6 +119,12 @@ def _kind(d: _Directory) -> str:
     return f"{d.path} is a {kind}{link}; the restore replaces only its content"
 
 
+def _is_another_user(member: MemberConfig, uid: str) -> bool:
+    """Return True if etcd could not use the files of this user. Other checks report a name that the host lacks."""
+    runs_as = member.account.user if member.user is None else str(member.user)
+    return member.account.is_limited and uid.isdecimal() and runs_as.isdecimal() and int(uid) != int(runs_as)
+
+
 class Ownership(Surveyed, id="Ownership"):
     """Etcd can use data with the current owner, mode and label."""
 
@@ -135,7 +142,6 @@ class Ownership(Surveyed, id="Ownership"):
         for node, (result,) in heard(answers, plan.members):
             facts = dict(line.partition(" ")[::2] for line in result.out.splitlines())
             path, member = node.paths.data_dir, configs.get(node)
-            runs_as = member.user if member and member.user is not None else 0
             owner = (facts.get("member") or facts.get("owner") or "").split()
             wrong = False
             if "no-chcon" in facts:
@@ -144,7 +150,7 @@ class Ownership(Surveyed, id="Ownership"):
                 look = ssh_command(node, "ls", "-lZ", path)
                 do = f"install coreutils with SELinux support on the host; to see the labels: {look}"
                 yield self.blocks(node.name, saw, do)
-            if member and member.account.is_limited and facts.get("planned", str(runs_as)) != str(runs_as):
+            if member and _is_another_user(member, facts.get("planned", "")):
                 wrong = True
                 saw = f"{member.file_name} runs etcd as the user {member.account.user}"
                 saw += f", who could not use data that belongs to {plan.restore.owner}"

@@ -60,6 +60,8 @@ def destroys(pod: StaticPod) -> Iterator[str]:
             hidden = [mount for mount in hidden if is_within(posixpath.normpath(mount), member)]
         if hidden:
             yield f"{', '.join(hidden)} is mounted inside --{name} and hides the data there"
+        if path and pod.is_read_only(path):
+            yield f"the volume of --{name} is mounted with readOnly, so etcd cannot start on any data"
     unread = "runbook cannot tell what this does to the data"
     for container in pod.before:
         if _has_data(pod, container):

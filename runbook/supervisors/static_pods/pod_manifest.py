@@ -186,6 +186,11 @@ class StaticPod:
         """Whether a path of the main container is in a volume of any kind."""
         return self._mount(posixpath.normpath(posixpath.join(self.main.working_dir, path))) is not None
 
+    def is_read_only(self, path: str) -> bool:
+        """Whether a path of the main container is in a volume that is mounted with ``readOnly``."""
+        mount = self._mount(posixpath.normpath(posixpath.join(self.main.working_dir, path)))
+        return bool(mount and mount.read_only)
+
     def _mount(self, path: str) -> Mount | None:
         for mount in sorted(self.main.mounts, key=lambda m: -len(posixpath.normpath(m.path))):
             top = posixpath.normpath(mount.path)
