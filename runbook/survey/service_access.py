@@ -11,6 +11,7 @@ from runbook.hosts.commands import ssh_command
 from runbook.model.host_paths import is_within
 from runbook.model.services import ETCD
 from runbook.supervisors.observation import Access, Denial, Lack, Purpose
+from runbook.survey import exits
 from runbook.survey.cause import COMMAND, Need, Problem
 from runbook.survey.causes.machine import PERMISSION_DENIED
 from runbook.survey.causes.services import USER_MISSING
@@ -20,17 +21,24 @@ _VERBS = {Lack.ENTER: "enter", Lack.READ: "read", Lack.RUN: "run", Lack.WRITE: "
 
 
 def problems(view: ServiceView) -> Iterator[Problem]:
-    """Yield what keeps the service from starting as it is. Lost data is another problem, which a restore cures."""
+    """Yield what keeps the service from starting as it is. A restore creates a lost data directory itself."""
     if not (access := view.service.access):
         return
     if access.unknown_user or access.unknown_group:
         yield _unknown_account(view, access)
-    denials = []
-    for denial in access.denials:
-        if denial.lack is not Lack.OWN and not (denial.lack is Lack.EXIST and _is_above_data(view, denial)):
-            denials.append(denial)
-    if denials:
-        yield denied(view, access, denials)
+    denials = [denial for denial in access.denials if denial.lack is not Lack.OWN]
+    lost = [denial for denial in denials if denial.lack is Lack.EXIST and _is_above_data(view, denial)]
+    if others := [denial for denial in denials if denial not in lost]:
+        yield denied(view, access, others)
+    elif lost and not view.is_left_alone and _cannot_create(view, lost):
+        yield replace(denied(view, access, lost), prevents=frozenset())
+
+
+def _cannot_create(view: ServiceView, lost: Sequence[Denial]) -> bool:
+    """Return True if etcd keeps failing for want of these directories. Usually it creates them."""
+    if not (failure := exits.failure(view.service, view.works)):
+        return False
+    return failure.cause is PERMISSION_DENIED or any(denial.purpose is Purpose.HOME for denial in lost)
 
 
 def _is_above_data(view: ServiceView, denial: Denial) -> bool:

@@ -40,7 +40,7 @@ def triage(desk):
 def test_a_copy_of_the_directory_is_restored_with_its_log_after_a_swap_back(fresh_lab, tmp_path):
     desk = converted(fresh_lab(nodes=1, units="etcd", wait=180), tmp_path)
     desk.put("era", "last")
-    on(desk, "m1", "systemctl stop etcd; mv /var/lib/etcd /var/lib/etcd.bak")
+    on(desk, "m1", "systemctl stop etcd; mv /var/lib/etcd /var/lib/etcd.bak; systemctl start etcd")
     report = triage(desk)
     plan = report["ways"][0]["plan"]
     assert plan, report

@@ -141,7 +141,7 @@ _elsewhere = partial(
     Cause,
     layer=Layer.HOST,
     prevents=frozenset({Need.TRUST_DATA}),
-    explains=(*_WITHOUT_OBJECTS, NO_LEADER.id, MAY_BE_EMPTY.id),
+    explains=(*_WITHOUT_OBJECTS, NO_LEADER.id, MAY_BE_EMPTY.id, "permission-denied"),
     also_explains=_new_data_cures,
 )
 UNMOUNTED = _elsewhere(
