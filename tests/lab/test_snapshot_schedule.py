@@ -112,7 +112,7 @@ def test_old_ones_go_and_a_failed_push_lets_none_go(pod: Pod) -> None:
 
 def test_what_is_damaged_is_not_stored(pod: Pod) -> None:
     """Even then etcd's own tool reads it; what tells is the checksum at the end of the file."""
-    assert not [step for step in STEPS[:2] if pod.run(step).returncode]
+    assert not [step for step in STEPS[:3] if pod.run(step).returncode]
     flip = "f=$1/work/snapshot.db; printf '\\377' | dd of=$f bs=1 conv=notrunc seek=$(($(stat -c %s $f) - 5000)) 2>&1"
     pod.lab.exec(pod.host, ["sh", "-euc", flip, "sh", pod.home], check=True)
     assert pod.run("status").returncode == 0
