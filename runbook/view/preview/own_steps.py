@@ -4,9 +4,28 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from runbook.base.text import duration
+from runbook.base.text import clipped, duration, printable
 from runbook.model.own_step import listing
 from runbook.model.plan import Plan
+
+BRIEF = 80
+"""Characters of a step's text in the short preview."""
+
+
+def in_brief(plan: Plan) -> list[str]:
+    """Return one line for each step, so that the short preview stays a page."""
+    lines = []
+    for step in listing(plan.steps):
+        entry = step.entry(plan.steps)
+        undo = f"  (undo: {_beginning(entry.undo)})" if entry.undo else ""
+        text = f"$ {_beginning(entry.run)}{undo}" if entry.run else f"a pause: {_beginning(entry.pause)}"
+        lines.append(f"  {entry.name}, {entry.at}: {text}")
+    heading = "The plan's own steps are shell commands or pauses; --commands shows their whole texts:"
+    return ["", heading, *lines] if lines else []
+
+
+def _beginning(text: str) -> str:
+    return clipped(printable(" / ".join(text.strip().splitlines())), BRIEF)
 
 
 def definitions(plan: Plan) -> list[str]:

@@ -65,7 +65,7 @@ def render(
         "",
         *(row for line in _hosts(whole) for row in screen.wrapped(line)),
         *_steps(whole, screen),
-        *own_steps.definitions(plan),
+        *_own_steps(plan, screen),
         "",
         *(row for line in notes for row in screen.wrapped(line)),
         *(checked.last_lines() if checked else []),
@@ -74,6 +74,11 @@ def render(
     if len(lines) > PAGE and not screen.columns:  # findings are never left out; wrapped text needs its paragraphs
         lines = [line for line in lines if line]
     return visible("\n".join(lines))
+
+
+def _own_steps(plan: Plan, screen: Screen) -> Iterator[str]:
+    for line in own_steps.in_brief(plan):
+        yield from screen.wrapped(line)
 
 
 def _hosts(whole: RunOutline) -> list[str]:

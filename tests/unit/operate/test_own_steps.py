@@ -301,8 +301,8 @@ def test_a_failing_undo_is_work_by_hand_and_the_old_data_is_back(team: Team, at:
 @pytest.mark.parametrize(("undo", "code"), [("note undo a", 3), ("note undo a; false", 7), ("", 3)])
 def test_an_automatic_rollback_undoes_the_steps_too(team: Team, undo: str, code: int) -> None:
     team.write(step("a", undo=undo), pause("before-outage"), step("b"))
-    with team.restore(code=4).locked() as journal:
-        journal.append("state", {"from": "halted", "to": "rolling-back", "why": "full", "reason": "preparing-failed"})
+    team.stops()
+    team.findings["preflight"] = [Finding("Bump", "m1", Severity.BLOCKS, "the bump has become too small")]
     typed = team.type("resume", code=code)
     assert team.ran == (["a", "undo a"] if undo else ["a"])
     assert team.status["refused"] == (undo == "note undo a")
