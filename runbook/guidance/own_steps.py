@@ -15,7 +15,7 @@ from runbook.model.plan import Plan
 from runbook.model.reason import COMMAND_FAILED, NOT_APPROVED, NOT_DONE, PAUSED
 from runbook.model.states import StepState
 from runbook.model.step import RunInputs, Target
-from runbook.procedures.etcd.steps.own import THIS_MACHINE, shell_of
+from runbook.procedures.own_steps import THIS_MACHINE, shell_of
 from runbook.runs.local_checks import step_directory
 from runbook.runs.own_steps import OwnRecord
 from runbook.runs.run_state import RunState

@@ -28,7 +28,7 @@ from runbook.operate.final_count import Counting
 from runbook.operate.guard import Guard
 from runbook.operate.relay import relayed
 from runbook.operate.rollback_data import RollbackData
-from runbook.procedures.etcd.steps.own import PlanStep
+from runbook.procedures.own_steps import PlanStep
 from runbook.view.preview.document import digest
 
 

@@ -18,7 +18,7 @@ from runbook.model.states import READY, YES, StepState, Verdict, View, Views, ob
 from runbook.model.step import Action, Command, Result, Step, Target
 from runbook.model.timeouts import TIMED_OUT
 from runbook.model.transport import Witness
-from runbook.procedures.etcd.steps.own import PlanStep
+from runbook.procedures.own_steps import PlanStep
 from runbook.runs.journal import Line
 from runbook.runs.local_checks import step_directory
 from runbook.runs.own_steps import OwnRecord

@@ -16,7 +16,7 @@ from runbook.model.repair import Repair
 from runbook.model.repairs import RevertManifests, Undelete, of_header
 from runbook.procedures.etcd.procedure import AT_NEW_ADDRESSES, ON_FRESH_HOSTS, PROCEDURE, WITH_UNITS
 from runbook.procedures.etcd.repair import renewal, sequence
-from runbook.procedures.etcd.steps.own import with_own_steps
+from runbook.procedures.own_steps import with_own_steps
 
 RESTORE = PROCEDURE
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from types import ModuleType
 
+from runbook.procedures import own_steps
 from runbook.procedures.etcd import scripts as etcd_scripts
 from runbook.supervisors.static_pods import scripts as pod_scripts
 
@@ -13,7 +14,7 @@ HOMES: dict[str, ModuleType] = {
     for module in (etcd_scripts, pod_scripts)
     for name in sorted({*vars(module), *(file.stem.upper() for file in Path(module.__path__[0]).glob("*.sh"))})
     if name.isupper() and isinstance(getattr(module, name), str)
-}
+} | dict.fromkeys(("OWN_RUN", "OWN_UNDO"), own_steps)
 
 
 def all_scripts() -> dict[str, str]:

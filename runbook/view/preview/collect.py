@@ -14,7 +14,7 @@ from runbook.model.plan import Plan, RestorePlan
 from runbook.model.plan_digest import plan_digest
 from runbook.model.portable_plan import portable
 from runbook.model.step import Action, Command, Effect, Probe, RunInputs, Step, Target, Upload
-from runbook.procedures.etcd.steps.own import PlanStep
+from runbook.procedures.own_steps import PlanStep
 
 if TYPE_CHECKING:
     from runbook.model.check import Check

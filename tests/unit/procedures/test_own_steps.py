@@ -15,7 +15,7 @@ from runbook.model.step import Phase, RunInputs, Target
 from runbook.operate.step_options import StepOptions
 from runbook.planfile.load import load
 from runbook.procedures.etcd.procedure import AT_NEW_ADDRESSES, ON_FRESH_HOSTS, PROCEDURE, WITH_UNITS
-from runbook.procedures.etcd.steps.own import with_own_steps
+from runbook.procedures.own_steps import with_own_steps
 from runbook.procedures.registry import for_plan
 from runbook.view.preview import summary
 

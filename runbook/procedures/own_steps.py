@@ -6,14 +6,16 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import cache
 
+from runbook.base.shell import load
 from runbook.base.text import clipped
 from runbook.cluster.commands import in_run, script
 from runbook.model.own_step import AFTER_VERIFY, ALL, BEFORE_CONTROLLERS, BEFORE_OUTAGE, LOCAL, ListedStep, OwnStep
 from runbook.model.plan import Plan, Worker
 from runbook.model.procedure import Procedure
-from runbook.model.step import NOTHING, Command, Effect, Phase, Probe, Scope, Step, Target
-from runbook.procedures.etcd import host, scripts
+from runbook.model.step import NOTHING, Command, Effect, Phase, Probe, Scope, Step, Target, probe
 
+OWN_RUN = load(__file__, "OWN_RUN")
+OWN_UNDO = load(__file__, "OWN_UNDO")
 THIS_MACHINE = Worker(LOCAL)
 """The place of a pause, and of a local command. Nothing connects to it."""
 
@@ -51,18 +53,23 @@ class PlanStep(Step, base=True):
         return tuple(n for n in nodes if place in (ALL, n.name))
 
     def do(self, n: Target) -> Sequence[Command]:
-        return self._commands(n, scripts.OWN_RUN, self.entry(n.plan).run)
+        return self._commands(n, OWN_RUN, self.entry(n.plan).run)
 
     def done(self, n: Target) -> Probe:
-        return NOTHING if n.place is THIS_MACHINE else host.marked(n, self.id())
+        if n.place is THIS_MACHINE:
+            return NOTHING
+        ask = Command(("test", "-e", in_run(n, f"{self.id()}.done")), n.plan.timeouts.command)
+        return probe("the command has succeeded", ask, lambda result: "" if result.ok else "it has not succeeded")
 
     def undo(self, n: Target) -> Sequence[Command]:
-        return self._commands(n, scripts.OWN_UNDO, self.entry(n.plan).undo)
+        return self._commands(n, OWN_UNDO, self.entry(n.plan).undo)
 
     def undone(self, n: Target) -> Probe:
         if n.place is THIS_MACHINE or not self.undo(n):
             return NOTHING
-        return host.gone(n, "the undo has succeeded, or the step never began", in_run(n, f"{self.id()}.began"))
+        ask = Command(("test", "!", "-e", in_run(n, f"{self.id()}.began")), n.plan.timeouts.command)
+        says = "the undo has succeeded, or the step never began"
+        return probe(says, ask, lambda result: "" if result.ok else "the undo has not succeeded")
 
     def _commands(self, n: Target, wrapper: str, text: str) -> list[Command]:
         if not text:
