@@ -106,7 +106,8 @@ def _described(denial: Denial) -> str:
 def _mending(access: Access, denial: Denial) -> Iterator[tuple[str, ...]]:
     """Yield commands that end with their path. They let nobody else read a file, and take none from another service."""
     new = ("-o", str(access.uid), "-g", str(access.gid))
-    of_owner, of_group, _ = denial.mode.zfill(3)[-3:]
+    of_owner = denial.mode.zfill(3)[-3]
+    of_group = denial.mode.zfill(3)[-2]
     if denial.lack is Lack.EXIST:
         yield "install", "-d", "-m", "700", *new, denial.path
     elif denial.lack is Lack.CREATE:
