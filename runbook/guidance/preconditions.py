@@ -60,6 +60,17 @@ def resume(past: RunState, run: str) -> str:
     return ""
 
 
+def is_only_left_to_end(past: RunState) -> bool:
+    """True if no step is pending, but a rollback or `finish` may still need the hosts."""
+    if past.elsewhere or past.unsigned or past.state == "rolling-back":
+        return False
+    if past.closed:
+        return bool(past.left)
+    if past.state == "rolled-back":
+        return not (past.back.number and past.absent)
+    return past.finishing or (past.state == "complete" and not past.absent)
+
+
 def rollback(past: RunState, run: str, *, discard: bool, to: str = OLD, give_up: bool = False) -> str:
     """Check whether the run can go back to the data ``to`` (old or restored).
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from runbook.base.errors import Refused, UsageError
 from runbook.engine.engine import Engine
 from runbook.guidance import next_steps, preconditions, run_commands
-from runbook.guidance.approved_plan import bound_plan, keep_settings, newer_settings
+from runbook.guidance.approved_plan import bound_plan, keep_settings, known_plan, newer_settings
 from runbook.model.command_lines import again, step_options
 from runbook.model.events import Event
 from runbook.model.own_step import SKIPPED_STEPS
@@ -28,6 +28,8 @@ from runbook.runs import local_checks
 from runbook.runs.journal import Journal
 from runbook.runs.run_state import RunState
 from runbook.view.progress.listener import Progress
+
+NEW_LOGINS = "there is nothing to resume, but later commands on this run use the settings of that file"
 
 
 @dataclass(frozen=True)
@@ -64,6 +66,8 @@ def resume(
         if go_on.approve_local and local_checks.approved(past, go_on.approve_local, run.id):
             journal.append(Event.LOCAL, {"digest": go_on.approve_local, "holder": runs.holder()})
             past = replay(journal.lines)
+        if plan_file and preconditions.is_only_left_to_end(past) and _took_logins(run, journal, past, plan_file):
+            return replay(journal.lines), NEW_LOGINS
         if word := preconditions.resume(past, run.id):
             return past, word
         preconditions.may_do_without(past, run.id, without)
@@ -93,6 +97,20 @@ def resume(
                 accepting=go_on.accepting,
             )
             return carry_out(on, work), ""
+
+
+def _took_logins(run: runs.Run, journal: Journal, past: RunState, plan_file: Path) -> bool:
+    """Keep the file's settings if it reaches a host in another way, because `rollback` and `finish` take no plan."""
+    preconditions.known_version(past, run.id, "resume")
+    typed_ = f"{again('resume', run.id, ())} --plan {shlex.quote(str(plan_file))}"
+    approved, _ = bound_plan(run, past, typed_, settings=False)
+    newer = newer_settings(approved, plan_file, past)
+    current = known_plan(run, past)
+    if current and (current.nodes, current.workers) == (newer.nodes, newer.workers):
+        return False
+    require_correctable(run, past, approved, newer)
+    keep_settings(run, plan_file, journal, newer, past)
+    return True
 
 
 def _go_on(engine: Engine, journal: Journal) -> None:

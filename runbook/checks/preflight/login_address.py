@@ -42,7 +42,7 @@ class LoginAddress(Surveyed, id="LoginAddress"):
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A pod gives its address up when the API server stops. Whether a service does so is not known.
 
-        A rollback only warns, because it takes no other plan until it has begun.
+        A rollback only warns, because it is the last way out.
         """
         stops_services = any(concerns.stopped(plan, node) for node in plan.nodes)
         for node, config in CONFIG.of(answers).items():

@@ -340,7 +340,6 @@ def test_a_runs_own_plan_is_never_to_be_edited(desk: Desk) -> None:
 
 
 def test_a_complete_run_gets_the_right_path_by_adopt(desk: Desk) -> None:
-    """Its resume has nothing to do, and so takes no settings."""
     run = desk.restore()
     (desk.home / "key").unlink()
     typed = desk.type("rollback", run.id, "--discard-writes", code=4)

@@ -1,0 +1,44 @@
+"""A run without pending steps takes a node's corrected address, for the commands that end it."""
+
+import pytest
+
+from runbook.operate import session
+from tests.fake.desk import Desk
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def desk(tmp_path, monkeypatch):
+    desk = Desk(tmp_path, monkeypatch)
+    desk.restore()
+    return desk
+
+
+def copy_with(desk, old, new):
+    copy = desk.home / "copy.yaml"
+    copy.write_text(desk.plan_path.read_text().replace(old, new))
+    return str(copy)
+
+
+def test_rollback_and_finish_use_the_corrected_address(desk, monkeypatch):
+    addresses = []
+    hosts_of = session.hosts_of
+
+    def recording(plan, claim):
+        addresses.append(plan.node("m1").host)
+        return hosts_of(plan, claim)
+
+    monkeypatch.setattr(session, "hosts_of", recording)
+    copy = copy_with(desk, "host: 10.0.1.10", "host: 10.0.1.20")
+    desk.type("resume", "--plan", copy)
+    desk.type("rollback", "--discard-writes")
+    desk.type("resume", "--plan", copy, code=2)
+    desk.type("resume", "--plan", copy_with(desk, "host: 10.0.1.10", "host: 10.0.1.30"))
+    desk.type("finish", "--yes")
+    assert addresses == ["10.0.1.20", "10.0.1.30"]
+
+
+def test_the_rest_of_the_plan_stays_pinned(desk):
+    copy = copy_with(desk, "10.0.1.10", "10.0.1.20")
+    assert "cannot change" in desk.type("resume", "--plan", copy, code=2).err
