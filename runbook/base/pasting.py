@@ -47,9 +47,14 @@ def softened(text: str) -> str:
     return re.sub(_SET_ASIDE, lambda _: next(quoted), words)
 
 
+def without_backticks(text: str) -> str:
+    """Put the commands that a sentence mentions in quotes. In backticks, every shell would run them."""
+    return _CODE.sub(lambda code: _quoted_command(code[1]), text)
+
+
 def inert(row: str) -> str:
     """Quote what a shell would act on in one row of a softened sentence: the commands, or else the whole row."""
-    with_quoted_commands = _CODE.sub(lambda code: _quoted_command(code[1]), row)
+    with_quoted_commands = without_backticks(row)
     if _INERT.fullmatch(f" {with_quoted_commands}"):
         return with_quoted_commands
     return _quoted(row) or shlex.quote(row)

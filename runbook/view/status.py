@@ -11,6 +11,7 @@ from runbook.base import invocation
 from runbook.base.clock import between
 from runbook.base.errors import Halted, NextStep, last_screen
 from runbook.base.layout import LABEL, Screen
+from runbook.base.pasting import without_backticks
 from runbook.base.text import columns, duration, printable, stamp, visible
 from runbook.guidance import explanation, host_facts, own_steps, run_commands
 from runbook.guidance.outage import so_far, total
@@ -143,7 +144,8 @@ def text(document: Mapping[str, Any], past: RunState) -> str:
     screen, width = Screen.current(), 2 + min(LABEL, max(len(label) for label, _ in [*shown, *warnings]))
     lines = [line for label, said in [*shown, *lost] for line in screen.labelled(f"{label} ", said, width)]
     for number, todo in enumerate(document["follow_up"], 1):
-        lines += screen.labelled("to do" if number == 1 else "", f"{number}. {sentence(todo)}", width)
+        task = screen.labelled("to do" if number == 1 else "", f"{number}. {sentence(todo)}", width)
+        lines += map(without_backticks, task)
         lines += screen.commands([NextStep(todo["command"])], " " * (width + 3))
     lines += [line for label, said in warnings for line in screen.labelled(label, said, width)]
     card = ["By hand:", *(f"  {line}" for line in document["by_hand"])] if document["by_hand"] else []

@@ -9,6 +9,7 @@ from typing import Protocol
 from runbook import __version__
 from runbook.base.ip_versions import with_port
 from runbook.base.layout import Screen
+from runbook.base.pasting import without_backticks
 from runbook.base.text import columns, duration, plural, printable, visible
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan, RestorePlan
@@ -315,7 +316,7 @@ def _ends(whole: RunOutline, scripts: Scripts) -> list[str]:
     lines += ["", "LATER, ONLY WHEN YOU TYPE AND CONFIRM `runbook finish`", *_listed("removes", whole.sweep, scripts)]
     lines += [] if plan.repair else ["", "BY HAND, AFTER THE RUN: runbook does not run these commands"]
     for todo in follow_up(plan, whole.bound):
-        lines += [f"{PAD}{sentence(todo)}:", f"{PAD}  {todo['command']}"]
+        lines += [f"{PAD}{without_backticks(sentence(todo))}:", f"{PAD}  {todo['command']}"]
     return lines
 
 

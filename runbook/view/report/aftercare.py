@@ -9,6 +9,7 @@ from typing import Any
 from runbook.base import invocation
 from runbook.base.errors import NextStep, closing
 from runbook.base.layout import Screen
+from runbook.base.pasting import without_backticks
 from runbook.base.state_directory import state_path
 from runbook.base.text import listed, plural, printable, stamp
 from runbook.checks.preflight.cluster_api import clusters_in
@@ -261,9 +262,10 @@ def summary(past: RunState) -> list[str]:
 
 
 def _by_hand(past: RunState, plan: Plan | None) -> list[str]:
-    lines = []
+    lines: list[str] = []
     for number, todo in enumerate(to_do(past, plan), 1):
-        lines += _wrapped("Do by hand:" if number == 1 else "", f"{number}. {sentence(todo)}")
+        rows = _wrapped("Do by hand:" if number == 1 else "", f"{number}. {sentence(todo)}")
+        lines += map(without_backticks, rows)
         lines += [f"{'':{INDENT + 3}}{invocation.typed(todo['command'])}"] if todo["command"] else []
     return lines
 

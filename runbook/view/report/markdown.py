@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from runbook.base.pasting import Prose
 from runbook.base.text import duration, printable
 from runbook.guidance.repairs import NOT_MEASURED, stops_services
 from runbook.model.stakes import Loss
@@ -177,7 +178,7 @@ def _left(report: Mapping[str, Any]) -> list[str]:
     lines = _section("What remains on the hosts", [*remains, ""])
     never = [f"- {escaped(what)}" for what in report["never_restored"]]
     lines += _section("Not restored by the snapshot", [*never, ""]) if report["proof"] else []
-    following = [f"- {code(command)}" for command in report["next"]]
+    following = [f"- {escaped(step) if isinstance(step, Prose) else code(step)}" for step in report["next"]]
     return lines + _section("Next", [*following, ""] if following else [])
 
 

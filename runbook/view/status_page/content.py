@@ -10,6 +10,7 @@ from typing import Any
 
 from runbook.base.clock import between
 from runbook.base.errors import RunbookError
+from runbook.base.pasting import Prose
 from runbook.base.text import duration, listed, printable, stamp
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.guidance import approved_plan, run_commands
@@ -199,7 +200,10 @@ def _next(past: RunState, engine: AtWork | None, report: Mapping[str, Any]) -> I
     for todo in report["follow_up"]:
         yield "", todo["command"], _prose(sentence(todo))
     for step in run_commands.advice(past, past.run):
-        yield "", step.command, _prose(step.note)
+        if isinstance(step.command, Prose):
+            yield "", "", _prose(step.command)
+        else:
+            yield "", step.command, _prose(step.note)
 
 
 def _findings(past: RunState) -> list[Item]:

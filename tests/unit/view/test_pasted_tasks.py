@@ -1,0 +1,27 @@
+"""A sentence beside the commands of a result is never offered as one of them."""
+
+import pytest
+
+from runbook.guidance import run_commands
+from runbook.procedures.replay import replay_run
+from runbook.view.report import aftercare, document
+from runbook.view.status_page import content
+from tests.fake.desk import Desk
+
+pytestmark = pytest.mark.slow
+
+
+def test_a_task_mentions_a_command_without_backticks(tmp_path, monkeypatch):
+    desk = Desk(tmp_path, monkeypatch)
+    task = {"id": "grow", "why": "also after `kubeadm reset`", "on": "", "command": "true", "when": ""}
+    monkeypatch.setattr(aftercare, "follow_up", lambda *_: [task])
+    assert '"kubeadm reset"' in desk.type("run", str(desk.plan_path), "--yes").out
+    assert '"kubeadm reset"' in desk.type("status").out
+
+
+def test_pages_do_not_show_a_sentence_as_code(tmp_path, monkeypatch):
+    past = replay_run(Desk(tmp_path, monkeypatch).restore())
+    steps = run_commands.superseded("runbook adopt", past.run)
+    monkeypatch.setattr(run_commands, "advice", lambda *_: steps)
+    assert "\n- ask who took " in document.markdown(past.lines, past)
+    assert [command for _, command, _ in content._next(past, None, {"follow_up": []})] == ["", "runbook adopt"]
