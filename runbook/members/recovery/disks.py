@@ -483,7 +483,8 @@ class HostDisk(Disk):
             hidden = PurePosixPath(member_dir).parent
             if hidden.name.startswith("."):
                 self._other_logs = [f"{hidden}/wal", f"{self._paths.wal_dir}/{hidden.name}"]
-            elif is_within(self._paths.wal_dir, self._paths.data_dir):  # a copy of the whole data directory
+            elif member_dir.endswith("/member") and is_within(self._paths.wal_dir, self._paths.data_dir):
+                # A copy of the whole data directory. The log beside a `member.bak` belongs to other data.
                 self._other_logs = [f"{hidden}{self._paths.wal_dir.removeprefix(self._paths.data_dir)}"]
 
     def close(self) -> None:
