@@ -21,6 +21,8 @@ class Service(StrEnum):
 
     DOWN = "down"
     ETCD = "etcd"
+    NO_API = "no-api"
+    """No API server answers. etcd may serve, but no host has an etcdctl to ask it."""
     API = "api"
 
 
@@ -141,7 +143,8 @@ class Stakes:
 
     def _appeared(self, accepted: Stakes) -> list[Worsening]:
         worse = []
-        if self.service and accepted.service and _rank(self.service) > _rank(accepted.service):
+        proven = None if self.service is Service.NO_API else self.service
+        if proven and accepted.service and _rank(proven) > _rank(accepted.service):
             text = "The cluster serves again." if self.service is Service.API else "etcd serves again."
             worse.append(Worsening("serves-again", text, appeared=True))
         hosts = []

@@ -17,6 +17,7 @@ from runbook.model.stakes import Stakes, Worsening
 from runbook.operate import newer_writes, second_look
 from runbook.operate.checking import Checking
 from runbook.operate.consent import Consent, Look
+from runbook.runs.entries import CheckResult
 
 
 class Guard:
@@ -64,8 +65,11 @@ class Guard:
         raise self._halt(saw)
 
     def _is_unprompted_start(self) -> bool:
-        """`run --yes` and `run --approve` accept what their own checks find."""
-        return self._checks.is_fresh and run_stakes.AT_THE_PROMPT not in self._live.past.header
+        """`run --yes` and `run --approve` accept what their own checks find, but not what a resume finds later."""
+        past = self._live.past
+        if not self._checks.is_fresh or run_stakes.AT_THE_PROMPT in past.header:
+            return False
+        return all(result.epoch == self._live.journal.epoch for result in past.entries(CheckResult))
 
     def _look(self) -> Look:
         """Ask the hosts only if nothing else has done that since the last wait."""

@@ -90,7 +90,7 @@ def rollback(
     ]
     if left_out := _own_steps_left_out(run, past, back):
         pauses.append(left_out)
-    consent = Consent(confirm, yes=yes or (back.discard and not confirm))
+    consent = Consent(confirm, yes=yes)
     if confirm and past.back.number and past.back.to == back.to:
         second_look.ask_if_worse(consent, *bound_plan(run, past, back.typed(run.id)), past, back.without)
     if confirm and past.shown and past.back.to != back.to:

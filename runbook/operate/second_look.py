@@ -5,15 +5,15 @@ from __future__ import annotations
 import hashlib
 import sys
 from collections.abc import Callable, Sequence
-from contextlib import closing, suppress
+from contextlib import closing
 from dataclasses import replace
 from functools import partial
 
 from runbook.base.clock import RealClock
-from runbook.base.errors import TerminalClosed
+from runbook.base.errors import Interrupted, TerminalClosed, UsageError
 from runbook.checks.preflight.rollback_requirements import WayBack
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
-from runbook.guidance import stakes
+from runbook.guidance import next_steps, stakes
 from runbook.hosts.connecting import hosts_of, missing_files
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan, RestorePlan
@@ -51,8 +51,17 @@ def ask_if_worse(consent: Consent, plan: Plan, bound: RunInputs, past: RunState,
     """Ask before a run continues. No engine has started, so a person who declines leaves the run as it was."""
     if consent.ask and is_due(past) and not (plan.repair or plan.fresh_hosts or missing_files(plan)):
         consent.accepted = stakes.accepted(past)
-        with suppress(TerminalClosed):  # the guard then records a halt, of which the webhooks are told
+        try:
             consent.settle(partial(connected, look, plan, bound, past, without))
+        except TerminalClosed:
+            return  # the guard records a halt, of which the webhooks are told
+        except (UsageError, Interrupted) as error:
+            # The run still has its locks and files, so the person must learn how to end it.
+            sentences = next_steps.remembered(past, past.run)
+            error.true = sentences["true"]
+            error.means = sentences["means"]
+            error.next = sentences["next"]
+            raise
 
 
 def connected(looking: Looking, plan: Plan, bound: RunInputs, past: RunState, without: Sequence[str]) -> Look:

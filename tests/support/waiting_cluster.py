@@ -36,6 +36,7 @@ class WaitingCluster:
     directory: str = "1.1"
     """The inode and birth of each member's data; "" if there is none."""
     revision: int = healthy.LIVING
+    has_etcdctl: bool = True
     agrees: int = 0
     meanwhile: Callable[[], object] = lambda: None
     prompts: list[str] = field(default_factory=list)
@@ -108,6 +109,8 @@ class WaitingCluster:
         if key_listing.LIST in words:
             rows = [f"configmaps 99 99 default/new-{number}" for number in range(self.desk.world.new_objects)]
             return Result(0, healthy.listing(lambda lines: lines.extend(rows)) if self.serves else "plain\nfailed\n")
+        if "etcdctl" in words and not self.has_etcdctl:
+            return Result(127, err="etcdctl was not found")
         if "etcdctl" in words or "kubectl" in words:
             if not self.serves:
                 return Result(1, err="connection refused")

@@ -124,8 +124,10 @@ def _service(answers: Answers, empty: Sequence[str]) -> Service | None:
         return Service.API
     if has_leader:
         return Service.ETCD
+    if not MEMBER_LIST.of(answers):
+        return None
     has_etcdctl = any(members.answer.code not in (126, 127) for members in MEMBER_LIST.of(answers).values())
-    return Service.DOWN if has_etcdctl else None
+    return Service.DOWN if has_etcdctl else Service.NO_API
 
 
 def identity_questions(n: Target) -> list[Command]:

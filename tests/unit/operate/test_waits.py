@@ -12,7 +12,9 @@ from runbook.checks.runner import inspect
 from runbook.guidance import stakes
 from runbook.model.check import Check
 from runbook.model.finding import Severity
+from runbook.model.reason import MORE_AT_STAKE
 from runbook.model.step import Target
+from runbook.operate.checking import Checking
 from runbook.operate.guard import Guard
 from runbook.procedures.registry import RESTORE
 from runbook.runs.directory import all_runs
@@ -177,6 +179,52 @@ def test_an_answer_at_a_resume_is_remembered(desk):
     cluster.interrupt("StopApiServers", "resume")
     desk.type("resume")
     assert stakes.accepted(cluster.past).loss.created == 70
+
+
+def test_a_halted_rollback_needs_its_own_yes_for_a_cluster_that_serves_again(desk):
+    cluster = WaitingCluster(desk, serves=False)
+    rollback_halt(cluster)
+    cluster.serves = True
+    data = data_in_place(desk)
+    desk.type(*ROLLBACK, code=4)
+    assert data_in_place(desk) == data
+    desk.type(*ROLLBACK, "--yes")
+    assert data_in_place(desk) != data
+
+
+def test_an_api_that_returns_is_noticed_without_etcdctl(desk):
+    cluster = WaitingCluster(desk, serves=False, has_etcdctl=False)
+    halt(cluster)
+    cluster.serves = True
+    desk.type("resume", code=4)
+    assert cluster.past.reason == MORE_AT_STAKE
+
+
+@pytest.mark.parametrize("serves_again", [False, True])
+def test_a_resume_that_repeats_the_first_checks_does_not_inherit_yes(desk, serves_again):
+    cluster = WaitingCluster(desk, serves=False)
+    carry_out = Checking.carry_out
+
+    def interrupted(checking, step):
+        carry_out(checking, step)
+        raise KeyboardInterrupt
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Checking, "carry_out", interrupted)
+        desk.type(*prompt(cluster), "--yes", code=130)
+    cluster.serves = serves_again
+    desk.type("resume", code=4 if serves_again else 0)
+    assert cluster.past.served != serves_again
+
+
+def test_a_declined_resume_says_how_to_end_the_run(desk):
+    cluster = WaitingCluster(desk)
+    halt(cluster)
+    cluster.write()
+    cluster.give_a_terminal()
+    assert f"runbook rollback {cluster.past.run}" in desk.type("resume", code=2).err
+    desk.type("rollback", cluster.past.run)
+    assert cluster.past.state == "rolled-back"
 
 
 def test_an_outage_that_has_begun_is_not_held_up(desk):
