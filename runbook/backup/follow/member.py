@@ -29,7 +29,7 @@ from runbook.supervisors.registry import supervisor
 
 STATUS = load(__file__, "member_status", "member.STATUS")
 READ = load(__file__, "read_log", "member.READ")
-CLOCK = "date +%s"
+CLOCK = load(__file__, "clock", "member.CLOCK")
 TIME = 15.0
 """Seconds for the status, which shows a dead member. Reads get more, because they yield to a busy host."""
 

@@ -15,7 +15,7 @@ from runbook.model.plan import Plan
 
 
 class RestoredControllers(OfContent, id="RestoredControllers"):
-    """The snapshot starts no GitOps controller or autoscaler."""
+    """The snapshot starts no GitOps tool or autoscaler."""
 
     advice = "Correct Git first, or hold the controller with `spec.steps`, as `plans/gitops.yaml` does."
     severity = Severity.WARNS

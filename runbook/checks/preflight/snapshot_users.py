@@ -26,7 +26,7 @@ _TURN_IT_OFF = (
 
 
 class SnapshotUsers(OfContent, id="SnapshotUsers"):
-    """If the snapshot has etcd's authentication, the certificates are its users."""
+    """The certificates can log in to the restored etcd."""
 
     advice = "Set `spec.paths.etcdCert` and `etcdKey` to the pair of a user with the role root."
     collectors = (CERTIFICATES, CONFIG)

@@ -70,7 +70,7 @@ class RepairFiles(Check, id="RepairFiles"):
                     lacks.setdefault(kind, []).append(what)
             found = [self.blocks(node.name, saw, do) for saw, do in _in_the_way(plan, node, lacks)]
             if parked := lacks.get("parked"):
-                saw = f"the repair does not put back these other pods beside the moved etcd.yaml: {listed(parked)}"
+                saw = f"the repair does not put back these other files beside the moved etcd.yaml: {listed(parked)}"
                 do = f"afterwards, move those that were static pods, such as kube-vip, to {node.paths.manifests}"
                 found.append(self.warns(node.name, saw, do))
             if not result.ok:

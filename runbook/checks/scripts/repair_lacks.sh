@@ -1,7 +1,7 @@
 # Arguments: manifest directory, where etcd.yaml was moved or "", WAL directory, the same if it is outside the data
 # directory or else "", the manifests in one word, then certificates. Prints a line for each thing that may be in a
 # repair's way: `program NAME`, `manifest FILE`, `retired FILE`, `log`, `hidden PATH`, `certificate PATH`; and `parked PATH`
-# for another pod beside the moved etcd.yaml.
+# for another file that mentions a Pod beside the moved etcd.yaml.
 
 from=$1 elsewhere=$2 wal=$3 apart=$4 pods=$5
 shift 5
@@ -17,7 +17,7 @@ done
 if [ -n "$elsewhere" ]; then
   for file in "${elsewhere%/*}"/*.y*ml; do
     case " $pods ${elsewhere##*/} " in *" ${file##*/} "*) continue ;; esac
-    if [ -f "$file" ] && [ ! -e "$from/${file##*/}" ] && grep -q '^kind: Pod$' -- "$file"; then echo "parked $file"; fi
+    if [ -f "$file" ] && [ ! -e "$from/${file##*/}" ] && grep -qw Pod -- "$file"; then echo "parked $file"; fi
   done
 fi
 ls "$wal"/*.wal > /dev/null 2>&1 || echo log

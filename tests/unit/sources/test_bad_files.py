@@ -194,7 +194,8 @@ def test_each_file_has_the_flaw_of_its_name(flaw):
         found = open_snapshot(written(BAD[flaw].data, BAD[flaw].name), Use.READ).flaws
     except Flawed as error:
         found = [error.flaw]
-    assert [one.id for one in found] == [flaw]
+    seen_without_reading = ["alarm"] if flaw == "corrupt-alarm" else []
+    assert [one.id for one in found] == [*seen_without_reading, flaw]
 
 
 @each_command

@@ -21,7 +21,7 @@ if cd -P -- "$directory" 2> /dev/null && [ "$(pwd -P)" = "$directory" ]; then
     chown -- "$former_owner" .
     chmod -- "$former_mode" .
   fi
-  sync .
+  sync -f . # -d would leave the owner out
 fi
 if [ -z "$owner" ]; then
   rm -f -- "$record" "$record.part"

@@ -1,0 +1,3 @@
+# Prints the host's time, which the follower compares with its own before it prunes.
+
+date +%s
