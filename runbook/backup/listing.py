@@ -24,7 +24,8 @@ def listed(at: Where, now: datetime) -> tuple[dict[str, Any], str, list[str]]:
         found = catalogue.read(at.store, now)
         shelf = Shelf.of(at.store)
         shown = {*shelf.at_home, *(one for one in shelf.backups if names.is_likely(one.entry))}
-        shown |= set([one for one in shelf.backups if names.delta_end(one.entry.name)][:1])  # the newest stands for all
+        deltas = [one for one in shelf.backups if names.delta_end(one.entry.name)]
+        shown.update(deltas[:1])  # the newest stands for all
         others = other_backups.readings([one for one in shelf.backups if one in shown])
         disks = at.store.missing_disks()
     document = {

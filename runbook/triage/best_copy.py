@@ -87,10 +87,12 @@ def beside_the_members(c: Cluster, ranked: Cluster) -> Cluster:
 
 def before_deletion(c: Cluster, backups: Backups) -> Source | None:
     """Return the backup that undoes the deletions, if the best one is from after them."""
-    backups.read_store()
+    if c.snapshot.url and not c.snapshot.revision:  # with a shipped log, the run finds its base
+        return None
     for deletion in to_undo(c.deletions):
         if 0 < (c.snapshot.revision or 0) < deletion.revision:
             return None
+        backups.read_store()
         if earlier := backups.before(deletion.revision):
             return earlier
     return None
