@@ -85,6 +85,8 @@ def is_below(name: str) -> bool:
 def is_store(text: str) -> bool:
     """Return True if a URL without options looks like a store, and not like one snapshot."""
     scheme, _, rest = text.partition("://")
+    if scheme not in OBJECTS and rest.endswith("/snap/db"):  # the database of a data directory
+        return False
     return scheme in SCHEMES and bool(rest) and not ("/" in rest and _FILE.search(rest.rpartition("/")[2]))
 
 

@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 
 from runbook.model.snapshot_url import Reference, is_reference, parse_reference
 from runbook.model.times import parse_time
+from runbook.planfile.builder import snapshot_of
 from runbook.planfile.locations import snapshot_url
 from tests.support.golden import golden
 
@@ -111,3 +112,9 @@ def test_no_text_is_too_strange(text: str, head: str) -> None:
     assert [bool(found.name), bool(found.latest), bool(found.at)].count(True) == 1
     assert "/" not in found.name
     assert "?" not in found.place_url
+
+
+def test_the_database_of_a_copied_directory_is_a_base_and_no_store(tmp_path) -> None:
+    path = "/var/lib/etcd.bak/member/snap/db"
+    base = snapshot_of({"from": f"host://m1{path}?until=201", "allowMissingTrailer": True}, tmp_path).base
+    assert (base.node, str(base.path), base.store, base.allow_missing_trailer) == ("m1", path, None, True)
