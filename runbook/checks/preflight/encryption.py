@@ -93,7 +93,7 @@ def configurations(text: str) -> Mapping[str, Names]:
 
 
 class Encryption(OfContent, id="Encryption"):
-    """Every API server has the keys that encrypt the snapshot, and its KMS plugins."""
+    """Every API server has the snapshot's keys, and its KMS plugins."""
 
     advice = "Give the API server the encryption keys from the time of the snapshot, and start its KMS plugins."
     collectors = (CONFIG, CONTROL_PLANE_NODES)
