@@ -39,7 +39,7 @@ spec:
 
   cluster:
     token: $RUN                 # the run ID: different for each run, so that old and new members never mix
-    bumpRevision: 1000000000    # revisions to skip, so that no watch sees one twice; leave it out to let it grow
+    # bumpRevision: 1000000000  # revisions to skip, so that no watch sees one twice; default: as many billions as needed
     markCompacted: true         # false only together with bumpRevision: 0
 
   nodes:                        # all control planes of the cluster

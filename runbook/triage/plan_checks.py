@@ -14,6 +14,7 @@ from runbook.checks.preflight.disk_space import DiskSpace
 from runbook.checks.preflight.encryption import Encryption
 from runbook.checks.preflight.etcd_tools import EtcdVersion
 from runbook.checks.preflight.members import ControlPlaneNodes
+from runbook.checks.preflight.revision_bump import Bump
 from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.repair.hosts import RepairRoom
 from runbook.checks.runner import inspect
@@ -82,6 +83,8 @@ class PlanChecks:
         needs_snapshot = check.fetches and not isinstance(check, _ALSO_OF_HOSTS)
         if check.severity is Severity.WARNS or check.downloads or (needs_snapshot and is_remote):
             return False
+        if isinstance(check, Bump) and plan.restore.cluster.bump_may_grow:
+            return False  # such a bump is never too small, so the disks need not be read again
         return check.applies(plan) and (type(check) in _BRIEF or not self.is_brief)
 
     def _blocker(self, found: Finding) -> Blocker:
