@@ -75,6 +75,21 @@ def ways_on(record: OwnRecord, run: str, with_plan: NextStep, approval: tuple[Ne
     return *approval, NextStep(f"runbook resume {run}", "tries the step again"), with_plan, skip
 
 
+def with_approved_rollback(past: RunState, steps: tuple[NextStep, ...]) -> tuple[NextStep, ...]:
+    """After `adopt`, offer each rollback with ``--approve-local`` first: no later command runs the local undos."""
+    in_effect = [record for record in past.own.values() if record.is_in_effect and not record.is_undo_over]
+    if not past.withheld or not any(record.began_locally for record in in_effect):
+        return steps
+    offered = []
+    for step in steps:
+        if step.verb == "rollback" and "--to-restored" not in step.command.split():
+            allows = "also runs the plan's local undos on this machine: read them first, they came from a host"
+            note = f"{step.note}; {allows}" if step.note else allows
+            offered.append(NextStep(f"{step.command} --approve-local {past.withheld}", note))
+        offered.append(step)
+    return tuple(offered)
+
+
 def options_of(past: RunState) -> list[str]:
     """Return the options with which a new run pauses and skips as this one did."""
     pause_at = [record.step.at for record in past.own.values() if not record.step.is_in_plan]

@@ -84,6 +84,7 @@ def _advice(past: RunState, run: str) -> tuple[NextStep, ...]:
         )
     if has_no_way_back(past):
         return tuple(step for step in steps if step.verb != "rollback")
+    steps = own_steps.with_approved_rollback(past, steps)
     return without_finish(steps) if past.only_copy else steps
 
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from runbook.model.events import Event
-from runbook.model.own_step import SKIPPED_STEPS, ListedStep, listed_in
+from runbook.model.own_step import LOCAL, SKIPPED_STEPS, ListedStep, listed_in
 from runbook.model.states import FINISHED, NOT_BEGUN, StepState, Verdict, journalled_view
 from runbook.runs.journal import Line
 
@@ -26,6 +26,7 @@ class OwnRecord:
     has_paused: bool = False
     """The run has halted at this pause, so a resume goes on."""
     began: bool = False
+    began_locally: bool = False
     is_finished: bool = False
     """The run has gone past the step."""
     never_on: tuple[str, ...] = ()
@@ -75,6 +76,7 @@ class OwnRecord:
             return
         if views and self.state not in NOT_BEGUN and not self.began:
             self.began = True
+            self.began_locally = LOCAL in views
             self.never_on = absent
         if self.state in FINISHED:
             self.is_finished = True

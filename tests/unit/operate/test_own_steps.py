@@ -357,8 +357,10 @@ def test_after_adopt_a_local_undo_needs_approval(team: Team, approved: bool) -> 
     team.stops()
     digest = team.adopt()["local_checks_digest"]
     assert team.ends("rollback", "--approve-local", "0" * 64, code=2) == "local-checks-differ"
-    options = ("--approve-local", digest) if approved else ()
-    team.type("rollback", *options, "--output", "json", code=0 if approved else 7)
+    with_undos, without_undos = (command for command in team.status["next"] if command.startswith("runbook rollback"))
+    assert digest in with_undos
+    advice = with_undos if approved else without_undos
+    team.type(*shlex.split(advice)[1:], "--output", "json", code=0 if approved else 7)
     assert team.ran[2:] == ["undo b@m1", "undo a"][: 1 + approved]
     assert [shlex.split(task["command"])[-1] for task in team.by_hand] == ([] if approved else ["note undo a"])
 
