@@ -8,6 +8,7 @@
 # That holds a controller if it runs on the workers named here, both now and in the snapshot. It does not hold one on a
 # control plane, whose kubelet the restore needs: that one may act until the third step has ended.
 # An Argo CD in another cluster has to be paused there, with a local step.
+# To restore without m1, first name another node in the steps: those of an absent node do not run, so nothing is held.
 apiVersion: runbook/v1
 kind: EtcdRestore
 metadata:

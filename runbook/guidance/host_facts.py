@@ -22,6 +22,7 @@ from runbook.runs.run_state import RunState
 UNTOUCHED = "untouched by this run"
 REMOVED = "no files of this run are left"
 OLD_AND_WHOLE = "data and services are as before the run"
+BESIDE_OWN_STEPS = "apart from what your plan's own steps did"
 NOT_SERVING = "did not serve the cluster when `runbook finish` checked ({why})"
 SERVED = "served the cluster when `runbook finish` checked"
 UNSURE = "{achieved}; no problem was found on this host, but the cluster is not verified"
@@ -83,11 +84,22 @@ def gather(lines: Sequence[Line], past: RunState) -> dict[str, Fact]:
             fact.true = (
                 UNSURE.format(achieved=procedure.achieved) if fact.by == past.step_that(Effect.VERIFIES) else fact.true
             )
+    _mind_own_steps(facts, past, procedure)
     if past.closed and lines:
         swept = Fact(REMOVED, at=lines[-1]["at"])
         kept = "the run was closed without this host ({why}); the run's files are still on it"
         return {h: Fact(kept.format(why=past.left[h]), at=f.at) if h in past.left else swept for h, f in facts.items()}
     return facts
+
+
+def _mind_own_steps(facts: dict[str, Fact], past: RunState, procedure: Procedure) -> None:
+    """No host counts as unchanged while a command of the plan is in effect: even a local one can reach them all."""
+    if past.back.number or not any(record.is_in_effect for record in past.own.values()):
+        return
+    preparing = {step.id() for step in procedure.steps if step.phase is Phase.PREPARE}
+    for fact in facts.values():
+        if fact.by in preparing or fact.true in (UNTOUCHED, OLD_AND_WHOLE):
+            fact.true += f", {BESIDE_OWN_STEPS}"
 
 
 class _Reader:

@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from runbook.guidance.host_facts import BESIDE_OWN_STEPS
 from runbook.hosts.local_command import run_locally
 from runbook.model.finding import Finding, Severity
 from runbook.model.step import Command, Result
@@ -257,6 +258,14 @@ def test_each_pause_halts_once_before_the_steps_of_its_point(team: Team) -> None
         assert (team.ran, len(team.locked)) == (list(POINTS[:done]), 3)
     team.type("resume")
     assert (team.ran, team.locked, team.status["other_steps"]) == (list(POINTS), [], False)
+
+
+def test_no_host_is_called_unchanged_after_a_command(team: Team) -> None:
+    team.write(step("a"), pause("before-outage"))
+    team.stops("--pause-at", "before-outage")
+    assert BESIDE_OWN_STEPS not in json.dumps(team.status["hosts"])
+    team.type("resume", code=4)
+    assert json.dumps(team.status["hosts"]).count(BESIDE_OWN_STEPS) == 3
 
 
 def test_finish_at_the_last_pause_frees_the_locks(team: Team) -> None:
