@@ -60,7 +60,7 @@ class Chosen:
     spares: tuple[Chosen, ...] = ()
     """The other usable members with the same data, for the case that this one's snapshot is damaged."""
     members_agree: bool = False
-    """Every member of the plan is usable, has a leader, and has the same data."""
+    """Every member is in the plan, is usable, has a leader, and has the same data."""
     unusable: int = 0
     """How many members of the plan cannot give a current snapshot."""
     unplanned: int = 0
@@ -145,7 +145,7 @@ def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
     return replace(
         first,
         spares=tuple(spares),
-        members_agree=not differ and len(current) == len(heard),
+        members_agree=not differ and not unplanned and len(current) == len(heard),
         unusable=len(heard) - len(current),
         unplanned=len(unplanned),
         hosts_time=max((h.now for h in heard if h.now), default=None),

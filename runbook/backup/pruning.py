@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from runbook.backup import log_window
 from runbook.backup.arguments import Tell, Where, _no_plan, translate_errors
 from runbook.backup.removal import CHANGED, Removal
 from runbook.base.state_directory import state_path
@@ -64,6 +65,8 @@ class Pruning:
     """The snapshot that must prove to be unchanged before any other is removed."""
     held: str = ""
     """Why nothing may be removed now."""
+    about_logs: str = ""
+    """A warning that more or less of the log stays than a plan asks for."""
 
 
 @dataclass
@@ -95,15 +98,21 @@ class Pruner:
         return catalogue.read(self._store, datetime.now(UTC), self._cache)
 
     def judge(self, listed: Catalogue, hosts_time: datetime | None = None) -> Pruning:
-        """Decide what goes. With ``hosts_time``, a clock that jumps ahead here expires nothing. Raises StoreTrouble."""
+        """Decide what goes. ``hosts_time`` is a second opinion about the clock. Raises StoreTrouble."""
         backup = self._backup
         now = datetime.now(UTC)
         held = hold.read(self._store, backup.name) or clock(self._store, listed, backup.name, now)
         if hosts_time:
-            if not held and now - hosts_time > timedelta(days=1):
+            if not held and now - hosts_time > log_window.JUMP:
                 held = f"this machine's clock says {utc(now)}, and the hosts' {utc(hosts_time)}; correct the wrong one"
             now = min(now, hosts_time + HOSTS_LAG)
-        return judge(listed, backup.name, backup.keep, now, backup.follow.keep, held)
+        window = log_window.of(backup, listed, now, is_clock_confirmed=bool(hosts_time))
+        pruning = judge(listed, backup.name, backup.keep, now, window.seconds, held)
+        if window.doubt and listed.logs:
+            as_planned = judge(listed, backup.name, backup.keep, now, backup.follow.keep, held)
+            if len(as_planned.segments) > len(pruning.segments):
+                return replace(pruning, about_logs=f"old logs stay, because {window.doubt}")
+        return replace(pruning, about_logs=log_window.shortened(backup, listed) if pruning.segments else "")
 
     def carry_out(self, pruning: Pruning, locked: list[str]) -> Iterator[str]:
         """Like :func:`carry_out`. A hold that appears meanwhile ends the removals."""
@@ -163,9 +172,14 @@ def clock(store: Store, listed: Catalogue, cluster: str, now: datetime) -> str:
 def _warnings(pruning: Pruning, listed: Catalogue, cluster: str) -> Iterator[str]:
     if pruning.held:
         yield f"nothing is pruned: {pruning.held}"
+    if pruning.about_logs:
+        yield pruning.about_logs
     for item in listed.items:
         if item.misdated and cluster_of(item.name) == cluster:
-            yield f"{item.name} is {item.why}; remove that file from the store, or it looks newest when its date comes"
+            yield (
+                f"{item.name} is {item.why}; check `date -u` on this machine, and only if that is right, remove that "
+                "file from the store, or it looks newest when its date comes"
+            )
 
 
 def judge(
@@ -201,7 +215,6 @@ def judge(
 
 
 def _taken(item: Item, sidecar: Sidecar, listed: Catalogue) -> Taken:
-    log = listed.logs.get(item.name, ())
     uid = sidecar.identity.uid if sidecar.identity else ""
     return Taken(
         item.name,
@@ -210,8 +223,8 @@ def _taken(item: Item, sidecar: Sidecar, listed: Catalogue) -> Taken:
         suspect=item.suspect,
         revision=sidecar.revision,
         problem="" if item.suspect else item.why,  # suspect ones expire, or they would fill the store
-        is_base=sidecar.base or bool(log),
-        log_end=max((segment.at for segment in log), default=None),
+        is_base=sidecar.base or item.name in listed.logs,
+        log_end=log_window.end(item, listed),
         has_bundle=bool(sidecar.bundle),
         has_complete_bundle=bool(sidecar.bundle and not sidecar.bundle.is_incomplete),
         history=f"{sidecar.cluster_id} {uid}" if sidecar.cluster_id else "",

@@ -128,9 +128,8 @@ class _Saving:
         chosen = self._choose(at)
         damaged: list[Damaged] = []
         for member in (chosen, *chosen.spares):
-            if not member.is_current and member.status.revision < stored.revision:
-                true = f"no snapshot was taken, because the store has newer data, at revision {stored.revision}"
-                raise _without_leader(self.backup, member.target.name, true)
+            if not member.is_current:
+                _require_new_data(self.backup, member, listed, stored.revision)
             _announce(self.backup, member, bring, self.tell)
             try:
                 sidecar, unread, unbundled = _taken(self.backup, self.store, baseline, member, bring, at, self.tell)
@@ -227,6 +226,20 @@ def _shortfall(backup: Backup, sidecar: Sidecar, unbundled: str) -> Refused | No
         means="new machines get what is missing only if another snapshot's bundle has it",
         next=(NextStep(typed("save", backup), "once the problem is fixed"),),
     )
+
+
+def _require_new_data(backup: Backup, member: Chosen, listed: catalogue.Catalogue, restorable_revision: int) -> None:
+    """Frozen data must neither hide newer data nor, copy by copy, displace the snapshots from before the trouble."""
+    item = listed.newest(backup.name)
+    newest = item.sidecar if item else None
+    revision = max(restorable_revision, newest.revision if newest else 0)
+    if member.status.revision < revision:
+        reason = f"the store has newer data, at revision {revision}"
+    elif newest and newest.leaderless and newest.revision == member.status.revision:
+        reason = f"{newest.name} already has this revision"
+    else:
+        return
+    raise _without_leader(backup, member.target.name, f"no snapshot was taken, because {reason}")
 
 
 def _without_leader(backup: Backup, member: str, true: str) -> Refused:

@@ -1,20 +1,27 @@
 """The file ``CLUSTER.hold.json``, which forbids every command to prune that cluster's snapshots and logs.
 
-While the members have different data, any old snapshot may be the last one with all of it.
+While the members have different data, any old snapshot may be the last one with all of it. If the store does not take
+the file, a marker in the state directory binds at least the commands that share that directory.
 """
 
 from __future__ import annotations
 
+import contextlib
+import hashlib
 import json
+import os
 import re
 from datetime import datetime
+from pathlib import Path
 
 from runbook.base import formats, untrusted
+from runbook.base.state_directory import state_path
 from runbook.base.text import clipped, printable, utc
-from runbook.stores.base import NotThere, Store, StoreTrouble
+from runbook.stores.base import FULL, NotThere, Store, StoreTrouble
 from runbook.stores.sidecar import CLUSTER, MAX_BYTES
 
 _SUFFIX = ".hold.json"
+_UNTIL = "until `runbook snapshot save` finds that all members agree"
 
 
 def is_hold(name: str) -> bool:
@@ -24,6 +31,13 @@ def is_hold(name: str) -> bool:
 
 def read(store: Store, cluster: str) -> str:
     """Describe the hold, or return "" if there is none. A file that makes no sense holds too. Raises StoreTrouble."""
+    marker = _marker(store, cluster)
+    if os.path.exists(marker):
+        return f"this machine has the hold {marker}, {_UNTIL}"
+    return _stored(store, cluster)
+
+
+def _stored(store: Store, cluster: str) -> str:
     name = cluster + _SUFFIX
     try:
         document = untrusted.load(store.read_small(name, MAX_BYTES))
@@ -38,23 +52,41 @@ def read(store: Store, cluster: str) -> str:
     if document.get("held") is False:
         return ""
     reason = clipped(printable(str(document.get("reason", "its reason cannot be read"))), 200)
-    return f"the store has the hold {name} ({reason}), until `runbook snapshot save` finds that all members agree"
+    return f"the store has the hold {name} ({reason}), {_UNTIL}"
 
 
 def place(store: Store, cluster: str, reason: str, at: datetime) -> None:
     """Record a hold, unless there is one. It is not encrypted, so ``reason`` names no object. Raises StoreTrouble."""
-    if not read(store, cluster):
-        _write(store, cluster, {"held": True, "reason": f"{reason} at {utc(at)}"})
+    try:
+        if not _stored(store, cluster):
+            _write(store, cluster, {"held": True, "reason": f"{reason} at {utc(at)}"})
+    except StoreTrouble as error:
+        if error.reason == FULL:
+            with contextlib.suppress(StoreTrouble):
+                store.write(cluster + _SUFFIX, [], over=True)  # an empty file needs no block
+                return
+        marker = _marker(store, cluster)
+        with contextlib.suppress(OSError):
+            marker.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+            marker.touch(0o600)
+        raise
 
 
 def release(store: Store, cluster: str) -> None:
     """End the hold, if there is one. Raises StoreTrouble."""
-    if not read(store, cluster):
+    with contextlib.suppress(OSError):
+        _marker(store, cluster).unlink()
+    if not _stored(store, cluster):
         return
     try:
         store.remove(cluster + _SUFFIX)
     except StoreTrouble:  # these credentials may not delete, because another machine prunes
         _write(store, cluster, {"held": False})
+
+
+def _marker(store: Store, cluster: str) -> Path:
+    digest = hashlib.sha256(f"{store.endpoint} {store.url}".encode()).hexdigest()
+    return state_path() / f"{cluster}-{digest[:16]}.hold"
 
 
 def _write(store: Store, cluster: str, values: dict[str, object]) -> None:

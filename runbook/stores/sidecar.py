@@ -25,7 +25,7 @@ MAX_BYTES = 1 << 20
 """More than any sidecar has: 2,000 kinds of objects take 100 KiB."""
 SUFFIX = ".json"
 BUNDLE = ".bundle"
-_ONLY_IF_SET = ("bundle", "base", "new_cluster", "leaderless")
+_ONLY_IF_SET = ("bundle", "base", "log_keep", "new_cluster", "leaderless")
 _STAMP = "%Y%m%dt%H%M%Sz"
 CLUSTER = r"[a-z0-9]([-a-z0-9]{0,38}[a-z0-9])?"
 _NAME = re.compile(rf"(?P<cluster>{CLUSTER})-(?P<at>\d{{8}}t\d{{6}}z)-[0-9a-f]{{4}}\.db(\.zst)?(\.age)?")
@@ -145,6 +145,8 @@ class Sidecar:
     bundle: StoredBundle | None = None
     base: bool = False
     """The follower took it. A base of 0.5.0 or older is known only by its log."""
+    log_keep: int = 0
+    """Of a base: the follower's ``follow.keep`` in seconds; 0 if unknown."""
     new_cluster: bool = False
     """A person has said that this is the cluster to back up from now on."""
     leaderless: bool = False
@@ -276,6 +278,7 @@ _FIELDS: Mapping[str, tuple[Test, bool]] = {
     "identity": (lambda value: value is None or isinstance(value, dict), False),
     "suspect": (_text, False),
     "base": (lambda value: isinstance(value, bool), False),
+    "log_keep": (_number, False),
     "new_cluster": (lambda value: isinstance(value, bool), False),
     "leaderless": (lambda value: isinstance(value, bool), False),
     "bundle": (lambda value: value is None or isinstance(value, dict), False),

@@ -35,6 +35,7 @@ class Facts:
     suspect: str = ""
     damaged: str = ""
     base: bool = False
+    log_keep: int = 0
     new_cluster: bool = False
     leaderless: bool = False
 

@@ -12,6 +12,7 @@ import socket
 import ssl
 import struct
 import threading
+import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -74,6 +75,8 @@ class MockStore:
     def __init__(self, endpoint: str) -> None:
         self.endpoint = endpoint
         self.files: dict[str, bytes] = {}
+        self.dates: dict[str, float] = {}
+        """When files were written, according to the list. The others are from 1970."""
         self.requests: list[Request] = []
         self.rules: list[Rule] = []
         self._parts: dict[int, bytes] | None = None
@@ -142,12 +145,17 @@ class MockStore:
     def _list(self, request: Request) -> Answer:
         if request.azure:
             row = "<Blob><Name>p/{}</Name><Properties><Content-Length>{}</Content-Length><Content-Type>a/b"
-            row += f"</Content-Type><Last-Modified>{formatdate(0, usegmt=True)}</Last-Modified></Properties></Blob>"
+            row += "</Content-Type><Last-Modified>{}</Last-Modified></Properties></Blob>"
             whole = "<EnumerationResults><Blobs>{}</Blobs></EnumerationResults>"
         else:
-            row = "<Contents><Key>p/{}</Key><Size>{}</Size><LastModified>1970-01-01T00:00:00Z</LastModified></Contents>"
+            row = "<Contents><Key>p/{}</Key><Size>{}</Size><LastModified>{}</LastModified></Contents>"
             whole = "<ListBucketResult>{}</ListBucketResult>"
-        return Answer(200, whole.format("".join(row.format(name, len(data)) for name, data in self.files.items())))
+        rows = []
+        for name, data in self.files.items():
+            seconds = self.dates.get(name, 0)
+            date = formatdate(seconds, usegmt=True) if request.azure else time.strftime("%FT%TZ", time.gmtime(seconds))
+            rows.append(row.format(name, len(data), date))
+        return Answer(200, whole.format("".join(rows)))
 
     def _batch(self, request: Request) -> Answer:
         """Azure gets each deletion inside a batch."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
@@ -138,7 +139,7 @@ def begin(
         pieces = iter(lambda: file.read(PIECE), b"")
         files = member.bundle() if backup.bundle else bundling.Read()
         warnings += [files.why, *files.warnings]
-        facts = admit(replace(facts, base=True))
+        facts = admit(replace(facts, base=True, log_keep=math.ceil(backup.follow.keep)))
         base = upload.ship(
             *(store, pieces, facts, backup.recipients),
             compress=backup.compress,

@@ -68,7 +68,7 @@ class Year:
     def change_plan(self) -> None:
         choice = self.random.choice
         keep = Keep(choice([1, 3, 7, 28]), choice([0, 4]), choice([0, 14]), choice([0, 8]), choice([0, 6]))
-        follow = Follow(base=choice([3, 6, 24]) * 3600, keep=choice([1, 48, 100]) * 3600)
+        follow = Follow(base=choice([3, 6, 24]) * 3600, keep=choice([1, 48, 100]) * 3600, wanted=True)
         self.plan = replace(self.plan, keep=keep, follow=follow)
         self.pace = choice([1, 0.5, 0.12])
         self.pruner = pruning.Pruner(self.plan, self.store, lambda _: None)

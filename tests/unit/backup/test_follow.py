@@ -215,6 +215,7 @@ def test_a_base_stays_with_its_log_and_no_other_snapshot_hides_it(site: Site) ->
 
     prune(keep={"last": 1})
     assert logs() == {base.name for base in bases}
+    assert json.loads(Path(f"{bases[-1]}.json").read_text())["log_keep"] == 48 * 3600
     prune(follow={"keep": "1s"})
     assert (logs(), site.files(".age")) == ({bases[-1].name}, bases)
     prune(keep={"last": 1})

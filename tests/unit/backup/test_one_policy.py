@@ -18,7 +18,7 @@ from runbook.base.errors import Refused
 from runbook.model.backup_plan import Schedule
 from runbook.model.step import Result
 from runbook.stores import hold
-from runbook.stores.base import StoreTrouble
+from runbook.stores.base import FULL, StoreTrouble
 from runbook.stores.sidecar import SUFFIX, is_name
 from tests.support.backup_members import Differing
 from tests.support.backup_plan import NODES, backup
@@ -103,12 +103,91 @@ def site(tmp_path, monkeypatch):
 @pytest.mark.parametrize("command", [Site.save, Site.prune, Site.follow])
 def test_each_command_keeps_a_log_for_follow_keep_and_no_longer(site, command):
     expired = site.store.ship(site.store.put(ago(55), 1), 0, ago(49), 2)
-    base = site.store.put(ago(49), 2)
+    base = site.store.put(ago(49), 2, log_keep=48 * 3600)
     young = [site.store.ship(base, 0, ago(49), 2), site.store.ship(base, 1, ago(47), 3)]
     command(site)
     assert expired not in site.store.files
     assert {base.name, *young} <= set(site.store.files)
     assert site.count() == 2
+
+
+def two_logs(site, **facts):
+    """Return the segments of logs that ended 100 and 50 hours ago."""
+    return [site.store.ship(site.store.put(ago(hours + 1), 1, **facts), 0, ago(hours), 2) for hours in (100, 50)]
+
+
+@pytest.mark.parametrize(
+    ("spec", "recorded_hours", "staying", "warns"),
+    [({}, 0, [True, True], True), ({}, 72, [False, True], False), ({"follow": {}}, 72, [False, False], True)],
+)
+def test_a_copy_of_the_plan_does_not_shorten_the_log_in_silence(site, capsys, spec, recorded_hours, staying, warns):
+    segments = two_logs(site, log_keep=recorded_hours * 3600)
+    site.write_plan(**spec)
+    site.prune()
+    assert [name in site.store.files for name in segments] == staying
+    assert ("spec.follow.keep" in capsys.readouterr().out) == warns
+
+
+def test_a_clock_that_jumps_ahead_expires_no_log_without_the_hosts(site, monkeypatch):
+    segments = two_logs(site, log_keep=72 * 3600)
+    clock = SimpleNamespace(now=lambda _: ago(-8760), fromisoformat=datetime.fromisoformat)
+    monkeypatch.setattr(pruning, "datetime", clock)
+    site.prune()
+    assert [name in site.store.files for name in segments] == [False, True]
+
+
+def test_a_store_whose_clock_is_behind_keeps_the_running_log(site):
+    site.write_plan(follow={})
+    site.store.now = ago(100)
+    segment = site.store.ship(site.store.put(ago(0), 20), 0, ago(0), 30)
+    site.prune()
+    assert segment in site.store.files
+
+
+def test_a_full_disk_takes_an_empty_hold(site, monkeypatch):
+    write = site.store.write
+
+    def write_only_empty_files(name, pieces, **options):
+        if any(pieces):
+            raise StoreTrouble("the store is full", "", FULL)
+        write(name, pieces, **options)
+
+    monkeypatch.setattr(site.store, "write", write_only_empty_files)
+    with pytest.raises(StoreTrouble):
+        site.save(DIFFER)
+    monkeypatch.setenv("RUNBOOK_STATE_DIR", str(site.home / "another-machine"))
+    assert site.prune()["removed"] == []
+
+
+def test_a_hold_that_the_store_refuses_binds_this_machine(site):
+    site.store.most_files = len(site.store.files)
+    with pytest.raises(StoreTrouble):
+        site.save(DIFFER)
+    site.follow()
+    assert site.count() == 3
+    assert site.save().pruned
+
+
+def test_a_plan_that_lacks_members_ends_no_hold(site):
+    site.save(DIFFER)
+    site.write_plan(nodes=NODES[:1])
+    assert site.save(DIFFER).pruned == ()
+
+
+def test_frozen_data_does_not_displace_the_snapshots_from_before(site):
+    site.write_plan(last=4)
+    for _ in range(2):
+        with pytest.raises(Refused):
+            site.save(leader=0)
+    assert site.old[0].name in site.store.files
+
+
+def test_frozen_data_hides_no_snapshot_whose_log_has_a_gap(site):
+    site.write_plan(last=9)
+    site.store.ship(site.old[-1], 1, ago(0), 20)
+    with pytest.raises(Refused):
+        site.save("5:a 5:a 5:a", leader=0)
+    assert site.count() == 3
 
 
 def test_a_hold_binds_all_commands_until_all_members_agree(site):

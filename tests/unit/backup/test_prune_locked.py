@@ -28,9 +28,9 @@ def mock(monkeypatch, tmp_path):
 
 @pytest.fixture
 def names(mock):
-    """Three snapshots, the oldest first."""
+    """Three snapshots, the oldest first. A log of the oldest has expired."""
     store = mock.open()
-    return [ship(store, [GOOD], Facts("prod", NOW - timedelta(hours=hours), 7)).name for hours in (3, 2, 1)]
+    return [ship(store, [GOOD], Facts("prod", NOW - timedelta(hours=hours), 7)).name for hours in (99, 2, 1)]
 
 
 def protect(mock, refusal, *names):
@@ -64,10 +64,11 @@ def test_a_fresh_snapshot_is_not_read_again_if_others_stay(mock, names):
 def test_a_locked_snapshot_stays_whole_and_the_command_succeeds(mock, names, tmp_path, scheme, refusal):
     place, keep = mock.place(scheme), {"last": 1, "hourly": 0, "daily": 0, "weekly": 0, "monthly": 0}
     nodes = [{"name": "m1", "host": "m1", "peerURLs": ["https://10.0.1.10:2380"]}]
-    spec = {"store": {"url": place.url, "endpoint": place.endpoint}, "keep": keep, "nodes": nodes}
+    spec = {"store": {"url": place.url, "endpoint": place.endpoint}, "keep": keep, "follow": {}, "nodes": nodes}
     plan = {"apiVersion": "runbook/v1", "kind": "EtcdBackup", "metadata": {"name": "prod"}, "spec": spec}
     (tmp_path / "backup.yaml").write_text(json.dumps(plan))
     mock.files[segment_name(names[0], 0)] = b"log"
+    mock.dates[names[2]] = datetime.now(UTC).timestamp()
     protect(mock, refusal, names[0])
     said = answer("prune", tmp_path / "backup.yaml", "--yes")
     assert (said["locked"], said["removed"]) == ([names[0]], [names[1]])

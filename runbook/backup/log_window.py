@@ -1,0 +1,67 @@
+"""How far back a prune must leave the shipped log, if its plan or its clock may not be the follower's. Pure."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+
+from runbook.base.text import utc
+from runbook.model.backup_plan import Backup
+from runbook.model.durations import format_duration
+from runbook.stores.catalogue import Catalogue, Item
+
+JUMP = timedelta(days=1)
+"""A clock that is further ahead of all other evidence is not believed."""
+_FOR_EVER = 10**11
+
+
+@dataclass(frozen=True)
+class Window:
+    """Logs stay for ``seconds``. ``doubt`` says why that is longer than the plan asks for, or is ""."""
+
+    seconds: float
+    doubt: str = ""
+
+
+def of(backup: Backup, listed: Catalogue, now: datetime, *, is_clock_confirmed: bool) -> Window:
+    """A plan without ``spec.follow`` may be a partial copy, as in a CronJob that 0.5.0 has rendered."""
+    seconds = backup.follow.keep if backup.follow.wanted else recorded(listed, backup.name)
+    if not seconds:
+        return Window(_FOR_EVER, "this plan has no spec.follow.keep; set it, and apply a CronJob again")
+    written = [item.entry.at for item in listed.items] + [log[-1].at for log in listed.logs.values()]
+    last_write = max((at for at in written if at <= now), default=now)
+    if is_clock_confirmed or now - last_write <= JUMP:
+        return Window(seconds)
+    return Window(
+        seconds + (now - last_write).total_seconds(),
+        f"this machine's clock says {utc(now)}, but the store's newest backup is from {utc(last_write)}; "
+        "`runbook snapshot save` compares the clock with the hosts', and then prunes",
+    )
+
+
+def recorded(listed: Catalogue, cluster: str) -> int:
+    """Return the follower's ``follow.keep`` when it took its newest base; 0 if unknown."""
+    base = listed.followed(cluster)
+    return min(base.sidecar.log_keep, _FOR_EVER) if base and base.sidecar else 0
+
+
+def shortened(backup: Backup, listed: Catalogue) -> str:
+    """Return a warning if this plan keeps less than the follower's did, or "". Either may be the current one."""
+    seconds = recorded(listed, backup.name)
+    if not backup.follow.wanted or seconds < backup.follow.keep + 1:
+        return ""
+    return (
+        f"this plan keeps the log for {format_duration(backup.follow.keep)}, but the follower's plan had "
+        f"{format_duration(seconds)} at its last base; give all plans and CronJobs the same spec.follow.keep"
+    )
+
+
+def end(base: Item, listed: Catalogue) -> datetime | None:
+    """Return when a log last grew. If the store's clock is behind, its date for the base shows by how much."""
+    log = listed.logs.get(base.name)
+    if not log or not base.sidecar:
+        return None
+    last_write = max(segment.at for segment in log)
+    if base.ahead:
+        return last_write
+    return last_write + max(timedelta(), base.sidecar.taken - base.entry.at)
