@@ -61,7 +61,7 @@ class OwnStore:
         selection.refuse_gap(self.store, listed, newest, None)
         if newest.stored.size <= SMALL:
             known = ()
-        while good and (todo := [one for one in selection.ends(good) if one.name not in judged]):
+        while good and (todo := [one for one in _ends(good, judged) if one.name not in judged]):
             judged |= {one.name: self._snapshot(one, name, known) for one in todo}
             good = [one for one in good if one.name not in judged or judged[one.name].copy.state is not State.DAMAGED]
         first = judged[newest.name]
@@ -70,7 +70,7 @@ class OwnStore:
         if self.given and first.snapshot and is_alone:
             judged[newest.name] = self._as_given(first.copy, first.snapshot, newest)
         yield from judged.values()
-        for last in selection.ends(good) if good else ():
+        for last in _ends(good, judged) if good else ():
             left_out = damaged | {one.name for one in good[: good.index(last)]}
             earlier = replace(listed, items=tuple(one for one in listed.items if one.name not in left_out))
             (base,) = restoring.bases(self.store, name, "", listed=earlier)
@@ -168,6 +168,24 @@ class OwnStore:
         with contextlib.suppress(Locked, age_keys.NoKey, StoreTrouble, OSError):
             return read(Lead(self._backup(sidecar)), age_keys.of_environment() if sidecar.stored.recipients else ())
         return None
+
+
+def _ends(good: Sequence[Sidecar], judged: dict[str, Offer]) -> list[Sidecar]:
+    """Return the snapshots with which a history may end.
+
+    Metadata files need not show a restore by hand. If the newest snapshot does, those around its source count too.
+    """
+    ends = selection.ends(good)
+    newest = judged.get(good[0].name)
+    if (
+        newest
+        and len(ends) == 1
+        and (began := newest.copy.began)
+        and not (newest.copy.writes and newest.copy.writes.bumped_to == began)
+    ):
+        ends += [sidecar for sidecar in good if sidecar.revision > began][-1:]
+        ends += [sidecar for sidecar in good if sidecar.revision <= began][:1]
+    return [sidecar for sidecar in good if sidecar in ends]
 
 
 def _of_other_clusters(items: Sequence[catalogue.Item]) -> list[Sidecar]:

@@ -95,7 +95,7 @@ class Shelf:
         reading.add(folders.pop(""), known)
         if home := reading.ranked(known).chosen:
             leads = [lead for own in folders.values() for lead in own]
-            reading.add(leads, known, partial(_beside, home, reading.of(home)))
+            reading.add(leads, known, partial(_beside, home, reading.of(home), knows_hosts=bool(reading.wanted.cas)))
         else:
             for leads in folders.values():
                 reading.add(leads, on_their_own=True)
@@ -107,10 +107,12 @@ def _folder(name: str) -> str:
     return "" if names.has_date(first) or (names.has_date(folder) and not any(map(str.isalpha, first))) else first
 
 
-def _beside(home: Copy, file: Read | None, copy: Copy, content: Content) -> Copy:
+def _beside(home: Copy, file: Read | None, copy: Copy, content: Content, *, knows_hosts: bool) -> Copy:
     """Judge a backup in a folder. A cluster that was built from a snapshot has its UID, but other members."""
     if not lineage.have_one_uid(copy, home) and copy.evidence <= home.evidence:
-        return replace(copy, unusable=f"it is of another cluster than {home.source}")
+        why = f"it is of another cluster than {home.source}"
+        may_be_rebuilt = knows_hosts and not copy.misfits
+        return replace(copy, withheld=why) if may_be_rebuilt else replace(copy, unusable=why)
     ours = {url for member in file.opened.content.members for url in member.peer_urls} if file and file.opened else None
     if ours and ours.isdisjoint(url for member in content.members for url in member.peer_urls):
         return replace(copy, withheld=f"it has other members than {home.source}, so it may be of a clone")
