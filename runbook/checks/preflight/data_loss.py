@@ -300,7 +300,7 @@ def _unseen(plan: Plan, own: Running) -> str:
 def taken(content: Content, latest: float) -> tuple[float, bool]:
     """Return when the snapshot was taken, in seconds since 1970, and whether that is only the file's date.
 
-    The newest Lease decides, unless it is after ``latest``: then a node's clock is ahead.
+    Its Leases decide, unless they are after ``latest``: then a node's clock is ahead.
     """
     if 0 < content.renewed <= latest + AHEAD.total_seconds():
         return min(content.renewed, latest), False
@@ -310,17 +310,17 @@ def taken(content: Content, latest: float) -> tuple[float, bool]:
 def _taken(plan: Plan, content: Content, now: float) -> _Source:
     """Only runbook's own snapshots have a date that can be trusted: a download gives them that of their sidecar."""
     at, dated = taken(content, content.touched[3] / 1e9 if is_name(plan.restore.snapshot.name) else now)
-    how = "the file's date, which copying may have changed" if dated else "its newest Lease"
+    how = "the file's date, which copying may have changed" if dated else "its Leases"
     return _Source(f"the snapshot was taken {_ago(at, now, f'according to {how}')}", at, dated)
 
 
 def _moment(notes: Mapping[str, Mapping[str, Any]], content: Content, now: float) -> _Source:
-    """Return the one time of a snapshot that was built: where its followed log ends, or else its newest Lease."""
+    """Return the one time of a snapshot that was built: where its followed log ends, or else its Leases."""
     stored = {} if "window" in notes else notes.get("followed") or notes.get("not-followed") or {}
     if stored.get("end"):
         at, how = datetime.fromisoformat(stored["end"]).timestamp(), "according to the store"
     else:
-        at, how = content.renewed, "according to its newest Lease"
+        at, how = content.renewed, "according to its Leases"
     if not 0 < at < now + 86_400:  # a node's clock may be far off
         return _Source("the restored data has no Lease that shows its time", 0)
     return _Source(f"the restored data is from {_ago(at, now, how)}", at)

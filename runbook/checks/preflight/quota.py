@@ -15,7 +15,7 @@ from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import ssh_command
 from runbook.model.check import Answers
 from runbook.model.finding import LATER, Finding, Severity
-from runbook.model.plan import Node, Plan
+from runbook.model.plan import Node, Plan, Worker
 from runbook.model.repairs import NOSPACE
 from runbook.model.step import RunInputs, Target
 
@@ -39,6 +39,9 @@ class Quota(DiskSpace, id="Quota"):
         if isinstance(content, Content) and NOSPACE in content.alarms:
             return Sizes(sizes.file, content.live_size)
         return sizes
+
+    def unknown(self, plan: Plan, place: Node | Worker, why: str) -> None:
+        """The checks of etcd's settings and of the disks block for a fact that is missing."""
 
     def judge(self, plan: Plan, bound: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Check this early: etcd raises its alarm only at the first write, when a rollback already loses data.

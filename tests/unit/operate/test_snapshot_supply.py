@@ -27,6 +27,7 @@ from runbook.procedures.replay import replay_run
 from runbook.runs.directory import Run, all_runs
 from runbook.stores.files import Files
 from runbook.stores.sidecar import SUFFIX
+from runbook.view.preview.collect import adds_content
 from tests.fake.desk import Desk, Typed
 from tests.fake.hosts import Fuse, Job
 from tests.fake.shell import Step
@@ -409,7 +410,7 @@ def test_a_check_brings_it_here(desk: Desk, shelf: Shelf) -> None:
     assert OWN not in typed.out + typed.err
     assert left(desk) == []
     plain = desk.type("preview", str(desk.plan_path)).out
-    assert plain.splitlines()[-1] == typed.out.splitlines()[-1]
+    assert adds_content(typed.out.split()[-1], offline=plain.split()[-1])
 
 
 def test_a_check_tells_that_it_cannot_be_had_beside_all_else(desk: Desk, shelf: Shelf) -> None:
