@@ -12,7 +12,7 @@ from pathlib import Path
 from runbook.base.errors import RunbookError
 from runbook.base.text import listed
 from runbook.checks.preflight.etcd_tools import lacks, version_of
-from runbook.checks.preflight.revision_bump import beyond, enough
+from runbook.checks.preflight.revision_bump import beyond, enough, rounded
 from runbook.cluster import etcd_versions
 from runbook.cluster.tested_versions import older
 from runbook.cluster.tools import ETCD_TOOLS, found, in_directory
@@ -54,7 +54,7 @@ def bump(draft: Draft, seen: Sequence[HostFacts]) -> None:
     last = max((r for r in (living, dead) if r is not None), default=None)
     snapshot = draft.source.revision
     if last is None or last < (snapshot or 0):
-        draft.bump = beyond(time.time()) - (snapshot or 0)
+        draft.bump = rounded(beyond(time.time()) - (snapshot or 0))
         why = "no etcd reported its revision" if last is None else f"etcd is at revision {last}, behind the snapshot"
         draft.note("bump", f"{why}; with this bump, the restored revision is above any that clients may have seen")
         return

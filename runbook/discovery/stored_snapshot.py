@@ -18,6 +18,7 @@ from runbook.model.snapshot_url import Reference, is_reference, parse_reference
 from runbook.sources.copies import in_store
 from runbook.sources.copies.in_store import Shelf
 from runbook.sources.foreign import names
+from runbook.sources.foreign.belonging import Wanted
 from runbook.sources.opening import held_copy
 from runbook.sources.opening.flaws import Use
 from runbook.sources.opening.opener import Download, Opened, open_snapshot
@@ -169,9 +170,12 @@ def of_sidecar(url: str, sidecar: Sidecar, *, is_latest: bool = False) -> Source
 def read(source: Source, seen: Sequence[HostFacts]) -> Source:
     """Read the backup that an ``unread`` source means now. Raises Refused if it is unusable."""
     reference = reference_of(source.url)
+    members = [
+        replace(s.node, peer_urls=s.setup.peer_urls, client_urls=s.setup.client_urls) for s in seen if s.setup.member
+    ]
     try:
         with store_at(reference.place_url, seen) as store:
-            found = find(store, reference, datetime.now(UTC), source.cluster)
+            found = find(store, reference, datetime.now(UTC), source.cluster, wanted=Wanted(members))
             if not found.entry:
                 return source
             backup = Backup(store, found.entry)

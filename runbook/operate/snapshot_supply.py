@@ -46,6 +46,7 @@ from runbook.planfile.sources import packed_on_its_node
 from runbook.runs.run_state import FOUND, RunState
 from runbook.sources.copies import in_store
 from runbook.sources.download import backup_of
+from runbook.sources.foreign.belonging import Wanted
 from runbook.sources.opening import flaws
 from runbook.sources.opening.flaws import Flawed, Use
 from runbook.sources.opening.opener import Download, open_snapshot
@@ -298,7 +299,9 @@ def _from_store(
     with _building():
         store = _open(replace(plan, snapshot=source))
         if not source.signed_by:
-            bases = restoring.of_any_tool(store, plan.name, how.until, name, needs_bundle=bool(plan.fresh_hosts))
+            bases = restoring.of_any_tool(
+                store, plan.name, how.until, name, needs_bundle=bool(plan.fresh_hosts), wanted=_wanted(plan)
+            )
         else:
             bases = iter(restoring.bases(store, plan.name, how.until, name))
         first = next(bases)
@@ -420,6 +423,11 @@ def _place(source: Snapshot) -> StoreLocation:
     return source.store
 
 
+def _wanted(plan: RestorePlan) -> Wanted:
+    """The addresses of new machines say nothing of a backup."""
+    return Wanted(() if plan.fresh_hosts else plan.members)
+
+
 def _found(store: Store, plan: RestorePlan) -> Found:
     """Return the snapshot that the plan names, or the one that it means now. Raises SnapshotUnavailable."""
     source = plan.snapshot
@@ -434,6 +442,7 @@ def _found(store: Store, plan: RestorePlan) -> Found:
             plan.name,
             own_only=bool(source.signed_by),
             needs_bundle=bool(plan.fresh_hosts),
+            wanted=_wanted(plan),
         )
         if source.signed_by and not is_signed(found.sidecar, source.signed_by):
             saw = f"{store.url}/{found.name} is not signed by a key in spec.snapshot.signedBy"

@@ -30,7 +30,7 @@ def before(store: Store, revision: int, cluster: str, wanted: Wanted) -> Sidecar
                 files[copy.source] = sidecar
                 break
     with contextlib.suppress(StoreTrouble):
-        file, _ = selection.newest_good(Shelf.of(store), None, revision - 1, objection=wanted.objection)
+        file, _ = selection.newest_good(Shelf.of(store, wanted), None, revision - 1, objection=wanted.objection)
         copies.append(file.copy)
         files[file.copy.source] = file.intact
     best = rank(copies).chosen

@@ -23,6 +23,7 @@ from runbook.sources.copies.copy import Copy, of_sidecar
 from runbook.sources.copies.in_store import Choice, Shelf
 from runbook.sources.copies.reading import Read, Reading
 from runbook.sources.foreign import names
+from runbook.sources.foreign.belonging import Wanted
 from runbook.stores import catalogue, cluster_names
 from runbook.stores.base import Entry, NotThere, Store, StoreTrouble
 from runbook.stores.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar, is_name
@@ -95,12 +96,13 @@ def find(
     own_only: bool = False,
     needs_bundle: bool = False,
     listed: catalogue.Catalogue | None = None,
+    wanted: Wanted | None = None,
 ) -> Found:
     """Return the requested snapshot, as of ``now``. Of runbook's snapshots, only the sidecars are read.
 
     If several clusters share the store, only the snapshots of ``cluster`` count. With ``own_only``, no other tool's
     backup is read. With ``needs_bundle``, none is chosen over a snapshot of runbook.
-    ``listed`` is the store's content, if the caller has read it.
+    ``listed`` is the store's content, if the caller has read it. ``wanted`` is as in ``Shelf``.
 
     Raises:
         NoneFits: no snapshot fits, or the cluster is unclear; the message lists what exists.
@@ -110,7 +112,8 @@ def find(
         return _named(store, reference.name)
     with store.one_listing():
         listed = listed or catalogue.read_newest(store, now, reference.moment)
-        return _choose(store, reference, now, cluster, listed, own_only=own_only, needs_bundle=needs_bundle)
+        shelf = None if own_only else Shelf.of(store, wanted)
+        return _choose(store, reference, now, cluster, listed, shelf, needs_bundle=needs_bundle)
 
 
 def _choose(
@@ -119,11 +122,10 @@ def _choose(
     now: datetime,
     cluster: str,
     listed: catalogue.Catalogue,
+    shelf: Shelf | None,
     *,
-    own_only: bool,
     needs_bundle: bool,
 ) -> Found:
-    shelf = None if own_only else Shelf.of(store)
     if shelf and only_others_count(shelf, listed):
         best, chosen = newest_good(shelf, reference.moment, listed=listed)
         return _of_another_tool(best.backup.entry, chosen)
@@ -197,7 +199,7 @@ def beside_own(
         return f"it may have writes after {utc(until)}" if until and not content.renewed else ""
 
     withheld = "" if newest.uid else f"nothing shows that it is of the same cluster as {good[0].name}"
-    reading = Reading(objection, doubt=doubt)
+    reading = Reading(objection, doubt=doubt, wanted=shelf.wanted)
     shelf.up_to(until).read(reading, known, "it has no bundle for new machines" if needs_bundle else withheld)
     found = Choice(reading, reading.ranked(known))
     if found.chosen:
@@ -245,7 +247,8 @@ def newest_good(
     objection: Callable[[Content], str] = lambda _: "",
 ) -> tuple[Read, Choice]:
     """Return the best of other tools' backups that is not after that time or revision. Raises StoreTrouble."""
-    store, reading = shelf.store, Reading(lambda content: _too_new(until, revision, content) or objection(content))
+    store = shelf.store
+    reading = Reading(lambda content: _too_new(until, revision, content) or objection(content), wanted=shelf.wanted)
     try:
         shelf.up_to(until).read(reading)
     except OSError as error:

@@ -115,7 +115,7 @@ class Backups:
             return
         try:
             self._named = store = self._store_at(state.url)
-            shelf = Shelf.of(store)
+            shelf = Shelf.of(store, self.wanted)
             if self.is_named:
                 self._read_at_its_time(shelf, state.option)
                 return
@@ -136,7 +136,8 @@ class Backups:
         if self.given.unread:
             reference = parse_reference(f"{shelf.store.url}?{option}")
             has_own = self.given.revision  # a snapshot of runbook is from before that time too
-            if has_own and not find(shelf.store, reference, datetime.now(UTC), self.given.cluster).entry:
+            now = datetime.now(UTC)
+            if has_own and not find(shelf.store, reference, now, self.given.cluster, wanted=self.wanted).entry:
                 return
             best, choice = newest_good(shelf, reference.moment, objection=self.wanted.objection)
             found = stored_snapshot.source_of(best.intact, [one.saw for one in choice.warnings()])
@@ -216,8 +217,9 @@ class Backups:
         for host in self.hosts if self._has_read_hosts else ():
             yield from (*host.files.strangers(host.name, read), *host.data.strangers(host.name, read))
         for offers in self._own.values():
-            if damaged := [one.copy for one in offers if one.copy.state is State.DAMAGED]:
-                yield f"skipped {some([f'{one.source} ({one.unusable})' for one in damaged], 2)}"
+            unusable = [one.copy for one in offers if one.copy.unusable]
+            if skipped := [copy for copy in unusable if copy.state is State.DAMAGED or copy.remark]:
+                yield f"skipped {some([f'{one.source} ({one.unusable})' for one in skipped], 2)}"
 
     def strange_owner(self, copy: Copy) -> list[str]:
         """Return a warning if a stranger has put this file into the store that was named."""

@@ -78,9 +78,10 @@ def chosen(c: Cluster, found: Found) -> Cluster:
 
 def beside_the_members(c: Cluster, ranked: Cluster) -> Cluster:
     """Take from the result of :func:`chosen` only what concerns a cluster that keeps its data, if it may."""
-    if not (ranked.needs_restore or ranked.newer_than(c.survivor)):
+    is_behind = ranked.needs_restore or ranked.newer_than(c.survivor)
+    if not (is_behind or any(copy.in_doubt for copy in ranked.copies)):
         return c
-    if not c.quorum:
+    if is_behind and not c.quorum:
         return ranked
     return replace(c, copies=ranked.copies, searched=ranked.searched, unexplained=ranked.unexplained)
 

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 
 from runbook.base import age_keys, scratch
 from runbook.base.errors import Refused
-from runbook.cluster.identity import OTHER
+from runbook.cluster.identity import EMPTY, NOT_KUBERNETES, OTHER
 from runbook.discovery import stored_snapshot
 from runbook.etcd_files.wal.entries import Entries
 from runbook.members.followed import restoring, segment
@@ -30,7 +30,7 @@ from runbook.sources.opening.stored import Backup
 from runbook.stores import catalogue, cluster_names
 from runbook.stores.base import Entry, Store, StoreTrouble
 from runbook.stores.sealing import Locked, Unsealable
-from runbook.stores.sidecar import Sidecar
+from runbook.stores.sidecar import Sidecar, cluster_of
 from runbook.survey.facts.etcd import OtherSource
 from runbook.survey.facts.snapshot import Source
 from runbook.triage.disk_copies import Offer
@@ -82,7 +82,8 @@ class OwnStore:
         yield from (self._snapshot(one, name, known) for one in suspects)
         for item in (one for one in listed.items if not one.good and one.sidecar not in suspects):
             state = State.VERIFIED if item.suspect else State.DAMAGED if item.sidecar and item.why else State.UNREAD
-            yield Offer(Copy(f"{self.store.url}/{item.name}", state=state, unusable=item.why or "it is not verified"))
+            copy = Copy(f"{self.store.url}/{item.name}", state=state, unusable=item.why or "it is not verified")
+            yield Offer(replace(copy, remark="it may have newer writes") if _may_be_newer(item, newest) else copy)
         if older := [one for one in good if one.name not in judged]:
             why = "a later snapshot in its store continues it"
             yield Offer(replace(of_sidecar(self._url(older[0]), older[0]), unusable=why, count=len(older)))
@@ -186,6 +187,15 @@ def _ends(good: Sequence[Sidecar], judged: dict[str, Offer]) -> list[Sidecar]:
         ends += [sidecar for sidecar in good if sidecar.revision > began][-1:]
         ends += [sidecar for sidecar in good if sidecar.revision <= began][:1]
     return [sidecar for sidecar in good if sidecar in ends]
+
+
+def _may_be_newer(item: catalogue.Item, newest: Sidecar) -> bool:
+    """Return True unless a snapshot that is passed over is empty, another cluster's, or older than the newest one."""
+    if cluster_of(item.name) != newest.cluster:
+        return False
+    if not item.sidecar:
+        return item.name > newest.name
+    return item.sidecar.suspect not in (EMPTY, NOT_KUBERNETES) and item.sidecar.order > newest.order
 
 
 def _of_other_clusters(items: Sequence[catalogue.Item]) -> list[Sidecar]:

@@ -55,12 +55,20 @@ class Records:
     def marked(self, copies: Sequence[Copy]) -> list[Copy]:
         """Mark the data that the swap has put in place, unless other data seems to have run since."""
         sources = [copy for copy in copies if self._has_restored(copy) and not copy.unusable]
-        if any(self._outdates(copy, sources) for copy in copies if copy not in sources):
+        others = [copy for copy in copies if copy not in sources]
+        given_up = [copy for copy in others if self._has_given_up(copy, sources)]
+        if any(self._outdates(copy, [*sources, *given_up]) for copy in others):
             return list(copies)
-        return [
-            replace(copy, presence=max(copy.presence, Presence.RESTORED)) if copy in sources else copy
-            for copy in copies
-        ]
+        marked = {copy: replace(copy, abandoned=True) for copy in given_up}
+        for copy in sources:
+            marked[copy] = replace(copy, presence=max(copy.presence, Presence.RESTORED))
+        return [marked.get(copy, copy) for copy in copies]
+
+    def _has_given_up(self, copy: Copy, sources: Sequence[Copy]) -> bool:
+        """Return True for a backup of an earlier restore. Its bump alone would let it pass for the run's result."""
+        if copy.unusable or not (copy.is_restored and copy.writes and 0 < copy.last_write < self.at):
+            return False
+        return any(lineage.has_more(source, copy) for source in sources)
 
     def _outdates(self, copy: Copy, sources: Sequence[Copy]) -> bool:
         """Return True for a copy from after the swap that cannot come from it: somebody may have gone back by hand."""

@@ -27,6 +27,7 @@ from runbook.model.step import Command, Effect, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.runs.entries import CheckResult
 from runbook.runs.run_state import RunState
+from runbook.sources.copies.copy import BUMP_UNIT
 from runbook.sources.opening.flaws import Flawed
 
 UNREAD = "snapshot-revision-unknown"
@@ -45,8 +46,12 @@ FRESH = 3600 * 1_000_000
 
 def enough(living: int, snapshot: int) -> int:
     """Return a bump that lifts the snapshot above the current revision, with a margin for writes until the outage."""
-    exact = living - snapshot + MARGIN
-    return -(-exact // 1_000_000) * 1_000_000
+    return rounded(living - snapshot + MARGIN)
+
+
+def rounded(bump: int) -> int:
+    """Round a bump up to whole millions."""
+    return -(-bump // BUMP_UNIT) * BUMP_UNIT
 
 
 def billions(living: int, snapshot: int) -> int:

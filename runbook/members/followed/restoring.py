@@ -27,6 +27,7 @@ from runbook.model.times import parse_time
 from runbook.sources.copies.copy import Copy, of_sidecar
 from runbook.sources.copies.in_store import Choice, Shelf, missing_disks
 from runbook.sources.copies.reading import Read
+from runbook.sources.foreign.belonging import Wanted
 from runbook.sources.selection import beside_own, newest_good, of_another_cluster, only_others_count, refuse_gap, usable
 from runbook.stores import catalogue
 from runbook.stores.base import Store, StoreTrouble
@@ -148,11 +149,11 @@ def bases(
 
 
 def of_any_tool(
-    store: Store, cluster: str, until: str, name: str = "", *, needs_bundle: bool = False
+    store: Store, cluster: str, until: str, name: str = "", *, needs_bundle: bool = False, wanted: Wanted | None = None
 ) -> Iterator[Base]:
     """Like :func:`bases`, with other tools' backups. Beside runbook's own, one is taken only if it is the latest."""
     with store.one_listing():
-        return _of_any_tool(store, cluster, until, name, needs_bundle)
+        return _of_any_tool(Shelf.of(store, wanted), cluster, until, name, needs_bundle)
 
 
 def _catalogue_for(store: Store, now: datetime, until: str, name: str) -> catalogue.Catalogue:
@@ -164,8 +165,9 @@ def _catalogue_for(store: Store, now: datetime, until: str, name: str) -> catalo
     return catalogue.read_newest(store, now, _time(until))
 
 
-def _of_any_tool(store: Store, cluster: str, until: str, name: str, needs_bundle: bool) -> Iterator[Base]:
-    now, shelf = datetime.now(UTC), Shelf.of(store)
+def _of_any_tool(shelf: Shelf, cluster: str, until: str, name: str, needs_bundle: bool) -> Iterator[Base]:
+    store = shelf.store
+    now = datetime.now(UTC)
     listed = _catalogue_for(store, now, until, name)
     if not is_name(name) and (name or only_others_count(shelf, listed)):
         named = tuple(one for one in shelf.backups if name in ("", one.entry.name))

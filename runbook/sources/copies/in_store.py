@@ -17,6 +17,7 @@ from runbook.sources.copies.copy import Copy, described
 from runbook.sources.copies.ranking import Ranking
 from runbook.sources.copies.reading import Lead, Read, Reading
 from runbook.sources.foreign import names
+from runbook.sources.foreign.belonging import Wanted
 from runbook.sources.opening.stored import Backup
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.sidecar import is_name
@@ -36,9 +37,11 @@ class Shelf:
     """The folders with snapshots of runbook; "" for the store itself. Each of them is a store."""
     filled: frozenset[str]
     """The first part of each file's path."""
+    wanted: Wanted
+    """The hosts for which a backup is chosen. They tell their cluster from a clone."""
 
     @classmethod
-    def of(cls, store: Store) -> Shelf:
+    def of(cls, store: Store, wanted: Wanted | None = None) -> Shelf:
         """List a store. Raises StoreTrouble, but not for the folders beside snapshots of runbook."""
         try:
             entries = store.tree()
@@ -51,7 +54,8 @@ class Shelf:
         others = [one for one in entries if one.name not in own and names.may_be_backup(one.name)]
         others.sort(key=names.order_among(others), reverse=True)
         folders, filled = set(map(posixpath.dirname, own)), frozenset(one.name.partition("/")[0] for one in entries)
-        return cls(store, tuple(Backup(store, one) for one in others), tuple(sorted(folders)), filled)
+        backups = tuple(Backup(store, one) for one in others)
+        return cls(store, backups, tuple(sorted(folders)), filled, wanted or Wanted())
 
     @property
     def is_another_tools(self) -> bool:

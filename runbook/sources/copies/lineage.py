@@ -13,7 +13,7 @@ from enum import StrEnum
 
 from runbook.etcd_files.format import inventory
 from runbook.etcd_files.format.object_names import ROUTINE
-from runbook.sources.copies.copy import BUMP, CLOCKS_DIFFER, Copy, Kind, Writes
+from runbook.sources.copies.copy import BUMP, BUMP_UNIT, CLOCKS_DIFFER, Copy, Kind, Writes
 
 
 class Relation(StrEnum):
@@ -165,12 +165,26 @@ def _may_reuse_revisions(later: Copy, earlier: Copy) -> bool:
 
     A restore by hand can keep all IDs, and a compaction can remove every write that would contradict it.
     """
-    if earlier.is_restored and not later.is_restored:
+    if earlier.is_restored and not _may_share_the_restore(later, earlier):
         return not is_dated_before(earlier, later)
     if earlier.by_clock and later.kind is Kind.MEMBER:  # snapshots are also saved while no Lease is renewed
         return False
     may_be_restored = earlier.is_restored or not earlier.raft.index
     return may_be_restored and is_dated_before(later, earlier)
+
+
+def _may_share_the_restore(later: Copy, restored: Copy) -> bool:
+    """Return False if the later copy has no mark of a restore, or no trace of any object that was created since."""
+    if not (later.is_restored and later.writes and restored.writes):
+        return later.is_restored
+    return _has_a_trace(later.writes, restored.writes, restored.began)
+
+
+@functools.lru_cache(maxsize=1024)
+def _has_a_trace(later: Writes, earlier: Writes, since: int) -> bool:
+    created = _lasting(earlier.live) | _lasting(earlier.created)
+    keys = {key for key, revision in created.items() if revision > since}
+    return not keys or not keys.isdisjoint(_revisions(later.live + later.deleted))
 
 
 def _source_revision(restored: Copy, writes: Writes, end: int) -> int:
@@ -182,10 +196,13 @@ def _source_revision(restored: Copy, writes: Writes, end: int) -> int:
     inherited = max((revision for _, revision in inventory.unpack(writes.live) if revision < limit), default=0)
     if not has_bump:
         return inherited
-    # etcdutl marks the source's revision plus the bump. Only a power of ten can be told from that sum.
+    # etcdutl marks the source's revision plus the bump. Only a round bump can be told from that sum.
+    if (writes.bumped_to - end) % BUMP_UNIT == 0:
+        return end
     gap = writes.bumped_to - inherited
-    bump = int(10 ** (len(str(gap)) - 1))
-    return writes.bumped_to - bump if gap - bump <= bump // 1000 else inherited
+    power_of_ten = int(10 ** (len(str(gap)) - 1))
+    rest = gap - power_of_ten
+    return inherited + rest % BUMP_UNIT if rest < power_of_ten // 100 else inherited
 
 
 @functools.lru_cache(maxsize=1024)

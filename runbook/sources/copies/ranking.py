@@ -126,7 +126,12 @@ def ends(copies: Sequence[Copy]) -> list[Copy]:
 
 
 def _in_order(copies: Sequence[Copy]) -> list[Copy]:
-    return [copy for history in _histories(copies) for copy in history]
+    """The end of each history comes first, because only the first copies are shown in full and get plans."""
+    histories = _histories(copies)
+    ordered = [history[0] for history in histories]
+    for history in histories:
+        ordered += history[1:]
+    return ordered
 
 
 def _histories(copies: Sequence[Copy]) -> list[list[Copy]]:

@@ -6,6 +6,7 @@ import io
 import json
 import os
 import time
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 from types import SimpleNamespace
@@ -17,8 +18,9 @@ from runbook.etcd_files.objects.index import Index
 from runbook.members.followed.restoring import of_any_tool
 from runbook.model.plan import Plan
 from runbook.model.repairs import Undelete
+from runbook.model.snapshot_url import parse_reference
 from runbook.operate.deleted_source import Sources
-from runbook.sources import earlier_backups
+from runbook.sources import earlier_backups, selection
 from runbook.sources.copies.copy import Copy, Raft
 from runbook.sources.copies.in_store import Shelf
 from runbook.sources.copies.reading import Reading
@@ -46,14 +48,18 @@ def stamp(hours, form="%Y-%m-%d_%H%M%S"):
     return datetime.fromtimestamp(NOW - hours * HOUR, UTC).strftime(form)
 
 
-def taken(hours, keys=None, bump=0):
+def taken(hours, keys=None, bump=0, members=None):
     """A snapshot from so many hours ago. The cluster changes one object in each hour."""
     lease = json.dumps({"spec": {"renewTime": stamp(hours, "%Y-%m-%dT%H:%M:%S.000000Z")}}, separators=(",", ":"))
     rows = [(2 + number, *pair) for number, pair in enumerate((keys or cluster_data.real()).items())]
     last = bump + 9000 - 2 * hours
     rows += [(last - 1, b"/registry/configmaps/a/hour", b"{}"), (last, b"/registry/leases/a/b", lease.encode())]
     return snapshot(
-        keyspace(rows, meta=dict.fromkeys((b"scheduledCompactRev", b"finishedCompactRev"), revision(last - 1)))
+        keyspace(
+            rows,
+            meta=dict.fromkeys((b"scheduledCompactRev", b"finishedCompactRev"), revision(last - 1)),
+            members=members,
+        )
     )
 
 
@@ -292,3 +298,25 @@ def test_an_undelete_goes_back_to_the_last_backup_with_the_object(tmp_path):
         assert stamp(2) in deletion.about.notes[-1]["saw"]
         with pytest.raises(NotFound):
             sources.find(Undelete("configmap/a/typo", source=url))
+
+
+def test_the_hosts_addresses_tell_a_stores_latest_backup_from_a_clones(tmp_path):
+    for number, (name, hours, bump) in enumerate([("prod", 3, 0), ("staging", 1, 10**9)], 1):
+        member = json.dumps({"id": number, "name": name, "peerURLs": [f"https://{name}:2380"]})
+        write(tmp_path / "b" / name, {"etcd.db": taken(hours, bump=bump, members={b"%x" % number: member.encode()})})
+    store = Files(tmp_path / "b")
+    wanted = Wanted([replace(cluster("wiped").members[0].node, peer_urls=("https://prod:2380",))])
+    latest = parse_reference(f"{store.url}?latest=verified")
+    assert selection.find(store, latest, datetime.now(UTC), wanted=wanted).name == "prod/etcd.db"
+    assert next(of_any_tool(store, "prod", "", wanted=wanted)).sidecar.name == "prod/etcd.db"
+    assert earlier_backups.before(store, 10**10, "", wanted).revision == 8994
+
+
+def test_a_newer_snapshot_without_its_metadata_file_is_named(tmp_path):
+    store = tmp_path / "b"
+    store.mkdir()
+    for hours in (5, 1):
+        answer("push", write(tmp_path, {f"{hours}.db": taken(hours)}) / f"{hours}.db", store, "--name", "prod")
+    metadata = max(store.glob("prod*.json"))
+    metadata.unlink()
+    assert metadata.stem in triage(tmp_path, snapshot=store).situation.cluster.snapshot.damage

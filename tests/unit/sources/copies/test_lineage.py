@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from runbook.checks.preflight.revision_bump import beyond, enough
 from runbook.etcd_files.format import lease_clock
 from runbook.sources.copies.copy import Copy, Kind, Presence, Raft, Writes
 from runbook.sources.copies.lineage import Relation, has_more, relate
@@ -120,3 +121,38 @@ def test_text_json_and_exit_code_agree_on_a_serving_cluster_that_lacks_writes(la
     answer = report(cluster("up", **lack))
     assert "Verdict: do nothing" in answer.text()
     assert (answer.document()["recommended"], answer.monitoring_code) == ("nothing", 10)
+
+
+def restored(source, bump, objects, **more):
+    return copy(source + bump + 50, 60, objects, bumped_to=source + bump, **{"ids": "xy"} | more)
+
+
+@pytest.mark.parametrize("bump", [BUMP, enough(2000, 1000), 2 * BUMP, beyond(1_800_000_000)])
+def test_a_restore_continues_its_source_and_nothing_later_with_each_bump_of_runbook(bump):
+    assert not has_more(MEMBER, restored(1000, bump, {"a": 10}))
+    assert has_more(LATER, restored(990, bump, OBJECTS))
+
+
+def test_without_dates_a_second_restore_by_hand_is_not_undone():
+    member = copy(1000, 20, OBJECTS, presence=Presence.MEMBER, last_write=0)
+    given_up = copy(2000, 1500, {"a": 10}, last_write=0)
+    later = copy(2000, 1030, OBJECTS, last_write=0)
+    assert rank([member, given_up]).chosen == member
+    assert rank([member, later]).chosen == later
+
+
+def test_a_backup_of_what_a_rollback_has_discarded_is_only_named():
+    records = Records.of([Hit("/runs/r/swapped", at=4000), Hit("/runs/r/back-1/swapped", at=6000)])
+    brought_back = replace(LATER, source="host://m1/runs/r/back-1/snapshot.db", last_write=3900)
+    discarded = restored(1000, BUMP, OBJECTS | {"c": BUMP + 1010})
+    ranking = rank(records.marked([discarded, brought_back]))
+    assert ranking.chosen.source == brought_back.source
+    assert [newer.source for newer in ranking.newer] == [discarded.source]
+    since = restored(2000, 2 * BUMP + 7, {"a": 10}, ids="vw", last_write=6001)
+    assert rank(records.marked([discarded, brought_back, since])).chosen == since
+
+
+def test_the_end_of_each_history_comes_before_older_copies_so_that_it_gets_a_plan():
+    series = [copy(2000 + day, 2200 + day, {"a": 10, "b": 990}) for day in range(9)]
+    fork = copy(1500, 1600, {"a": 10, "c": 990})
+    assert rank([MEMBER, *series, fork]).newer[:2] == [series[-1], fork]
