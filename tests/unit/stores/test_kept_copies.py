@@ -212,10 +212,10 @@ def test_a_rollback_gets_the_key_again_after_a_logout(bastion, monkeypatch):
     log_out()
     read = []
     engine = Mock(plan=bastion.plan, back_to=lambda *_: read.extend(shared_copy.whole("cluster", "7")))
-    for name in ("replay", "_check_source", "changed_manifests", "EngineSession"):
+    for name in ("replay", "_check_source", "_own_steps_left_out", "changed_manifests", "EngineSession"):
         monkeypatch.setattr(rollback, name, MagicMock())
     monkeypatch.setattr(rollback.preconditions, "rollback", Mock(return_value=""))
     monkeypatch.setattr(rollback, "bound_plan", lambda *_: (bastion.plan, None))
     monkeypatch.setattr(rollback, "carry_out", lambda _, work: work(engine, Mock()))
-    rollback.rollback(MagicMock(), MagicMock(), Mock())
+    rollback.rollback(MagicMock(), rollback.GoBack(), Mock())
     assert b"".join(read) == b"about" + SAMPLE.read_bytes()

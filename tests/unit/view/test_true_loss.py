@@ -12,6 +12,7 @@ import pytest
 from runbook.base.layout import Screen
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.snapshot_content import look
+from runbook.checks.surveyed import Seen
 from runbook.etcd_files.changes import Changes, Stamp, compare
 from runbook.model.plan import NewerCopy, Snapshot
 from runbook.model.step import Result
@@ -61,7 +62,7 @@ def serving(rows, revision, uid="ours"):
 
 
 def checked(plan, m1=CLOSED, m2=CLOSED):
-    return list(WhatIsLost().judge(plan, BOUND, {"": look(plan, BOUND), "m1": m1, "m2": m2, "m3": CLOSED}))
+    return list(WhatIsLost().judge(plan, BOUND, Seen({"m1": m1, "m2": m2, "m3": CLOSED}, {}, look(plan, BOUND))))
 
 
 def run(found, final, state="complete"):
