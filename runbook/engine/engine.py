@@ -99,7 +99,7 @@ class Engine(LiveRun):
             for step in (s.step for s in self.steps[:locked] if isinstance(s.step, CheckStep)):
                 self.operation.checks.review(step)
                 self._require_passed(self.operation.checks.findings)
-        self._require_passed(self.operation.reconsider())
+        self._require_passed(self.operation.reconsider(upcoming.step))
 
     def _require_passed(self, findings: Sequence[Finding]) -> None:
         if obstacles := self.advice.obstacles(findings):

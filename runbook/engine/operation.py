@@ -35,7 +35,7 @@ class Operation(Protocol):
     checks: Checks
     unjournalled: frozenset[str]
 
-    def reconsider(self) -> Sequence[Finding]:
+    def reconsider(self, step: Step) -> Sequence[Finding]:
         """Before a step under the lock, make sure that the run still does what was accepted. Raises Halted.
 
         If one of the returned findings blocks, the preparation is undone.

@@ -53,6 +53,8 @@ class OldData:
 
     state: DataState
     directory: str = ""
+    files: str = ""
+    """Changes if other files are put into the directory. It is known only while etcd is stopped."""
 
     def is_new_since(self, earlier: OldData) -> bool:
         """Return True if data was put back, mended or exchanged."""
@@ -63,6 +65,8 @@ class OldData:
             and self.directory != earlier.directory
         ):
             return True
+        if self.files and earlier.files and self.state is earlier.state and self.state is not DataState.NONE:
+            return self.files != earlier.files
         return _rank(self.state) > _rank(earlier.state)
 
 
@@ -106,6 +110,8 @@ class Worsening:
     id: str
     text: str
     appeared: bool = False
+    below_summary: str = ""
+    """A shorter text for a prompt, whose summary has the new figures."""
 
 
 @dataclass(frozen=True)
@@ -160,7 +166,7 @@ class Stakes:
         worse = []
         if self.loss and self.loss.exceeds(accepted.loss):
             earlier = f"You had agreed to lose {accepted.loss}." if accepted.loss else "The loss had not been counted."
-            worse.append(Worsening("loss-grown", f"{earlier} Now you lose {self.loss}."))
+            worse.append(Worsening("loss-grown", f"{earlier} Now you lose {self.loss}.", below_summary=earlier))
             if self.outdated_by:
                 text = f"The run's copy of the data is outdated, because etcd on {self.outdated_by} went on serving."
                 worse.append(Worsening("copy-outdated", text))
@@ -204,6 +210,6 @@ class Stakes:
 
 FORMS: Forms = {
     Stakes: Form("hosts source service old_data loss uncompared outdated_by newer_copies rollback"),
-    OldData: Form("state directory"),
+    OldData: Form("state directory", when_set="files"),
     Loss: Form("created changed deleted"),
 }

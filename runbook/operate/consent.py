@@ -66,7 +66,8 @@ class Consent:
             raise AssertionError("nobody can be asked")
         lines = [look.question()]
         if self.accepted and (worse := self.worse(look.stakes)):
-            lines += ["", *Screen.current().wrapped(" ".join([MORE, *(change.text for change in worse)]))]
+            changes = [change.below_summary or change.text for change in worse]
+            lines += ["", *Screen.current().wrapped(" ".join([MORE, *changes]))]
         if self.questions + 1 >= QUESTIONS:
             lines.append(LAST)
         self.ask(visible("\n".join(lines)))

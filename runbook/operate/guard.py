@@ -14,14 +14,16 @@ from runbook.model.events import Event
 from runbook.model.finding import Finding
 from runbook.model.reason import MORE_AT_STAKE
 from runbook.model.stakes import Stakes, Worsening
-from runbook.operate import newer_writes, second_look
+from runbook.model.states import NOT_BEGUN
+from runbook.model.step import Effect, Scope, Step
+from runbook.operate import last_look, newer_writes, second_look
 from runbook.operate.checking import Checking
 from runbook.operate.consent import Consent, Look
 from runbook.runs.entries import CheckResult
 
 
 class Guard:
-    """The guard of one engine. It acts once, and never in an outage."""
+    """The guard of one engine. It acts at its first step and at the end of the preparation, never in an outage."""
 
     def __init__(self, live: LiveRun, checks: Checking, consent: Consent) -> None:
         self._live = live
@@ -29,20 +31,35 @@ class Guard:
         self._consent = consent
         self._has_acted = False
 
-    def before_locking(self) -> None:
+    def before_locking(self, step: Step) -> None:
         """Journal at once what a run without a prompt has accepted, in case it is cut off under the lock."""
         if self._is_unprompted_start() and not self._consent.ask:
-            self.reconsider()
+            self.reconsider(step)
 
-    def reconsider(self) -> Sequence[Finding]:
+    def reconsider(self, step: Step) -> Sequence[Finding]:
         """Return findings; if one blocks, the preparation must be undone. Raises Halted if consent is missing."""
-        if self._has_acted:
-            return ()
-        self._has_acted = True
         live = self._live
-        if not second_look.is_due(live.past):
+        if not self._has_acted:
+            self._has_acted = True
+            return self._judge(self._look()) if second_look.is_due(live.past) else ()
+        if Effect.BEGINS_OUTAGE not in step.effects or not self._may_have_come_back():
             return ()
-        look = self._look()
+        look = second_look.look(live.approved, live.bound, live.past, live.hosts)
+        if not live.back.number:
+            self._checks.take(look.findings)
+        return self._judge(look)
+
+    def _may_have_come_back(self) -> bool:
+        """The preparation can take long enough for a colleague to bring the cluster back."""
+        live = self._live
+        accepted = self._consent.accepted
+        if self._consent.yes or accepted is None or live.plan.repair or live.plan.fresh_hosts:
+            return False
+        past = live.past
+        return second_look.is_due(past) and last_look.shows_more(live.hosts, live.executor.nodes, past, accepted)
+
+    def _judge(self, look: Look) -> Sequence[Finding]:
+        live = self._live
         if live.plan.repair or in_the_way(look.findings):
             return look.findings
         consent = self._consent
@@ -56,13 +73,17 @@ class Guard:
         if covered:
             return ()
         saw = " ".join(["more is at stake than was accepted.", *(change.text for change in worse)])
-        if consent.shown is not None and not process.terminal_lost():
+        if consent.shown is not None and not (process.terminal_lost() or self._has_run_own_steps()):
             # A new run holds no lock while its next prompt waits.
             consent.outgrown = True
             return [WhatIsLost().blocks("", saw, "start the run again, and read the new summary")]
         if newer_writes.promises_all_writes(live.plan) and any(change.id == "copy-outdated" for change in worse):
             return ()  # the first step of the outage refuses, and no --yes changes that
         raise self._halt(saw)
+
+    def _has_run_own_steps(self) -> bool:
+        """A new run would repeat them, and they may be what has started the cluster."""
+        return any(run.step.on is Scope.PLAN and run.state not in NOT_BEGUN for run in self._live.steps)
 
     def _is_unprompted_start(self) -> bool:
         """`run --yes` and `run --approve` accept what their own checks find, but not what a resume finds later."""

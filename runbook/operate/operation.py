@@ -49,8 +49,8 @@ class EtcdOperation(Operation):
         self.unjournalled = further(self.live.approved)
         self._counting = Counting(self.live, self.directory)
 
-    def reconsider(self) -> Sequence[Finding]:
-        return self._guard.reconsider()
+    def reconsider(self, step: Step) -> Sequence[Finding]:
+        return self._guard.reconsider(step)
 
     def before(self, step: Step) -> None:
         live = self.live
@@ -68,7 +68,7 @@ class EtcdOperation(Operation):
             live.plan = live.executor.plan = with_grown_bump(live.plan, live.past, final=True)
             live.executor.bind(live.bound)
         if step is live.procedure.lock:
-            self._guard.before_locking()
+            self._guard.before_locking(step)
 
     def learn(self) -> Mapping[str, str]:
         """Return the fields of the journal line ``bound``: the SHA-256 of the checked snapshot, and the run's digest.

@@ -342,6 +342,7 @@ def _script(n: Target, text: str, arguments: Sequence[str]) -> str:
             below_prefix.GET,
             connectivity.RESOLVE,
             data_location.LOOK,
+            rollback_requirements.IDENTITY,
             member_database.NAMED,
             outside_members.ASK,
             outside_members.LISTS,

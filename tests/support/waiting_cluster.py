@@ -13,7 +13,8 @@ from runbook.checks.preflight import rollback_requirements
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
 from runbook.checks.runner import inspect
 from runbook.cluster import key_listing
-from runbook.model.step import Result, Target
+from runbook.model.step import Phase, Result, Target
+from runbook.operate import last_look
 from runbook.operate.operation import EtcdOperation
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
@@ -23,6 +24,7 @@ from tests.fake.machine import FakeHost
 from tests.support import healthy_cluster as healthy
 from tests.support.patching import everywhere
 
+TARGETS = [Target(healthy.PLAN, healthy.BOUND, node) for node in healthy.NODES]
 REAL = SimpleNamespace(inspect=inspect)
 """A desk replaces that function in every module."""
 
@@ -35,6 +37,7 @@ class WaitingCluster:
     serves: bool = True
     directory: str = "1.1"
     """The inode and birth of each member's data; "" if there is none."""
+    files: str = "a" * 64
     revision: int = healthy.LIVING
     has_etcdctl: bool = True
     agrees: int = 0
@@ -48,6 +51,9 @@ class WaitingCluster:
         desk.plan_path.write_text(desk.plan_path.read_text().replace("/s.db", str(self.source)))
         desk.world.new_objects = 20
         everywhere(desk.patch, "runbook.operate.checking.inspect", self._inspect)
+        self.last_look = healthy.FakeHosts(healthy.PLAN, [self._reply])
+        shows_more = last_look.shows_more
+        desk.patch.setattr(last_look, "shows_more", lambda _, __, *known: shows_more(self.last_look, TARGETS, *known))
         list_keys = FakeHost._list_keys
 
         def unless_down(host, args, out, err):
@@ -62,6 +68,17 @@ class WaitingCluster:
 
     def write(self) -> None:
         self.desk.world.new_objects += 50
+
+    def while_preparing(self, happen: Callable[[], object]) -> None:
+        """Let that happen before each preparing step under the lock."""
+        before = EtcdOperation.before
+
+        def changing(operation, upcoming):
+            if upcoming.phase is Phase.PREPARE and operation.live.lock.begun:
+                happen()
+            before(operation, upcoming)
+
+        self.desk.patch.setattr(EtcdOperation, "before", changing)
 
     def interrupt(self, step: str, *command: str) -> None:
         """Type a command, and press Ctrl-C before that step."""
@@ -88,11 +105,10 @@ class WaitingCluster:
     def _inspect(self, checks, plan, bound, *_, **__):
         if checks.name != "preflight" or not (plan.snapshot.node or self.source.exists()):
             return []
-        targets = [Target(healthy.PLAN, healthy.BOUND, node) for node in healthy.NODES]
         hosts = healthy.FakeHosts(healthy.PLAN, [self._reply])
         ageing = checks.only(lambda check: check.ages)
         findings = REAL.inspect(
-            ageing, healthy.bumped(healthy.PLAN, 10**6), healthy.BOUND, hosts, targets, healthy.FakeClock()
+            ageing, healthy.bumped(healthy.PLAN, 10**6), healthy.BOUND, hosts, TARGETS, healthy.FakeClock()
         )
         if any(isinstance(check, SnapshotWhole) for check in checks):  # the fake's snapshot is no database
             sha256 = hashlib.sha256(self.source.read_bytes()).hexdigest()
@@ -104,8 +120,8 @@ class WaitingCluster:
         words = healthy.plain(command)
         if rollback_requirements.FAULT in words:
             return Result(0, "" if self.directory else rollback_requirements.NO_DATA)
-        if rollback_requirements.LOOK in words:
-            return Result(0, f"{usual.out}directory {self.directory}\n")
+        if rollback_requirements.LOOK in words or rollback_requirements.IDENTITY in words:
+            return Result(0, f"{usual.out}directory {self.directory}\nfiles {self.files}\n")
         if key_listing.LIST in words:
             rows = [f"configmaps 99 99 default/new-{number}" for number in range(self.desk.world.new_objects)]
             return Result(0, healthy.listing(lambda lines: lines.extend(rows)) if self.serves else "plain\nfailed\n")

@@ -48,6 +48,11 @@ def view_questions(n: Target) -> list[Command]:
     return [longer(members_listing(n)), longer(all_statuses(n))]
 
 
+def control_planes_question(n: Target) -> Command:
+    """Return the request to the host's API server for the control planes' Nodes."""
+    return replace(clients.early_nodes(n, CONTROL_PLANES, LISTING), large=True)
+
+
 def view_of(own: etcd.EndpointStatus | None, listing: Result, everyone: Result) -> ClusterView:
     """Parse the member list and all statuses."""
     members = roster_in(listing).members
@@ -75,7 +80,7 @@ def _view(visit: Visit) -> Collecting[ClusterView]:
 
 
 def _control_planes(visit: Visit) -> Collecting[Registered]:
-    answer = (yield {"nodes": replace(clients.early_nodes(visit.target, CONTROL_PLANES, LISTING), large=True)})["nodes"]
+    answer = (yield {"nodes": control_planes_question(visit.target)})["nodes"]
     if not answer.ok:
         return Registered(answer=answer, said=answer.tail(1))
     try:

@@ -59,11 +59,7 @@ class RestoreNeeded(Surveyed, id="RestoreNeeded"):
         ``state`` in the data is ``healthy``, ``failing``, ``unknown``, or a result of ``identity.mismatch``.
         """
         findings = list(self._state(plan, answers))
-        empty: list[str] = []
-        for finding in findings:
-            if finding.data["state"] == identity.EMPTY and identity.setup_of(plan) is identity.BY_KUBEADM:
-                empty += finding.data["hosts"]
-        stakes = Stakes(service=_service(answers, empty))
+        stakes = Stakes(service=_service(answers, empty_hosts(plan, findings)))
         for finding in findings:
             yield replace(finding, stakes=stakes)
 
@@ -113,6 +109,15 @@ class RestoreNeeded(Surveyed, id="RestoreNeeded"):
         saw = f"the cluster is healthy: {saw}" if known else f"{saw}, but etcd did not say which cluster it holds"
         do = "restore only to undo a mistake; `runbook undelete` brings deleted objects back without an outage"
         return self.warns("", saw, do, {"state": "healthy" if known else "unknown"})
+
+
+def empty_hosts(plan: Plan, findings: Sequence[Finding]) -> list[str]:
+    """Return the hosts whose etcd has started again empty, by this check's findings."""
+    hosts: list[str] = []
+    for finding in findings:
+        if finding.data.get("state") == identity.EMPTY and identity.setup_of(plan) is identity.BY_KUBEADM:
+            hosts += finding.data.get("hosts", ())
+    return hosts
 
 
 def _service(answers: Answers, empty: Sequence[str]) -> Service | None:

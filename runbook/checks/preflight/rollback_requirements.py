@@ -32,7 +32,8 @@ from runbook.model.stakes import DataState, OldData, Stakes
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.survey.facts.machine import Disk, reserve
 
-LOOK = Script("way_back.LOOK", tools.FIND + shell("rollback_requirements", ""))
+IDENTITY = shell("old_data_identity", "way_back.IDENTITY")
+LOOK = Script("way_back.LOOK", tools.FIND + shell("rollback_requirements", "") + "\n" + IDENTITY)
 FAULT = shell("old_data_fault", "way_back.FAULT")
 NO_DATA = "there is no data"
 """The answer of :data:`FAULT` for a member with neither a database nor a log."""
@@ -99,7 +100,9 @@ class WayBack(Surveyed, id="WayBack"):
         faults = {node.name: fault.out.strip() for node, (*_, fault) in heard(answers, plan.members)}
         stakes = Stakes(
             old_data={
-                node.name: _data(look, fault) for node, (look, _, fault) in heard(answers, plan.members) if fault.ok
+                node.name: old_data_in(look, fault)
+                for node, (look, _, fault) in heard(answers, plan.members)
+                if fault.ok
             }
         )
         if faults and all(faults.values()):
@@ -118,11 +121,18 @@ class WayBack(Surveyed, id="WayBack"):
         return DiskSpace().look(plan, bound)
 
 
-def _data(look: Result, fault: Result) -> OldData:
+def quick_questions(n: Target) -> list[Command]:
+    """Return questions for :func:`old_data_in` that leave the database's pages unread."""
+    paths = n.node.paths
+    return [script(IDENTITY, paths.data_dir, paths.wal_dir), script(FAULT, paths.data_dir, paths.wal_dir, "true")]
+
+
+def old_data_in(look: Result, fault: Result) -> OldData:
     """Return a member's data, from its answers to :data:`LOOK` and :data:`FAULT`."""
     state = {"": DataState.READABLE, NO_DATA: DataState.NONE}.get(fault.out.strip(), DataState.DAMAGED)
     directory = re.search(r"^directory ([0-9.]{1,50})$", look.out, re.MULTILINE)
-    return OldData(state, directory[1] if directory else "")
+    files = re.search(r"^files ([0-9a-f]{16})", look.out, re.MULTILINE)
+    return OldData(state, directory[1] if directory else "", files[1] if files else "")
 
 
 def _short(n: Target, room: Mapping[str, Disk] | None, snapshot: int, database: int, data: int) -> str:

@@ -1,5 +1,5 @@
 # Arguments: data directory, WAL directory or "", the plan's etcd or "", the kubelet's directory. It follows find_tool.sh.
-# Read-only. Prints possible sources of an etcd server, the sizes of the data's files, and the inode and birth of its directory.
+# Read-only. Prints possible sources of an etcd server, and the sizes of the data's files. old_data_identity.sh follows it.
 # shellcheck disable=SC2086,SC2034  # $pods holds several words; find_tool.sh reads `manifests`
 
 set -u
@@ -14,5 +14,3 @@ done
 for f in "$1"/member/snap/db "$1"/member/wal/*.wal ${2:+"$2"/*.wal}; do
   if [ -f "$f" ]; then echo "bytes $(stat -L -c %s -- "$f")"; fi
 done
-if [ -d "$1/member" ]; then stat -L -c 'directory %i.%W' -- "$1/member"; fi
-exit 0

@@ -13,9 +13,10 @@ from runbook.guidance import stakes
 from runbook.model.check import Check
 from runbook.model.finding import Severity
 from runbook.model.reason import MORE_AT_STAKE
-from runbook.model.step import Target
+from runbook.model.step import Result, Target
 from runbook.operate.checking import Checking
 from runbook.operate.guard import Guard
+from runbook.operate.operation import EtcdOperation
 from runbook.procedures.registry import RESTORE
 from runbook.runs.directory import all_runs
 from tests.fake.desk import Desk
@@ -33,6 +34,7 @@ CHANGES = {
     "serves again": ({"serves": False}, lambda cluster: setattr(cluster, "serves", True)),
     "data put back": ({"serves": False, "directory": ""}, lambda cluster: setattr(cluster, "directory", "2.2")),
     "data exchanged": ({"serves": False}, lambda cluster: setattr(cluster, "directory", "2.2")),
+    "files copied in": ({"serves": False}, lambda cluster: setattr(cluster, "files", "b" * 64)),
     "source rewritten": ({}, lambda cluster: cluster.source.write_text("another")),
     "bump outgrown": ({}, lambda cluster: setattr(cluster, "revision", 10**7)),
 }
@@ -44,6 +46,7 @@ EXIT_CODES = {
     "serves again": (2, 4),
     "data put back": (2, 4),
     "data exchanged": (2, 4),
+    "files copied in": (2, 4),
     "source rewritten": (3, 3),
     "bump outgrown": (3, 3),
 }
@@ -64,6 +67,15 @@ def halt_under_the_lock(cluster):
     return halt(cluster, "SaveManifests")
 
 
+def preparation(cluster):
+    return prompt(cluster)
+
+
+def pause(cluster):
+    cluster.desk.type(*prompt(cluster), "--yes", "--pause-at", "before-outage", code=4)
+    return ("resume",)
+
+
 def adoption(cluster):
     """The other machine has the journal, but not the snapshot."""
     halt(cluster)
@@ -76,7 +88,7 @@ def adoption(cluster):
 
 def halt_of_a_release(cluster):
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(Guard, "reconsider", lambda _: ())
+        patch.setattr(Guard, "reconsider", lambda *_: ())
         return halt(cluster)
 
 
@@ -93,7 +105,9 @@ def rollback_halt(cluster):
 
 WAITS = {
     prompt: tuple(CHANGES),
+    preparation: ("nothing", "serves again", "data put back", "data exchanged", "files copied in"),
     halt: tuple(CHANGES),
+    pause: ("new writes", "serves again", "data put back", "source rewritten"),
     halt_under_the_lock: ("new writes", "serves again", "source rewritten"),
     adoption: ("new writes", "serves again", "data put back", "source rewritten"),
     halt_of_a_release: (*OF_CLIENTS, "data put back"),
@@ -106,7 +120,7 @@ def cells():
     for wait, changes in WAITS.items():
         for change in changes:
             yield wait, change, "terminal"
-            if wait not in (prompt, rollback_prompt):
+            if wait not in (prompt, preparation, rollback_prompt):
                 yield wait, change, "script"
 
 
@@ -127,6 +141,9 @@ def test_each_wait_with_each_change(desk, wait, change, where):
     if wait in (prompt, rollback_prompt):
         cluster.agrees = 1
         cluster.meanwhile = lambda: happen(cluster)
+    elif wait is preparation:
+        cluster.agrees = 1
+        cluster.while_preparing(lambda: happen(cluster))
     else:
         happen(cluster)
     if where == "terminal":
@@ -140,8 +157,10 @@ def test_each_wait_with_each_change(desk, wait, change, where):
     assert (data_in_place(desk) != data) == (code == 0)
     assert all("kube-apiserver" in host.containers for host in desk.world.hosts.values())
     assert len(cluster.prompts) == cluster.agrees + (code == 2)
-    if change == "new writes":
-        assert "70 objects" in (cluster.prompts[-1] if where == "terminal" else " ".join(typed.err.split()))
+    if change == "new writes" and where == "terminal":
+        assert cluster.prompts[-1].count("70 configmaps" if "rollback" in wait.__name__ else "70 objects") == 1
+    elif change == "new writes":
+        assert "70 objects" in " ".join(typed.err.split())
     if code == 2 and journals:
         assert [run.lines() for run in all_runs()] == journals
     if code == 4:
@@ -160,6 +179,48 @@ def test_a_busy_cluster_causes_two_questions(desk, wait):
     cluster.give_a_terminal()
     assert "170 objects" in " ".join(desk.type(*command).err.split())
     assert len(cluster.prompts) == 2
+
+
+@pytest.mark.parametrize("wait", [halt_under_the_lock, rollback_prompt])
+def test_a_script_halts_if_the_cluster_comes_back_during_the_preparation(desk, wait):
+    cluster = WaitingCluster(desk, serves=False)
+    command = wait(cluster)
+    cluster.while_preparing(lambda: setattr(cluster, "serves", True))
+    data = data_in_place(desk)
+    desk.type(*command, code=4)
+    assert (cluster.past.reason, cluster.past.in_outage, data_in_place(desk)) == (MORE_AT_STAKE, False, data)
+    desk.type("resume", "--yes")
+    assert data_in_place(desk) != data
+
+
+def test_an_own_step_that_starts_the_cluster_during_the_preparation_runs_once(desk):
+    cluster = WaitingCluster(desk, serves=False, agrees=2)
+    step = "  steps: [{name: start, at: before-outage, on: local, run: 'true'}]\n"
+    desk.plan_path.write_text(desk.plan_path.read_text() + step)
+    commands = []
+
+    def start(_operation, command, _directory):
+        commands.append(command)
+        cluster.serves = True
+        return Result(0)
+
+    desk.patch.setattr(EtcdOperation, "run_here", start)
+    cluster.give_a_terminal()
+    desk.type(*prompt(cluster), code=4)
+    desk.type("resume")
+    assert (len(commands), len(cluster.prompts)) == (1, 2)
+
+
+@pytest.mark.parametrize(("serves", "yes", "trips"), [(False, False, 1), (False, True, 0), (True, False, 0)])
+def test_the_look_after_the_preparation_takes_at_most_one_round_trip(desk, serves, yes, trips):
+    cluster = WaitingCluster(desk, serves=serves, agrees=1)
+    desk.patch.setattr("runbook.operate.second_look.look", lambda *_: pytest.fail("the checks were repeated"))
+    if yes:
+        desk.restore()
+    else:
+        cluster.give_a_terminal()
+        desk.type(*prompt(cluster))
+    assert len(cluster.last_look.asked) == trips
 
 
 def test_data_that_appears_after_the_second_question_still_needs_consent(desk):
@@ -253,9 +314,9 @@ def test_the_guard_adds_no_round_trip_to_a_run_and_two_to_a_rollback(desk, monke
     trips = []
     added = []
 
-    def counting(guard):
+    def counting(guard, step):
         before = len(trips)
-        findings = reconsider(guard)
+        findings = reconsider(guard, step)
         added.extend([guard._live.past.in_outage] * (len(trips) - before))
         return findings
 

@@ -1,0 +1,13 @@
+# Arguments: data directory, WAL directory or "". Read-only. Prints what changes if a member's data is exchanged: the inode
+# and birth of its directory, and a checksum of those of the database and the newest log, with the IDs in that log's head.
+# Sizes and dates are left out, because each start of a crashing etcd may change them. So are the files of a running etcd.
+
+set -u
+[ -d "$1/member" ] || exit 0
+stat -L -c 'directory %i.%W' -- "$1/member"
+db=$1/member/snap/db
+if [ -f "$db" ]; then flock -s -n 9 9< "$db" || exit 0; fi
+newest=
+for file in "${2:-$1/member/wal}"/*.wal; do [ ! -f "$file" ] || newest=$file; done
+sum=$({ stat -L -c '%n %i.%W' -- "$db" "$newest"; od -An -t x1 -N 56 -- "$newest"; } 2> /dev/null | sha256sum)
+echo "files ${sum%% *}"

@@ -1,0 +1,51 @@
+"""Other files in a stopped member's directory are news. What etcd does to its own files is not."""
+
+import fcntl
+import subprocess
+
+import pytest
+
+from runbook.checks.preflight.rollback_requirements import IDENTITY, old_data_in
+from runbook.model.step import Result
+
+HEAD = b"h" * 56
+
+
+@pytest.fixture
+def member(tmp_path):
+    for name in ("snap/db", "wal/0-0.wal"):
+        path = tmp_path / "member" / name
+        path.parent.mkdir(parents=True)
+        path.write_bytes(HEAD)
+    return tmp_path / "member"
+
+
+def seen(member):
+    out = subprocess.check_output(["sh", "-c", IDENTITY, "runbook", member.parent, ""], text=True)
+    return old_data_in(Result(0, out), Result(0))
+
+
+@pytest.mark.parametrize(
+    ("name", "content", "is_new"),
+    [
+        ("wal/0-0.wal", HEAD + b"a vote", False),
+        ("wal/0.tmp", b"", False),
+        ("snap/db", b"a commit", False),
+        ("wal/0-0.wal", b"another member's", True),
+        ("wal/1-9.wal", HEAD, True),
+    ],
+)
+def test_a_file_is_written(member, name, content, is_new):
+    earlier = seen(member)
+    (member / name).write_bytes(content)
+    assert seen(member).is_new_since(earlier) == is_new
+
+
+@pytest.mark.parametrize("etcd_runs", [False, True])
+def test_another_database_is_news_unless_a_running_etcd_has_defragmented(member, etcd_runs):
+    earlier = seen(member)
+    with (member / "copy").open("wb") as database:
+        (member / "copy").replace(member / "snap/db")
+        if etcd_runs:
+            fcntl.flock(database, fcntl.LOCK_EX)
+        assert seen(member).is_new_since(earlier) != etcd_runs
