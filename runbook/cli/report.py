@@ -34,6 +34,6 @@ def report(run: str | None, output: str) -> None:
     if output == "json":
         show(report_view.document(lines, past, plan), "", output)
     elif output == "html":
-        click.echo(html.page(report_view.document(lines, past, plan)), nl=False)
+        click.echo(html.page(report_view.contents(lines, past, plan)), nl=False)
     else:
         click.echo(visible(report_view.markdown(lines, past, plan)))

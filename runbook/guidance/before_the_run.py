@@ -36,7 +36,7 @@ def had_no_data(past: RunState) -> bool:
 
 def _data_turned_up(past: RunState) -> bool:
     """Return True if the final count has read a member's old data where the last look had found none."""
-    seen = stakes.last_seen(past).old_data.get(str(past.loss.get("member")))
+    seen = stakes.last_seen(past).old_data.get(past.loss.member) if past.loss else None
     return seen is not None and seen.state is DataState.NONE
 
 

@@ -10,6 +10,7 @@ from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.restore_needed import RestoreNeeded
 from runbook.checks.preflight.rollback_requirements import WayBack
 from runbook.guidance.findings import to_read
+from runbook.model.counted_loss import newer_copies_in
 from runbook.model.events import Event
 from runbook.model.finding import NO_OLD_DATA, NO_WAY_BACK, Finding, Severity
 from runbook.model.plan import Plan
@@ -105,9 +106,8 @@ def _service(findings: Sequence[Finding], figures: Mapping[str, Any]) -> Service
 
 def _newer_copies(findings: Sequence[Finding]) -> tuple[str, ...]:
     for finding in findings:
-        copies = finding.data.get("newer_copies")
-        if isinstance(copies, list):
-            return tuple(str(copy.get("source")) for copy in copies if isinstance(copy, dict))
+        if copies := newer_copies_in(finding.data):
+            return tuple(copy.source for copy in copies)
     return ()
 
 

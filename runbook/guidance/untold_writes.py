@@ -6,8 +6,9 @@ from shlex import quote
 
 from runbook.base.text import listed, printable
 from runbook.guidance import stakes
+from runbook.model.counted_loss import Count
 from runbook.model.events import Event
-from runbook.model.stakes import Loss
+from runbook.model.stakes import Loss, Stakes
 from runbook.runs.run_state import RunState
 
 
@@ -23,27 +24,35 @@ def warnings(past: RunState) -> list[str]:
 
 
 def _beyond_consent(past: RunState) -> list[str]:
-    counted = Loss.in_figures(past.replaced)
-    accepted = stakes.accepted(past)
-    # An object that is back is not in the kept data, so nothing of it is removed.
-    kept = Loss(counted.created, counted.changed) if counted else Loss()
-    if not kept.exceeds(accepted.loss if accepted else None):
+    count = past.replaced
+    if count is None:
         return []
-    data = f"The {past.back.outgoing} data, as counted on {past.replaced.get('member')},"
-    sentences = [f"{data} may be the only copy of {kept}. That is more than was counted when you agreed."]
-    if path := past.replaced.get("list"):
-        sentences.append(f"For their names, type: cat {quote(str(path))}")
+    data = f"The {past.back.outgoing} data"
+    if count.failed:
+        hosts = listed(name for name in past.members if name not in past.away)
+        return [f"{data} on {hosts} may be the only copy of writes that runbook could not count: {count.why}."]
+    accepted = stakes.accepted(past) or Stakes()
+    sentences = []
+    # An object that is back is not in the kept data, so nothing of it is removed.
+    kept = Loss(count.loss.created, count.loss.changed) if count.loss else Loss()
+    if kept.exceeds(accepted.loss):
+        only_copy = f"{data}, as counted on {count.member}, may be the only copy of {kept}."
+        sentences.append(f"{only_copy} That is more than was counted when you agreed.")
+    # No prompt has counted the writes to these.
+    sentences += [f"{data} may be the only copy of {cluster}." for cluster in count.beside]
+    if sentences and count.listing:
+        sentences.append(f"For their names, type: cat {quote(count.listing)}")
     return sentences
 
 
 def _of_returned_members(past: RunState) -> list[str]:
     """A member's data is uncounted if it has returned after the count, or if that admits a gap."""
-    count = past.replaced
+    count = past.replaced or Count()
     uncounted = []
     for line in past.lines:
         if line["event"] != Event.PRESENT or line["host"] not in past.members:
             continue
-        if line["seq"] > count.get("seq", 0) or (count.get("why") and count.get("member") != line["host"]):
+        if line["seq"] > count.seq or (count.why and count.member != line["host"]):
             uncounted.append(line["host"])
     if not uncounted:
         return []

@@ -169,7 +169,7 @@ class Counting:
         if self._result or not self._directory or live.plan.repair or live.plan.fresh_hosts:
             return
         past = live.past
-        if again or not past.replaced or past.replaced.get("failed"):
+        if again or not past.replaced or past.replaced.failed:
             nodes = [Target(live.plan, live.bound, node) for node in live.plan.members]
             self._result = beside(functools.partial(final_count, self._directory, nodes, past))
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from runbook.model.counted_loss import Count
 from runbook.model.events import Event
 from runbook.model.generation import OLD, Generation
 from runbook.model.own_step import SKIPPED_STEPS
@@ -112,12 +113,13 @@ def _step(past: RunState, line: Line) -> None:
 
 
 def _counted(past: RunState, line: Line) -> None:
-    if line.get("failed") and past.replaced:  # the count without a member that has returned is better than none
+    count = Count.from_stored(line)
+    if count.failed and past.replaced:  # the count without a member that has returned is better than none
         return
     if line["event"] == Event.LOSS:
-        past.loss = dict(line)
+        past.loss = count
     else:
-        past.discarded[past.back.number] = dict(line)
+        past.discarded[past.back.number] = count
 
 
 def _begin(past: RunState, line: Line) -> None:

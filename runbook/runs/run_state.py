@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from runbook.base.clock import between
+from runbook.model.counted_loss import Count
 from runbook.model.finding import Finding
 from runbook.model.generation import FORWARD, OLD, Generation
 from runbook.model.reason import PREPARING_FAILED
@@ -116,10 +117,10 @@ class RunState:
     """Digest of an adopted run's `on: local` checks and steps that are not approved yet; "" if there are none."""
     unproven: str = ""
     """The run's final state according to a copy of the journal; "" once the hosts have been asked again."""
-    loss: dict[str, Any] = field(default_factory=dict)
-    """The line that has counted the restore's loss in the old data; empty until then."""
-    discarded: dict[int, dict[str, Any]] = field(default_factory=dict)
-    """By generation, the line that has counted what a rollback has discarded."""
+    loss: Count | None = None
+    """The restore's loss, once it is counted in the old data."""
+    discarded: dict[int, Count] = field(default_factory=dict)
+    """By generation, what a rollback has discarded."""
     other_steps: dict[str, Any] = field(default_factory=dict)
     """The newest build that has continued the run with other steps than the previewed ones; empty if none has."""
     outages: list[tuple[datetime, datetime | None]] = field(default_factory=list)
@@ -213,9 +214,9 @@ class RunState:
         return {"version": version, "installed": installed, "steps_digest": steps}
 
     @property
-    def replaced(self) -> dict[str, Any]:
-        """The line that has counted the writes in the data which the newest generation has set aside; or empty."""
-        return self.discarded.get(self.back.number, {}) if self.back.number else self.loss
+    def replaced(self) -> Count | None:
+        """The count of the writes in the data which the newest generation has set aside."""
+        return self.discarded.get(self.back.number) if self.back.number else self.loss
 
     @property
     def only_copy(self) -> tuple[str, ...]:

@@ -26,7 +26,7 @@ from runbook.runs.journal import Line
 from runbook.runs.run_state import FOUND, RunState, shown_state
 from runbook.view.preview.follow_up import sentence
 from runbook.view.progress import sentences
-from runbook.view.report import aftercare
+from runbook.view.report import aftercare, data_loss
 
 DAY = 86400
 LONGEST_LABEL = 10
@@ -139,7 +139,7 @@ def text(document: Mapping[str, Any], past: RunState) -> str:
         *_labelled("note", [*explanation.about_builds(past), *_none_open(document["all_closed"])]),
     ]
     shown = [(label, printable(said)) for label, said in rows]
-    lost = _labelled("lost", [printable(aftercare.loss(document["lost"]))] if aftercare.restored(past) else [])
+    lost = _labelled("lost", [printable(aftercare.loss(data_loss.lost(past)))] if aftercare.restored(past) else [])
     warnings = _labelled("warnings", [printable(aftercare.warning(one)) for one in document["open_warnings"]])
     screen, width = Screen.current(), 2 + min(LABEL, max(len(label) for label, _ in [*shown, *warnings]))
     lines = [line for label, said in [*shown, *lost] for line in screen.labelled(f"{label} ", said, width)]

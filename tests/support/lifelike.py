@@ -76,8 +76,8 @@ class Told(NamedTuple):
     lines: list[Line]
     plan: Plan
 
-    def document(self) -> dict[str, Any]:
-        return document.document(self.lines, replay(self.lines), self.plan)
+    def contents(self) -> dict[str, Any]:
+        return document.contents(self.lines, replay(self.lines), self.plan)
 
 
 def timed(lines: Sequence[Line], typed: Mapping[str, float]) -> Iterator[Line]:
@@ -181,4 +181,4 @@ if __name__ == "__main__":
     with pytest.MonkeyPatch.context() as patched:
         checked(patched)
         for name, make in ALL.items():
-            Path(sys.argv[1], f"{name}.html").write_text(html.page(make().document()))
+            Path(sys.argv[1], f"{name}.html").write_text(html.page(make().contents()))

@@ -11,7 +11,7 @@ from runbook.base.errors import NextStep, closing
 from runbook.base.layout import Screen
 from runbook.base.pasting import without_backticks
 from runbook.base.state_directory import state_path
-from runbook.base.text import listed, plural, printable, stamp
+from runbook.base.text import listed, plural, printable, some, stamp
 from runbook.checks.preflight.cluster_api import clusters_in
 from runbook.checks.preflight.connectivity import Reachable
 from runbook.checks.preflight.data_loss import WhatIsLost
@@ -24,7 +24,6 @@ from runbook.checks.undelete.afterwards import NOT_BACK
 from runbook.checks.undelete.beforehand import TASK
 from runbook.checks.verify.work_by_hand import WorkByHand
 from runbook.cluster import cluster_api, tools
-from runbook.etcd_files.changes import some
 from runbook.guidance import explanation, own_steps, stakes
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.findings import OF_ROLLBACK
@@ -41,11 +40,10 @@ from runbook.model.step import Effect, RunInputs
 from runbook.procedures.registry import known_checks
 from runbook.runs.directory import Run
 from runbook.runs.run_state import RunState
-from runbook.sources import newer_copies
 from runbook.undelete.parcel import MEANWHILE, OTHER_CLUSTER, TWICE
 from runbook.view.preview.follow_up import Found, follow_up, sentence
-from runbook.view.report import other_ca
-from runbook.view.report.data_loss import NOTHING, OPEN, REPAIR, SINCE_RESTORE, SINCE_SNAPSHOT, lost
+from runbook.view.report import data_loss, other_ca
+from runbook.view.report.data_loss import NOTHING, OPEN, REPAIR, SINCE_RESTORE, SINCE_SNAPSHOT, Lost, writes_in
 
 LASTING = {reference(check.id()) for check in (Members, Peers)}
 """Checks for members outside the plan. Their advice also holds after the restore."""
@@ -140,18 +138,21 @@ def _after_a_salvage(past: RunState) -> Iterator[dict[str, str]]:
     for note in _salvage_notes(past, "kubeadm", "placeholder"):
         for task in note["data"].get("tasks") or [{"why": f"{note['saw']}; {note['do']}", "command": ""}]:
             yield {"why": printable(task["why"]), "on": "", "command": printable(task["command"]), "when": ""}
-    if (found := lost(past)).get("salvaged"):
+    lost = data_loss.lost(past)
+    if lost.salvaged:
         why = "go through what the salvage lacks, doubts and has changed"
-        command = f"cat {quote(found['list'])}" if found["list"] else f"runbook report {past.run}"
+        command = f"cat {quote(lost.count.listing)}" if lost.count.listing else f"runbook report {past.run}"
         yield {"why": why, "on": "", "command": command, "when": ""}
 
 
 def _revoke_again(past: RunState) -> list[dict[str, str]]:
     """Return the item about access that the restore has brought back; without names if the loss is not known."""
-    found = lost(past)
-    if found["what"] != SINCE_SNAPSHOT or not (found["access"]["count"] or (found["why"] and found["created"] is None)):
+    lost = data_loss.lost(past)
+    access = lost.count.access
+    is_unknown = lost.count.why and lost.count.loss is None
+    if lost.what != SINCE_SNAPSHOT or not (access.count or is_unknown):
         return []
-    which = some(found["access"], 8) if found["access"]["count"] else "accounts, bindings and Secrets"
+    which = some(access.names, 8, total=access.count) if access.count else "accounts, bindings and Secrets"
     why = f"if you had revoked any of these, delete or rotate them again with kubectl: {which}"
     return [{"why": why, "on": "", "command": "", "when": ""}]
 
@@ -222,7 +223,7 @@ def warning(found: Mapping[str, str]) -> str:
 def document(past: RunState, plan: Plan | None) -> dict[str, Any]:
     """Return the loss, the work by hand and the open warnings, for programs."""
     return {
-        "lost": lost(past),
+        "lost": data_loss.lost(past).document(),
         "stakes": stakes.last_seen(past).stored(),
         "follow_up": to_do(past, plan),
         "open_warnings": warnings(past),
@@ -274,14 +275,14 @@ def essentials(past: RunState, plan: Plan | None) -> list[str]:
     """Return the lines about the loss, which come last."""
     if not restored(past):
         return [*_lost_history(past), *_not_back(past)]
-    found = lost(past)
-    lines = _wrapped("You lost:", "; ".join(filter(None, (loss(found), _kept(past, plan)))))
+    lost = data_loss.lost(past)
+    lines = _wrapped("You lost:", "; ".join(filter(None, (loss(lost), _kept(past, plan)))))
     for missing in _salvage_notes(past, "kubeadm", "placeholder"):
         lines += _wrapped("", printable(missing["saw"]))
-    counted = found.get("discarded", {}) if past.back.number else found
-    if counted.get("list") and (past.back.number or not found.get("salvaged")):
-        note = "names the objects that are known" if counted["why"] else "names every object"
-        lines += Screen.current().commands([NextStep(f"cat {quote(counted['list'])}", note)])
+    counted = lost.discarded if past.back.number else lost.count
+    if counted and counted.listing and (past.back.number or not lost.salvaged):
+        note = "names the objects that are known" if counted.why else "names every object"
+        lines += Screen.current().commands([NextStep(f"cat {quote(counted.listing)}", note)])
     return lines
 
 
@@ -301,106 +302,103 @@ def _kept(past: RunState, plan: Plan | None) -> str:
     return f"until `runbook finish`, they are in {hidden} on each host and, if etcd still answered, in {file}"
 
 
-def headline(found: Mapping[str, Any]) -> str:
+def headline(lost: Lost) -> str:
     """Return the loss since the snapshot in a few words, above the sentence of :func:`loss`."""
-    if found["what"] == REPAIR and found["warned_of"]:
-        return f"At most the writes that only {listed(found['dropped'])} had"
-    if found["what"] == REPAIR:
-        return "Nothing of the cluster's data" if found["dropped"] else "Nothing"
-    if found.get("salvaged"):
+    if lost.what == REPAIR and lost.warned_of:
+        return f"At most the writes that only {listed(lost.dropped)} had"
+    if lost.what == REPAIR:
+        return "Nothing of the cluster's data" if lost.dropped else "Nothing"
+    if lost.salvaged:
         return "Only partly known"
-    if found["created"] is None:
-        return f"All changes since {stamp(found['taken']) if found['taken'] else 'the snapshot'}"
-    if objects := found["created"] + found["changed"]:
-        counted = plural(objects, "new or changed object")
-        if found.get("estimate"):  # the final count may also be lower
-            return f"Estimate: {counted}"
-        return f"At least {counted}" if found["at_least"] else counted
-    if found.get("newer_copies"):
-        return "The writes that a newer copy has"
-    if any(one.get("set_up") for one in found["beside"]):
-        return "The data of another cluster"
-    if writes := sum(one["writes"] for one in found["beside"]):
-        return f"{plural(writes, 'write')} to an empty cluster"
-    return "Unknown" if found["at_least"] else "Nothing"
-
-
-def loss(found: Mapping[str, Any]) -> str:
-    """Return the lost changes in one sentence, from :func:`runbook.view.report.data_loss.lost`."""
-    if found["what"] == REPAIR and found["warned_of"]:
-        return f"the checks warned that the data on {listed(found['warned_of'])} may have writes that the cluster lacks"
-    if found["what"] == REPAIR and found["dropped"]:
-        return f"the cluster keeps all that it has stored; only the own data of {listed(found['dropped'])} is given up"
-    if found["what"] == REPAIR:
-        return "no object: this repair replaces no member's data"
-    if found["what"] in (NOTHING, OPEN):
-        return "nothing: the old data is complete"
-    if found["what"] == SINCE_RESTORE:
-        return f"all changes to the restored cluster{discarded_objects(found)}"
-    if "discarded" in found:
-        return f"{_since_the_snapshot(found)}; also all changes while the old data was back{discarded_objects(found)}"
-    return _since_the_snapshot(found)
-
-
-def discarded_objects(found: Mapping[str, Any]) -> str:
-    """Return a rollback's count, to follow words about all changes; "" if there is none."""
-    counts = Loss.in_figures(found.get("discarded", {}))
+    counts = lost.count.loss
     if counts is None:
+        return f"All changes since {stamp(lost.taken) if lost.taken else 'the snapshot'}"
+    if objects := counts.created + counts.changed:
+        counted = plural(objects, "new or changed object")
+        if lost.estimate:  # the final count may also be lower
+            return f"Estimate: {counted}"
+        return f"At least {counted}" if lost.count.at_least else counted
+    if lost.newer_copies:
+        return "The writes that a newer copy has"
+    if any(cluster.set_up for cluster in lost.count.beside):
+        return "The data of another cluster"
+    if writes := sum(cluster.writes for cluster in lost.count.beside):
+        return f"{plural(writes, 'write')} to an empty cluster"
+    return "Unknown" if lost.count.at_least else "Nothing"
+
+
+def loss(lost: Lost) -> str:
+    """Return the lost changes in one sentence."""
+    if lost.what == REPAIR and lost.warned_of:
+        return f"the checks warned that the data on {listed(lost.warned_of)} may have writes that the cluster lacks"
+    if lost.what == REPAIR and lost.dropped:
+        return f"the cluster keeps all that it has stored; only the own data of {listed(lost.dropped)} is given up"
+    if lost.what == REPAIR:
+        return "no object: this repair replaces no member's data"
+    if lost.what in (NOTHING, OPEN):
+        return "nothing: the old data is complete"
+    if lost.what == SINCE_RESTORE:
+        return f"all changes to the restored cluster{discarded_objects(lost)}"
+    if lost.discarded:
+        return f"{_since_the_snapshot(lost)}; also all changes while the old data was back{discarded_objects(lost)}"
+    return _since_the_snapshot(lost)
+
+
+def discarded_objects(lost: Lost) -> str:
+    """Return a rollback's count, to follow words about all changes; "" if there is none."""
+    if lost.discarded is None:
         return ""
-    why = found["discarded"]["why"]
+    counts = lost.discarded.loss
+    why = lost.discarded.why
     objects = f": {counts}" if counts != Loss() else ", of which none was found but Leases and events"
     return f"{objects}; not counted: {why}" if why else objects
 
 
-def _since_the_snapshot(found: Mapping[str, Any]) -> str:
-    copies = newer_copies.writes_in(found.get("newer_copies", ()))
-    if found.get("salvaged"):
+def _since_the_snapshot(lost: Lost) -> str:
+    copies = writes_in(lost.newer_copies)
+    if lost.salvaged:
         return "; ".join(filter(None, (f"only partly known: {SALVAGED}", copies)))
-    beside, why = list(map(_beside, found.get("beside", ()))), found.get("why", "")
-    if found["created"] is None:
-        everything = f"all changes {_since(found)}, which runbook could not count{f': {why}' if why else ''}"
+    beside = list(map(str, lost.count.beside))
+    why = lost.count.why
+    counts = lost.count.loss
+    if counts is None:
+        everything = f"all changes {_since(lost)}, which runbook could not count{f': {why}' if why else ''}"
         return "; ".join(filter(None, (everything, copies and f"among them {copies}", *beside)))
-    parts = [*_gone(found), *beside] or [_unchanged(found)]
-    if found["deleted"]:
-        parts.append(f"{plural(found['deleted'], 'deleted object is', 'deleted objects are')} back")
-    if found.get("doubt"):
-        parts.append(found["doubt"])
-    if found["at_least"] and why:
+    parts = [*_gone(lost, counts), *beside] or [_unchanged(lost)]
+    if counts.deleted:
+        parts.append(f"{plural(counts.deleted, 'deleted object is', 'deleted objects are')} back")
+    if lost.count.doubt:
+        parts.append(lost.count.doubt)
+    if why:
         parts.append(f"not counted: {why}")
-    if found.get("estimate"):
+    if lost.estimate:
         parts.append("the final count follows after the outage")
     return "; ".join(parts)
 
 
-def _since(found: Mapping[str, Any]) -> str:
-    if "revision" in found:
-        about = f" (about {stamp(found['taken'])})" if found["taken"] else ""
-        return f"after revision {found['revision']}{about}"
-    if not found["taken"]:
+def _since(lost: Lost) -> str:
+    if lost.revision is not None:
+        about = f" (about {stamp(lost.taken)})" if lost.taken else ""
+        return f"after revision {lost.revision}{about}"
+    if not lost.taken:
         return "since the snapshot"
-    if found.get("dated"):
-        return f"since the snapshot, whose file is dated {stamp(found['taken'])}"
-    return f"since {stamp(found['taken'])}, when the snapshot was taken"
+    if lost.dated:
+        return f"since the snapshot, whose file is dated {stamp(lost.taken)}"
+    return f"since {stamp(lost.taken)}, when the snapshot was taken"
 
 
-def _gone(found: Mapping[str, Any]) -> list[str]:
-    counts = [(found[what], what) for what in ("created", "changed") if found[what]]
+def _gone(lost: Lost, objects: Loss) -> list[str]:
+    counts = [(count, what) for count, what in ((objects.created, "created"), (objects.changed, "changed")) if count]
     gone = " and ".join(f"{count if at else plural(count, 'object')} {what}" for at, (count, what) in enumerate(counts))
-    least = "at least " if found["at_least"] and not found.get("estimate") else ""
-    return [f"{least}{gone} {_since(found)}"] if gone else []
+    least = "at least " if lost.count.at_least and not lost.estimate else ""
+    return [f"{least}{gone} {_since(lost)}"] if gone else []
 
 
-def _unchanged(found: Mapping[str, Any]) -> str:
-    if found.get("newer_copies"):
-        return f"changes {_since(found)}, which only a newer copy has"
-    unchanged = f"no object was created or changed {_since(found)}"
-    return f"unknown: in the data that was compared, {unchanged}" if found["at_least"] else f"nothing: {unchanged}"
-
-
-def _beside(cluster: Mapping[str, Any]) -> str:
-    if cluster.get("set_up"):
-        return f"the other cluster on {listed(cluster['hosts'])}, with {plural(cluster['count'], 'object')}"
-    return f"{plural(cluster['writes'], 'write')} to the empty cluster on {listed(cluster['hosts'])}"
+def _unchanged(lost: Lost) -> str:
+    if lost.newer_copies:
+        return f"changes {_since(lost)}, which only a newer copy has"
+    unchanged = f"no object was created or changed {_since(lost)}"
+    return f"unknown: in the data that was compared, {unchanged}" if lost.count.at_least else f"nothing: {unchanged}"
 
 
 def verified(past: RunState) -> list[str]:

@@ -3,18 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict
+from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
+from runbook.base.plain_data import to_plain
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.etcd_files.changes import VERBS
 from runbook.guidance import stakes
 from runbook.guidance.before_the_run import with_other_data
 from runbook.guidance.run_selection import ENDED
+from runbook.model.counted_loss import Count, OtherCluster, newer_copies_in
 from runbook.model.generation import OLD
-from runbook.model.stakes import Loss
+from runbook.model.plan import NewerCopy
+from runbook.model.stakes import Stakes
 from runbook.model.states import FINISHED
 from runbook.model.step import Effect
+from runbook.runs.entries import CheckResult
 from runbook.runs.run_state import RECOVERED, RunState
 from runbook.sources import newer_copies
 
@@ -24,131 +28,154 @@ REPAIR = "repair"
 """The run keeps the cluster's data. A member that it drops may have had other writes, which nobody counts."""
 
 
-def lost(past: RunState) -> dict[str, Any]:
-    """Return what was lost: as counted in the old data if that was done (``final``), else as the first checks saw it.
+@dataclass(frozen=True)
+class Lost:
+    """The loss that the result, `status`, the status page and the report show. Times are RFC 3339, "" if unknown."""
 
-    ``created``, ``changed`` and ``deleted`` count objects since the snapshot, None if they were not counted. With
-    ``at_least``, ``why`` says what they lack. ``beside`` has the clusters that are not the snapshot's, and
-    ``access`` the accounts, bindings and Secrets that are back. ``taken`` is the snapshot's time, ``at`` that of the
-    count. ``from`` and ``to`` are the time in which the discarded changes were made. Times are RFC 3339, "" if unknown.
-    ``saw`` has the details. ``revision`` is there only if the snapshot was built from a log. ``dropped`` is
-    there only for a repair, and names the members whose own data its plan gives up; ``warned_of`` has those of them
-    that may have had writes of their own, by the checks. ``salvaged`` is there only after a salvage.
-    These are there only if they apply: ``newer_copies``, as in the plan; ``dated``, if ``taken`` is only the file's
-    date; ``estimate``, while the final count is still to come; ``doubt``, why the counts may be too high;
-    ``accepted``, the counts that the responder had accepted; ``discarded``, the count of the newest rollback. With the
-    old data back, that count also takes the place of the restore's.
-    """
-    document = _since_the_snapshot(past)
-    accepted = stakes.accepted(past)
-    if accepted and accepted.loss:
-        document["accepted"] = asdict(accepted.loss)
-    if past.back.number and (counts := Loss.in_figures(past.replaced)):
-        why = str(past.replaced.get("why", ""))
-        document["discarded"] = {
-            **asdict(counts),
-            "at": past.replaced["at"],
-            "final": True,
-            "at_least": bool(why),
-            "why": why,
-            "list": str(past.replaced.get("list", "")),
-            "saw": list(map(str, _list(past.replaced.get("details")))),
+    what: str
+    count: Count = field(default_factory=Count)
+    """The changes since the snapshot: from the old data if it is ``final``, else as the first checks saw them."""
+    final: bool = False
+    estimate: bool = False
+    """The final count is still to come."""
+    accepted: Stakes = field(default_factory=Stakes)
+    discarded: Count | None = None
+    """The count of the newest rollback."""
+    taken: str = ""
+    """The snapshot's time; only its file's date if it is ``dated``."""
+    dated: bool = False
+    revision: int | None = None
+    """That of a snapshot which was built from a log."""
+    salvaged: bool = False
+    newer_copies: tuple[NewerCopy, ...] = ()
+    served_from: str = ""
+    served_to: str = ""
+    """The time in which the discarded changes were made."""
+    dropped: tuple[str, ...] = ()
+    """The members whose own data a repair gives up."""
+    warned_of: tuple[str, ...] = ()
+    """Those of them that may have had writes of their own, by the checks."""
+
+    def document(self) -> dict[str, Any]:
+        """Return the form for programs. With the old data back, the rollback's count takes the restore's place."""
+        document = {
+            "what": self.what,
+            "taken": self.taken,
+            **_count_document(self.count, final=self.final),
+            "beside": list(map(_cluster_document, self.count.beside)),
+            "access": to_plain(self.count.access),
+            "from": self.served_from,
+            "to": self.served_to,
         }
-        if document["what"] == SINCE_RESTORE:
-            document |= document["discarded"]
-    return document
+        if self.revision is not None:
+            document["revision"] = self.revision
+        if self.what == REPAIR:
+            document |= {"dropped": list(self.dropped), "warned_of": list(self.warned_of)}
+        optional = {
+            "newer_copies": to_plain(self.newer_copies),
+            "salvaged": self.salvaged,
+            "doubt": self.count.doubt,
+            "dated": self.dated,
+            "estimate": self.estimate,
+            "accepted": to_plain(self.accepted.loss),
+        }
+        document |= {key: value for key, value in optional.items() if value}
+        if self.discarded:
+            document["discarded"] = _count_document(self.discarded, final=True)
+            if self.what == SINCE_RESTORE:
+                document |= document["discarded"]
+        return document
 
 
-def _since_the_snapshot(past: RunState) -> dict[str, Any]:
+def _count_document(count: Count, *, final: bool) -> dict[str, Any]:
+    return {
+        **(asdict(count.loss) if count.loss else dict.fromkeys(VERBS)),
+        "at": count.at,
+        "final": final,
+        "at_least": count.at_least,
+        "why": count.why,
+        "list": count.listing,
+        "saw": list(count.details),
+    }
+
+
+def _cluster_document(cluster: OtherCluster) -> dict[str, Any]:
+    document = {"hosts": list(cluster.hosts), "writes": cluster.writes, **to_plain(cluster.objects)}
+    return document | ({"set_up": True} if cluster.set_up else {})
+
+
+def lost(past: RunState) -> Lost:
+    """Return what the run has lost, by the best count that its journal has."""
     seen = [result for result in past.results if result.check == WhatIsLost.id()]
     newest = [result for result in seen if result.epoch == seen[-1].epoch]
-    data = [result.data for result in newest]
-    checked = next(filter(None, data), {})
-    what = _what(past)
-    # If the old data is gone, an etcd that the checks could still ask knows more, unless it had started empty.
-    beside = [_beside(_mapping(one)) for one in _list(past.loss.get("beside"))]
-    asked_empty = any(checked.get("compared_with") in one["hosts"] for one in beside)
-    knows_more = "created" in checked and not asked_empty
-    final = "created" in past.loss or (bool(past.loss) and not past.loss.get("failed") and not knows_more)
-    figures = past.loss if final else checked
-    counts = {name: count if isinstance(count := figures.get(name), int) else None for name in VERBS}
-    named = _mapping(figures.get("named")) if final else {one.get("about"): one for one in data}
-    why = _lacking(figures, past, counted=counts["created"] is not None, early=not final)
-    copies = [_copy(_mapping(copy)) for one in data for copy in _list(one.get("newer_copies"))]
-    if final and counts["created"] is not None:  # the checks have said it themselves
-        why = "; ".join(filter(None, (why, newer_copies.writes_in(copies))))
-    optional = {
-        "newer_copies": copies if what in (SINCE_SNAPSHOT, OPEN) else [],
-        "salvaged": bool(checked.get("salvaged")),
-        "doubt": str(figures.get("doubt", "")),
-        "dated": bool(checked.get("dated")),
-        "estimate": not (past.loss or past.state in ENDED) and bool(counts["created"] or counts["changed"]),
-    }
-    start, end = _served(past) if what == SINCE_RESTORE else ("", "")
+    figures = next((result.data for result in newest if result.data), {})
+    copies: list[NewerCopy] = []
+    for result in newest:
+        copies += newer_copies_in(result.data)
+    first = _first_count(figures, newest)
+    on_disk = past.loss or Count()
+    final = past.loss is not None and _is_better(on_disk, first)
+    count = on_disk if final else replace(first, beside=on_disk.beside, listing=on_disk.listing)
+    why = _lacking(count, past, copies, final=final) if count.loss else on_disk.why or count.why
     notes = [result.saw for result in newest if not final or {"note", "newer_copies"} & {*result.data}]
-    dropped = list(dict.fromkeys(one.target for one in past.repairs if one.changes_members))
-    return {
-        "what": what,
-        "at": past.loss["at"] if final else newest[0].at if newest else "",
-        "taken": str(checked.get("taken", "")),
-        **counts,
-        "final": final,
-        "at_least": bool(why) and counts["created"] is not None,
-        "why": why,
-        "beside": beside,
-        "access": _merged([_mapping(named.get(about)) for about in ("access-back", "access-changed")]),
-        "list": str(past.loss.get("list", "")),
-        **({"revision": past.header[RECOVERED].get("revision")} if RECOVERED in past.header else {}),
-        **({"dropped": dropped, "warned_of": sorted(with_other_data(past) & {*dropped})} if what == REPAIR else {}),
-        **{key: value for key, value in optional.items() if value},
-        "from": start,
-        "to": end,
-        "saw": list(dict.fromkeys(map(str, [*_list(figures.get("details")), *notes]))),
-    }
+    has_writes = bool(count.loss and (count.loss.created or count.loss.changed))
+    what = _what(past)
+    start, end = _served(past) if what == SINCE_RESTORE else ("", "")
+    dropped = tuple(dict.fromkeys(repair.target for repair in past.repairs if repair.changes_members))
+    return Lost(
+        what=what,
+        count=replace(count, why=why, details=tuple(dict.fromkeys((*count.details, *notes)))),
+        final=final,
+        estimate=has_writes and not (past.loss or past.state in ENDED),
+        accepted=stakes.accepted(past) or Stakes(),
+        discarded=_discarded(past),
+        taken=str(figures.get("taken", "")),
+        dated=bool(figures.get("dated")),
+        revision=past.header[RECOVERED].get("revision") if RECOVERED in past.header else None,
+        salvaged=bool(figures.get("salvaged")),
+        newer_copies=tuple(copies) if what in (SINCE_SNAPSHOT, OPEN) else (),
+        served_from=start,
+        served_to=end,
+        dropped=dropped,
+        warned_of=tuple(sorted(with_other_data(past) & {*dropped})) if dropped else (),
+    )
 
 
-def _lacking(figures: Mapping[str, Any], past: RunState, *, counted: bool, early: bool) -> str:
-    """Say what the counts lack, or else why there are none. ``early``: they are from before the outage."""
-    why = str(figures.get("why") or ("changes that runbook could not see" if figures.get("at_least") else ""))
-    if not counted:
-        return str(past.loss.get("why") or why)
-    later = "the writes between the first checks and the outage" if early else ""
+def writes_in(copies: Sequence[NewerCopy]) -> str:
+    """Return the part of the loss that only these copies have; "" without any."""
+    return newer_copies.writes_in(to_plain(copies))
+
+
+def _first_count(figures: Mapping[str, Any], results: Sequence[CheckResult]) -> Count:
+    """The first checks name each kind of objects in a finding of its own."""
+    named = {str(result.data.get("about")): result.data for result in results}
+    count = Count.from_stored({**figures, "named": named})
+    return replace(count, member=str(figures.get("compared_with", "")), at=results[0].at if results else "")
+
+
+def _is_better(on_disk: Count, first: Count) -> bool:
+    """If the old data is gone, an etcd that the checks could still ask knows more, unless it had started empty."""
+    if on_disk.loss:
+        return True
+    asked_empty = any(first.member in cluster.hosts for cluster in on_disk.beside)
+    return not on_disk.failed and (first.loss is None or asked_empty)
+
+
+def _lacking(count: Count, past: RunState, copies: Sequence[NewerCopy], *, final: bool) -> str:
+    """Say what the counts lack. The first checks have named the newer copies themselves."""
+    later = "" if final else "the writes between the first checks and the outage"
     again = "the writes while the old data was back" if _has_uncounted_return(past) else ""
-    return "; ".join(filter(None, (why, later, again)))
+    return "; ".join(filter(None, (count.why, later, again, writes_in(copies) if final else "")))
+
+
+def _discarded(past: RunState) -> Count | None:
+    return past.replaced if past.back.number and past.replaced and past.replaced.loss else None
 
 
 def _has_uncounted_return(past: RunState) -> bool:
     """The result shows the count of only the newest rollback."""
-    is_counted = "created" in past.replaced and len(past.earlier) == 2
+    is_counted = _discarded(past) and len(past.earlier) == 2
     return bool(past.back.number) and past.back.to != OLD and not is_counted
-
-
-def _mapping(value: object) -> Mapping[str, Any]:
-    """An adopted journal is from a host, so its data may have any form."""
-    return value if isinstance(value, dict) else {}
-
-
-def _list(value: object) -> Sequence[object]:
-    return value if isinstance(value, list) else ()
-
-
-def _number(value: object) -> int:
-    return value if isinstance(value, int) else 0
-
-
-def _merged(lists: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
-    names = [str(name) for one in lists for name in _list(one.get("names"))]
-    return {"count": sum(_number(one.get("count")) for one in lists), "names": names}
-
-
-def _beside(one: Mapping[str, Any]) -> dict[str, Any]:
-    found = {"hosts": list(map(str, _list(one.get("hosts")))), "writes": _number(one.get("writes")), **_merged([one])}
-    return found | ({"set_up": True} if one.get("set_up") else {})
-
-
-def _copy(one: Mapping[str, Any]) -> dict[str, Any]:
-    texts = {key: str(one.get(key, "")) for key in ("source", "last_write")}
-    return {**texts, "revision": _number(one.get("revision"))}
 
 
 def _what(past: RunState) -> str:

@@ -8,7 +8,7 @@ from typing import Any
 
 from runbook.base import invocation
 from runbook.base.clock import between
-from runbook.guidance import explanation, host_facts, own_steps, repairs, run_commands
+from runbook.guidance import explanation, host_facts, own_steps, repairs, run_commands, stakes
 from runbook.guidance.before_the_run import had_no_data, was_salvaged
 from runbook.model import data_places
 from runbook.model.events import Event
@@ -42,6 +42,12 @@ COMPACTED = "older revisions are compacted, so watches must start again"
 
 def document(lines: Sequence[Line], past: RunState, plan: Plan | None = None) -> dict[str, Any]:
     """Return the report for programs. The plan adds exact paths on the hosts, and the steps to do by hand."""
+    report = contents(lines, past, plan)
+    return report | {"lost": report["lost"].document(), "stakes": stakes.last_seen(past).stored()}
+
+
+def contents(lines: Sequence[Line], past: RunState, plan: Plan | None = None) -> dict[str, Any]:
+    """Return what every form of the report shows. ``lost`` is a :class:`runbook.view.report.data_loss.Lost`."""
     work = read(lines)
     return {
         "run": past.run,
@@ -98,7 +104,7 @@ def document(lines: Sequence[Line], past: RunState, plan: Plan | None = None) ->
 
 def markdown(lines: Sequence[Line], past: RunState, plan: Plan | None = None) -> str:
     """Return the report for people."""
-    return text(document(lines, past, plan))
+    return text(contents(lines, past, plan))
 
 
 def engines(past: RunState) -> list[dict[str, Any]]:

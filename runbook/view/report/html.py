@@ -82,7 +82,7 @@ def environment(load: Callable[[str], str]) -> Environment:
 
 
 def page(report: Mapping[str, Any]) -> str:
-    """Return the whole page, ASCII, from the report document."""
+    """Return the whole page, ASCII, from the report's contents."""
     style = template("report.css")
     text = (
         environment(template)

@@ -9,11 +9,10 @@ from typing import Any
 from runbook.base.pasting import Prose
 from runbook.base.text import duration, printable
 from runbook.guidance.repairs import NOT_MEASURED, stops_services
-from runbook.model.stakes import Loss
 from runbook.runs.run_state import FOUND
 from runbook.view.preview.follow_up import sentence
 from runbook.view.report import aftercare
-from runbook.view.report.data_loss import SINCE_SNAPSHOT
+from runbook.view.report.data_loss import SINCE_SNAPSHOT, Lost
 
 _SPECIAL = re.compile(r"([\\`*_\[\]<>|&~#$!])")
 
@@ -184,11 +183,12 @@ def _left(report: Mapping[str, Any]) -> list[str]:
 
 def _to_do(report: Mapping[str, Any]) -> list[str]:
     """Return the lost changes and the work by hand, which come before all details."""
-    lost = report["lost"]
-    counted = lost["saw"] if lost["final"] and lost["what"] == SINCE_SNAPSHOT else []
-    counted = [*counted, *lost.get("discarded", {}).get("saw", ())]
-    if counted and "accepted" in lost:
-        counted.append(f"the responder had agreed to lose {Loss(**lost['accepted'])}")
+    lost: Lost = report["lost"]
+    counted = list(lost.count.details) if lost.final and lost.what == SINCE_SNAPSHOT else []
+    if lost.discarded:
+        counted += lost.discarded.details
+    if counted and lost.accepted.loss:
+        counted.append(f"the responder had agreed to lose {lost.accepted.loss}")
     details = [*(f"- {escaped(saw)}" for saw in counted), ""] if counted else []
     lines = _section("What was lost", [f"{escaped(aftercare.loss(lost))}.", "", *details])
     work = []

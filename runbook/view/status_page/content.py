@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import Any
 
@@ -90,7 +90,7 @@ def content(past: RunState, engine: AtWork | None, plan: Plan | None = None, bou
     """Return the text for the current state of a run. Without a plan, the hosts of a step are unknown."""
     tracker = Tracker(plan, of_run(past.header), bound=bound)
     messages = [("", html.clock(line["at"]), text) for line in past.lines for text in tracker.take(line)]
-    report = document.document(past.lines, past, plan)
+    report = document.contents(past.lines, past, plan)
     over = engine is None and (past.state in ENDED or past.closed or past.outdated)
     state, mood = _state(report, past, engine)
     plan_name = str(past.header.get("plan") or past.run)
@@ -114,7 +114,7 @@ def content(past: RunState, engine: AtWork | None, plan: Plan | None = None, bou
         "means": [("", _prose(said)) for said in report["outcome"]["statements"]],
         "next": list(_next(past, engine, report)),
         "findings": _findings(past),
-        "loss": [("", _prose(saw)) for saw in report["lost"]["saw"]] if _counts(report["lost"], past) else [],
+        "loss": [("", _prose(saw)) for saw in report["lost"].count.details] if _counts(report["lost"], past) else [],
         "messages": messages[: -MESSAGES - 1 : -1],
     }
     return Content({name: _printable(part) for name, part in parts.items()}, over, bool(past.repairs))
@@ -222,25 +222,25 @@ def _findings(past: RunState) -> list[Item]:
     ]
 
 
-def _counts(lost: Mapping[str, Any], past: RunState) -> bool:
+def _counts(lost: data_loss.Lost, past: RunState) -> bool:
     """Return True if the changes since the snapshot are lost, or will be if the run continues."""
     forward = past.state not in ("rolling-back", "stuck") and not past.back.number and not past.outdated
-    return lost["what"] == data_loss.SINCE_SNAPSHOT or (lost["what"] == data_loss.OPEN and forward)
+    return lost.what == data_loss.SINCE_SNAPSHOT or (lost.what == data_loss.OPEN and forward)
 
 
-def _lost(lost: Mapping[str, Any], past: RunState) -> tuple[str, str]:
+def _lost(lost: data_loss.Lost, past: RunState) -> tuple[str, str]:
     """Return what is lost, and since when."""
-    if lost["what"] == data_loss.REPAIR:
+    if lost.what == data_loss.REPAIR:
         return aftercare.headline(lost), aftercare.loss(lost)
-    if lost["what"] == data_loss.NOTHING:
+    if lost.what == data_loss.NOTHING:
         return "Nothing", "The cluster has its old data."
-    if lost["what"] == data_loss.SINCE_RESTORE:
-        times = f" from {html.clock(lost['from'])} to {html.clock(lost['to'])} UTC" if lost["from"] else ""
+    if lost.what == data_loss.SINCE_RESTORE:
+        times = f" from {html.clock(lost.served_from)} to {html.clock(lost.served_to)} UTC" if lost.served_from else ""
         return (
             "All changes",
             f"made to the restored cluster{times}, before the rollback{aftercare.discarded_objects(lost)}",
         )
     if not _counts(lost, past):
         return "Not decided", "The run is not over."
-    said = aftercare.loss({**lost, "what": data_loss.SINCE_SNAPSHOT})
-    return aftercare.headline(lost), f"if the restore completes: {said}" if lost["what"] == data_loss.OPEN else said
+    said = aftercare.loss(replace(lost, what=data_loss.SINCE_SNAPSHOT))
+    return aftercare.headline(lost), f"if the restore completes: {said}" if lost.what == data_loss.OPEN else said

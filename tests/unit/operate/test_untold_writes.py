@@ -68,3 +68,19 @@ def test_each_rollback_counts_what_it_has_discarded(desk):
     warnings = desk.type("finish", "--yes").err
     assert "30 objects" in warnings
     assert "200 objects" not in warnings
+
+
+@pytest.mark.parametrize(
+    ("count", "named"),
+    [
+        ({"failed": True, "why": "no answer"}, "m1, m2, m3"),
+        (counted(20) | {"beside": [{"hosts": ["m2"], "writes": 9}]}, "9 writes to the empty cluster on m2"),
+        ({"beside": [{"hosts": ["m3"], "writes": 9, "count": 4, "set_up": True}]}, "cluster on m3, with 4 objects"),
+    ],
+    ids=["failed", "empty", "foreign"],
+)
+def test_finish_names_writes_that_no_count_of_the_loss_has(desk, count, named):
+    disks_show(desk, count)
+    desk.restore()
+    lines = desk.type("finish", "--yes").err.splitlines()
+    assert any(named in line and "only copy" in line for line in lines)

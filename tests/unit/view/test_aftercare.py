@@ -4,15 +4,19 @@ from __future__ import annotations
 
 import json
 import re
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from runbook.model.counted_loss import Count
 from runbook.model.finding import LATER, Finding, Severity
+from runbook.model.stakes import Loss
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
 from runbook.view.report import aftercare, data_loss, document, html
 from runbook.view.report.aftercare import verified
+from runbook.view.report.data_loss import Lost
 from runbook.view.status_page.content import content
 from tests.fake.desk import Desk
 from tests.support.golden import golden
@@ -51,13 +55,17 @@ def test_a_closed_run_repeats_nothing(desk: Desk) -> None:
     assert "kube-proxy" not in said, "the run is closed"
 
 
-LOSSES: dict[str, dict[str, object]] = {
-    "nothing": {"what": "nothing"},
-    "since-restore": {"what": "since-restore"},
-    "not-counted": {"what": "since-snapshot", **SNAPSHOT, "created": None, "changed": None, "deleted": None},
-    "unchanged": {"what": "since-snapshot", **SNAPSHOT, "created": 0, "changed": 0},
-    "deleted": {"what": "since-snapshot", **SNAPSHOT, "deleted": 63},
-    "counted": {"what": "since-snapshot", **SNAPSHOT},
+def since_snapshot(loss: Loss | None, why: str = "") -> Lost:
+    return Lost(data_loss.SINCE_SNAPSHOT, Count(loss, why), taken=SNAPSHOT["taken"])
+
+
+LOSSES = {
+    "nothing": Lost("nothing"),
+    "since-restore": Lost("since-restore"),
+    "not-counted": since_snapshot(None),
+    "unchanged": since_snapshot(Loss()),
+    "deleted": since_snapshot(Loss(310, 110, 63)),
+    "counted": since_snapshot(Loss(310, 110)),
 }
 
 
@@ -69,9 +77,10 @@ def test_the_loss_in_one_sentence(case: str) -> None:
 @pytest.mark.parametrize(("created", "deleted"), [(0, 0), (4, 0), (0, 2)])
 def test_a_count_that_may_be_too_low_says_so(created: int, deleted: int) -> None:
     """The snapshot is from before an earlier restore, so revisions do not tell what changed since."""
-    counts = {"created": created, "changed": 0, "deleted": deleted, "at_least": True}
-    said = aftercare.loss({"what": data_loss.SINCE_SNAPSHOT, **SNAPSHOT, **counts})
-    assert said != aftercare.loss({"what": data_loss.SINCE_SNAPSHOT, **SNAPSHOT, **counts, "at_least": False})
+    counts = Loss(created, 0, deleted)
+    said, why = aftercare.loss(since_snapshot(counts, "earlier writes")).split("; not counted: ")
+    assert why == "earlier writes"
+    assert said != aftercare.loss(since_snapshot(counts))
     golden(said)
 
 
@@ -114,6 +123,6 @@ def test_the_pages_of_a_run(desk: Desk) -> None:
         "its clock is 9 s behind",
         "no route",
     ]
-    report = document.document(past.lines, past)
-    report["lost"] |= {"at_least": False, "created": 5}
+    report = document.contents(past.lines, past)
+    report["lost"] = replace(report["lost"], count=Count(Loss(5, 110)))
     assert "<p>5 objects created" in html.page(report)

@@ -37,7 +37,7 @@ def replacing_m2(state, up=(1, 3), more=()):
 
 def test_a_repairs_reports_say_what_was_broken():
     past = replacing_m2("complete")
-    report = html.page(document.document(past.lines, past))
+    report = html.page(document.contents(past.lines, past))
     assert "Repair of etcd" in report
     assert "Repair of etcd" in server.page(content.content(past, None))[0]
     assert "At most" not in report
@@ -47,7 +47,7 @@ def test_a_repairs_reports_say_what_was_broken():
 
 def test_a_repairs_report_keeps_a_loss_that_was_warned_of():
     past = replacing_m2("complete", more=[Finding("NewerData", "m2", Severity.WARNS, "has other writes")])
-    assert "At most the writes that only m2 had" in html.page(document.document(past.lines, past))
+    assert "At most the writes that only m2 had" in html.page(document.contents(past.lines, past))
 
 
 @pytest.mark.parametrize(

@@ -5,6 +5,7 @@ import hashlib
 import json
 import re
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -13,6 +14,8 @@ from hypothesis import strategies as st
 from selectolax.lexbor import LexborHTMLParser, LexborNode
 
 from runbook.base.text import printable
+from runbook.model.counted_loss import Count
+from runbook.model.stakes import Loss
 from runbook.model.states import RUN_STATES
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Line
@@ -29,7 +32,7 @@ def runs() -> Iterator[dict[str, dict[str, Any]]]:
     """The report document of each kind of run."""
     with pytest.MonkeyPatch.context() as patch:
         lifelike.checked(patch)
-        yield {name: make().document() for name, make in lifelike.ALL.items()}
+        yield {name: make().contents() for name, make in lifelike.ALL.items()}
 
 
 def parsed(report: dict[str, Any]) -> LexborHTMLParser:
@@ -65,22 +68,22 @@ def test_the_result_and_the_loss_of_each_kind_of_run(
     runs: dict[str, dict[str, Any]], run: str, mood: str, lost: str
 ) -> None:
     assert len(parsed(runs[run]).css(f"h1.{mood}")) == 1
-    assert runs[run]["lost"]["what"] == lost
+    assert runs[run]["lost"].what == lost
 
 
 def test_a_rollback_loses_what_was_written_between_the_outages(runs: dict[str, dict[str, Any]]) -> None:
     first, second = runs["rolled-back"]["outages"]
-    lost = runs["rolled-back"]["lost"]
+    lost = runs["rolled-back"]["lost"].document()
     assert (lost["from"], lost["to"]) == (first["to"], second["from"])
     assert len(parsed(runs["rolled-back"]).css("path.outage")) == 2
 
 
 def test_a_loss_that_was_not_counted_has_no_figures(runs: dict[str, dict[str, Any]]) -> None:
     lost = runs["plain"]["lost"]
-    unknown = parsed({**runs["plain"], "lost": {**lost, "created": None, "changed": None, "deleted": None}})
+    unknown = parsed({**runs["plain"], "lost": replace(lost, count=Count())})
     assert "2026-04-09 07:51:20 UTC" in said(unknown, ".lost strong")[0]
     assert "310" not in said(unknown, ".lost")[0]
-    none = parsed({**runs["plain"], "lost": {**lost, "created": 0, "changed": 0, "deleted": 0, "at_least": False}})
+    none = parsed({**runs["plain"], "lost": replace(lost, count=Count(Loss()))})
     assert said(none, ".lost strong") == ["Nothing"]
 
 
@@ -194,7 +197,7 @@ def test_each_state_has_a_title() -> None:
 
 
 def test_a_journal_without_a_line_has_a_page() -> None:
-    assert said(parsed(document.document([], replay([]))), "h1")
+    assert said(parsed(document.contents([], replay([]))), "h1")
 
 
 SOME = (
@@ -248,7 +251,7 @@ def test_no_text_becomes_an_element_or_an_attribute(text: str) -> None:
     text = f"x{text}y"
     plain = "z" * len(printable(text))
     hostile, harmless = (told(value) for value in (text, plain))
-    page, expected = (parsed(document.document(lines, replay(lines))) for lines in (hostile, harmless))
+    page, expected = (parsed(document.contents(lines, replay(lines))) for lines in (hostile, harmless))
     assert skeleton(page.root) == skeleton(expected.root)
     assert [node.text() for node in page.css("h1 span")] == [printable(text)]
 

@@ -73,7 +73,7 @@ def run(found, final, state="complete"):
 
 def stated(past):
     """Return the headline and the sentence, which must be the same on every screen."""
-    report, page = document.document(past.lines, past), content(past, None).parts
+    report, page = document.contents(past.lines, past), content(past, None).parts
     headline, sentence = aftercare.headline(report["lost"]), aftercare.loss(report["lost"])
     assert (page["lost"], page["lost-since"]) == (headline, sentence)
     assert f"<strong>{headline}</strong>" in html.page(report)
@@ -137,8 +137,8 @@ def test_a_newer_copy_is_named_on_every_screen(plan, member, final):
     found = checked(plan, member)
     assert place in "".join(consent.render(plan, BOUND, "", found, screen=Screen(80, 24)).splitlines()[-12:])
     past = run(found, final)
-    report = document.document(past.lines, past)
-    assert [one["source"] for one in report["lost"]["newer_copies"]] == [place]
+    report = document.contents(past.lines, past)
+    assert [one["source"] for one in report["lost"].document()["newer_copies"]] == [place]
     assert (place in stated(past), "nothing" in stated(past).lower(), place in html.page(report)) == (
         True,
         False,
