@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from runbook.base import terminal
 from runbook.base.errors import Halted, NextStep
 from runbook.base.pasting import comment
-from runbook.base.text import together
+from runbook.base.text import listed, together
 from runbook.engine.live_run import LiveRun
 from runbook.engine.probing import ask_once, ask_until
 from runbook.guidance import next_steps, run_commands
@@ -14,6 +15,7 @@ from runbook.model.events import Event
 from runbook.model.plan import Node
 from runbook.model.states import NOT_BEGUN, Verdict, View, complaint, objections
 from runbook.model.step import Effect, Result, Scope, Target
+from runbook.model.trouble import Cause
 from runbook.operate import changed_manifests, workers
 from runbook.runs.entries import HostCommand
 from runbook.runs.run_state import RunState
@@ -30,6 +32,7 @@ def sweep(live: LiveRun, *, accept: bool = False) -> None:
     targets = _to_sweep(live, past) if live.lock.begun else {}
     # Claim first: if another engine has continued the run, a rollback must still be possible.
     settled = live.executor.claim(list(targets), live.plan.timeouts.restore) if targets else {}
+    _require_own_addresses(live, settled)
     _require_serving(live, past, targets, accept=accept)
     live.journal.append(Event.FINISHING)
     results = _removed(live, past, targets, settled) if targets else {}
@@ -44,9 +47,41 @@ def sweep(live: LiveRun, *, accept: bool = False) -> None:
             reference="removal-incomplete",
             **after,
         )
+    if past.closed:
+        _warn_of_missing_directories(live, targets)
     pending = [] if past.closed else [name for name in past.absent if past.holds(name)]
     without = dict.fromkeys(pending, "absent") | left
     live.journal.append(Event.CLOSED, {"without": without} if without else {})
+
+
+def _require_own_addresses(live: LiveRun, settled: Mapping[str, Result]) -> None:
+    """Raises Halted if an address leads to another node. Only the run's directory there shows that, so it must stay."""
+    misled = {}
+    for host, result in settled.items():
+        if result.trouble and result.trouble.cause is Cause.OTHER_NODE:
+            misled[host] = complaint(result)
+    if not misled:
+        return
+    hosts = listed(misled)
+    note = f"FILE: a copy of the plan with the own address of {hosts}, even if that host is gone"
+    raise Halted(
+        f"the run's files cannot be removed: {'; '.join(together(misled.items()))}",
+        reference="removal-incomplete",
+        true="nothing was removed just now",
+        means=f"once the other node is clean, {hosts} would seem clean too, although the run's files stay there",
+        next=(NextStep(f"runbook resume {live.bound.run} --plan FILE", note), f"runbook finish {live.bound.run}"),
+    )
+
+
+def _warn_of_missing_directories(live: LiveRun, targets: Mapping[str, Target]) -> None:
+    """After a `finish`, nothing tells a host that was installed anew from another node behind the same address."""
+    for name in sorted(live.executor.hosts_without_run_dir & targets.keys()):
+        n = targets[name]
+        terminal.warn(
+            f"{n.place.host} has no directory of this run, so nothing was removed for {name}. If that address leads to "
+            f"another machine, {name} may still have every Secret: remove {n.run_dir} there by hand, and the hidden "
+            "directories with the run's name in etcd's data directory."
+        )
 
 
 def _to_sweep(live: LiveRun, past: RunState) -> dict[str, Target]:
