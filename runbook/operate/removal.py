@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Mapping, Sequence
 
-from runbook.base import terminal
 from runbook.base.errors import Halted, NextStep
 from runbook.base.pasting import comment
 from runbook.base.text import listed, together
@@ -33,6 +33,8 @@ def sweep(live: LiveRun, *, accept: bool = False) -> None:
     # Claim first: if another engine has continued the run, a rollback must still be possible.
     settled = live.executor.claim(list(targets), live.plan.timeouts.restore) if targets else {}
     _require_own_addresses(live, settled)
+    if past.closed:
+        _warn_of_missing_directories(live, targets)
     _require_serving(live, past, targets, accept=accept)
     live.journal.append(Event.FINISHING)
     results = _removed(live, past, targets, settled) if targets else {}
@@ -47,8 +49,6 @@ def sweep(live: LiveRun, *, accept: bool = False) -> None:
             reference="removal-incomplete",
             **after,
         )
-    if past.closed:
-        _warn_of_missing_directories(live, targets)
     pending = [] if past.closed else [name for name in past.absent if past.holds(name)]
     without = dict.fromkeys(pending, "absent") | left
     live.journal.append(Event.CLOSED, {"without": without} if without else {})
@@ -77,10 +77,11 @@ def _warn_of_missing_directories(live: LiveRun, targets: Mapping[str, Target]) -
     """After a `finish`, nothing tells a host that was installed anew from another node behind the same address."""
     for name in sorted(live.executor.hosts_without_run_dir & targets.keys()):
         n = targets[name]
-        terminal.warn(
+        print(
             f"{n.place.host} has no directory of this run, so nothing was removed for {name}. If that address leads to "
             f"another machine, {name} may still have every Secret: remove {n.run_dir} there by hand, and the hidden "
-            "directories with the run's name in etcd's data directory."
+            "directories with the run's name in etcd's data directory.",
+            file=sys.stderr,
         )
 
 

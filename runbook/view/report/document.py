@@ -42,8 +42,12 @@ COMPACTED = "older revisions are compacted, so watches must start again"
 
 def document(lines: Sequence[Line], past: RunState, plan: Plan | None = None) -> dict[str, Any]:
     """Return the report for programs. The plan adds exact paths on the hosts, and the steps to do by hand."""
-    report = contents(lines, past, plan)
-    return report | {"lost": report["lost"].document(), "stakes": stakes.last_seen(past).stored()}
+    return for_programs(contents(lines, past, plan))
+
+
+def for_programs(report: dict[str, Any]) -> dict[str, Any]:
+    """Return the report's contents as JSON's values."""
+    return report | {"lost": report["lost"].document(), "stakes": report["stakes"].stored()}
 
 
 def contents(lines: Sequence[Line], past: RunState, plan: Plan | None = None) -> dict[str, Any]:
@@ -87,6 +91,7 @@ def contents(lines: Sequence[Line], past: RunState, plan: Plan | None = None) ->
             _pick(entry, "at", "check", "severity", "host", "saw", "do") for entry in past.entries(CheckResult)
         ],
         "lost": lost(past),
+        "stakes": stakes.last_seen(past),
         "failures": _failures(work.commands),
         "accepted_manifests": [dict(accepted) for accepted in past.manifests],
         "proof": proof(past, plan),

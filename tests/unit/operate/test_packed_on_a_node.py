@@ -53,7 +53,7 @@ def test_it_is_unpacked_for_the_run_and_again_for_its_resume(plan, tmp_path):
 
     (file := tmp_path / "plan.yaml").write_bytes(plan.text)
     header |= {"plan_base": str(tmp_path), "plan_sha256": hashlib.sha256(plan.text).hexdigest()}
-    past = RunState(header=header | {"snapshot_sha256": SHA256})
+    past = RunState(effects={}, header=header | {"snapshot_sha256": SHA256})
     resumed, _ = approved_plan.bound_plan(SimpleNamespace(id="r", plan_path=file), past, "")
     for one in (resumed, approved_plan.newer_settings(resumed, file, past)):
         with snapshot_supply.Supply(past, SHA256, "") as supply:

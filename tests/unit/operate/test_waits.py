@@ -158,7 +158,7 @@ def test_each_wait_with_each_change(desk, wait, change, where):
     assert all("kube-apiserver" in host.containers for host in desk.world.hosts.values())
     assert len(cluster.prompts) == cluster.agrees + (code == 2)
     if change == "new writes" and where == "terminal":
-        assert cluster.prompts[-1].count("70 configmaps" if "rollback" in wait.__name__ else "70 objects") == 1
+        assert cluster.prompts[-1].count("70 created" if "rollback" in wait.__name__ else "70 objects") == 1
     elif change == "new writes":
         assert "70 objects" in " ".join(typed.err.split())
     if code == 2 and journals:

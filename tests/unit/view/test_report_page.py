@@ -258,4 +258,5 @@ def test_no_text_becomes_an_element_or_an_attribute(text: str) -> None:
 
 def test_the_document_is_json(runs: dict[str, dict[str, Any]]) -> None:
     for report in runs.values():
-        assert json.loads(json.dumps(report)) == report
+        plain = document.for_programs(report)
+        assert json.loads(json.dumps(plain)) == plain
