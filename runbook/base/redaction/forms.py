@@ -116,6 +116,8 @@ _ACCESS = (
 )
 _SAID = r"(?!(?:authentications?|authorization|credentials?|tokens?|constraints?|information|configuration)\b)"
 
+_NO_PADDING = r"""(?!(?<=[a-z0-9+/]{40})pw==?["\\])"""
+"""A journal's keys and signatures are in base64, and may happen to end in `/pw=`."""
 _KEY_ENCODED = r"(LS0tLS1CRUdJTi[A-Za-z0-9+/=]+(?:\s+[A-Za-z0-9+/=]{40,})*)"
 _LOGIN = r"""((?<=[a-zA-Z0-9])://[^\s/:@"'<>]*:)(?!\d{1,5}[/,?#\s"'])(?P<v>[^\s"'<>]+)"""
 _SIGNED = r"""(?i)((?:[?&]sig|x-amz-(?:signature|credential|security-token)|x-goog-signature)=)[^\s&"'<>]+"""
@@ -210,7 +212,12 @@ LINE_FORMS = (
     Form("named value", ("auth_pass",), r"(\bauth_pass[ \t]+)\S+"),
     Form("named value", ("stats",), r"(\bstats[ \t]+auth[ \t]+[^\s:]{1,128}:)\S+"),
     Form("named value", ("psk",), r"""(\bPSK[ \t]+["'])[^"']+"""),
-    Form("named value", ("pw",), rf"""(?i)((?<![\w-])(?:bind)?pw\\*["']?[ \t]*[:=][ \t]*)(?P<v>{VALUE})""", _value),
+    Form(
+        "named value",
+        ("pw",),
+        rf"""(?i)({_NO_PADDING}(?<![\w-])(?:bind)?pw\\*["']?[ \t]*[:=][ \t]*)(?P<v>{VALUE})""",
+        _value,
+    ),
 )
 """Applied line by line, and only to lines with a hint: these patterns can start in many places, so they are slow."""
 

@@ -493,3 +493,9 @@ def test_no_text_takes_longer_than_its_length(unit: str, before: str) -> None:
 
 def test_a_short_slack_webhook_is_masked() -> None:
     assert "SEKRET" not in redact("curl https://hooks.slack.com/services/T0/B0/SEKRET")
+
+
+@pytest.mark.parametrize("value", ["A" * 40 + "/pw=", "A" * 83 + "+Pw=="])
+def test_base64_that_ends_like_a_name_stays(value: str) -> None:
+    line = f'{{"sig":"{value}","seq":1}}'
+    assert masked(line)[0] == line
