@@ -203,7 +203,7 @@ def test_a_step_that_leaves_a_file_behind_fails_its_test(copy: Copy) -> None:
 
 def examples() -> list[str]:
     """The Python texts of the recipe for a step."""
-    recipe = PAGE.read_text().partition("### Add a step")[2]
+    recipe = PAGE.read_text().partition("### Add a step")[2].partition("\n### ")[0]
     return [part.partition("```")[0] for part in recipe.split("```python\n")[1:]]
 
 

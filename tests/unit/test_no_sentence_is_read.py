@@ -25,7 +25,7 @@ READERS = {
     "survey/logs.py": "etcd and Kubernetes",
     "cluster/admission.py": "kube-apiserver",
     "survey/collectors/api.py": "kubectl",
-    "cluster/member_view.py": "etcd",
+    "cluster/etcd.py": "etcd",
     "diagnose/collect.py": "the mark that a script leaves where it cuts a log",
     "discovery/snapshot_argument.py": "stat",
     "discovery/stored_nodes.py": "stat",

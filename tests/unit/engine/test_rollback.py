@@ -133,7 +133,7 @@ def test_authentication_in_the_snapshot_is_named() -> None:
     for why in ("etcdserver: permission denied", "rpc error: code = Unknown desc = auth: user not found"):
         for question in same_data_everywhere(n).questions:
             said = str(question.judge(Result(1, err=f'{{"level":"warn"}}\nError: {why}\n')))
-            assert "`etcdctl --user root auth disable`" in said
+            assert "--user=root auth disable" in said
 
 
 def deciding(life: Life, *, keep: bool | None = None) -> str:

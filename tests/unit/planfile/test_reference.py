@@ -73,6 +73,7 @@ def test_every_key_is_there_once(kind: str) -> None:
 
 
 NEWER = "spec.snapshot.newerCopies[]"
+STEP = "spec.steps[]"
 
 
 def loaded(tmp_path: Path, kind: str, key: str = "", value: object = None, within: str = "") -> object:
@@ -86,6 +87,9 @@ def loaded(tmp_path: Path, kind: str, key: str = "", value: object = None, withi
         plan["spec"]["restore"] = {"freshHosts": {"endpoint": "a:1", "oldEndpoint": "a:1", "files": ["/etc/x"]}}
     if NEWER in key + within:
         plan["spec"]["snapshot"] = {**plan["spec"]["snapshot"], "newerCopies": [{"source": "host://m1/etcd.db"}]}
+    if STEP in key + within:
+        content = {"pause": "ask"} if (key or within) == f"{STEP}.run" else {"run": "true"}
+        plan["spec"]["steps"] = [{"name": "tell", "at": "before-outage", **content}]
     if key:
         at = plan
         *parents, last = key.replace("[]", ".0").split(".")
@@ -111,7 +115,7 @@ def test_the_defaults_are_those_of_the_program(kind: str, tmp_path: Path) -> Non
     plain = loaded(tmp_path, kind)
 
     def without(key: Key) -> object:
-        has_parent = any(parent in key.path for parent in (API_HOST, FRESH, NEWER))
+        has_parent = any(parent in key.path for parent in (API_HOST, FRESH, NEWER, STEP))
         return loaded(tmp_path, kind, within=key.path) if has_parent else plain
 
     def default(key: Key) -> object:
