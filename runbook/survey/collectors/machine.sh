@@ -6,6 +6,7 @@ echo "now $(date +%s.%N)"
 echo "hostname $(uname -n)"
 ! command -v ip > /dev/null || must ip -o addr show |
   must sed -n -e '/ kube-ipvs0 /d' -e '/ scope link /d' -e 's/.* inet6* \([^ /]*\).*/address \1/p'
+# shellcheck disable=SC2016 # awk has its own $1
 [ ! -r /etc/keepalived/keepalived.conf ] || must awk '{ sub(/[#!].*/, "") }
   sub(/.*virtual_ipaddress[a-z_]*/, "") { inside = 1 }
   inside { inside = !sub(/[}].*/, ""); gsub("[{/]", " "); if (NF) print "keepalived", $1 }' /etc/keepalived/keepalived.conf
