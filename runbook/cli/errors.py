@@ -104,7 +104,8 @@ def fail(error: RunbookError, words: Sequence[str]) -> NoReturn:
         error.true, error.means = "nothing was changed, and no host was contacted", "a plan with errors is not used"
         error.next = tuple(dict.fromkeys(map(_after_fixing, files)))
     screen = Screen.current()
-    click.echo(coloured(visible(error.text(screen, "" if files else "Error: ")), sys.stderr), err=True)
+    label = "" if files or error.reference == "paused" else "Error: "  # a pause is what the plan asks for
+    click.echo(coloured(visible(error.text(screen, label)), sys.stderr), err=True)
     _end(error, words)
 
 
