@@ -60,7 +60,10 @@ def count_discarded(plan: Plan, bound: RunInputs, past: RunState, hosts: Hosts) 
     with suppress(RunbookError):
         began = restored_revision(hosts, members, past.back, plan.restore.cluster.bump_revision)
         running = []
-        for (answer,) in hosts.ask({n.name: [listing(n)] for n in members}).values():
+        answers = [answer for (answer,) in hosts.ask({n.name: [listing(n)] for n in members}).values()]
+        if all(answer.unknown for answer in answers):  # silence does not show that etcd is down
+            return DiscardedWrites()
+        for answer in answers:
             member = living(answer) if answer.ok else None
             if member and member.revision:
                 running.append(member)

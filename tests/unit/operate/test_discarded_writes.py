@@ -41,3 +41,8 @@ def test_the_writes(listing: str, back: Generation, began: int) -> None:
 
 def test_each_case_has_its_own_words() -> None:
     assert len({writes.words() for writes in CASES.values()}) == len(CASES)
+
+
+def test_silent_hosts_do_not_show_that_etcd_is_down() -> None:
+    hosts = SimpleNamespace(ask=lambda asks: {host: [Result(None)] * len(asks[host]) for host in asks})
+    assert count_discarded(plan(), BOUND, RunState(PROCEDURE.effects), hosts).service is None
