@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from runbook.checks.preflight.workers import Workers
+from runbook.guidance.before_the_run import had_no_data
 from runbook.model.check import CheckStep
 from runbook.model.events import Event
 from runbook.model.generation import FORWARD, Generation
@@ -33,10 +34,11 @@ State = tuple[str, str, str]
 """A host's state: the step that leads to it, or ""; its text; what is kept from before, or ""."""
 
 
-def worded(said: str, back: Generation = FORWARD) -> str:
+def worded(said: str, back: Generation = FORWARD, *, has_old_data: bool = True) -> str:
     """Fill in which data this generation puts in place, and which it keeps."""
     new, kept = back.incoming, back.outgoing
-    return said.format(new=new, kept=kept)
+    aside = f"the {kept} data is kept next to it" if has_old_data else "there was no old data to keep"
+    return said.format(new=new, kept=kept, aside=aside)
 
 
 @dataclass
@@ -76,6 +78,7 @@ def gather(lines: Sequence[Line], past: RunState) -> dict[str, Fact]:
     procedure = of_run(past.header)
     only = dict.fromkeys(past.etcd_only, ETCD) | dict.fromkeys(past.api_hosts, API_SERVER)
     reader = _Reader(procedure, {name: Fact() for name in names}, only, past.header.get("workers", ()))
+    reader.has_old_data = not had_no_data(past)
     for line in lines:
         reader.take(entry_of(line))
     facts = reader.facts
@@ -113,6 +116,7 @@ class _Reader:
     ) -> None:
         self.only, self.workers = only, set(workers)
         self.procedure, self.facts, self.back, self.undoing = procedure, facts, FORWARD, False
+        self.has_old_data = True
         self.own_steps = {step.id() for step in procedure.steps if step.on is Scope.PLAN}
         self.before: list[tuple[Generation, dict[str, Fact]]] = []
 
@@ -162,7 +166,9 @@ class _Reader:
             # What a check leaves behind describes the control plane, not a worker.
             if verdict == "yes" and not (host in self.workers and isinstance(self.procedure.find(step), CheckStep)):
                 undone = to in (StepState.UNDONE, StepState.STUCK)
-                fact.become((before if undone else after)(step, self.procedure, self.back, self.only.get(host, "")))
+                state_of = before if undone else after
+                service = self.only.get(host, "")
+                fact.become(state_of(step, self.procedure, self.back, service, has_old_data=self.has_old_data))
                 fact.begun = ""
             reason = why or ("no answer" if fact.silent else "not done")
             fact.amiss = f"{step}: {reason}" if verdict in ("no", "unknown") else ""
@@ -227,16 +233,17 @@ def _take_removal(entry: HostCommand, fact: Fact) -> None:
     fact.at, fact.amiss = entry.at, ""
 
 
-def after(step: str, procedure: Procedure, back: Generation, only: str = "") -> State:
+def after(step: str, procedure: Procedure, back: Generation, only: str = "", *, has_old_data: bool = True) -> State:
     """The state of a host on which the step is done. ``only``: its service, if etcd is external."""
     found = procedure.find(step)
     if not found:
         return step, f"{step} done", ""
     said = found.after_alone if only and found.after_alone else found.after
-    return step, worded(said, back), "" if only == API_SERVER else worded(found.keeps, back)
+    keeps = "" if only == API_SERVER else worded(found.keeps, back, has_old_data=has_old_data)
+    return step, worded(said, back, has_old_data=has_old_data), keeps
 
 
-def before(step: str, procedure: Procedure, back: Generation, only: str = "") -> State:
+def before(step: str, procedure: Procedure, back: Generation, only: str = "", *, has_old_data: bool = True) -> State:
     """The state of a host on which the step was undone: the same as after the step before it."""
     order = [one for one in procedure.steps_of(back) if one.on not in (Scope.WORKERS, Scope.PLAN)]
     order = [one for one in order if not only or one.service in ("", only)]
@@ -248,4 +255,6 @@ def before(step: str, procedure: Procedure, back: Generation, only: str = "") ->
         return "", order[index].after_undo or "the repair was taken back as far as possible", ""
     if Effect.MAKES_SNAPSHOT in order[index].effects:
         return "", worded("the {kept} cluster is the same as before this rollback", back), ""
-    return after(ids[index - 1], procedure, back, only) if index else ("", OLD_AND_WHOLE, "")
+    if not index:
+        return "", OLD_AND_WHOLE, ""
+    return after(ids[index - 1], procedure, back, only, has_old_data=has_old_data)

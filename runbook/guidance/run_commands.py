@@ -257,11 +257,11 @@ def back(past: RunState, run: str) -> NextStep:
     if past.served or past.back.number:
         thrown = "back to the old data: discards writes since the restore"
         return NextStep(f"runbook rollback {run} --discard-writes", thrown)
-    return (
-        NextStep(f"runbook rollback {run}", "back to the old data")
-        if past.began(Effect.BEGINS_OUTAGE)
-        else (NextStep(f"runbook rollback {run}", "removes the prepared files"))
-    )
+    if not past.began(Effect.BEGINS_OUTAGE):
+        return NextStep(f"runbook rollback {run}", "removes the prepared files")
+    if had_no_data(past):
+        return NextStep(f"runbook rollback {run}", "undoes the run, which leaves etcd without data again")
+    return NextStep(f"runbook rollback {run}", "back to the old data")
 
 
 # The commands that suspend an admission webhook which has halted a restore on new machines.

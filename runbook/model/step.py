@@ -387,6 +387,7 @@ class Step(ABC):
 
     ``{new}`` is the data that the steps put in place, ``{kept}`` the data from before. The text describes finished
     actions, never that something serves now: that is only known for the time of the host's last answer.
+    ``{aside}`` says that the data from before is kept, or that there was none.
     """
     after_alone: ClassVar[str] = ""
     """The same for a host that has only etcd or only an API server, if ``after`` speaks of the other too."""

@@ -4,7 +4,7 @@ import pytest
 
 from runbook.base.errors import Halted
 from runbook.base.layout import Screen
-from runbook.guidance import explanation, findings, run_commands
+from runbook.guidance import explanation, findings, host_facts, run_commands
 from runbook.guidance.before_the_run import had_no_data
 from runbook.model.finding import DEAD_WORKER, NO_OLD_DATA, NO_WAY_BACK, Finding, Severity
 from runbook.model.reason import NOT_DONE, Reason
@@ -15,6 +15,7 @@ from runbook.procedures.replay import replay
 from runbook.view.report import document, html
 from runbook.view.status_page import content, server
 from tests.support import healthy_cluster
+from tests.support.golden import golden
 from tests.support.repair_plans import plan
 from tests.unit.checks.test_repair_quorum import quorum_findings, serving, status
 from tests.unit.guidance.test_next_steps import HEADER, line, step
@@ -85,6 +86,13 @@ def test_many_dead_workers_share_a_warning(count, warnings):
     groups = findings.grouped(found)
     assert len(groups) == warnings
     assert {host for group in groups for host in group.hosts} == {*names, "odd"}
+
+
+def test_no_old_data_is_called_kept():
+    bare = [journalled(Finding("DataDirectory", h, Severity.WARNS, "", data=NO_OLD_DATA)) for h in HEADER["nodes"]]
+    swapped = line("step", 9, step="SwapData", to="DONE", trigger="proceed", saw={"m1": "yes"}, **{"from": "ACTING"})
+    lines = [line("run", 0, **HEADER), *bare, swapped]
+    golden(host_facts.gather(lines, replay(lines))["m1"])
 
 
 def test_one_host_with_old_data_is_a_way_back():

@@ -132,10 +132,8 @@ class SwapData(Step, id="SwapData"):
     phase, service = Phase.OUTAGE, ETCD
     effects = (Effect.REPLACES_DATA,)
     lasts = ("done",)
-    after = (
-        "the control plane was stopped; etcd's data directory has the {new} data; the {kept} data is kept next to it"
-    )
-    after_alone = "etcd was stopped; its data directory has the {new} data; the {kept} data is kept next to it"
+    after = "the control plane was stopped; etcd's data directory has the {new} data; {aside}"
+    after_alone = "etcd was stopped; its data directory has the {new} data; {aside}"
     doing = "runbook was swapping the data"
     undoing = "runbook was swapping the data back"
 
@@ -180,7 +178,7 @@ class StartEtcd(Step, id="StartEtcd"):
     mends = RESTORED_ALARM
     lasts = ("done",)
     after = "etcd was started with the {new} data and verified on all members; the API server is stopped"
-    after_alone = "etcd was started with the {new} data and verified on all members; the {kept} data is kept next to it"
+    after_alone = "etcd was started with the {new} data and verified on all members; {aside}"
     doing = "runbook was starting etcd with the {new} data"
     undoing = "runbook was stopping etcd"
 
@@ -277,7 +275,7 @@ class StartControllers(Step, id="StartControllers"):
     lasts = ("done",)
     after = "the control plane was started with the {new} data"
     after_alone = "the API server and the controllers were started"
-    keeps = "the {kept} data is kept next to it"
+    keeps = "{aside}"
     doing = "runbook was starting the controllers"
     undoing = "runbook was stopping the controllers"
 

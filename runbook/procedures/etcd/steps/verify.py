@@ -21,7 +21,7 @@ class RestartKubelets(Step, id="RestartKubelets"):
     phase, service = Phase.VERIFY, API_SERVER
     effects = (Effect.REFRESHES,)
     after = "the control plane was started with the {new} data, and the kubelet was restarted"
-    keeps = "the {kept} data is kept next to it"
+    keeps = "{aside}"
     doing = "runbook was restarting the kubelet"
 
     def do(self, n: Target) -> Sequence[Action]:
@@ -58,7 +58,7 @@ class VerifyCluster(CheckStep, id="VerifyCluster"):
     phase, checks = Phase.VERIFY, check_lists.VERIFY
     effects = (Effect.VERIFIES,)
     after = "the {new} cluster was verified"
-    keeps = "the {kept} data is kept next to it"
+    keeps = "{aside}"
 
 
 VERIFY: tuple[Step, ...] = (
