@@ -70,6 +70,7 @@ def ssh_command(place: Node | Worker, *words: str) -> str:
         "-o": known_hosts_option(ssh.known_hosts_file) if own_file else "",
         "-J": ssh.jump or "",
     }
+    is_editor = words[:1] == ("vi",)
     words = as_root(ssh, words)
     there = shlex.join(words)
     # ssh joins its arguments with spaces for the remote shell, so anything quoted there must be quoted here again.
@@ -77,7 +78,7 @@ def ssh_command(place: Node | Worker, *words: str) -> str:
     if _PATH in there and not re.search(r'["`\\!]', there):  # the same, but easier to read
         command = '"' + there.replace("$", r"\$") + '"'
     given = [word for flag, value in options.items() if value for word in (flag, value)]
-    if wants_password(ssh.user, place.host):
+    if is_editor or wants_password(ssh.user, place.host):
         given.append("-t")
     return f"{shlex.join(['ssh', *given, f'{ssh.user}@{place.host}'])} {command}"
 

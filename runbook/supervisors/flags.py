@@ -8,6 +8,7 @@ both are set. With a configuration file, it ignores all other flags and all vari
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
@@ -57,6 +58,19 @@ v2-deprecation wal-dir warning-apply-duration warning-unary-request-duration wat
 """
 ETCD_VALUES = frozenset(_ETCD_VALUES.split())
 """etcd's other flags, which take a value. For a flag in neither list, the next word decides."""
+_ETCD_NUMBERS = """
+auth-token-ttl backend-batch-limit bcrypt-cost compaction-batch-limit election-timeout heartbeat-interval
+max-concurrent-streams max-learners max-request-bytes max-snapshots max-txn-ops max-wals quota-backend-bytes
+self-signed-cert-validity snapshot-catchup-entries snapshot-count
+"""
+_ETCD_DURATIONS = """
+backend-batch-interval compact-hash-check-time compaction-sleep-interval corrupt-check-time downgrade-check-time
+grpc-keepalive-interval grpc-keepalive-min-time grpc-keepalive-timeout raft-read-timeout raft-write-timeout
+warning-apply-duration warning-unary-request-duration watch-progress-notify-interval
+"""
+_NUMBER = re.compile(r"(?i)[-+]?(?:0x[0-9a-f_]+|(?:0[ob])?[0-9_]+)")
+_DURATION = re.compile(r"[-+]?(?:0|(?:[0-9.]+(?:[nu\u00b5\u03bcm]?s|m|h))+)")
+_WITH_A_UNIT = re.compile(r"[0-9.]+ ?(?:[kKMGT]i?B?|m?s)")
 KUBERNETES_LISTS = frozenset({"authorization-mode", "etcd-servers", "etcd-servers-overrides"})
 """Lists: pflag concatenates repeated ones; for other flags the last one counts."""
 _KUBERNETES_VALUES = """
@@ -160,7 +174,24 @@ def etcd_settings(words: Sequence[Word], variables: Mapping[str, Word], config: 
         it = r.found[name]
         if not it.filled and it.value not in TRUE | FALSE:
             r.refuses(f"{it.by} is {it.value[:80]!r}, neither true nor false")
+    for name, setting in r.found.items():
+        wanted = _wanted_form(name, setting.value, in_file=bool(file))
+        if wanted and not setting.filled:
+            r.refuses(f"{setting.by} is {setting.value[:80]!r}, which is not {wanted}")
     return Settings(r.found, tuple(r.faults))
+
+
+def _wanted_form(name: str, value: str, *, in_file: bool) -> str:
+    """Return what the value has to be if etcd certainly cannot parse it; else "". YAML has more forms of a number."""
+    if name not in ETCD_VALUES or "$" in value:
+        return ""
+    name = name.removeprefix("experimental-")
+    if name in _ETCD_NUMBERS.split():
+        is_wrong = _WITH_A_UNIT.fullmatch(value) if in_file else not _NUMBER.fullmatch(value)
+        return "a plain number" if is_wrong else ""
+    if name in _ETCD_DURATIONS.split() and not in_file and not _DURATION.fullmatch(value):
+        return "a duration such as 5s"
+    return ""
 
 
 def _etcd_value(r: _Reader, name: str, by: str) -> Word | None:

@@ -175,7 +175,8 @@ class Bump(Surveyed, id="Bump"):
     def _unknown(self, snapshot: int, restored: int, living: int | None, safe: int) -> Finding:
         """Judge without a usable revision: no etcd answers, or etcd started empty after the data was lost."""
         if restored >= safe - FRESH:
-            return self.ok("", f"the restored revision {restored} is above any that the cluster can have reached")
+            saw = f"the restored revision {restored} is above any that the cluster can have reached"
+            return self.ok("", f"{saw}, unless this bump has been used before")
         why = "no host reports etcd's current revision"
         if living is not None:
             why = (

@@ -16,3 +16,4 @@ finds:
 - host: m2
   severity: blocks
   saw: --client-cert-allowed-cn
+also: [etcd-flags]
