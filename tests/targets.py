@@ -36,6 +36,7 @@ The files start in this order: a long story that started last would leave a core
 COSTLY: Named = {
     "compat/test_builds": (ALL,),
     "damage/test_sweep": (ALL,),
+    "demo/test_mac": (ALL,),
     "stores/test_trouble": (ALL,),
     "unit/backup/test_suspect_snapshots": ("what_is_suspect",),
     "unit/engine/test_api_hosts": ("a_sample_of",),
