@@ -35,7 +35,7 @@ spec:
     identityFile: ""            # file on your machine that decrypts the snapshot: age identities, or an SSH private
                                 # key; RUNBOOK_AGE_IDENTITY overrides it; default: none
     # Triage lists the copies with writes that this source lacks, and the run names them:
-    # newerCopies: [{source: "host://m2/var/backups/etcd.db", revision: 4711, lastWrite: "2026-04-09T15:00:00Z"}]
+    # newerCopies: [{source: "host://m2/var/backups/etcd.db", revision: 4711, lastWrite: "2026-04-09T15:00:00Z", otherCluster: false}]
 
   cluster:
     token: $RUN                 # the run ID: different for each run, so that old and new members never mix

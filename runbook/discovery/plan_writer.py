@@ -236,7 +236,12 @@ def _newer_copies(copies: Sequence[NewerCopy]) -> Noted:
         place = one_line(one.source)
         if line(place):
             place = f"{place[:200]}…{place[-200:]}"
-        known = {"source": place, "revision": one.revision, "lastWrite": one.last_write}
+        known = {
+            "source": place,
+            "revision": one.revision,
+            "lastWrite": one.last_write,
+            "otherCluster": one.other_cluster,
+        }
         entries.append({key: value for key, value in known.items() if value})
     more = f"; so do {len(copies) - len(entries)} more" if len(copies) > len(entries) else ""
     return Noted(entries, [f"these have writes that this restore loses{more}"])

@@ -12,12 +12,13 @@ from pathlib import Path
 from runbook.base.errors import RunbookError
 from runbook.base.text import listed
 from runbook.checks.preflight.etcd_tools import lacks, version_of
-from runbook.checks.preflight.revision_bump import beyond, enough, rounded
+from runbook.checks.preflight.revision_bump import beyond, enough
 from runbook.cluster import etcd_versions
 from runbook.cluster.tested_versions import older
 from runbook.cluster.tools import ETCD_TOOLS, found, in_directory
 from runbook.discovery.draft import Draft
 from runbook.discovery.surveying import fingerprints_of
+from runbook.model.generation import rounded
 from runbook.planfile import formats
 from runbook.planfile.load import load_backup
 from runbook.stores import cluster_names

@@ -101,7 +101,7 @@ def obtain(drill: Drill, store: Store, keys: list[Any], directory: Path, record:
             record.note(
                 "leases",
                 "warned",
-                f"the newest Lease is {duration(idle)} older than the snapshot: was this etcd in use?",
+                f"the Leases were last renewed {duration(idle)} before the snapshot: was this etcd in use?",
             )
         record.snapshot["taken"] = rfc3339(taken)
         record.rpo = max(0, round((record.began - (newest or taken)).total_seconds()))

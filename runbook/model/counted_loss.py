@@ -87,7 +87,8 @@ def newer_copies_in(figures: Mapping[str, Any]) -> list[NewerCopy]:
     copies = []
     for copy in map(_mapping, _list(figures.get("newer_copies"))):
         revision = _number(copy.get("revision"))
-        copies.append(NewerCopy(str(copy.get("source", "")), revision, str(copy.get("last_write", ""))))
+        last_write = str(copy.get("last_write", ""))
+        copies.append(NewerCopy(str(copy.get("source", "")), revision, last_write, copy.get("other_cluster") is True))
     return copies
 
 

@@ -23,6 +23,9 @@ OLD, RESTORED = "old", "restored"
 MARGIN = 1_000_000_000
 """Revisions to add above the highest known one. etcd's documentation estimates a week at 1,500 writes a second."""
 
+BUMP_UNIT = 1_000_000
+"""runbook bumps by whole millions, so that the restored data shows the revision of its source."""
+
 HIGHEST = 2**62
 """The highest revision that is accepted from a host. No cluster reaches it by writes, and data restored above it would
 soon run out of revisions, because etcd counts in 64 bits."""
@@ -86,6 +89,11 @@ class Generation:
 
 FORWARD = Generation()
 """The restore that the plan asks for."""
+
+
+def rounded(bump: int) -> int:
+    """Round a bump up to whole millions."""
+    return -(-bump // BUMP_UNIT) * BUMP_UNIT
 
 
 def tag(run: str, number: int) -> str:

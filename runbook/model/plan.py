@@ -255,6 +255,7 @@ class NewerCopy:
     revision: int = 0
     last_write: str = ""
     """A time such as 2026-04-09T14:00:00Z."""
+    other_cluster: bool = False
 
 
 @dataclass(frozen=True)

@@ -57,7 +57,7 @@ FORMS: Forms = {
         when_set="member_dir salvage accepts_unprotected",
         left_out="decrypt",
     ),
-    model.NewerCopy: Form("source revision last_write"),
+    model.NewerCopy: Form("source revision last_write", when_set="other_cluster"),
     model.Cluster: Form("token bump_revision mark_compacted", left_out="bump_may_grow"),
     model.FreshHosts: Form("endpoint old_endpoint files remove_nodes old_servers taint"),
     model.Move: Form("node old_address"),

@@ -16,7 +16,7 @@ from runbook.etcd_files.wal.writes import Uncertain
 from runbook.members.recovery.election import Election
 from runbook.members.remote_reader import Unanswered, Unreadable
 from runbook.model.events import Event
-from runbook.model.generation import HIGHEST, MARGIN, OLD
+from runbook.model.generation import HIGHEST, MARGIN, OLD, rounded
 from runbook.model.states import FINISHED
 from runbook.model.step import Effect, Step, Target
 from runbook.operate import rollback_source
@@ -195,7 +195,7 @@ class RollbackData(Generations):
         begun = self._begun()
         self._not_older(made.revision, begun)
         target = self._highest(begun) + MARGIN
-        bump = max(MARGIN, target - made.revision)
+        bump = max(MARGIN, rounded(target - made.revision))
         figures = {"sha256": made.sha256, "revision": made.revision, "bump": bump, "token": live.back.token}
         live.journal.append(Event.GENERATION, figures)
         live.learned()

@@ -10,15 +10,30 @@ from runbook.base.text import listed
 from runbook.etcd_files.changes import FIRST, some
 from runbook.model.plan import RestorePlan
 
+_DOUBT = "perhaps of another cluster"
+
 
 def of_plan(plan: RestorePlan) -> list[dict[str, Any]]:
     """Return the copies, except one that has since been made the plan's source."""
     return [asdict(one) for one in plan.newer_copies if one.source != plan.snapshot.source]
 
 
+def place(source: str, *, other_cluster: bool) -> str:
+    """Name one copy."""
+    return f"{source} ({_DOUBT})" if other_cluster else source
+
+
+def advice(copies: Sequence[Mapping[str, Any]]) -> str:
+    """Say how to keep their writes."""
+    if any(map(_is_doubtful, copies)):
+        return "if you need them, and that copy is of this cluster, restore it instead"
+    return "if you need them, restore that copy instead"
+
+
 def places(copies: Sequence[Mapping[str, Any]]) -> str:
     """Name the best copy, and count the others."""
-    return some({"count": len(copies), "names": [one["source"] for one in copies]}, 1)
+    names = [place(copy["source"], other_cluster=_is_doubtful(copy)) for copy in copies]
+    return some({"count": len(copies), "names": names}, 1)
 
 
 def writes_in(copies: Sequence[Mapping[str, Any]]) -> str:
@@ -33,5 +48,11 @@ def described(copies: Sequence[Mapping[str, Any]]) -> str:
 
 def _with_figures(copy: Mapping[str, Any]) -> str:
     figures = {"revision": copy["revision"], "last write": copy["last_write"]}
-    known = listed(f"{name} {value}" for name, value in figures.items() if value)
-    return f"{copy['source']} ({known})" if known else str(copy["source"])
+    known = [f"{name} {value}" for name, value in figures.items() if value]
+    if _is_doubtful(copy):
+        known.append(_DOUBT)
+    return f"{copy['source']} ({listed(known)})" if known else str(copy["source"])
+
+
+def _is_doubtful(copy: Mapping[str, Any]) -> bool:
+    return bool(copy.get("other_cluster"))  # older journals lack the key

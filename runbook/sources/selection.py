@@ -200,11 +200,12 @@ def beside_own(
 
     withheld = "" if newest.uid else f"nothing shows that it is of the same cluster as {good[0].name}"
     reading = Reading(objection, doubt=doubt, wanted=shelf.wanted)
-    shelf.up_to(until).read(reading, known, "it has no bundle for new machines" if needs_bundle else withheld)
+    shelf = shelf.up_to(until)
+    shelf.read(reading, known, "it has no bundle for new machines" if needs_bundle else withheld)
     found = Choice(reading, reading.ranked(known))
     if found.chosen:
         return replace(found, of_the_place=_about_the_place(shelf, found.chosen, until))
-    return replace(found, of_the_place=tuple(in_store.about_unsearched(_unsearched(shelf))))
+    return replace(found, of_the_place=_about_the_unseen(shelf))
 
 
 def _unsearched(shelf: Shelf) -> list[str]:
@@ -212,10 +213,14 @@ def _unsearched(shelf: Shelf) -> list[str]:
     return [*shelf.unsearched(), *(f"{folder}/" for folder in shelf.own if folder)]
 
 
+def _about_the_unseen(shelf: Shelf) -> tuple[ChoiceWarning, ...]:
+    return (*in_store.about_unsearched(_unsearched(shelf)), *before_a_time.about_unfetched(shelf.unfetched))
+
+
 def _about_the_place(shelf: Shelf, chosen: Read, until: datetime | None) -> tuple[ChoiceWarning, ...]:
-    store, unsearched = shelf.store, in_store.about_unsearched(_unsearched(shelf))
+    store = shelf.store
     return (
-        *unsearched,
+        *_about_the_unseen(shelf),
         *in_store.missing_disks(store),
         *in_store.strange_owner(store, chosen.backup.entry.name),
         *before_a_time.about_the_date(chosen, until),
@@ -250,7 +255,8 @@ def newest_good(
     store = shelf.store
     reading = Reading(lambda content: _too_new(until, revision, content) or objection(content), wanted=shelf.wanted)
     try:
-        shelf.up_to(until).read(reading)
+        shelf = shelf.up_to(until)
+        shelf.read(reading)
     except OSError as error:
         raise StoreTrouble(f"cannot read the backups in {store.url}: {error}", "no partial copy was kept") from error
     found = Choice(reading, reading.ranked())
@@ -258,7 +264,7 @@ def newest_good(
     if not (best := found.chosen):
         what = f"{store.url} has no usable backup{f' taken up to {utc(until)}' if until else ''}"
         saw = in_store.faults(reading.skipped(found.ranking) or reading.read)
-        hidden = (one.saw for one in in_store.about_unsearched(_unsearched(shelf)))
+        hidden = (warning.saw for warning in _about_the_unseen(shelf))
         said = (f"{what}: {saw}" if saw else what, faulty, *hidden, *store.missing_disks())
         raise NoneFits("; ".join(filter(None, said)), "look for backups in another place")
     rivals = [one.source for one in found.ranking.newer if not lineage.have_one_uid(one, best.copy)]

@@ -44,7 +44,8 @@ FORMS: Forms = {
     client.Requests: Form("attempts fail_closed unavailable kubelet_error"),
     client.Webhook: Form("name configuration service lacks_pods"),
     snapshot.FoundCopy: Form(
-        "source kind state reason revision last_write chosen count lacks snapshot unplanned_host", when_set="in_doubt"
+        "source kind state reason revision last_write chosen count lacks snapshot unplanned_host",
+        when_set="in_doubt strangers",
     ),
     snapshot.Searched: Form("place saw limit"),
     etcd.Cluster: Form(
@@ -104,7 +105,7 @@ FORMS: Forms = {
         "url sha256 revision raw members damage hints marked_empty unread absent searched store size recipients",
         when_set="newer_copies cluster shared is_database",
     ),
-    plan.NewerCopy: Form("source revision last_write"),
+    plan.NewerCopy: Form("source revision last_write", when_set="other_cluster"),
     snapshot.StoreState: Form("url newest trouble failed listed option"),
     EndpointStatus: Form(
         "endpoint cluster_id member_id revision raft_term raft_index version db_size is_learner leader errors "

@@ -9,7 +9,7 @@ from runbook.base.text import some
 from runbook.cluster.host_config import ETCD_PREFIX
 from runbook.members.recovery.disks import Disk
 from runbook.members.recovery.history import events
-from runbook.sources.copies import in_store
+from runbook.sources.copies import in_store, lineage
 from runbook.sources.copies.copy import Copy, Kind, Presence
 from runbook.sources.copies.ranking import Ranking, rank
 from runbook.sources.foreign.belonging import OTHER_CA
@@ -19,7 +19,6 @@ from runbook.triage import disk_copies, given_snapshot, old_data, orphan_logs, r
 from runbook.triage.backups import Backups
 from runbook.triage.deletions import deletions, to_undo
 from runbook.triage.disk_copies import Aside, Offer
-from runbook.triage.newer_copies import PLANS
 
 _NEW_CA = "it does not know the hosts' CA, so it is of another cluster, or from before a new CA"
 _UNDECIDED = "nothing shows which history the cluster ran last, so a person must choose"
@@ -236,7 +235,7 @@ def _entries(c: Cluster, offers: Sequence[Offer], ranking: Ranking, backups: Bac
     in_doubt = {copy.source for copy in backups.reading.in_doubt(ranking)}
     by_source = {one.copy.source: one for one in offers}
     planned = {*c.undecided, c.survivor, c.snapshot.url, *(one.url for one in (c.other_source, c.replay) if one)}
-    planned |= {one.source for one in ranking.newer[:PLANS]}
+    planned |= {copy.source for copy in ranking.newer}
     for copy in ranking.copies:
         offer = by_source[copy.source]
         source = offer.snapshot or Source(copy.source)
@@ -245,6 +244,7 @@ def _entries(c: Cluster, offers: Sequence[Offer], ranking: Ranking, backups: Bac
                 copy.source, recipients=source.recipients, cluster=source.cluster, is_database=source.is_database
             )
         is_compared = copy.source in planned or (copy.kind is Kind.MEMBER and not copy.unusable)
+        lacked = ranking.newer_than(copy) if is_compared else []
         yield FoundCopy(
             source=copy.source,
             kind=copy.kind,
@@ -254,7 +254,8 @@ def _entries(c: Cluster, offers: Sequence[Offer], ranking: Ranking, backups: Bac
             last_write=copy.last_write,
             chosen=copy == ranking.chosen,
             count=copy.count,
-            lacks=tuple(one.source for one in ranking.newer_than(copy)) if is_compared else (),
+            lacks=tuple(other.source for other in lacked),
+            strangers=tuple(other.source for other in lacked if lineage.may_be_two_clusters(other, copy)),
             snapshot=None if copy.unusable else source,
             unplanned_host=offer.unplanned_host,
             in_doubt=copy.source in in_doubt,

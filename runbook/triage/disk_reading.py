@@ -38,7 +38,6 @@ from runbook.triage.decision import decide
 from runbook.triage.deletions import window_closes
 from runbook.triage.search import Search
 from runbook.triage.situation import Situation
-from runbook.triage.way import STARTING
 
 _APART = (Data.EMPTY, Data.FOREIGN, Data.REMOVED)
 
@@ -197,7 +196,8 @@ def _with_copies(c: Cluster, visit: Visit, disks: Sequence[HostDisk]) -> Cluster
         c = replace(c, snapshot=search.best_backup(c, disks, on_hosts=False))
     # The next compaction would end an undelete, so a deletion does not wait for this.
     is_asked = visit.deep or (search.given.url and not window_closes(c))
-    if c.survivor and (is_asked or (first in STARTING and not c.quorum)):
+    # Whatever brings a quorum back starts the members' data: a plan, a former manifest, or a person's work.
+    if c.survivor and (is_asked or not c.quorum):
         return best_copy.beside_the_members(c, search.with_copies(c, disks, visit.prefix, visit.since, deep=visit.deep))
     return c
 

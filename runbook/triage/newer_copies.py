@@ -1,4 +1,4 @@
-"""The copies with writes that the recommendation would give up. Each is named, and the best ones get a plan. Pure."""
+"""The copies with writes that the recommendation would give up. Each is named, and gets a plan. Pure."""
 
 from __future__ import annotations
 
@@ -14,9 +14,6 @@ from runbook.triage.ways.restoring import after, ruled_out
 from runbook.triage.ways.snapshot import FromSnapshot
 from runbook.triage.ways.survivor import Survivor
 
-PLANS = 5
-"""How many of them get a plan."""
-
 
 @dataclass(frozen=True)
 class Newer:
@@ -24,6 +21,7 @@ class Newer:
 
     copy: FoundCopy
     way: Way | None = None
+    other_cluster: bool = False
 
     @property
     def warning(self) -> tuple[str, str]:
@@ -34,14 +32,15 @@ class Newer:
 
 def newer(c: Cluster, ways: Sequence[Way]) -> Iterator[Newer]:
     """Yield them, the best first. ``ways`` begins with the recommended one."""
-    for number, copy in enumerate(_lacked(c, next(way for way in ways if way.id is not Cure.FENCE))):
+    first = next(way for way in ways if way.id is not Cure.FENCE)
+    for copy in _lacked(c, first):
         way = way_of(c, copy, ways)
-        if not way and number < PLANS and not ruled_out(c):
+        if not way and not ruled_out(c):
             rule = FromSnapshot() if copy.kind is Kind.BACKUP else Survivor()
             loses = "every change since that copy"
             way = rule.restoring(c, Rank.OFFER, "it has newer writes", copy.source, loses, after(copy.revision))
             way = replace(way, why_not=copy.reason)
-        yield Newer(copy, way)
+        yield Newer(copy, way, c.is_stranger(copy, first.source or c.survivor))
 
 
 def way_of(c: Cluster, copy: FoundCopy, ways: Sequence[Way]) -> Way | None:

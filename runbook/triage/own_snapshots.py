@@ -6,6 +6,7 @@ import contextlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from functools import partial
 
 from runbook.base import age_keys, scratch
 from runbook.base.errors import Refused
@@ -34,6 +35,7 @@ from runbook.stores.sidecar import Sidecar, cluster_of
 from runbook.survey.facts.etcd import OtherSource
 from runbook.survey.facts.snapshot import Source
 from runbook.triage.disk_copies import Offer
+from runbook.triage.snapshot_series import SnapshotSeries
 from runbook.triage.ways.restoring import with_option
 
 SMALL = 16 << 20
@@ -57,34 +59,35 @@ class OwnStore:
         listed = catalogue.read(self.store, now)
         name = (self.given and self.given.cluster) or cluster_names.of_hosts(listed.items, self.wanted.fingerprints)
         good = selection.usable(self.store, listed, None, now, name)
-        newest, judged = good[0], dict[str, Offer]()
+        newest = good[0]
         selection.refuse_gap(self.store, listed, newest, None)
         if newest.stored.size <= SMALL:
             known = ()
-        while good and (todo := [one for one in _ends(good, judged) if one.name not in judged]):
-            judged |= {one.name: self._snapshot(one, name, known) for one in todo}
-            good = [one for one in good if one.name not in judged or judged[one.name].copy.state is not State.DAMAGED]
-        first = judged[newest.name]
-        damaged = {own for own, one in judged.items() if one.copy.state is State.DAMAGED}
+        series = SnapshotSeries(good, partial(self._snapshot, cluster=name, known=known))
+        ends = series.ends()
         is_alone = not in_store.Shelf.of(self.store).backups  # otherwise ?latest may mean another tool's file
+        first = series.offer(newest)
         if self.given and first.snapshot and is_alone:
-            judged[newest.name] = self._as_given(first.copy, first.snapshot, newest)
-        yield from judged.values()
-        for last in _ends(good, judged) if good else ():
-            left_out = damaged | {one.name for one in good[: good.index(last)]}
-            earlier = replace(listed, items=tuple(one for one in listed.items if one.name not in left_out))
-            (base,) = restoring.bases(self.store, name, "", listed=earlier)
+            series.offers[newest.name] = self._as_given(first.copy, first.snapshot, newest)
+        yield from series.offers.values()
+        for last in ends:
+            (base,) = restoring.bases(self.store, name, "", listed=series.up_to(last, listed))
             if base.segments:
-                own = judged.get(base.sidecar.name) or self._snapshot(base.sidecar, name, known)
+                own = series.offers.get(base.sidecar.name) or series.judge(base.sidecar)
                 is_latest = is_alone and last is newest
-                yield from self._log(base, judged[last.name], known, is_latest) if own.snapshot else [own]
+                yield from self._log(base, series.offer(last), known, is_latest) if own.snapshot else [own]
         suspects = _of_other_clusters(cluster_names.of_cluster(listed.items, name) or ())
-        yield from (self._snapshot(one, name, known) for one in suspects)
-        for item in (one for one in listed.items if not one.good and one.sidecar not in suspects):
+        yield from map(series.judge, suspects)
+        yield from self._passed_over([item for item in listed.items if item.sidecar not in suspects], series)
+
+    def _passed_over(self, items: Sequence[catalogue.Item], series: SnapshotSeries) -> Iterator[Offer]:
+        """Yield each snapshot that is not good, and one entry for the good ones that were not needed."""
+        for item in (item for item in items if not item.good):
             state = State.VERIFIED if item.suspect else State.DAMAGED if item.sidecar and item.why else State.UNREAD
-            copy = Copy(f"{self.store.url}/{item.name}", state=state, unusable=item.why or "it is not verified")
-            yield Offer(replace(copy, remark="it may have newer writes") if _may_be_newer(item, newest) else copy)
-        if older := [one for one in good if one.name not in judged]:
+            remark = "it may have newer writes" if _may_be_newer(item, series.good[0]) else ""
+            why = item.why or "it is not verified"
+            yield Offer(Copy(f"{self.store.url}/{item.name}", state=state, unusable=why, remark=remark))
+        if older := [sidecar for sidecar in series.good if sidecar.name not in series.offers]:
             why = "a later snapshot in its store continues it"
             yield Offer(replace(of_sidecar(self._url(older[0]), older[0]), unusable=why, count=len(older)))
 
@@ -169,24 +172,6 @@ class OwnStore:
         with contextlib.suppress(Locked, age_keys.NoKey, StoreTrouble, OSError):
             return read(Lead(self._backup(sidecar)), age_keys.of_environment() if sidecar.stored.recipients else ())
         return None
-
-
-def _ends(good: Sequence[Sidecar], judged: dict[str, Offer]) -> list[Sidecar]:
-    """Return the snapshots with which a history may end.
-
-    Metadata files need not show a restore by hand. If the newest snapshot does, those around its source count too.
-    """
-    ends = selection.ends(good)
-    newest = judged.get(good[0].name)
-    if (
-        newest
-        and len(ends) == 1
-        and (began := newest.copy.began)
-        and not (newest.copy.writes and newest.copy.writes.bumped_to == began)
-    ):
-        ends += [sidecar for sidecar in good if sidecar.revision > began][-1:]
-        ends += [sidecar for sidecar in good if sidecar.revision <= began][:1]
-    return [sidecar for sidecar in good if sidecar in ends]
 
 
 def _may_be_newer(item: catalogue.Item, newest: Sidecar) -> bool:

@@ -33,6 +33,9 @@ from runbook.triage.warnings import warnings
 from runbook.triage.way import Way, by_hand
 from runbook.triage.ways.investigate import afterwards, investigation
 
+_CHECKED_COPIES = 5
+"""Triage checks the plans of so many newer copies. Each check logs in to all hosts, and `run` repeats it anyway."""
+
 
 def run(
     asked: Request, options: Options, out: Path | None, digest: Digest, tell: Tell = str, finder: Finder | None = None
@@ -83,10 +86,12 @@ def run(
         way = replace(own, situation=choice.situation).with_work(choice.way, choice.work, name)
         return replace(way, steps=(*way.steps, again))
 
-    def with_own_plan(one: Newer, name: str) -> Newer:
+    def with_own_plan(one: Newer, number: int) -> Newer:
         if not one.way or one.way.steps:
             return one
-        one = restores.for_newer(one, checking(name, is_shown=False), asked, seen, name)
+        name = f"newer-{number}"
+        own = checking(name, is_shown=False) if number <= _CHECKED_COPIES else writer
+        one = restores.for_newer(one, own, asked, seen, name)
         checked = replace(s, facts=replace(s.facts, blockers=tuple(checks.found)))
         return replace(one, way=with_blockers(one.way, checked, name)) if one.way else one
 
@@ -101,7 +106,7 @@ def run(
     if must_wait:
         ways = with_fence_first(ways)
     histories = tuple(replace(one, way=with_blockers(one.way, s, one.name)) for one in histories)
-    others = tuple(with_own_plan(one, f"newer-{number}") for number, one in enumerate(newer(s.cluster, ways), 1))
+    others = tuple(with_own_plan(one, number) for number, one in enumerate(newer(s.cluster, ways), 1))
     notes, file = [*warnings(s), *finder.notes()], ""
     can_undelete = any(way.id is Cure.UNDELETE and way.plan for way in ways)
     for way in (way for way in ways if way.extract and not can_undelete):

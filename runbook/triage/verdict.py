@@ -12,6 +12,7 @@ from runbook.base.errors import Again, NextStep
 from runbook.base.layout import Screen
 from runbook.base.text import listed, plural, printable
 from runbook.model.services import COMPONENTS
+from runbook.sources import newer_copies
 from runbook.sources.copies.copy import Kind, State
 from runbook.survey.analyzers.api import REFUSED_WRITE
 from runbook.survey.cause import COMMAND, Cure, Layer, Look, Problem
@@ -268,9 +269,7 @@ class Answer:
         if best.way:
             steps = _before_the_plan(best.way) if plan and not best.copy.unplanned_host else best.way.steps
             yield from self._commands(step for step in steps if step not in self.ways[0].steps)
-        # A plan that needs a fetch first is not named without that command.
-        plans = {one.copy.source: one.way.plan if one.way and not one.copy.unplanned_host else "" for one in others}
-        yield from self._said("Newer:", listed(f"{url} (plan {file})" if file else url for url, file in plans.items()))
+        yield from self._said("Newer:", listed(map(_with_its_plan, others)))
 
     def _unread(self) -> Iterator[str]:
         """Yield the files that stayed unread, although they may have other writes."""
@@ -312,6 +311,14 @@ class Answer:
             yield from self.screen.wrapped("If that was an accident, this restore undoes it:")
             yield from self._commands(undo.steps)
             yield from self._said("Lost:", undo.loses)
+
+
+def _with_its_plan(newer: Newer) -> str:
+    """A plan that needs a fetch first is not named without that command."""
+    place = newer_copies.place(newer.copy.source, other_cluster=newer.other_cluster)
+    if newer.way and newer.way.plan and not newer.copy.unplanned_host:
+        return f"{place} (plan {newer.way.plan})"
+    return place
 
 
 def _before_the_plan(way: Way) -> list[NextStep]:

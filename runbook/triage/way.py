@@ -11,8 +11,9 @@ from typing import ClassVar, Literal
 from runbook.base.errors import NextStep
 from runbook.base.text import some
 from runbook.model.repair import Repair
+from runbook.sources import newer_copies
 from runbook.survey.cause import Cure, Need, Problem
-from runbook.survey.facts.etcd import Data, Member, names
+from runbook.survey.facts.etcd import Cluster, Data, Member, names
 from runbook.survey.facts.gaps import Blocker
 from runbook.triage.situation import Situation
 
@@ -129,6 +130,7 @@ class WayOut(ABC):
 
 STARTING = (Cure.RESTART, Cure.RENEW, Cure.REISSUE, Cure.REVERT, Cure.READDRESS)
 """The ways that start members on their own data."""
+ONLY_EDITS = "no data; only the later edits of these manifests"
 NO_LOGIN = "the repair needs a healthy member: fix the login on one, and name it with --host"
 
 
@@ -142,13 +144,34 @@ def started_unverified(way: Way, s: Situation) -> list[Member]:
 def with_proven_loss(way: Way, s: Situation) -> Way:
     """Say on what it depends that a way loses nothing, unless that is proven."""
     c = s.cluster
-    if way.id in STARTING and way.loses == WayOut.lost and not c.quorum and (newer := c.newer_than(c.survivor)):
-        places = some([copy.source for copy in newer], 2)
-        return replace(way, loses=f"the newer writes in {places}: they stay there, but etcd starts without them")
+    only_writes_files = c.needs_restore and way.id in (Cure.RENEW, Cure.REISSUE)
+    starts = way.id in STARTING and way.loses in (WayOut.lost, ONLY_EDITS) and not (c.quorum or only_writes_files)
+    if starts and (writes := newer_writes(c, c.survivor)):
+        edits = "; also the later edits of these manifests" if way.loses == ONLY_EDITS else ""
+        return replace(way, loses=f"{writes}: they stay there, but etcd starts without them{edits}")
     if way.loses == WayOut.lost and (members := started_unverified(way, s)):
         hint = "; --deep checks that" if any(m.unread for m in members) else ""
         return replace(way, loses=f"nothing, if the data of {names(members)} is intact{hint}")
     return way
+
+
+def newer_writes(c: Cluster, source: str) -> str:
+    """Name the writes in other copies that this source lacks; "" if none is known."""
+    places = []
+    for copy in c.newer_than(source):
+        places.append(newer_copies.place(copy.source, other_cluster=c.is_stranger(copy, source)))
+    return f"the newer writes in {some(places, 2)}" if places else ""
+
+
+def against_old_data(s: Situation) -> list[str]:
+    """Return the work that keeps etcd from serving data that needs a restore, once it has valid certificates."""
+    work = []
+    for m in s.cluster.members if s.cluster.needs_restore else ():
+        process = s.process(m)
+        stays_down = process.is_stopped and (process.is_switched_off or process.is_fenced or process.moved_manifest)
+        if not (stays_down or m.broken):
+            work.append(stop_etcd(s, m, "with new certificates, it would serve its old data"))
+    return work
 
 
 def by_hand(work: str) -> NextStep:

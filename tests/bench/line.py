@@ -1,6 +1,6 @@
 """Bytes, time and memory of triage and restores at production size, and on a slow line. As root.
 
-    python -m tests.bench.line [--mb 200] [triage] [writer] [survivor] [host] [script]
+    python -m tests.bench.line [--mb 200] [triage] [writer] [survivor] [upgraded] [host] [script]
 
 The floor is the database with `gzip -1`: one download, and one upload for each host that needs it. Only `writer` and
 `script` use the slow line, with 20 Mbit/s and 100 ms. The lab's disks are in memory: with `--mb 2000`, `triage` and
@@ -34,6 +34,7 @@ from tests.support.large_cluster import STOP, content, expire, on, triage_words,
 from tests.support.slow_line import moved, slow_line
 
 MEMORY = 300
+UPGRADE = "/etc/kubernetes/tmp/kubeadm-backup-etcd-2026-03-01-10-00-0"
 missed: list[str] = []
 
 
@@ -176,6 +177,24 @@ def survivor(mb: float) -> None:
     row(f"two disks wiped: {cpu[1]:.0f} s of CPU by those for a tenth", cpu[1] / cpu[0], 11)
 
 
+def upgraded(mb: float) -> None:
+    """Each host has the copies of three `kubeadm upgrade`. They share their files, because the disks are in memory."""
+    copies = f"mkdir -p {UPGRADE}1 && cp -a /var/lib/etcd {UPGRADE}1 && cp -al {UPGRADE}1 {UPGRADE}2"
+    copies += f" && cp -al {UPGRADE}1 {UPGRADE}3"
+    with cluster(mb) as b:
+        for node in b.lab.nodes:
+            on(b.lab, node.name, copies)
+        for number in range(20):
+            b.etcdctl("m1", "put", f"/registry/configmaps/default/late-{number}", "{}")
+        for node in b.lab.nodes:
+            on(b.lab, node.name, STOP)
+        row("nine old copies, all kubelets stopped: MB", b.triage("restart").moved, 5 + 0.01 * b.mb)
+        wipe_two(b.lab)
+        spent = b.triage("survivor")
+        assert sum(copy["kind"] == "set-aside" for copy in json.loads(spent.out)["copies"]) == 9, spent.out
+        row(f"nine old copies, two disks wiped: {spent.moved:.0f} MB by one download", spent.moved / b.packed, 1.8)
+
+
 def host(mb: float) -> None:
     with cluster(mb) as b:
         on(b.lab, "m1", "mkdir -p /opt/backup")
@@ -227,7 +246,7 @@ def script(mb: float) -> None:
 
 
 def main() -> None:
-    parts = {part.__name__: part for part in (triage, writer, survivor, host, script)}
+    parts = {part.__name__: part for part in (triage, writer, survivor, upgraded, host, script)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--mb", type=float, default=200)
     parser.add_argument("parts", nargs="*", default=list(parts))

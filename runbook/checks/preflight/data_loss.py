@@ -135,7 +135,7 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
             yield from self._of_file(plan, content, running, _taken(plan, content, now), silence, elsewhere)
         if copies:
             saw = f"the restored data lacks writes that are in {newer_copies.described(copies)}"
-            yield self.warns("", saw, "if you need them, restore that copy instead", {"newer_copies": copies})
+            yield self.warns("", saw, newer_copies.advice(copies), {"newer_copies": copies})
 
     def _of_file(
         self, plan: Plan, content: Content, running: Running, source: _Source, silence: str, elsewhere: str

@@ -21,13 +21,12 @@ from runbook.members.recovery.account import BUILT_EARLIER
 from runbook.members.recovery.disks import host_disks
 from runbook.model.check import Answers, heard
 from runbook.model.finding import NO_ACTION, Finding
-from runbook.model.generation import HIGHEST
+from runbook.model.generation import HIGHEST, rounded
 from runbook.model.plan import Cluster, Plan, RestorePlan
 from runbook.model.step import Command, Effect, RunInputs, Target
 from runbook.model.transport import Hosts
 from runbook.runs.entries import CheckResult
 from runbook.runs.run_state import RunState
-from runbook.sources.copies.copy import BUMP_UNIT
 from runbook.sources.opening.flaws import Flawed
 
 UNREAD = "snapshot-revision-unknown"
@@ -47,11 +46,6 @@ FRESH = 3600 * 1_000_000
 def enough(living: int, snapshot: int) -> int:
     """Return a bump that lifts the snapshot above the current revision, with a margin for writes until the outage."""
     return rounded(living - snapshot + MARGIN)
-
-
-def rounded(bump: int) -> int:
-    """Round a bump up to whole millions."""
-    return -(-bump // BUMP_UNIT) * BUMP_UNIT
 
 
 def billions(living: int, snapshot: int) -> int:

@@ -6,30 +6,75 @@ A name may be in local time, and a file that was copied has the time of the copy
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
 from datetime import datetime
 
-from runbook.base.text import utc
+from runbook.base.text import some, utc
 from runbook.model.plan import ChoiceWarning
 from runbook.sources.copies.copy import CLOCKS_DIFFER
 from runbook.sources.copies.reading import FEW, Lead, Read, read
 from runbook.sources.foreign import names
 from runbook.sources.opening import held_copy
 from runbook.sources.opening.stored import Backup
+from runbook.stores.base import StoreTrouble
 
 
-def misdated(newest_first: Sequence[Backup], until: datetime) -> set[Backup]:
-    """Return those of these files whose content is from before the time. Raises StoreTrouble and OSError."""
-    series: dict[str, list[Backup]] = {}
-    for backup in reversed(newest_first):
-        if names.is_likely(backup.entry) and not names.delta_end(backup.entry.name):
-            series.setdefault(names.shape(backup.entry.name), []).append(backup)
-    early: set[Backup] = set()
-    for files in series.values():
-        if _are_in_order(files):
-            early.update(_by_bisection(files, until))
-        else:
-            early.update(file for file in files if _is_early(file, until))
-    return early
+@dataclass
+class LaterFiles:
+    """One search among the files that are dated after ``until``."""
+
+    until: datetime
+    unfetched: list[str] = field(default_factory=list)
+
+    def misdated(self, newest_first: Sequence[Backup]) -> set[Backup]:
+        """Return those of these files whose content is from before the time. Raises OSError."""
+        series: dict[str, list[Backup]] = {}
+        for backup in reversed(newest_first):
+            if names.is_likely(backup.entry) and not names.delta_end(backup.entry.name):
+                series.setdefault(names.shape(backup.entry.name), []).append(backup)
+        early: set[Backup] = set()
+        for files in series.values():
+            if _are_in_order(files):
+                early.update(self._by_bisection(files))
+            else:
+                early.update(file for file in files if self._is_early(file))
+        return early
+
+    def _by_bisection(self, oldest_first: Sequence[Backup]) -> Iterator[Backup]:
+        files = list(oldest_first)
+        at = 0  # if the dates are right, the first file shows that
+        while files:
+            is_early = self._is_early(files[at])
+            if is_early is None:
+                del files[at]
+            elif is_early:
+                yield files[at]
+                del files[: at + 1]
+            else:
+                del files[at:]
+            at = len(files) // 2
+
+    def _is_early(self, backup: Backup) -> bool | None:
+        """Return None for a file that is unusable. The date stands for one that the store does not deliver."""
+        try:
+            copy = read(Lead(backup)).copy
+        except StoreTrouble as error:
+            self.unfetched.append(f"{backup.entry.name} ({error.what})")
+            return False
+        held_copy.release(backup.place)
+        if copy.unusable:
+            return None
+        _, has_time = names.date_in(backup.entry.name) or (None, False)
+        if has_time and backup.taken.timestamp() - copy.last_write < CLOCKS_DIFFER:
+            return False  # the content confirms the name, which is more exact than a Lease
+        return 0 < copy.last_write <= self.until.timestamp()
+
+
+def about_unfetched(files: Sequence[str]) -> Iterator[ChoiceWarning]:
+    """Yield a warning if files were left out by their dates alone."""
+    if files:
+        saw = f"only its date says that such a backup is too late, because it cannot be fetched: {some(files, 2)}"
+        yield ChoiceWarning("backups-unread", saw, "if the dates are not in UTC, name the file that you mean")
 
 
 def about_the_date(chosen: Read, until: datetime | None) -> Iterator[ChoiceWarning]:
@@ -47,30 +92,3 @@ def _are_in_order(oldest_first: Sequence[Backup]) -> bool:
         return True
     seconds = (oldest_first[-1].taken - oldest_first[0].taken).total_seconds()
     return len(oldest_first) > FEW and seconds > CLOCKS_DIFFER * len(oldest_first) / 2
-
-
-def _by_bisection(oldest_first: Sequence[Backup], until: datetime) -> Iterator[Backup]:
-    files = list(oldest_first)
-    at = 0  # if the dates are right, the first file shows that
-    while files:
-        is_early = _is_early(files[at], until)
-        if is_early is None:
-            del files[at]
-        elif is_early:
-            yield files[at]
-            del files[: at + 1]
-        else:
-            del files[at:]
-        at = len(files) // 2
-
-
-def _is_early(backup: Backup, until: datetime) -> bool | None:
-    """Return None for a file that is unusable."""
-    copy = read(Lead(backup)).copy
-    held_copy.release(backup.place)
-    if copy.unusable:
-        return None
-    _, has_time = names.date_in(backup.entry.name) or (None, False)
-    if has_time and backup.taken.timestamp() - copy.last_write < CLOCKS_DIFFER:
-        return False  # the content confirms the name, which is more exact than a Lease
-    return 0 < copy.last_write <= until.timestamp()

@@ -19,8 +19,6 @@ CLOCKS_DIFFER = 300
 """Seconds by which two machines may date the same moment."""
 BUMP = 100_000_000
 """Without a Raft index, so many revisions are taken for a restore's bump. etcd's manual suggests ten times as many."""
-BUMP_UNIT = 1_000_000
-"""runbook gives a plan a bump in whole millions, so that the restored data shows the revision of its source."""
 _EVERYWHERE = ("//localhost:2379", "//localhost:2380", "//127.0.0.1:2379", "//127.0.0.1:2380")
 
 

@@ -39,6 +39,8 @@ class Shelf:
     """The first part of each file's path."""
     wanted: Wanted
     """The hosts for which a backup is chosen. They tell their cluster from a clone."""
+    unfetched: tuple[str, ...] = ()
+    """The backups that :meth:`up_to` has left out by their dates alone, each with the store's trouble."""
 
     @classmethod
     def of(cls, store: Store, wanted: Wanted | None = None) -> Shelf:
@@ -72,14 +74,13 @@ class Shelf:
         return [one for one in self.backups if _folder(one.entry.name) == _folder(name)]
 
     def up_to(self, until: datetime | None) -> Shelf:
-        """Leave out the backups that are dated after a time, unless their content is from before it.
-
-        Raises StoreTrouble and OSError.
-        """
+        """Leave out the backups that are dated after a time, unless their content is from before it. Raises OSError."""
         if not until:
             return self
-        misdated = before_a_time.misdated([one for one in self.backups if one.taken > until], until)
-        return replace(self, backups=tuple(one for one in self.backups if one.taken <= until or one in misdated))
+        later = before_a_time.LaterFiles(until)
+        misdated = later.misdated([backup for backup in self.backups if backup.taken > until])
+        backups = tuple(backup for backup in self.backups if backup.taken <= until or backup in misdated)
+        return replace(self, backups=backups, unfetched=tuple(later.unfetched))
 
     def unsearched(self) -> list[str]:
         """Return the folders and links that may hide backups. An empty folder may be a mount point."""
@@ -145,7 +146,7 @@ class Choice:
     def warnings(self) -> tuple[ChoiceWarning, ...]:
         """Return the warnings about what was passed over, and about the places that were not searched."""
         newer = about_newer(self.ranking.newer, self.ranking)
-        return (*about_reading(self.reading, self.ranking), *newer, *self.of_the_place)
+        return (*about_reading(self.reading, self.ranking), *newer, *about_clones(self.ranking), *self.of_the_place)
 
 
 def about_reading(reading: Reading, ranking: Ranking) -> Iterator[ChoiceWarning]:
@@ -179,6 +180,15 @@ def about_newer(newer: Sequence[Copy], ranking: Ranking) -> Iterator[ChoiceWarni
     if newer:
         named = [f"{described(one.source, one.revision, one.last_write)}: {ranking.reason(one)}" for one in newer]
         yield ChoiceWarning("newer-copy", f"newer writes may be in {some(named, 3)}", "to use such a file, name it")
+
+
+def about_clones(ranking: Ranking) -> Iterator[ChoiceWarning]:
+    """Yield a warning if only a date has chosen between backups that may be of two clusters."""
+    chosen = ranking.chosen
+    others = [rival.source for rival in ranking.rivals if chosen and lineage.may_be_two_clusters(rival, chosen)]
+    if chosen and others:
+        saw = f"{chosen.source} was chosen only by its date, and may be of another cluster than {some(others, 3)}"
+        yield ChoiceWarning("several-clusters", saw, "name this cluster's file or folder")
 
 
 def about_unsearched(places: Sequence[str]) -> Iterator[ChoiceWarning]:

@@ -13,7 +13,8 @@ from enum import StrEnum
 
 from runbook.etcd_files.format import inventory
 from runbook.etcd_files.format.object_names import ROUTINE
-from runbook.sources.copies.copy import BUMP, BUMP_UNIT, CLOCKS_DIFFER, Copy, Kind, Writes
+from runbook.model.generation import BUMP_UNIT
+from runbook.sources.copies.copy import BUMP, CLOCKS_DIFFER, Copy, Kind, Writes
 
 
 class Relation(StrEnum):
@@ -66,6 +67,11 @@ def has_more(copy: Copy, other: Copy) -> bool:
 def have_one_uid(first: Copy, second: Copy) -> bool:
     """Return True unless their namespaces kube-system are known to differ."""
     return not (first.uid and second.uid) or first.uid == second.uid
+
+
+def may_be_two_clusters(first: Copy, second: Copy) -> bool:
+    """Return True if they are of different clusters, or if one may be of a clone of the other."""
+    return bool(_other_cluster(first, second)) or _ran_apart(first, second)
 
 
 def fit_one_log(first: Copy, second: Copy) -> bool:

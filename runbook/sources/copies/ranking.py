@@ -39,7 +39,19 @@ class Ranking:
 
     def newer_than(self, own: Copy) -> list[Copy]:
         """Return the usable copies with writes that this one lacks."""
-        return [one for one in self.copies if one != own and not one.unusable and lineage.has_more(one, own)]
+        return [copy for copy in self.copies if copy != own and not copy.unusable and self._has_more(copy, own)]
+
+    def _has_more(self, copy: Copy, own: Copy) -> bool:
+        """A restored copy may show only its source, which in turn shows the copies before it."""
+        if not lineage.has_more(copy, own):
+            return False
+        if not own.is_restored or lineage.relate(copy, own).relation is not Relation.UNKNOWN:
+            return True
+        for source in self.copies:
+            is_between = copy.revision < source.revision < own.revision and source.writes and not source.unusable
+            if is_between and lineage.continues(own, source) and lineage.continues_its_log(source, copy):
+                return False
+        return True
 
     def reason(self, one: Copy) -> str:
         """Say why a copy was chosen, or why not."""
@@ -47,7 +59,7 @@ class Ranking:
             return one.obeyed or "it is the latest copy of the present history that may be chosen"
         if one.unusable or one.withheld or not self.chosen:
             return one.unusable or one.withheld
-        if not lineage.has_more(one, self.chosen):
+        if not self._has_more(one, self.chosen):
             return "the chosen copy has all of its writes"
         related = lineage.relate(one, self.chosen)
         if related.relation is Relation.CONTINUES:
@@ -115,7 +127,11 @@ def _undefeated(rivals: Sequence[Copy]) -> list[Copy]:
 
 def has_replaced(restored: Copy, other: Copy) -> bool:
     """Return True if the first copy is from a later restore of the other's cluster, and no date speaks against it."""
-    if not (restored.is_restored and lineage.have_one_uid(restored, other)) or lineage.is_dated_before(restored, other):
+    if (
+        not restored.is_restored
+        or lineage.may_be_two_clusters(restored, other)
+        or lineage.is_dated_before(restored, other)
+    ):
         return False
     return not other.is_restored or (restored.began or restored.revision) > (other.began or other.revision)
 
@@ -126,7 +142,7 @@ def ends(copies: Sequence[Copy]) -> list[Copy]:
 
 
 def _in_order(copies: Sequence[Copy]) -> list[Copy]:
-    """The end of each history comes first, because only the first copies are shown in full and get plans."""
+    """The end of each history comes first, because only the first copies are shown in full."""
     histories = _histories(copies)
     ordered = [history[0] for history in histories]
     for history in histories:

@@ -346,6 +346,11 @@ class Cluster:
         own = self.copy_of(source)
         return [one for one in self.copies if own and one.source in own.lacks]
 
+    def is_stranger(self, copy: FoundCopy, source: str) -> bool:
+        """Return True if such a newer copy may be of another cluster than this source."""
+        own = self.copy_of(source)
+        return bool(own and copy.source in own.strangers)
+
     def failed_login(self, m: Member) -> Advice | None:
         """Return why the login to a member's host has failed; None if it has not, or if the host is down."""
         return dict(self.failed_logins).get(m.node.host)

@@ -83,6 +83,8 @@ class FoundCopy:
     """The address of its host, if no plan can have that."""
     in_doubt: bool = False
     """Whether it is unread, and nothing confirms that the chosen copy has its writes."""
+    strangers: tuple[str, ...] = ()
+    """Those in ``lacks`` that may be of another cluster."""
 
     def __str__(self) -> str:
         return described(self.source, self.revision, self.last_write)

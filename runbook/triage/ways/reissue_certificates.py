@@ -7,7 +7,7 @@ from runbook.survey.cause import TO_RUN_API, TO_RUN_ETCD, Cure, Need, Problem
 from runbook.survey.causes.certificates import OTHER_CA, REISSUABLE
 from runbook.survey.facts.etcd import Member
 from runbook.triage.situation import Situation
-from runbook.triage.way import Rank, Way, WayOut, Work, said, stop_etcd
+from runbook.triage.way import Rank, Way, WayOut, Work, against_old_data, said, stop_etcd
 
 
 class ReissueCertificates(WayOut):
@@ -31,6 +31,8 @@ class ReissueCertificates(WayOut):
         return self.opened(Rank.BEST_OFFER, why, outage=outage, why_not="the right files may still exist")
 
     def work(self, s: Situation) -> Work:
+        if stops := against_old_data(s):
+            return Work(by_hand=stops)
         work = Work()
         for m in _to_reissue(s):
             process, own = s.process(m), {one.remedy for one in _flaws(s, m)}
@@ -39,7 +41,7 @@ class ReissueCertificates(WayOut):
             elif m.broken and process.unit and not (process.is_stopped or s.cured(m, self.id)):
                 work.by_hand.append(stop_etcd(s, m, "with new certificates, it might start an empty cluster"))
             else:
-                files_only = m.broken or process.is_fenced
+                files_only = m.broken or process.is_fenced or bool(s.cluster.needs_restore)
                 work.repairs.append(Reissue(m.name, process.moved_manifest, process.config_file, files_only=files_only))
         return work
 

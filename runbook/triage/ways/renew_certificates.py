@@ -7,7 +7,7 @@ from runbook.survey.cause import TO_RUN_API, TO_RUN_ETCD, Cure, Need
 from runbook.survey.causes.certificates import BY_HAND, KEY_LOST
 from runbook.survey.facts.etcd import COPIED, Data, Member
 from runbook.triage.situation import Situation
-from runbook.triage.way import Rank, Way, WayOut, Work, said, stop_etcd
+from runbook.triage.way import Rank, Way, WayOut, Work, against_old_data, said, stop_etcd
 
 
 class RenewCertificates(WayOut):
@@ -29,6 +29,8 @@ class RenewCertificates(WayOut):
         return self.opened(Rank.NEEDED_FIRST, why, outage=outage)
 
     def work(self, s: Situation) -> Work:
+        if stops := against_old_data(s):
+            return Work(by_hand=stops)
         work = Work()
         for m in _to_renew(s):
             process, faults = s.process(m), s.cured(m, self.id)
@@ -58,6 +60,8 @@ def _to_renew(s: Situation) -> list[Member]:
 
 def _must_not_start(s: Situation, m: Member) -> bool:
     """Return True if a start could show the workers another cluster, or has no usable data to start on."""
+    if s.cluster.needs_restore:
+        return True
     if not (m.node.is_member or s.cluster.viable):  # the restore that must follow starts this API server
         return True
     if m.has_own_cluster or m.data is Data.MISSING or m.fault == COPIED or s.process(m).is_fenced:

@@ -7,7 +7,7 @@ from abc import abstractmethod
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from runbook.base.text import listed, some
+from runbook.base.text import listed
 from runbook.guidance import measured_outage
 from runbook.members.recovery.moment import rfc3339
 from runbook.model.plan import NewerCopy
@@ -19,7 +19,7 @@ from runbook.survey.facts.etcd import Cluster, Data, Member, names
 from runbook.survey.facts.kubelet import KUBELET, RUNTIME
 from runbook.survey.facts.snapshot import Source
 from runbook.triage.situation import Situation
-from runbook.triage.way import Loss, Rank, Way, WayOut, Work, of_separate_clusters
+from runbook.triage.way import Loss, Rank, Way, WayOut, Work, newer_writes, of_separate_clusters
 
 RESTORE_OUTAGE = "the API is down, but pods keep running"
 _RELOAD = "`systemctl daemon-reload`"
@@ -57,8 +57,8 @@ class Restore(WayOut):
         others = (c.other_source or c).passed_over
         if others.names and self.id in (Cure.SURVIVOR, Cure.POINT):  # the others lose all writes after their source
             loses, losses = f"{loses}; {others.loses}", (*losses, Loss("passed-over", others.names))
-        if newer := c.newer_than(source):
-            loses += f"; also the newer writes in {some([one.source for one in newer], 2)}"
+        if writes := newer_writes(c, source):
+            loses += f"; also {writes}"
         if apart := [m for m in c.members if m.has_own_cluster]:
             loses += f"; what was written to the separate cluster on {names(apart)} is lost"
         way = self.opened(rank, why, outage=RESTORE_OUTAGE, loses=loses, why_not=why_not)
@@ -106,7 +106,10 @@ def source_of(c: Cluster, way: Way) -> Source:
     copy = c.copy_of(way.source)
     known = (c.snapshot, c.kept, copy.snapshot if copy else None)
     found = next((one for one in known if one and one.url == way.source), Source(way.source))
-    newer = (NewerCopy(one.source, one.revision, rfc3339(one.last_write)) for one in c.newer_than(way.source))
+    newer = []
+    for other in c.newer_than(way.source):
+        is_stranger = c.is_stranger(other, way.source)
+        newer.append(NewerCopy(other.source, other.revision, rfc3339(other.last_write), is_stranger))
     return replace(found, newer_copies=tuple(newer))
 
 

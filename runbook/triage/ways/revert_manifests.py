@@ -12,7 +12,7 @@ from runbook.survey.causes import exits, services
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.services import Former, FormerManifest
 from runbook.triage.situation import Situation
-from runbook.triage.way import Rank, Way, WayOut
+from runbook.triage.way import ONLY_EDITS, Rank, Way, WayOut
 
 RECENT = 86_400
 """Seconds for which an edit or an upgrade counts as the likely cause of a failure."""
@@ -45,10 +45,9 @@ class RevertToFormer(WayOut):
         if choice := "; ".join(f"on {host.name}, {own.other_data}" for host, own in found if own.other_data):
             loses, why_not = "the writes that only the other directory has", "a person must choose between the two"
             return self.opened(Rank.BEST_OFFER, choice, outage=outage, loses=loses, why_not=why_not)
-        if doubt := next(_doubts(s, found), ""):
+        if doubt := s.cluster.needs_restore or next(_doubts(s, found), ""):
             return self.opened(Rank.BEST_OFFER, why, outage=outage, why_not=doubt)
-        loses = "no data; only the later edits of these manifests"
-        return self.opened(Rank.REPAIR, why, outage=outage, loses=loses, remark=why)
+        return self.opened(Rank.REPAIR, why, outage=outage, loses=ONLY_EDITS, remark=why)
 
 
 def to_revert(s: Situation) -> list[tuple[HostFacts, Former]]:

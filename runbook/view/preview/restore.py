@@ -48,6 +48,8 @@ NEWER = {
     "newer-log": "in the store's shipped log",
     "newer-suspect": "in a suspect snapshot",
     "newer-deltas": "in another tool's delta files",
+    "newer-copy": "perhaps in another backup",
+    "backups-unread": "perhaps in a backup that was not read",
     "newer-faulty": "in a faulty backup",
     UNSEARCHED: "perhaps in a place that was not searched",
     "later-release": "in files of a later release",

@@ -48,19 +48,22 @@ def stamp(hours, form="%Y-%m-%d_%H%M%S"):
     return datetime.fromtimestamp(NOW - hours * HOUR, UTC).strftime(form)
 
 
-def taken(hours, keys=None, bump=0, members=None):
+def taken(hours, keys=None, bump=0, members=None, restored_at=None):
     """A snapshot from so many hours ago. The cluster changes one object in each hour."""
     lease = json.dumps({"spec": {"renewTime": stamp(hours, "%Y-%m-%dT%H:%M:%S.000000Z")}}, separators=(",", ":"))
     rows = [(2 + number, *pair) for number, pair in enumerate((keys or cluster_data.real()).items())]
     last = bump + 9000 - 2 * hours
     rows += [(last - 1, b"/registry/configmaps/a/hour", b"{}"), (last, b"/registry/leases/a/b", lease.encode())]
-    return snapshot(
-        keyspace(
-            rows,
-            meta=dict.fromkeys((b"scheduledCompactRev", b"finishedCompactRev"), revision(last - 1)),
-            members=members,
-        )
-    )
+    meta = dict.fromkeys((b"scheduledCompactRev", b"finishedCompactRev"), revision(last - 1))
+    if restored_at is not None:
+        meta[b"consistent_index"] = (last - restored_at + 5).to_bytes(8)
+    return snapshot(keyspace(rows, meta=meta, members=members))
+
+
+def members_at(address):
+    number = sum(address.encode())
+    member = {"id": number, "name": "m1", "peerURLs": [f"https://{address}:2380"]}
+    return {b"%x" % number: json.dumps(member).encode()}
 
 
 def nightly(directory, count, content=taken):
@@ -301,9 +304,8 @@ def test_an_undelete_goes_back_to_the_last_backup_with_the_object(tmp_path):
 
 
 def test_the_hosts_addresses_tell_a_stores_latest_backup_from_a_clones(tmp_path):
-    for number, (name, hours, bump) in enumerate([("prod", 3, 0), ("staging", 1, 10**9)], 1):
-        member = json.dumps({"id": number, "name": name, "peerURLs": [f"https://{name}:2380"]})
-        write(tmp_path / "b" / name, {"etcd.db": taken(hours, bump=bump, members={b"%x" % number: member.encode()})})
+    for name, hours, bump in [("prod", 3, 0), ("staging", 1, 10**9)]:
+        write(tmp_path / "b" / name, {"etcd.db": taken(hours, bump=bump, members=members_at(name))})
     store = Files(tmp_path / "b")
     wanted = Wanted([replace(cluster("wiped").members[0].node, peer_urls=("https://prod:2380",))])
     latest = parse_reference(f"{store.url}?latest=verified")
@@ -320,3 +322,53 @@ def test_a_newer_snapshot_without_its_metadata_file_is_named(tmp_path):
     metadata = max(store.glob("prod*.json"))
     metadata.unlink()
     assert metadata.stem in triage(tmp_path, snapshot=store).situation.cluster.snapshot.damage
+
+
+def test_a_clones_writes_are_not_offered_as_the_clusters_own(tmp_path):
+    write(tmp_path / "m1/backup/prod", {"etcd.db": taken(3, members=members_at("cp1"))})
+    write(tmp_path / "m1/backup/staging", {"etcd.db": taken(1, bump=10**9, members=members_at("staging"))})
+    report = triage(tmp_path)
+    way = report.ways[0]
+    assert way.source == "host://m1/backup/prod/etcd.db"
+    assert "staging/etcd.db (perhaps of another cluster)" in way.loses
+    assert [copy.other_cluster for copy in source_of(report.situation.cluster, way).newer_copies] == [True]
+
+
+def test_without_hosts_the_latest_backup_warns_that_it_may_be_a_clones(tmp_path):
+    write(tmp_path / "b/prod", {"etcd.db": taken(3, members=members_at("prod"), restored_at=0)})
+    write(tmp_path / "b/staging", {"etcd.db": taken(1, bump=50, members=members_at("staging"), restored_at=9000)})
+    assert "prod/etcd.db" in typed("verify", tmp_path / "b").output
+
+
+def test_every_fork_has_a_way_to_restore_it(tmp_path):
+    for hours, name in enumerate("abcdefgh"):
+        own_write = {f"/registry/secrets/a/{name}".encode(): b"{}"}
+        write(tmp_path / "m1/backup" / name, {"etcd.db": taken(hours, cluster_data.real() | own_write)})
+    report = triage(tmp_path, snapshot=tmp_path / "m1/backup/a/etcd.db")
+    assert len(report.newer) == 7
+    assert all(newer.way and "/a/etcd.db" in str(newer.copy.lacks) for newer in report.newer)
+
+
+def test_the_last_snapshot_before_a_restore_is_found_although_the_revisions_never_fell(tmp_path):
+    store = tmp_path / "b"
+    store.mkdir()
+    lost = cluster_data.real() | {b"/registry/secrets/a/lost": b"{}"}
+    for hours in reversed(range(12)):
+        content = taken(hours, restored_at=8981) if hours < 4 else taken(hours, lost, restored_at=0)
+        answer("push", write(tmp_path, {f"{hours}.db": content}) / f"{hours}.db", store, "--name", "prod")
+    assert triage(tmp_path, snapshot=store).newer[0].copy.revision == 8992
+
+
+def test_a_later_file_that_cannot_be_fetched_does_not_block_a_time(tmp_path, monkeypatch):
+    nightly(tmp_path / "b", 4)
+    read = Files.read
+
+    def archived(store, name):
+        if stamp(1) in name:
+            raise StoreTrouble("it is archived", "")
+        return read(store, name)
+
+    monkeypatch.setattr(Files, "read", archived)
+    url = f"file://{tmp_path}/b?at={stamp(1.5, '%Y-%m-%dT%H:%M:%SZ')}"
+    assert answer("verify", url)["revision"] == 8996
+    assert stamp(1) in typed("verify", url).output

@@ -46,6 +46,13 @@ def test_only_evidence_against_the_manifest_makes_a_recommendation(api, more, is
     assert (ways.index(Cure.REVERT) == 0) == is_recommended
 
 
+def test_a_former_manifest_that_would_serve_old_data_is_only_offered():
+    facts = situation(TYPO).facts
+    first, *others = decide(Situation.of(replace(facts, etcd=replace(facts.etcd, needs_restore="it went back"))))
+    assert first.id is not Cure.REVERT
+    assert [way.why_not for way in others if way.id is Cure.REVERT] == ["it went back"]
+
+
 def test_the_last_screen_names_the_cause_and_an_offered_plan():
     s = situation(TYPO, other_data="two revisions")
     ways = [replace(way, plan="plan.yaml") if way.id is Cure.REVERT else way for way in decide(s)]

@@ -11,10 +11,11 @@ from runbook.sources.copies.copy import Copy, Kind, Presence, Raft, Writes
 from runbook.sources.copies.lineage import Relation, has_more, relate
 from runbook.sources.copies.ranking import rank
 from runbook.sources.copies.search import Hit
+from runbook.survey.cause import Cure
 from runbook.triage import old_data
 from runbook.triage.run_records import Records
 from tests.support.inventories import packed
-from tests.unit.triage.sketches import cluster, decide, report
+from tests.unit.triage.sketches import changed, cluster, decide, report, work_of
 
 BUMP = 10**9
 
@@ -156,3 +157,31 @@ def test_the_end_of_each_history_comes_before_older_copies_so_that_it_gets_a_pla
     series = [copy(2000 + day, 2200 + day, {"a": 10, "b": 990}) for day in range(9)]
     fork = copy(1500, 1600, {"a": 10, "c": 990})
     assert rank([MEMBER, *series, fork]).newer[:2] == [series[-1], fork]
+
+
+def test_what_came_before_the_source_of_a_restore_is_not_newer():
+    member = restored(2000, 2 * BUMP, {"a": 10}, presence=Presence.MEMBER)
+    older = copy(1000, 1100, OBJECTS)
+    assert rank([member, older]).newer == [older]
+    assert rank([member, older, LATER]).newer == []
+
+
+@pytest.mark.parametrize("apart", [{"ca": b"new"}, {"at": "z"}])
+def test_the_marks_of_a_restore_do_not_show_that_a_clone_has_replaced_the_original(apart):
+    clone = restored(2000, BUMP, OBJECTS | {"b": 1500}, last_write=6000, **apart)
+    assert rank([LATER, clone]).rivals == (clone, LATER)
+
+
+@pytest.mark.parametrize(("other", "relation"), CASES.values(), ids=CASES)
+@pytest.mark.parametrize("date", [0, 1, 10**9])
+def test_no_date_makes_a_copy_continue_a_member(other, relation, date):
+    assert relate(replace(other, last_write=date), MEMBER).relation is relation
+
+
+def test_a_renewal_does_not_start_data_that_went_back():
+    stopped = changed(cluster("stopped", needs_restore="it went back"), expired=("peer.crt",))
+    assert [repair.files_only for repair in work_of(Cure.RENEW, stopped).repairs] == [True]
+    for state in ("waits", "killed"):  # with valid certificates, these would serve by themselves
+        work = work_of(Cure.RENEW, changed(cluster(state, needs_restore="it went back"), expired=("peer.crt",)))
+        assert not work.repairs
+        assert "stop etcd on m1" in work.by_hand[0]

@@ -1,0 +1,39 @@
+"""A member whose data went back in time is not started by another repair."""
+
+import json
+
+import pytest
+
+from runbook.lab import Lab
+from tests.lab.conftest import NAME, eventually
+from tests.lab.kit import Desk
+from tests.support.large_cluster import STOP, expire, on, triage
+
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
+LATE = "/registry/configmaps/default/late"
+
+
+@pytest.fixture
+def desk(tmp_path):
+    lab = Lab.up(NAME, nodes=1)
+    yield Desk(lab, tmp_path)
+    lab.down()
+
+
+def test_a_renewal_leaves_old_data_stopped_until_the_newer_copy_is_restored(desk, tmp_path):
+    lab = desk.lab
+    on(lab, "m1", f"{STOP}; cp -a /var/lib/etcd/member /var/lib/stale; systemctl start kubelet")
+    eventually("etcd takes a write", lambda: desk.etcdctl("m1", "put", LATE, "{}"))
+    on(lab, "m1", "systemctl stop kubelet")
+    expire(lab)
+    on(lab, "m1", "cd /var/lib; mkdir etcd-from-backup; mv etcd/member etcd-from-backup; mv stale etcd/member")
+
+    report, _ = triage(desk, "-o", tmp_path / "first")
+    assert report["recommended"] == "renew-certificates"
+    desk.runbook("run", report["ways"][0]["plan"], "--yes")
+    assert not on(lab, "m1", "crictl ps -q --name '^etcd$'")
+
+    report, _ = triage(desk, "-o", tmp_path / "second")
+    assert "etcd-from-backup" in report["ways"][0]["source"]
+    desk.runbook("run", report["ways"][0]["plan"], "--yes")
+    assert json.loads(desk.etcdctl("m1", "get", LATE, "-w", "json"))["count"] == 1
