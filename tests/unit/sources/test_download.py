@@ -228,15 +228,17 @@ def test_where_children_may_not_look_it_has_a_name_too(monkeypatch: pytest.Monke
         assert path.parent == tmp_path
 
 
-def test_what_a_killed_process_left_there_is_removed_by_the_next(
+def test_what_a_power_cut_left_there_is_removed_by_the_next_command(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     own = tmp_path / "state"
     own.mkdir()
     program = (
-        "import sys, time\nfrom pathlib import Path\nfrom runbook.base import scratch\n"
+        "import contextlib, sys, time\nfrom pathlib import Path\nfrom runbook.base import leftovers, scratch\n"
         "scratch.PROC = Path('/none')\n"
-        "with scratch.held(1, lambda: Path(sys.argv[1])):\n    print('there', flush=True)\n    time.sleep(60)\n"
+        "leftovers.remover = contextlib.nullcontext\n"  # a power cut ends that process too
+        "with scratch.held(1, lambda: Path(sys.argv[1])) as (_, path):\n"
+        "    path.write_text('Secrets')\n    print('there', flush=True)\n    time.sleep(60)\n"
     )
     with subprocess.Popen([sys.executable, "-c", program, own], stdout=subprocess.PIPE) as child:
         assert child.stdout is not None
