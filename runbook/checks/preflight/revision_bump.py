@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import time
 from collections.abc import Iterator, Sequence
@@ -9,6 +10,8 @@ from dataclasses import replace
 from pathlib import Path
 
 from runbook.base import untrusted
+from runbook.base.errors import RunbookError
+from runbook.base.state_directory import state_path
 from runbook.base.text import listed
 from runbook.checks.facts.cluster import STATUS, answering
 from runbook.checks.preflight.snapshot_content import fetched
@@ -25,7 +28,9 @@ from runbook.model.generation import HIGHEST, rounded
 from runbook.model.plan import Cluster, Plan, RestorePlan
 from runbook.model.step import Command, Effect, RunInputs, Target
 from runbook.model.transport import Hosts
-from runbook.runs.entries import CheckResult
+from runbook.planfile.load import load
+from runbook.runs.directory import all_runs
+from runbook.runs.entries import CheckResult, StateChange
 from runbook.runs.run_state import RunState
 from runbook.sources.opening.flaws import Flawed
 
@@ -40,7 +45,9 @@ GROWN = "grown_bump"
 
 
 FRESH = 3600 * 1_000_000
-"""The bump in a plan that ``init`` wrote within the last hour is still high enough; see :func:`beyond`."""
+"""The bump in a plan that ``init`` wrote within the last hour is high enough for one restore; see :func:`beyond`."""
+_RUNS = 50
+"""How many of this machine's newest runs are searched for one that has used such a bump."""
 
 
 def enough(living: int, snapshot: int) -> int:
@@ -153,7 +160,10 @@ class Bump(Surveyed, id="Bump"):
         elif (on_disk := _on_disks(plan)) and restored >= max(snapshot, on_disk, *revisions.values()) + MARGIN // 2:
             yield self.ok("", f"the restored revision will be {restored}, far above the data on the members' disks")
         elif not revisions or max(revisions.values()) < snapshot:
-            yield self._unknown(snapshot, restored, max(revisions.values(), default=None), beyond(time.time()))
+            if restored >= beyond(time.time()) - FRESH:
+                yield self._from_the_clock(plan, bound, snapshot)
+            else:
+                yield self._unknown(snapshot, restored, max(revisions.values(), default=None), beyond(time.time()))
         elif restored > max(revisions.values()):
             current = f"above the current revision {max(revisions.values())}"
             yield self.ok("", f"the restored revision will be {snapshot} + {bump} = {restored}, {current}")
@@ -166,11 +176,23 @@ class Bump(Surveyed, id="Bump"):
             )
             yield self.blocks("", saw, f"in the plan, set spec.cluster.bumpRevision: {enough(living, snapshot)}")
 
+    def _from_the_clock(self, plan: Plan, bound: RunInputs, snapshot: int) -> Finding:
+        """Judge a bump that only another restore of this kind can have overtaken."""
+        bump = plan.restore.cluster.bump_revision
+        restored = snapshot + bump
+        for run, used in _used_bumps(plan, bound):
+            if used == bump or used >= restored:
+                saw = (
+                    f"the run {run} has already used the bump {used}; if clients have seen its data, the restored "
+                    f"revision {restored} is too low, and their watches stay silent"
+                )
+                higher = rounded(max(beyond(time.time()) - snapshot, used + HEADROOM))
+                return self.warns("", saw, f"in the plan, set spec.cluster.bumpRevision: {higher}")
+        saw = f"the restored revision {restored} is above any that the cluster can have reached"
+        return self.ok("", f"{saw}, unless this bump has been used before")
+
     def _unknown(self, snapshot: int, restored: int, living: int | None, safe: int) -> Finding:
         """Judge without a usable revision: no etcd answers, or etcd started empty after the data was lost."""
-        if restored >= safe - FRESH:
-            saw = f"the restored revision {restored} is above any that the cluster can have reached"
-            return self.ok("", f"{saw}, unless this bump has been used before")
         why = "no host reports etcd's current revision"
         if living is not None:
             why = (
@@ -183,6 +205,25 @@ class Bump(Surveyed, id="Bump"):
             f"this snapshot; then set spec.cluster.bumpRevision: {safe - snapshot}"
         )
         return self.warns("", saw, do)
+
+
+def _used_bumps(plan: Plan, bound: RunInputs) -> Iterator[tuple[str, int]]:
+    """Yield the ID and the bump of this machine's other restores of the cluster that have begun their outage."""
+    runs = []
+    with contextlib.suppress(RunbookError, OSError):
+        if (state_path() / "runs").is_dir():  # a preview creates nothing
+            runs = [run for run in all_runs()[:_RUNS] if run.id != bound.run]
+    peers = {node.peer_urls for node in plan.members}
+    for run in runs:
+        try:
+            past = RunState({}, lines=run.lines())
+            earlier = load(run.plan_path)
+        except (RunbookError, OSError):
+            continue
+        is_same_cluster = earlier.name == plan.name or any(node.peer_urls in peers for node in earlier.members)
+        had_outage = any(change.to == "outage" for change in past.entries(StateChange))
+        if isinstance(earlier, RestorePlan) and is_same_cluster and had_outage:
+            yield run.id, earlier.cluster.bump_revision
 
 
 def _on_disks(plan: Plan) -> int:

@@ -1,0 +1,49 @@
+"""The bump that comes from the clock is enough for one restore."""
+
+import time
+
+import pytest
+import yaml
+
+from runbook.checks.preflight.revision_bump import beyond
+from runbook.model.events import Event
+from runbook.model.finding import Severity
+from runbook.runs import directory as runs
+from tests.support.backup_plan import NODES
+from tests.support.broken_clusters import no_etcd
+from tests.support.healthy_cluster import PLAN, RUN, bumped, findings
+
+OTHER = "other-20250101t000000z-0000"
+
+
+def record_run(run_id, bump, state):
+    spec = {"snapshot": {"from": "/etcd.db"}, "nodes": NODES, "cluster": {"bumpRevision": bump}}
+    plan = {"apiVersion": "runbook/v1", "kind": "EtcdRestore", "metadata": {"name": PLAN.name}, "spec": spec}
+    with runs.create(run_id, yaml.safe_dump(plan).encode(), {}).locked() as journal:
+        journal.append(Event.STATE, {"from": "planned", "to": state})
+
+
+def judged(bump):
+    (finding,) = [finding for finding in findings(no_etcd(), plan=bumped(PLAN, bump)) if finding.check == "Bump"]
+    return finding
+
+
+@pytest.mark.parametrize(
+    ("run_id", "seconds_later", "state", "warns"),
+    [
+        (OTHER, 0, "outage", True),
+        (OTHER, 60, "outage", True),
+        (OTHER, -60, "outage", False),
+        (OTHER, 0, "preparing", False),
+        (RUN, 0, "outage", False),
+    ],
+)
+def test_a_bump_that_another_run_has_reached_is_warned_of(tmp_path, monkeypatch, run_id, seconds_later, state, warns):
+    monkeypatch.setenv("RUNBOOK_STATE_DIR", str(tmp_path))
+    written = time.time() - 600
+    record_run(run_id, beyond(written + seconds_later), state)
+    finding = judged(beyond(written))
+    assert finding.severity is (Severity.WARNS if warns else Severity.OK)
+    if warns:
+        assert run_id in finding.saw
+        assert judged(int(finding.do.split()[-1])).severity is Severity.OK
