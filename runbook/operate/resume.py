@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from runbook.base.errors import Refused, UsageError
+from runbook.base.errors import Refused, RunbookError, UsageError
 from runbook.engine.engine import Engine
 from runbook.guidance import next_steps, preconditions, run_commands
 from runbook.guidance.approved_plan import bound_plan, keep_settings, known_plan, newer_settings
@@ -28,8 +28,6 @@ from runbook.runs import local_checks
 from runbook.runs.journal import Journal
 from runbook.runs.run_state import RunState
 from runbook.view.progress.listener import Progress
-
-NEW_LOGINS = "there is nothing to resume, but later commands on this run use the settings of that file"
 
 
 @dataclass(frozen=True)
@@ -66,8 +64,9 @@ def resume(
         if go_on.approve_local and local_checks.approved(past, go_on.approve_local, run.id):
             journal.append(Event.LOCAL, {"digest": go_on.approve_local, "holder": runs.holder()})
             past = replay(journal.lines)
-        if plan_file and preconditions.is_only_left_to_end(past) and _took_logins(run, journal, past, plan_file):
-            return replay(journal.lines), NEW_LOGINS
+        if plan_file and preconditions.is_only_left_to_end(past):
+            _keep_logins(run, journal, past, plan_file)
+            past = replay(journal.lines)
         if word := preconditions.resume(past, run.id):
             return past, word
         preconditions.may_do_without(past, run.id, without)
@@ -99,18 +98,24 @@ def resume(
             return carry_out(on, work), ""
 
 
-def _took_logins(run: runs.Run, journal: Journal, past: RunState, plan_file: Path) -> bool:
-    """Keep the file's settings if it reaches a host in another way, because `rollback` and `finish` take no plan."""
-    preconditions.known_version(past, run.id, "resume")
-    typed_ = f"{again('resume', run.id, ())} --plan {shlex.quote(str(plan_file))}"
-    approved, _ = bound_plan(run, past, typed_, settings=False)
-    newer = newer_settings(approved, plan_file, past)
-    current = known_plan(run, past)
-    if current and (current.nodes, current.workers) == (newer.nodes, newer.workers):
-        return False
-    require_correctable(run, past, approved, newer)
+def _keep_logins(run: runs.Run, journal: Journal, past: RunState, plan_file: Path) -> None:
+    """Keep the file's settings if it reaches a host in another way, because `rollback` and `finish` take no plan.
+
+    The file has no say in the exit code, which tells scripts whether the run is complete.
+    """
+    try:
+        preconditions.known_version(past, run.id, "resume")
+        approved, _ = bound_plan(run, past, "", settings=False)
+        newer = newer_settings(approved, plan_file, past)
+        current = known_plan(run, past)
+        if current and (current.nodes, current.workers) == (newer.nodes, newer.workers):
+            return
+        require_correctable(run, past, approved, newer)
+    except RunbookError as error:
+        print(f"warning: the file of --plan is not used: {error.message}", file=sys.stderr)
+        return
     keep_settings(run, plan_file, journal, newer, past)
-    return True
+    print(f"Recorded: `rollback` and `finish` use the addresses and logins in {plan_file}.", file=sys.stderr)
 
 
 def _go_on(engine: Engine, journal: Journal) -> None:

@@ -34,11 +34,13 @@ def test_rollback_and_finish_use_the_corrected_address(desk, monkeypatch):
     desk.type("resume", "--plan", copy)
     desk.type("rollback", "--discard-writes")
     desk.type("resume", "--plan", copy, code=2)
-    desk.type("resume", "--plan", copy_with(desk, "host: 10.0.1.10", "host: 10.0.1.30"))
+    desk.type("resume", "--plan", copy_with(desk, "host: 10.0.1.10", "host: 10.0.1.30"), code=2)
     desk.type("finish", "--yes")
     assert addresses == ["10.0.1.20", "10.0.1.30"]
 
 
-def test_the_rest_of_the_plan_stays_pinned(desk):
+def test_a_complete_run_only_warns_of_a_file_that_it_cannot_use(desk):
     copy = copy_with(desk, "10.0.1.10", "10.0.1.20")
-    assert "cannot change" in desk.type("resume", "--plan", copy, code=2).err
+    assert "cannot change" in desk.type("resume", "--plan", copy).err
+    assert "is not used" in desk.type("resume", "--plan", copy_with(desk, "spec:", "spec: [")).err
+    assert "is not used" in desk.type("resume", "--plan", "missing.yaml").err
