@@ -10,8 +10,8 @@ from runbook.model.backup_plan import Backup
 from runbook.model.durations import format_duration
 from runbook.stores.catalogue import Catalogue, Item
 
-JUMP = timedelta(days=1)
-"""A clock that is further ahead of all other evidence is not believed."""
+LEAD = timedelta(minutes=30)
+"""How far this machine's clock is believed beyond the hosts' or the store's: a whole backup may lie between."""
 _FOR_EVER = 10**11
 
 
@@ -30,7 +30,7 @@ def of(backup: Backup, listed: Catalogue, now: datetime, *, is_clock_confirmed: 
         return Window(_FOR_EVER, "this plan has no spec.follow.keep; set it, and apply a CronJob again")
     written = [item.entry.at for item in listed.items] + [log[-1].at for log in listed.logs.values()]
     last_write = max((at for at in written if at <= now), default=now)
-    if is_clock_confirmed or now - last_write <= JUMP:
+    if is_clock_confirmed or now - last_write <= LEAD:
         return Window(seconds)
     return Window(
         seconds + (now - last_write).total_seconds(),

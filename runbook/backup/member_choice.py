@@ -25,6 +25,7 @@ from runbook.hosts.commands import runtime_command, script, ssh_command
 from runbook.model import host_lock
 from runbook.model.backup_plan import Backup
 from runbook.model.plan import Node
+from runbook.model.repairs import CORRUPT
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.timeouts import longer
 from runbook.model.transport import LOCK, Hosts
@@ -97,6 +98,12 @@ class _Heard:
         """A member lists the others only once it has applied all that a leader has committed, also under an alarm."""
         return bool(self.status and self.status.leader and self.members)
 
+    @property
+    def accused(self) -> set[int]:
+        """The member IDs in the alarms CORRUPT. Each member reports those of the whole cluster."""
+        alarms = self.status.alarms if self.status else ()
+        return {member for member, kind in alarms if kind == CORRUPT}
+
 
 def targets(backup: Backup) -> list[Target]:
     """Return every host of the plan."""
@@ -126,6 +133,11 @@ def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
         warns.append(
             f"the members' data {differs}: {difference.evidence}. {best.target.name} is chosen for the snapshot, and "
             "no old one is removed until they agree. Run `runbook triage` with all hosts"
+        )
+    elif differ := any(h.accused for h in heard):
+        warns.append(
+            f"etcd has the alarm CORRUPT. It does not name {best.target.name}, which is chosen for the snapshot, but "
+            "it may blame the wrong member. No old snapshot is removed. Run `runbook triage --deep` with all hosts"
         )
     if best.now and abs(skew := (best.now - now).total_seconds()) > SKEW:
         how = f"{abs(skew):.0f} s {'ahead of' if skew > 0 else 'behind'}"
@@ -325,9 +337,12 @@ def _etcd(found: _Heard, state: MemberState, tried: Sequence[client_access.Tried
         found.why, found.do = f"etcd does not answer: {state.said}", look
     elif found.status.is_learner:
         found.why, found.do = "the member is a learner, which has no vote and may lack data", look
-    elif any("CORRUPT" in error for error in found.status.errors):
+    elif found.status.member_id in found.accused:
         found.why = "the member has the alarm CORRUPT: its data differs from that of the other members"
         found.do = "replace that member; its snapshot would have damaged data"
+    elif found.accused - {member.id for member in found.members}:
+        found.why = "etcd has the alarm CORRUPT, and nothing shows which member's data is damaged"
+        found.do = "run `runbook triage --deep` with all hosts"
     elif not found.is_current:
         found.warns.append(f"etcd follows no leader, so its data may be old; to look at it: {look}")
     elif state.lacks_space:

@@ -25,8 +25,8 @@ from runbook.stores.sidecar import SUFFIX, Sidecar, base_of, cluster_of
 from runbook.stores.sidecar_cache import SidecarCache
 from runbook.stores.upload import rfc3339
 
-HOSTS_LAG = timedelta(minutes=30)
-"""By how much the time that the hosts have given may be behind: a whole backup lies between."""
+JUMP = timedelta(days=1)
+"""Nothing is pruned if this machine's clock is further ahead of the hosts'."""
 TRUSTED = timedelta(hours=1)
 """A snapshot that was stored or verified within this time is not read again, or each backup would travel twice."""
 
@@ -103,9 +103,9 @@ class Pruner:
         now = datetime.now(UTC)
         held = hold.read(self._store, backup.name) or clock(self._store, listed, backup.name, now)
         if hosts_time:
-            if not held and now - hosts_time > log_window.JUMP:
+            if not held and now - hosts_time > JUMP:
                 held = f"this machine's clock says {utc(now)}, and the hosts' {utc(hosts_time)}; correct the wrong one"
-            now = min(now, hosts_time + HOSTS_LAG)
+            now = min(now, hosts_time + log_window.LEAD)
         window = log_window.of(backup, listed, now, is_clock_confirmed=bool(hosts_time))
         pruning = judge(listed, backup.name, backup.keep, now, window.seconds, held)
         if window.doubt and listed.logs:

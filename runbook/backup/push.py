@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TypeVar
 
-from runbook.backup import metrics, verify
+from runbook.backup import metrics, restorable, verify
 from runbook.backup.arguments import Source, Tell, Where, translate_errors
 from runbook.backup.origin import Origin
 from runbook.backup.pruning import Pruner
@@ -102,8 +102,16 @@ def push(
     # An old snapshot that is good says nothing about the cluster as it is now, so it does not end the alert.
     if backup and (made.suspect or new_cluster or not listed.suspects(name, made.taken)):
         warnings += metrics.record(backup, {"suspect": float(bool(made.suspect))})
-    if backup and not made.suspect and all(made.order > other.order for other in baseline.snapshots[:1]):
-        values = {"restorable_timestamp_seconds": made.taken.timestamp(), **metrics.objects(made)}
+    if (
+        backup
+        and backup.metrics
+        and not made.suspect
+        and all(made.order > other.order for other in baseline.snapshots[:1])
+    ):
+        values = metrics.objects(made)
+        with contextlib.suppress(StoreTrouble):
+            listed = catalogue.read_newest(at.store, datetime.now(UTC))
+            values["restorable_timestamp_seconds"] = restorable.of(at.store, listed, name).at
         warnings += metrics.record(backup, values)
     return Pushed(made, list(dict.fromkeys(warnings)), bool(stale))
 

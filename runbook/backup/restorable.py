@@ -1,15 +1,16 @@
-"""How far a restore from a store would reach now, according to its sidecars and the last segment of its log."""
+"""How far a restore from a store would reach now, according to its sidecars and what is read back of its log."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 
+from runbook.backup.read_back import ReadBack
 from runbook.base.errors import Refused
 from runbook.members.followed import restoring
 from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.catalogue import Catalogue
 from runbook.stores.sealing import Unsealable
-from runbook.stores.sidecar import Sidecar, segment_name
+from runbook.stores.sidecar import Sidecar
 
 
 @dataclass(frozen=True)
@@ -20,19 +21,19 @@ class Restorable:
     revision: int = 0
 
 
-def of(store: Store, listed: Catalogue, cluster: str) -> Restorable:
+def of(store: Store, listed: Catalogue, cluster: str, read_back: ReadBack | None = None) -> Restorable:
     """Choose as a restore does."""
     if not listed.newest(cluster):
         return Restorable()
     try:
         (base,) = restoring.bases(store, cluster, "", listed=listed)
+        if base.segments and (read_back or ReadBack(store)).fault(base.sidecar, listed):
+            return Restorable()
         end = base.end
     except (StoreTrouble, Refused, Unsealable):
         return Restorable()
-    if end and base.segments[-1] == segment_name(base.sidecar.name, len(base.segments) - 1):
+    if end:
         return Restorable(end.at, end.revision)
-    if base.segments:  # the log has a gap, or cannot be read
-        return Restorable()
     return Restorable(_proven_time(base.sidecar, listed), base.sidecar.revision)
 
 

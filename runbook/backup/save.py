@@ -17,6 +17,7 @@ from runbook.backup.differing_members import LISTING
 from runbook.backup.etcd_tools import Tool, brought
 from runbook.backup.inspection import Inspection
 from runbook.backup.member_choice import Chosen, choose, targets, typed
+from runbook.backup.read_back import ReadBack
 from runbook.backup.suspicion import Baseline
 from runbook.base import untrusted
 from runbook.base.background import beside
@@ -97,6 +98,10 @@ class _Saving:
     def pruner(self) -> pruning.Pruner:
         return pruning.Pruner(self.backup, self.store, self.tell)
 
+    @cached_property
+    def read_back(self) -> ReadBack:
+        return ReadBack(self.store)
+
     def run(self) -> Sidecar:
         try:
             sidecar, unbundled = self._store_snapshot()
@@ -152,7 +157,7 @@ class _Saving:
 
     def _look(self) -> tuple[catalogue.Catalogue, restorable.Restorable]:
         listed = self.pruner.listed()
-        stored = restorable.of(self.store, listed, self.backup.name)
+        stored = restorable.of(self.store, listed, self.backup.name, self.read_back)
         self.values["restorable_timestamp_seconds"] = stored.at
         return listed, stored
 
@@ -173,6 +178,8 @@ class _Saving:
         self._hosts_time = chosen.hosts_time
         if chosen.members_differ:
             self._hold("the members had different data")
+        elif not chosen.members_agree and hold.is_marked_here(self.store, self.backup.name):
+            self._hold("an earlier doubt about the members' data was still open")
         return chosen
 
     def _hold(self, reason: str) -> None:

@@ -31,10 +31,14 @@ def is_hold(name: str) -> bool:
 
 def read(store: Store, cluster: str) -> str:
     """Describe the hold, or return "" if there is none. A file that makes no sense holds too. Raises StoreTrouble."""
-    marker = _marker(store, cluster)
-    if os.path.exists(marker):
-        return f"this machine has the hold {marker}, {_UNTIL}"
+    if is_marked_here(store, cluster):
+        return f"this machine has the hold {_marker(store, cluster)}, {_UNTIL}"
     return _stored(store, cluster)
+
+
+def is_marked_here(store: Store, cluster: str) -> bool:
+    """Return True if this machine has a hold that the store did not take at the time."""
+    return os.path.exists(_marker(store, cluster))
 
 
 def _stored(store: Store, cluster: str) -> str:

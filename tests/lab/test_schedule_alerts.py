@@ -70,7 +70,8 @@ def a_day(**changed: str) -> dict[str, str]:
         "snapshot_objects": "9000-1x1440",
     }
     values |= {"follow_plan_invalid": "0x1440", "follow_prune_blocked": "0x1440"}
-    values |= {"follow_shipped_timestamp_seconds": "0+60x1440"}
+    shipped = changed.get("follow_shipped_timestamp_seconds", "0+60x1440")
+    values |= {"follow_shipped_timestamp_seconds": shipped, "follow_restorable_timestamp_seconds": shipped}
     return {f"runbook_{name}{TIMER}": text for name, text in (values | changed).items() if text}
 
 
@@ -91,6 +92,12 @@ CASES = [
         "saves succeed, but ?latest fails",
         a_day(follow_shipped_timestamp_seconds="", snapshot_restorable_timestamp_seconds="0x1440"),
         {13 * H: {"EtcdRestoreWouldLoseWrites": "13h 0m 0s"}},
+    ),
+    Case(
+        "the follower ships, but ?latest fails for an hour",
+        a_day(follow_restorable_timestamp_seconds="0+60x369 0x59 25800+60x60"),
+        {6 * H: {}, 6 * H + 20: {"EtcdRestoreWouldLoseWrites": "6h 20m 0s"}, 7 * H + 20: {}},
+        follows=True,
     ),
     Case("a wide deletion", a_day(snapshot_objects="2062x60 62x60"), {59: {}, 62: {"EtcdSnapshotObjectsLost": "62"}}),
     Case("an invalid plan", a_day(follow_plan_invalid="1x60"), {5: {}, 20: {"EtcdBackupPlanInvalid": ""}}),

@@ -3,7 +3,7 @@
 import hashlib
 import json
 import shutil
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -228,8 +228,10 @@ def test_a_later_segment_is_not_called_broken(which, laptop, store):
     assert "runbook/segment/v2" in laptop.document(*words, code=3)["error"]
     older = laptop.type("snapshot", "verify", f"file://{store}?latest=verified", *laptop.key)
     assert "runbook/segment/v2" in older.stderr
+    plan, _ = planfile.load_backup(backup_plan(laptop, store))
+    listed = catalogue.read(Files(store), datetime.now(UTC))
     with pytest.raises(Refused) as refused:
-        chain.newest(planfile.load_backup(backup_plan(laptop, store))[0], Files(store), None)
+        chain.newest(plan, Files(store), None, listed)
     assert refused.value.reference == "later-release"
 
 

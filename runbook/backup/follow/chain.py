@@ -52,12 +52,11 @@ class Chain:
         self.head, self.count = made.header, self.count + 1
 
 
-def newest(backup: Backup, store: Store, key: Key | None) -> Chain | None:
+def newest(backup: Backup, store: Store, key: Key | None, listed: catalogue.Catalogue) -> Chain | None:
     """Return the cluster's newest chain, if there is one.
 
     Raises StoreTrouble, and Refused if a later release has written it: this program cannot compare it with the cluster.
     """
-    listed = catalogue.read_newest(store, datetime.now(UTC))
     item = listed.followed(backup.name)
     since = item.sidecar.taken + timedelta(seconds=1) if item and item.sidecar else None
     if unread := [one for one in listed.unread(backup.name, since) if listed.segments(one.name)]:
@@ -91,8 +90,6 @@ def _later(message: str) -> Refused:
 
 
 def _fault(backup: Backup, chain: Chain, last: str) -> str:
-    if last != segment_name(chain.base.name, chain.count - 1):
-        return "a segment is missing"
     try:
         found = segment.read(chain.store, last)
     except Unsealable as error:

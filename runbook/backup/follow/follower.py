@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from datetime import datetime
+from datetime import UTC, datetime
 from functools import partial
 
+from runbook.backup import restorable
 from runbook.backup.follow import chain as chains
 from runbook.backup.follow.chain import Chain
 from runbook.backup.follow.member import Member, Status
 from runbook.backup.follow.tail import BATCH, Broken, OtherHistory, Tail, mark
+from runbook.backup.read_back import ReadBack
 from runbook.backup.suspicion import Baseline
 from runbook.base.background import beside
 from runbook.base.errors import Refused, RunbookError, Unavailable
@@ -25,6 +28,7 @@ from runbook.etcd_files.format.trailer import NotASnapshot
 from runbook.hosts.upload import SourceTrouble
 from runbook.members.remote_reader import Unreadable
 from runbook.model.backup_plan import Backup
+from runbook.stores import catalogue
 from runbook.stores.base import FULL, AlreadyThere, Store, StoreTrouble
 from runbook.stores.upload import Facts
 
@@ -72,6 +76,14 @@ class Follower:
         self.tail: Tail | None = None
         self.revision, self.current, self._retry = 0, 0.0, 0.0
         self._intended = False
+        self._read_back = ReadBack(store)
+        self._limit = math.inf
+        """The time up to which ``?latest`` restores, if that was not the log's end at the last look."""
+
+    @property
+    def restorable(self) -> float:
+        """The time up to which ``?latest`` has all writes; 0 if it would fail."""
+        return min(self._limit, max(self.current, self.chain.head.at)) if self.chain else 0
 
     def start_anew(self) -> None:
         """Take a new base in the next round, whatever the cluster holds."""
@@ -85,10 +97,11 @@ class Follower:
     def look(self) -> None:
         """Learn from the store where to continue. Raises StoreTrouble."""
         try:
-            found = chains.newest(self._backup, self._store, self._key)
+            found = self._stored_chain()
         except StoreTrouble as error:
             if error.reason != "archived":
                 raise
+            self._limit = 0
             found = None  # an archived log cannot be continued, and must not prevent a new one
         if found:
             if not self.chain or found.head.last < self.chain.head.last:
@@ -97,14 +110,30 @@ class Follower:
         elif self.chain:
             self.chain.fault = "the store no longer has the log"
 
+    def _stored_chain(self) -> Chain | None:
+        listed = catalogue.read_newest(self._store, datetime.now(UTC))
+        chain = chains.newest(self._backup, self._store, self._key, listed)
+        if chain and not chain.fault:
+            chain.fault = self._read_back.fault(chain.base, listed)
+        self._find_limit(listed, chain)
+        return chain
+
+    def _find_limit(self, listed: catalogue.Catalogue, chain: Chain | None) -> None:
+        stored = restorable.of(self._store, listed, self._backup.name, self._read_back)
+        self._limit = math.inf if chain and stored.revision >= chain.head.revision else stored.at
+
     def round(self) -> None:
         """Bring the store up to date. Raises RunbookError."""
         self.lacks_room = False
+        previous = self.chain
         with self._storing():
             try:
                 self._round()
             except AlreadyThere:  # from another follower, or from a write that only seemed to fail
                 self.look()
+        if self.chain is not previous and self._limit < math.inf:  # a new base may have mended it
+            with contextlib.suppress(StoreTrouble):
+                self._find_limit(catalogue.read_newest(self._store, datetime.now(UTC)), self.chain)
 
     def hosts_time(self) -> datetime | None:
         """Return the time on a member's host, as a second opinion; None if it does not answer."""

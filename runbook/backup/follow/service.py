@@ -27,6 +27,8 @@ GIVE_UP_AFTER = 60.0
 """Seconds of failed rounds after which a follower that has worked gives up."""
 LOOK = 60
 """Rounds between two checks that the store still has the whole chain."""
+LOOK_EVERY = 300.0
+"""The most seconds between two such checks, unless a round takes longer."""
 PRUNE_EVERY = 3600.0
 """Seconds between two prunes under one base: logs expire and holds end meanwhile."""
 METRICS = Textfile(
@@ -34,6 +36,7 @@ METRICS = Textfile(
     {
         "up": "1 if the last round succeeded, else 0.",
         "shipped_timestamp_seconds": "The store has all writes up to this time. Alert on time() minus this value.",
+        "restorable_timestamp_seconds": "?latest has all writes up to this time; 0 if it would fail.",
         "lag_seconds": "Age of the newest data in the store when this file was written.",
         "lag_revisions": "Revisions that the member had at the last look, and the store does not have.",
         "revision": "Revision that the stored log has reached.",
@@ -90,6 +93,7 @@ class Service:
         """Raises PlanChanged and RunbookError."""
         every = self._backup.follow.every
         rounds = itertools.count(1)
+        rounds_per_look = max(1, min(LOOK, int(LOOK_EVERY / every)))
         deadline = 0.0
         failures = 0
         is_waiting = False
@@ -98,7 +102,7 @@ class Service:
             began = time.monotonic()
             self._refresh()
             try:
-                if next(rounds) % LOOK == 0 or was_refused:  # somebody may have saved with --new-cluster
+                if next(rounds) % rounds_per_look == 0 or was_refused:  # somebody may have saved with --new-cluster
                     with unavailable():
                         self._follower.look()
                 self._round()
@@ -194,6 +198,7 @@ class Service:
             values["prune_blocked"] = float(bool(self._plan.fault or self._is_blocked))
         if chain := self._follower.chain:
             values["shipped_timestamp_seconds"] = max(self._follower.current, chain.head.at)
+            values["restorable_timestamp_seconds"] = self._follower.restorable
             values["lag_revisions"] = max(0, self._follower.revision - chain.head.revision)
             values |= {"revision": chain.head.revision, "base_timestamp_seconds": chain.base.taken.timestamp()}
         if shipped := values.get("shipped_timestamp_seconds"):

@@ -18,6 +18,7 @@ from tests.support.backup_plan import VERSIONS, Json, backup, cronjob, faults, r
 WRITTEN = {
     "runbook_follow_plan_invalid",
     "runbook_follow_prune_blocked",
+    "runbook_follow_restorable_timestamp_seconds",
     "runbook_follow_shipped_timestamp_seconds",
     "runbook_snapshot_members_unplanned",
     "runbook_snapshot_members_unusable",

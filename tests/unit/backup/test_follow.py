@@ -14,6 +14,7 @@ from pathlib import Path
 import pyrage
 import pytest
 
+from runbook.backup import restorable
 from runbook.backup.follow import service
 from runbook.backup.pruning import Pruner
 from runbook.base.errors import RunbookError
@@ -23,6 +24,7 @@ from runbook.members.followed import segment
 from runbook.model.plan_digest import plan_digest
 from runbook.operate.recovered_snapshot import pinned
 from runbook.operate.snapshot_supply import local_snapshot, located
+from runbook.stores import catalogue
 from runbook.stores.base import StoreTrouble
 from runbook.stores.files import Files
 from runbook.stores.upload import rfc3339
@@ -376,3 +378,33 @@ def test_a_scheduled_drill_takes_the_log_as_soon_as_there_is_one(site: Site, mon
         assert json.loads(evidence.read_text())["predicate"]["snapshot"]["revision"] == revision
         for file in (evidence, *site.files(".log")):
             file.unlink()
+
+
+@pytest.mark.parametrize(("ending", "recent"), [(".log", 128), (".log", 1), (".age", 128)])
+def test_a_log_that_cannot_be_restored_is_reported_and_replaced(site: Site, monkeypatch, ending, recent) -> None:
+    monkeypatch.setattr("runbook.backup.read_back.RECENT", recent)
+    follower = site.follow()
+    for key in "abc":
+        revision = site.members[0].put(key)
+        follower.round()
+    follower.look()
+    assert follower.restorable == follower.current
+    time.sleep(0.02)  # a tick of the file system's clock
+    file = site.files(ending)[0]
+    file.write_bytes(file.read_bytes()[:-4] + b"rust")
+    store = site.shelf.store
+    assert restorable.of(store, catalogue.read(store, datetime.now(UTC)), "prod").at == 0
+    follower.look()
+    assert follower.restorable == 0
+    follower.round()
+    assert follower.restorable == follower.current
+    assert site.build()["revision"] == revision
+
+
+def test_shipping_does_not_count_while_latest_is_refused(site: Site) -> None:
+    follower = site.follow()
+    site.shelf.put(now=datetime.now(UTC) + timedelta(days=365), cluster="prod")
+    follower.look()
+    follower.round()
+    failure(site.build)
+    assert follower.restorable == 0

@@ -83,7 +83,7 @@ class Site:
 
     def follow(self, during_the_round=None):
         chain = SimpleNamespace(count=1, base=self.old[-1], head=SimpleNamespace(at=1, revision=1))
-        follower = Mock(chain=chain, lacks_room=False, current=1, revision=1, hosts_time=lambda: None)
+        follower = Mock(chain=chain, lacks_room=False, current=1, restorable=1, revision=1, hosts_time=lambda: None)
         follower.round.side_effect = during_the_round
         service.Service(PlanFile(self.plan), follower, print).loop(once=True)
         return service.METRICS.read(service.METRICS.file(self.home, "prod"))
@@ -136,6 +136,14 @@ def test_a_clock_that_jumps_ahead_expires_no_log_without_the_hosts(site, monkeyp
     assert [name in site.store.files for name in segments] == [False, True]
 
 
+def test_a_jump_of_hours_expires_no_log_either(site, monkeypatch):
+    segments = two_logs(site, log_keep=51 * 3600)
+    clock = SimpleNamespace(now=lambda _: ago(-2), fromisoformat=datetime.fromisoformat)
+    monkeypatch.setattr(pruning, "datetime", clock)
+    site.prune()
+    assert [name in site.store.files for name in segments] == [False, True]
+
+
 def test_a_store_whose_clock_is_behind_keeps_the_running_log(site):
     site.write_plan(follow={})
     site.store.now = ago(100)
@@ -166,6 +174,28 @@ def test_a_hold_that_the_store_refuses_binds_this_machine(site):
     site.follow()
     assert site.count() == 3
     assert site.save().pruned
+
+
+def test_a_refused_hold_reaches_the_store_before_the_next_snapshot(site, monkeypatch):
+    site.store.most_files = len(site.store.files)
+    with pytest.raises(StoreTrouble):
+        site.save(DIFFER)
+    site.store.most_files = None
+    site.save(DIFFER, dead="m2")
+    monkeypatch.setenv("RUNBOOK_STATE_DIR", str(site.home / "another-machine"))
+    assert site.prune()["removed"] == []
+
+
+def test_under_the_alarm_corrupt_another_member_is_saved_and_nothing_is_pruned(site):
+    accused = save.choose(site.plan, Members(), ago(0))
+    errors = [f"memberID:{accused.status.member_id} alarm:CORRUPT "]  # every member reports every alarm
+    chosen = save.choose(site.plan, Members(errors=errors), ago(0))
+    assert accused.target.name not in [member.target.name for member in (chosen, *chosen.spares)]
+    assert any("CORRUPT" in warning for warning in site.save(errors=errors).warnings)
+    assert site.prune()["held"]
+    assert site.count() == 4
+    with pytest.raises(Refused):
+        site.save(errors=["alarm:CORRUPT "])
 
 
 def test_a_plan_that_lacks_members_ends_no_hold(site):

@@ -98,16 +98,21 @@ spec:
               Type next:
                 runbook snapshot list ${plan_file}
                 runbook triage --host HOST
-        # The later of what the last save has found in the store, and what the follower has shipped.
+        # A live follower knows best what the store can restore. Otherwise the later of its log and the last save counts.
         - alert: EtcdRestoreWouldLoseWrites
           expr: |
             time() - max by (cluster) (
-              runbook_follow_shipped_timestamp_seconds{cluster="${cluster}"}
+              (
+                runbook_follow_restorable_timestamp_seconds{cluster="${cluster}"}
+                and time() - runbook_follow_shipped_timestamp_seconds{cluster="${cluster}"} <= ${log_stale}
+              )
+              or runbook_follow_shipped_timestamp_seconds{cluster="${cluster}"}
               > runbook_snapshot_restorable_timestamp_seconds{cluster="${cluster}"}
               or runbook_snapshot_restorable_timestamp_seconds{cluster="${cluster}"}
               or runbook_follow_shipped_timestamp_seconds{cluster="${cluster}"}
             ) > ${most_lost}
-          for: 300s
+          # Longer than between two of the follower's looks, so that one failed read raises no alert.
+          for: 420s
           labels: {severity: critical, cluster: ${cluster}}
           annotations:
             summary: |-

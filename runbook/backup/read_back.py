@@ -1,0 +1,81 @@
+"""Notice that a stored log can no longer be restored, without a key and without downloading all of it each time.
+
+The newest segments are read, and every file that was written again after a later one. Only a drill finds an older file
+that has changed without a new date.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+from runbook.base.background import beside
+from runbook.members.followed import segment
+from runbook.stores.base import Entry, Store
+from runbook.stores.catalogue import Catalogue
+from runbook.stores.sealing import Counted, Unsealable
+from runbook.stores.sidecar import Sidecar, segment_name
+
+RECENT = 128
+"""More segments than a follower usually stores between two looks at the store, so that it reads each one once."""
+
+
+class ReadBack:
+    """Remembers what it has found intact, for as long as the store lists the same size and time."""
+
+    def __init__(self, store: Store) -> None:
+        self._store = store
+        self._bases: set[Entry] = set()
+        self._headers: dict[Entry, segment.Header] = {}
+
+    def fault(self, base: Sidecar, listed: Catalogue) -> str:
+        """Say what is wrong with a base that has a log, or with that log; "" if nothing shows. Raises StoreTrouble."""
+        log = listed.logs[base.name]
+        if log[-1].name != segment_name(base.name, len(log) - 1):
+            return "a segment is missing"
+        file = next(item.entry for item in listed.items if item.name == base.name)
+        if file.at > log[0].at and not self._is_intact(base, file):
+            return f"{base.name} does not have the SHA-256 in its metadata file"
+        numbers = _doubtful(log)
+        with_previous = numbers | {number - 1 for number in numbers if number}
+        if unreadable := self._read([log[number] for number in sorted(with_previous)]):
+            return unreadable
+        for number in sorted(numbers):
+            previous = self._headers[log[number - 1]].sha256 if number else base.sha256
+            if self._headers[log[number]].previous != previous:
+                return f"{log[number].name} does not continue the log"
+        return ""
+
+    def _is_intact(self, base: Sidecar, file: Entry) -> bool:
+        if file not in self._bases:
+            stored = Counted(self._store.read(base.name))
+            for _ in stored:
+                pass
+            if stored.sha256 == base.stored.sha256:
+                self._bases.add(file)
+        return file in self._bases
+
+    def _read(self, files: Sequence[Entry]) -> str:
+        """Get the headers of these segments, and forget all others. Return the first fault, or ""."""
+        self._headers = {file: self._headers[file] for file in files if file in self._headers}
+        waiting = [file for file in files if file not in self._headers]
+        for start in range(0, len(waiting), self._store.at_once):
+            batch = waiting[start : start + self._store.at_once]
+            reads = {file: beside(partial(segment.read, self._store, file.name)) for file in batch}
+            for file, read in reads.items():
+                try:
+                    self._headers[file] = read.result().header
+                except Unsealable as error:
+                    return f"{file.name} {error}"
+        return ""
+
+
+def _doubtful(log: Sequence[Entry]) -> set[int]:
+    """Return the numbers of the segments to read."""
+    numbers = set(range(len(log))[-RECENT:])
+    earliest_later_write = log[-1].at
+    for number in reversed(range(len(log))):
+        if log[number].at > earliest_later_write or not log[number].size:
+            numbers.add(number)
+        earliest_later_write = min(earliest_later_write, log[number].at)
+    return numbers
