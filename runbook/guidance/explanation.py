@@ -42,9 +42,18 @@ OLD_IN_USE = "an absent host that boots starts its own etcd, which has no quorum
 
 def closed(past: RunState) -> str:
     """Describe how a run was closed."""
+    remains = _not_removed(past)
+    return f"closed, but {'; '.join(remains)}" if remains else CLOSED
+
+
+def _not_removed(past: RunState) -> list[str]:
+    """Return statements on the hosts that `finish` has not cleaned."""
+    lines = []
     if past.left:
-        return f"closed, but the run's files are still on {', '.join(past.left)}"
-    return CLOSED
+        lines.append(f"the run's files are still on {', '.join(past.left)}")
+    if past.not_found_on:
+        lines.append(f"nothing was removed on {', '.join(past.not_found_on)}, where the run's directory was not found")
+    return lines
 
 
 def _only_checks_pending(past: RunState) -> bool:
@@ -129,8 +138,7 @@ def _statements(past: RunState) -> list[str]:
         return [*fresh_hosts.statements(past), *_unreached(past)]
     ended = _ended(past)
     if ended:
-        left = [f"the run's files are still on {', '.join(past.left)}"] if past.left else []
-        return [*ended, *left, *_pending(past)]
+        return [*ended, *_not_removed(past), *_pending(past)]
     if past.back.number and not past.began(Effect.BEGINS_OUTAGE):
         said = [*statements(past.before), "a rollback is being prepared, and has not stopped anything"]
     elif not stopped(past, past.step_that(Effect.BEGINS_OUTAGE)) and stopped(past, first_release.STOP_CONTROLLERS):
@@ -147,9 +155,9 @@ def _statements(past: RunState) -> list[str]:
 
 def _unreached(past: RunState) -> list[str]:
     """The statements of a run that has no catching up, about hosts that do not answer."""
-    said = {"the run's files are still on": past.left, "the run needs an answer from": awaited(past)}
+    said = {"the run needs an answer from": awaited(past)}
     said["the run's lock may still be on"] = [] if past.closed else list(past.absent)
-    return [f"{text} {', '.join(hosts)}" for text, hosts in said.items() if hosts]
+    return _not_removed(past) + [f"{text} {', '.join(hosts)}" for text, hosts in said.items() if hosts]
 
 
 def _ended(past: RunState) -> list[str]:
@@ -173,8 +181,10 @@ def _ended(past: RunState) -> list[str]:
     if past.state == "rolled-back":
         prepared = past.began(Effect.LOCKS)
         return [UNCHANGED, "the prepared files were removed"] if prepared else [UNCHANGED]
+    if (past.closed or past.finishing) and served and had_no_data(past):
+        return [last_seen(past), NO_DATA, *([] if past.closed else [REMOVING])]
     if past.closed and served:
-        others = "the other hosts" if past.left else "the hosts"
+        others = "the other hosts" if _not_removed(past) else "the hosts"
         return [last_seen(past), f"the old data was removed from {others}, so {NO_ROLLBACK}"]
     if past.finishing and served:
         return [last_seen(past), f"`runbook finish` has started to remove the old data, so {NO_ROLLBACK}"]

@@ -22,6 +22,7 @@ from runbook.runs.run_state import RunState
 
 UNTOUCHED = "untouched by this run"
 REMOVED = "no files of this run are left"
+NOT_FOUND = "`runbook finish` found no directory of this run at this host's address, and removed nothing"
 OLD_AND_WHOLE = "data and services are as before the run"
 BESIDE_OWN_STEPS = "apart from what your plan's own steps did"
 NOT_SERVING = "did not serve the cluster when `runbook finish` checked ({why})"
@@ -89,9 +90,12 @@ def gather(lines: Sequence[Line], past: RunState) -> dict[str, Fact]:
             )
     _mind_own_steps(facts, past, procedure)
     if past.closed and lines:
-        swept = Fact(REMOVED, at=lines[-1]["at"])
         kept = "the run was closed without this host ({why}); the run's files are still on it"
-        return {h: Fact(kept.format(why=past.left[h]), at=f.at) if h in past.left else swept for h, f in facts.items()}
+        for host, fact in facts.items():
+            if host in past.left:
+                facts[host] = Fact(kept.format(why=past.left[host]), at=fact.at)
+            else:
+                facts[host] = Fact(NOT_FOUND if host in past.not_found_on else REMOVED, at=lines[-1]["at"])
     return facts
 
 

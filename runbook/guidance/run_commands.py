@@ -108,7 +108,9 @@ def _open(past: RunState, run: str) -> tuple[NextStep, ...]:
         return report, NextStep(f"runbook finish {run}", "removes the damaged files: copy them first")
     old = "the run's files" if past.fresh_hosts else "the old data"
     removes = f"removes {old}, so a rollback is no longer possible"
-    if has_no_way_back(past) and not had_no_data(past):
+    if had_no_data(past):
+        removes = "removes the run's files"
+    elif has_no_way_back(past):
         removes = "removes the damaged files, so copy them first"
     if past.absent and past.state in ("complete", "rolled-back"):
         names, complete = ", ".join(past.absent), past.state == "complete"

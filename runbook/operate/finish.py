@@ -8,6 +8,7 @@ from collections.abc import Callable
 from runbook.engine.engine import Engine
 from runbook.guidance import own_steps, preconditions, untold_writes
 from runbook.guidance.approved_plan import bound_plan
+from runbook.guidance.before_the_run import had_no_data, has_no_way_back
 from runbook.model.command_lines import again
 from runbook.model.events import Event
 from runbook.model.plan import Plan
@@ -19,7 +20,7 @@ from runbook.runs.journal import Journal
 from runbook.runs.run_state import RunState
 from runbook.view.progress.listener import Progress
 
-UNDO_FIRST = "To undo a deletion from before this run, do that first: it may need these files."
+UNDO_FIRST = "To get back objects deleted before this run, undelete them first: that may need the run's files."
 
 
 def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress: Progress) -> tuple[RunState, str]:
@@ -66,13 +67,21 @@ def _question(plan: Plan, past: RunState) -> str:
         return f"Remove the copies of the objects from {names}? A rollback is impossible afterwards."
     if plan.repair:
         return f"{UNDO_FIRST}\nRemove what the repair has kept (old data, old files, the snapshot) from {names}?"
-    old = "the files that were in the way" if plan.fresh_hosts else "the old data"
-    kept = "the discarded restored data" if past.state == "rolled-back" else old
-    said = f"Remove {kept}, the snapshot copies and the run's directory from {names}?"
+    said = f"Remove {_set_aside(plan, past)}, the snapshot copies and the run's directory from {names}?"
     if not plan.fresh_hosts:
         said = f"{UNDO_FIRST}\n{said}"
     if plan.restore.snapshot.is_salvaged and past.state != "rolled-back":
         said = f"The damaged files are the only trace of what the salvage could not read. Copy them first.\n{said}"
     if past.only_copy:
         said = f"The old data on {', '.join(past.only_copy)} may be the only copy of some writes.\n{said}"
+    if past.state == "rolled-back" or has_no_way_back(past):
+        return f"{said} This cannot be undone."
     return f"{said} A rollback is impossible afterwards."
+
+
+def _set_aside(plan: Plan, past: RunState) -> str:
+    if past.state == "rolled-back":
+        return "any data that the rollback has set aside"
+    if plan.fresh_hosts or had_no_data(past):
+        return "any files that the restore has set aside"
+    return "the old data"

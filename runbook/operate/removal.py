@@ -11,6 +11,7 @@ from runbook.base.text import listed, together
 from runbook.engine.live_run import LiveRun
 from runbook.engine.probing import ask_once, ask_until
 from runbook.guidance import next_steps, run_commands
+from runbook.guidance.before_the_run import had_no_data
 from runbook.model.events import Event
 from runbook.model.plan import Node
 from runbook.model.states import NOT_BEGUN, Verdict, View, complaint, objections
@@ -33,8 +34,9 @@ def sweep(live: LiveRun, *, accept: bool = False) -> None:
     # Claim first: if another engine has continued the run, a rollback must still be possible.
     settled = live.executor.claim(list(targets), live.plan.timeouts.restore) if targets else {}
     _require_own_addresses(live, settled)
-    if past.closed:
-        _warn_of_missing_directories(live, targets)
+    not_found = sorted(live.executor.hosts_without_run_dir & targets.keys()) if past.closed else []
+    for name in not_found:
+        _warn_of_missing_directory(targets[name])
     _require_serving(live, past, targets, accept=accept)
     live.journal.append(Event.FINISHING)
     results = _removed(live, past, targets, settled) if targets else {}
@@ -51,7 +53,8 @@ def sweep(live: LiveRun, *, accept: bool = False) -> None:
         )
     pending = [] if past.closed else [name for name in past.absent if past.holds(name)]
     without = dict.fromkeys(pending, "absent") | left
-    live.journal.append(Event.CLOSED, {"without": without} if without else {})
+    fields = {"without": without, "not_found_on": not_found}
+    live.journal.append(Event.CLOSED, {key: hosts for key, hosts in fields.items() if hosts})
 
 
 def _require_own_addresses(live: LiveRun, settled: Mapping[str, Result]) -> None:
@@ -73,16 +76,14 @@ def _require_own_addresses(live: LiveRun, settled: Mapping[str, Result]) -> None
     )
 
 
-def _warn_of_missing_directories(live: LiveRun, targets: Mapping[str, Target]) -> None:
+def _warn_of_missing_directory(n: Target) -> None:
     """After a `finish`, nothing tells a host that was installed anew from another node behind the same address."""
-    for name in sorted(live.executor.hosts_without_run_dir & targets.keys()):
-        n = targets[name]
-        print(
-            f"{n.place.host} has no directory of this run, so nothing was removed for {name}. If that address leads to "
-            f"another machine, {name} may still have every Secret: remove {n.run_dir} there by hand, and the hidden "
-            "directories with the run's name in etcd's data directory.",
-            file=sys.stderr,
-        )
+    print(
+        f"{n.place.host} has no directory of this run, so nothing was removed for {n.name}. If that address now leads "
+        f"to another machine, the real {n.name} may still have a copy of every Secret. Then log in to {n.name}, and "
+        f"remove {n.run_dir} and the hidden directories with the run's name in etcd's data directory.",
+        file=sys.stderr,
+    )
 
 
 def _to_sweep(live: LiveRun, past: RunState) -> dict[str, Target]:
@@ -190,12 +191,14 @@ def _refused(past: RunState, run: str, views: Mapping[str, View], *, old: bool) 
     new, aside = past.back.incoming, past.back.outgoing
     kept = discarded if old else f"the {aside} data"
     cluster = "the old cluster" if old else f"the {new} cluster"
+    if had_no_data(past) and not old:
+        kept = "the run's snapshot"
     if past.repairs:
         kept, cluster = "what the repair has set aside", "the cluster"
     again = f"runbook finish {run}"
     commands = [NextStep(again, f"after repairing {', '.join(views)}"), f"runbook status {run}"]
     if len(silent) == len(views):
-        commands[0] = NextStep(again, f"once {', '.join(silent)} answers again")
+        commands[0] = NextStep(again, f"once {run_commands.answering(silent)} again")
         commands.append(next_steps.closing_without(run, silent))
     else:
         commands += [] if old or past.closed or past.finishing or past.repairs else [run_commands.back(past, run)]

@@ -129,6 +129,7 @@ MAY: Mapping[str, Kind] = {
     OWN_STEPS: is_listing,
     SKIPPED_STEPS: _names,
     "absent_on": _names,
+    "not_found_on": _names,
     "failed_on": _told_by_host,
     "repair": is_journalled,
     "generation": _number,

@@ -161,6 +161,7 @@ def _closed(past: RunState, line: Line) -> None:
     past.elsewhere = bool(line.get("elsewhere"))
     past.superseded_at = past.superseded_at or (at(line) if past.elsewhere else None)
     past.left = dict(line.get("without") or {})
+    past.not_found_on += tuple(line.get("not_found_on", ()))
 
 
 def _serving(past: RunState, line: Line) -> None:

@@ -107,6 +107,8 @@ class RunState:
     """Absent nodes, with the state of each step on each node, which shows the pending steps."""
     left: dict[str, str] = field(default_factory=dict)
     """Hosts without which the run was closed, with the reason. The run's files are still on them."""
+    not_found_on: tuple[str, ...] = ()
+    """Hosts on which a later `finish` found no directory of the run. Their addresses may lead to other machines."""
     owners: tuple[str, ...] = ()
     """Owner tokens of all engines of this journal. A later engine may claim the same hosts again."""
     settings_base: str = ""

@@ -10,6 +10,7 @@ from runbook.base import invocation
 from runbook.base.clock import between
 from runbook.guidance import explanation, host_facts, own_steps, repairs, run_commands, stakes
 from runbook.guidance.before_the_run import had_no_data, was_salvaged
+from runbook.guidance.host_facts import NOT_FOUND
 from runbook.model import data_places
 from runbook.model.events import Event
 from runbook.model.generation import tag
@@ -153,7 +154,8 @@ def proof(past: RunState, plan: Plan | None = None) -> dict[str, Any] | None:
 def remains(past: RunState, plan: Plan | None) -> list[str]:
     """Return the files that the run left on the hosts, until ``finish``."""
     if past.closed:
-        return [f"on {host}: all files of this run, because the run was closed without this host" for host in past.left]
+        left = [f"on {host}: all files of this run, because the run was closed without this host" for host in past.left]
+        return left + [f"on {host}: unknown, because {NOT_FOUND}" for host in past.not_found_on]
     if not past.began(Effect.LOCKS):
         return []
     run = past.run

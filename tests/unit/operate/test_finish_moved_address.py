@@ -2,6 +2,7 @@
 
 import pytest
 
+from runbook.guidance import explanation, host_facts
 from runbook.model.step import Result
 from runbook.model.transport import NO_DIRECTORY
 from runbook.model.trouble import Cause, Trouble
@@ -39,6 +40,11 @@ def test_a_second_finish_warns_of_a_host_without_the_run(desk):
     desk.silent = {"m1"}
     desk.type("finish", "--yes", "--accept")
     desk.silent = set()
-    warning = " ".join(finish_while_m1_answers(desk, Result(NO_DIRECTORY), 0).err.split())
+    typed = finish_while_m1_answers(desk, Result(NO_DIRECTORY), 0)
+    warning = " ".join(typed.err.split())
     assert "nothing was removed for m1" in warning
     assert f"/{run.id}" in warning
+    assert explanation.CLOSED not in " ".join((typed.out + typed.err).split())
+    past = replay_run(run)
+    assert "m1" in explanation.meaning(past)
+    assert host_facts.told_by(past.lines, past)["m1"] != host_facts.REMOVED

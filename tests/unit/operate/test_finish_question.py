@@ -6,11 +6,13 @@ import pytest
 
 from runbook.model.repairs import Restart
 from runbook.operate.finish import UNDO_FIRST, _question
+from runbook.procedures.replay import replay
 from tests.support.healthy_cluster import PLAN
+from tests.unit.guidance.test_next_steps import HEADER, line
 
 
 @pytest.mark.parametrize("repair", [(), (Restart("m1", keep_history="m1"),)])
 def test_the_question_says_so(repair):
-    past = SimpleNamespace(away=(), only_copy=(), state="complete")
+    past = replay([line("run", 0, **HEADER)])
     plan = SimpleNamespace(nodes=PLAN.nodes, repair=repair, fresh_hosts=None, restore=PLAN)
     assert UNDO_FIRST in _question(plan, past)

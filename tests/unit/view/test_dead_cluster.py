@@ -10,7 +10,7 @@ from runbook.model.finding import DEAD_WORKER, NO_OLD_DATA, NO_WAY_BACK, Finding
 from runbook.model.reason import NOT_DONE, Reason
 from runbook.model.states import Verdict, View
 from runbook.model.step import Result
-from runbook.operate import workers
+from runbook.operate import finish, workers
 from runbook.procedures.replay import replay
 from runbook.view.report import document, html
 from runbook.view.status_page import content, server
@@ -93,6 +93,18 @@ def test_no_old_data_is_called_kept():
     swapped = line("step", 9, step="SwapData", to="DONE", trigger="proceed", saw={"m1": "yes"}, **{"from": "ACTING"})
     lines = [line("run", 0, **HEADER), *bare, swapped]
     golden(host_facts.gather(lines, replay(lines))["m1"])
+
+
+@pytest.mark.parametrize("state", ["complete", "unverified"])
+@pytest.mark.parametrize("events", [(), ("finishing",), ("finishing", "closed")])
+def test_finish_does_not_claim_to_remove_old_data_that_never_was(state, events):
+    bare = [journalled(Finding("DataDirectory", h, Severity.WARNS, "", data=NO_OLD_DATA)) for h in HEADER["nodes"]]
+    lines = [line("run", 0, **HEADER), *bare, step(1, "StopApiServers", "DONE"), step(2, "StartApiServers", "DONE")]
+    lines.append(line("state", 3, to=state, **{"from": "verifying"}))
+    past = replay([*lines, *(line(event, 4) for event in events)])
+    notes = [command.note for command in run_commands.advice(past, "r") if command.verb == "finish"]
+    for text in (explanation.meaning(past), finish._question(healthy_cluster.PLAN, past), *notes):
+        assert "the old data" not in text
 
 
 def test_one_host_with_old_data_is_a_way_back():
