@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 import time
-from typing import Any
+from datetime import UTC, datetime
 
 import click
 
@@ -24,7 +24,7 @@ PACE = 1.0
 
 @click.command(epilog="Example: runbook status")
 @RUN
-@click.option("--follow", is_flag=True, help="Print the status again after each change, until the run stops.")
+@click.option("--follow", is_flag=True, help="Print each change, and the whole status when the run stops.")
 @click.option("--exit-code", "coded", is_flag=True, help="Exit with 0, 4, 5 or 7, according to the state.")
 @OUTPUT
 def status(run: str | None, follow: bool, coded: bool, output: str) -> None:
@@ -39,8 +39,8 @@ def status(run: str | None, follow: bool, coded: bool, output: str) -> None:
 
 
 def _show(found: Run, *, named: bool, output: str, follow: bool) -> int:
-    """Print the status, with ``follow`` after each change until no engine works on the run. Return the exit code."""
-    shown: dict[str, Any] = {}
+    """Print the status, and with ``follow`` each change until no engine works on the run. Return the exit code."""
+    shown: object = None
     while True:
         engine = found.engine()  # first: an engine that has ended by now has written its last line
         past = replay_run(found)
@@ -49,12 +49,18 @@ def _show(found: Run, *, named: bool, output: str, follow: bool) -> int:
         plan = known_plan(found, past)
         closed = 0 if named or others else run_selection.all_closed()
         document = status_view.document(past.lines, past, engine=engine, others=others, all_closed=closed, plan=plan)
-        changed = {**document, "outage_seconds": 0} != shown
-        if changed and follow and output == "json":
-            click.echo(as_json(document))  # one line for each change
-        elif changed:
-            show(document, "" if output == "json" else status_view.text(document, past), output)
-        shown = {**document, "outage_seconds": 0}
+        news: object
+        if follow and output == "json":
+            news = {**document, "outage_seconds": 0, "means": ""}  # these two change with the clock alone
+            if news != shown:
+                click.echo(as_json(document))
+        else:
+            news = status_view.position(document, past)
+            if shown is None or engine is None:
+                show(document, "" if output == "json" else status_view.text(document, past), output)
+            elif news != shown:
+                click.echo(f"{datetime.now(UTC):%H:%M:%S} UTC  {news}")
+        shown = news
         if not follow or engine is None or process.reader_left():
             return status_view.exit_code(past, engine)
         time.sleep(PACE)

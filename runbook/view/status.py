@@ -156,6 +156,15 @@ def text(document: Mapping[str, Any], past: RunState) -> str:
     return visible("\n".join([*lines, *running]))
 
 
+def position(document: Mapping[str, Any], past: RunState) -> str:
+    """Return where the run stands, in one line that does not change with the clock."""
+    parts = [_state(document, past), _step(document, past)]
+    silent = (document["engine"] or {}).get("silent", {})
+    if awaited := [host for host in silent if host not in past.absent]:
+        parts.append(f"no answer from {', '.join(awaited)}")
+    return printable("; ".join(parts))
+
+
 def _may_be_outdated(document: Mapping[str, Any], past: RunState) -> list[str]:
     """Another machine may have adopted a run that has stopped, and only the hosts know that."""
     if document["engine"] or exit_code(past, None) != Halted.code:

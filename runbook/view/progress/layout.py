@@ -10,6 +10,7 @@ from rich.table import Table
 from rich.text import Text
 
 from runbook.base.text import printable
+from runbook.model.own_step import LOCAL
 from runbook.model.states import FINISHED, StepState
 from runbook.view.progress.rows import Mark, Row
 
@@ -92,6 +93,8 @@ def _folded(rows: Sequence[Row]) -> list[Row | Fold]:
 
 def table(lines: Sequence[Row | Fold], run: str, hosts: Sequence[str], width: int, time: Callable[[Row], str]) -> Table:
     """Return the steps with a mark for each host. ``time`` returns how long a step has taken."""
+    if LOCAL not in hosts and any(map(_runs_here, lines)):
+        hosts = [*hosts, LOCAL]
     names = sum(max(len(host), 1) + 2 for host in hosts)
     listed = width - names - BESIDE >= TITLE
     marked = not listed and len(hosts) <= SINGLE
@@ -116,6 +119,11 @@ def table(lines: Sequence[Row | Fold], run: str, hosts: Sequence[str], width: in
             style = "bold" if line.state in (StepState.ACTING, StepState.UNDOING) else ""
             drawn.add_row(str(line.number), Text(line.title, style=style), *cells, Text(time(line)))
     return drawn
+
+
+def _runs_here(line: Row | Fold) -> bool:
+    rows = line.rows if isinstance(line, Fold) else (line,)
+    return any(LOCAL in row.marks for row in rows)
 
 
 def _counted(marks: Sequence[Mark]) -> Text:

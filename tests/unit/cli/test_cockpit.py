@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import time
 from contextlib import ExitStack
 from pathlib import Path
 from types import SimpleNamespace
@@ -72,6 +73,32 @@ def test_status_follows_a_moving_run(desk: Desk) -> None:
         desk.patch.setattr("runbook.cli.status.time", SimpleNamespace(sleep=lambda _: engine.close()))
         typed = desk.type("status", "--follow", "--exit-code", "--output", "json")
     assert [json.loads(line)["state"] for line in typed.out.splitlines()] == ["outage", "complete"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("output", ["text", "json"])
+def test_a_followed_status_does_not_repeat_itself(desk: Desk, output: str) -> None:
+    run = desk.restore()
+    journal = run.journal_path.read_bytes().splitlines(keepends=True)
+    cuts = [i + 1 for i, line in enumerate(run.lines()) if line.get("step") == "StartEtcd"]
+    looks = [cuts[0], cuts[1], cuts[-1], len(journal)]
+    run.journal_path.write_bytes(b"".join(journal[: cuts[0]]))
+
+    def go_on(_: float) -> None:
+        time.sleep(0.15)  # the outage's clock moves
+        run.journal_path.write_bytes(b"".join(journal[: looks.pop(0)]))
+        if not looks:
+            engine.close()
+
+    with ExitStack() as engine:
+        engine.enter_context(run.locked())
+        desk.patch.setattr("runbook.cli.status.time", SimpleNamespace(sleep=go_on))
+        shown = desk.type("status", "--follow", "--output", output).out
+    if output == "json":
+        assert len(shown.splitlines()) == 4
+    else:
+        assert shown.count("Type next:") == 2
+        assert re.findall(r"Start etcd \(10 of 15\): (.*)", shown) == ["in progress", "done"]
 
 
 @pytest.mark.slow

@@ -11,7 +11,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from rich.console import Console
 
+from runbook.guidance.approved_plan import known_plan
 from runbook.guidance.host_facts import BESIDE_OWN_STEPS
 from runbook.hosts.local_command import run_locally
 from runbook.model.finding import Finding, Severity
@@ -20,9 +22,12 @@ from runbook.model.transport import LOCK
 from runbook.operate import rollback
 from runbook.operate.operation import EtcdOperation
 from runbook.procedures.registry import RESTORE, for_plan, of_run
+from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
 from runbook.view.notify.events import Events
+from runbook.view.progress.layout import table
 from runbook.view.progress.plain import Plain
+from runbook.view.progress.tracker import Tracker
 from tests.fake.desk import PLAN, Desk
 from tests.fake.hosts import FakeHosts
 from tests.fake.own_steps import Ledger
@@ -403,3 +408,15 @@ def test_a_plan_without_steps_has_the_usual_procedure_and_first_line(team: Team)
     header = team.restore().lines()[0]
     assert for_plan(team.plan) is of_run(header) is RESTORE
     assert not {"own_steps", "skipped_steps"} & header.keys()
+
+
+def test_a_finished_local_step_gets_a_tick(team: Team) -> None:
+    team.write(step("tell the team", on="local"))
+    run = team.restore()
+    plan = known_plan(run, replay_run(run))
+    assert plan
+    board = Tracker(plan, for_plan(plan), run.lines())
+    screen = io.StringIO()
+    Console(file=screen, width=80).print(table(list(board.rows.values()), run.id, board.hosts, 80, lambda _: ""))
+    (row,) = (row for row in screen.getvalue().splitlines() if "tell the team" in row)
+    assert row.count("✓") == 1
