@@ -1,18 +1,13 @@
-"""The outage that triage and the question predict. A test keeps these figures equal to docs/dev/figures.md."""
+"""What delays a restore, from the snapshot's size and the measured line. No time comes from another cluster."""
 
 from __future__ import annotations
 
 from runbook.base.text import duration, size
 
-HEALTHY = 18
-"""Seconds for which the API of a small, healthy kubeadm cluster was down."""
-DEAD = 31
-"""Seconds from typing ``run`` to the first answer of that cluster, after a power cut that destroyed its data."""
-UNTIL_READY = "until the API servers are ready again"
-OUTAGE_PER_GB, RUN_PER_GB = 2.6, 45
-"""Seconds that the outage and a whole run grow by on the lab, which has no API server that loads the objects."""
 SMALL = 32 << 20
-"""Bytes up to which a snapshot hardly changes these figures."""
+"""Bytes up to which a snapshot's size hardly matters."""
+SHORT = 31
+"""Seconds below which the copy of a small snapshot is not worth a mention."""
 PACKED = 0.43
 """The share that gzip leaves of the benchmark's data. Encrypted Secrets shrink less, and pods more."""
 FASTER = "runbook is faster on a control plane or the bastion"
@@ -25,14 +20,12 @@ def copying(octets: int, members: int, line: float) -> float | None:
 
 def is_small(octets: int, copying: float | None) -> bool:
     """Return True if neither the snapshot's size nor its copy adds much to a restore."""
-    return octets <= SMALL and (copying or 0) < DEAD
+    return octets <= SMALL and (copying or 0) < SHORT
 
 
-def expected(octets: int | None, copying: float | None = None) -> str:
-    """Return the outage for a snapshot of this size. ``copying``: the seconds that it takes on this line, if known."""
-    if not octets or is_small(octets, copying):
-        return UNTIL_READY
-    outage = duration(round(HEALTHY + OUTAGE_PER_GB * octets / 1e9))
-    back = duration(round(DEAD + RUN_PER_GB * octets / 1e9 + (copying or 0)))
-    line = "plus the copy to each host" if copying is None else "with the copy on this network link"
-    return f"{outage} or more for {size(octets)}; a dead cluster is back about {back} after `run` begins, {line}"
+def expected(octets: int, copying: float | None = None) -> str:
+    """Say what precedes the outage. ``copying``: the seconds that the copy takes on this line, if known."""
+    work = f"before the run stops anything, each host must receive and restore {size(octets)}"
+    if copying is None:
+        return work
+    return f"{work}; from here, the copy takes roughly {duration(max(1, round(copying)))}"

@@ -8,7 +8,6 @@ from runbook.base.layout import Screen
 from runbook.base.text import listed, size, together, visible
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.disk_space import DiskSpace
-from runbook.guidance import measured_outage
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
@@ -56,8 +55,7 @@ def _circumstances(
     room = together((f.host, f.saw) for f in findings if f.check == DiskSpace.id() and f.severity == "ok")
     built = [f.saw for f in findings if f.check == WhatIsLost.id() and f.severity == "ok" and "note" in f.data]
     rate = estimate.packed_rate(plan, findings, rate)
-    copying = octets / rate if octets and rate else None
-    outage = f"begins once all hosts are prepared, and lasts {measured_outage.expected(octets, copying)}"
+    outage = "begins once all hosts are prepared, and lasts until the API servers are ready again"
     times = [("Time", estimate.words(estimate.measured(plan), octets, rate)), ("API outage", outage)]
     return [
         *(("Snapshot", text) for text in (note, *built) if text),
