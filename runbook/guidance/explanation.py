@@ -21,7 +21,7 @@ ELSEWHERE = (
 )
 PUT_BACK = "data, manifests and services were returned to their state before this run"
 """Describes the rollback, not the cluster: it may have been dead before, and a later run may have restored it."""
-REMOVING = "`runbook finish` has started to remove the run's files, but has not finished"
+REMOVING = "`runbook finish` has started to remove the run's files, but some may be left"
 TAKEN_OVER = ("another machine has taken the run over", "the state shown here is out of date")
 SUPERSEDED = "; ".join(TAKEN_OVER)
 CLOSED = "closed: the run's files were removed from all hosts"

@@ -50,7 +50,7 @@ def last_seen(past: RunState) -> str:
     which = "old" if past.state == "rolled-back" else past.back.incoming
     if past.not_serving:
         hosts = ", ".join(past.not_serving)
-        return f"the {which} cluster is not confirmed to work on {hosts}, and `runbook finish --accept` accepted that"
+        return f"the {which} cluster is not confirmed to work on {hosts}, which you accepted with `finish --accept`"
     if past.served_at:
         return f"the {which} cluster served on all checked hosts at {stamp(past.served_at)}"
     if at := past.done_at(past.step_that(Effect.VERIFIES)):

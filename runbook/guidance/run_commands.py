@@ -193,11 +193,7 @@ def _forward(past: RunState, run: str) -> tuple[NextStep, ...]:
     other: tuple[NextStep, ...] = ()
     if silent:
         on = f"continues the run, once {answering(silent)}"
-        other = (
-            _with_plan(
-                past, run, "if a host's address changed: write the new address into that file before you type this"
-            ),
-        )
+        other = (_with_plan(past, run, "if a host's address changed: first correct it in this plan file"),)
         if not (past.fresh_hosts or (past.repairs and repairs.needs(past, silent))):
             other = (*other, *without(past, f"runbook resume {run}", silent))
     elif past.current == past.step_that(Effect.STARTS_CONTROLLERS) and past.steps.get(past.current) in (
@@ -231,7 +227,7 @@ def without(
     past: RunState,
     command: str,
     silent: Sequence[str],
-    why: str = "does not wait; once the host is back, repeat the command without this option",
+    why: str = "goes on now. Once the host is back, repeat this without that option",
 ) -> list[NextStep]:
     """The same command without these hosts, if they are a minority of the members."""
     others = len(past.members) - 1

@@ -90,3 +90,18 @@ def means(word: str, plural: str) -> bool:
 def built_in(word: str) -> str:
     """Return the built-in kind that a word in lower case means, by its name in etcd; "" if there is none."""
     return next((plural for plural in _ALL if means(word, plural)), "")
+
+
+def after_count(count: int, kind: str) -> str:
+    """Return a kind's name in etcd as it reads after a number. Only its definition has a custom kind's singular."""
+    if kind == "other":
+        return "other key" if count == 1 else "other keys"
+    if kind in ("ingress", "podsecuritypolicy"):  # etcd has these in the singular
+        return kind if count == 1 else _ALL[kind][0]
+    if count != 1:
+        return kind
+    if kind not in _ALL or kind == "endpoints":
+        return f"{kind} object"
+    if kind.endswith("ies"):
+        return kind.removesuffix("ies") + "y"
+    return kind.removesuffix("es" if kind.endswith("sses") else "s")

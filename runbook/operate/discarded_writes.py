@@ -39,12 +39,12 @@ class DiscardedWrites:
             return "runbook could not count these writes."
         if not self.revisions:
             return "Nothing was written so far."
-        revisions = f"So far, etcd has made {plural(self.revisions, 'revision')}."
+        revisions = f"etcd has recorded {plural(self.revisions, 'write')} since then."
         if self.objects is None:
             return f"{revisions} runbook could not count the objects."
         kinds = by_kind(self.objects.summary())
-        objects = f"These objects are affected: {kinds}." if kinds else "No object was created or changed."
-        return f"{revisions} {objects}\nLeases, events and deletions are not counted here, but are discarded too."
+        objects = f"Objects: {kinds}." if kinds else "No object was created or changed."
+        return f"{revisions} {objects}\nWrites to Leases and events are discarded too, and deleted objects come back."
 
 
 def look(plan: Plan, bound: RunInputs, past: RunState, hosts: Hosts) -> Look:
@@ -80,7 +80,7 @@ def _question(past: RunState, writes: DiscardedWrites) -> str:
     since = stamp(past.outage_to.isoformat()) if past.outage_to else "the API servers were started"
     lines = [
         f"{'Roll back' if returning == OLD else 'Return'} to the {returning} data?",
-        f"All writes to the cluster since {since} are discarded.",
+        f"All writes to the cluster since {since} will be discarded.",
         writes.words(),
         "The API is down while the data is swapped.",
         f"The {past.back.incoming} data is kept on each host until `runbook finish`.",

@@ -41,7 +41,7 @@ STEP_WORDS = {
     StepState.UNKNOWN: "result unknown",
     StepState.UNDOING: "being undone",
     StepState.UNDONE: "undone",
-    StepState.STUCK: "cannot be undone",
+    StepState.STUCK: "could not be undone",
 }
 """The state of a step, for people."""
 
@@ -169,7 +169,7 @@ def _may_be_outdated(document: Mapping[str, Any], past: RunState) -> list[str]:
     """Another machine may have adopted a run that has stopped, and only the hosts know that."""
     if document["engine"] or exit_code(past, None) != Halted.code:
         return []
-    return ["no host was asked: if the run was adopted, ask on that machine"]
+    return ["status asks no host: if another machine took the run over, look there"]
 
 
 def _none_open(all_closed: int) -> list[str]:
@@ -191,7 +191,7 @@ def _state(document: Mapping[str, Any], past: RunState) -> str:
 
 def _who_runs(engine: Mapping[str, Any] | None) -> str:
     if engine is None:
-        return "Nobody is running this run here: this machine has no runbook process for it."
+        return "Nobody on this machine is running this run."
     since = f", since {stamp(engine['since'])}" if engine["since"] else ""
     who = f"Process {engine['pid']} of {engine['holder']}" if engine["pid"] else "A process"
     return f"{who} on this machine is running this run{since}."

@@ -466,8 +466,8 @@ def test_what_would_be_lost_and_nothing_of_it_right_after_the_snapshot(lab: Lab,
     assert {f.severity for f in (told_, created, deleted)} == {Severity.WARNS}
     assert " m2" in told_.saw
     assert "dated" not in told_.data
-    assert "2 created (persistentvolumes 1, things.x.io 1)" in told_.saw
-    assert "1 deleted (persistentvolumes 1)" in told_.saw
+    assert "2 created (1 persistentvolume, 1 things.x.io object)" in told_.saw
+    assert "1 deleted (1 persistentvolume)" in told_.saw
     assert "things.x.io 1" in told_.saw.partition("changed ")[2]
     assert created.saw.endswith("pv-new")
     assert deleted.saw.endswith("pv-old")

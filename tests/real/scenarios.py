@@ -60,7 +60,7 @@ def test_plain(desk: RealDesk) -> None:
     if desk.lab.spec["etcd"] == "3.5.16":  # Debian's, which has known faults
         true.add("EtcdVersion")
     assert set(warnings) == true
-    assert all(count in warnings["WhatIsLost"] for count in ("pods 3", "deployments 1", "configmaps 1"))
+    assert all(count in warnings["WhatIsLost"] for count in ("3 pods", "1 deployment", "1 configmap"))
     with watches_end(desk.lab), desk.outage("run"):
         desk.runbook("run", desk.plan, "--yes")
     desk.judge("run")

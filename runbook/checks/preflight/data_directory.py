@@ -159,7 +159,7 @@ class Ownership(Surveyed, id="Ownership"):
             if mode and mode[0][-2:] != "00":
                 wrong = True
                 saw = f"{path} has mode {mode[0]} instead of 700, so other users can reach the cluster's Secrets"
-                do = f"correct the mode after the restore: {ssh_command(node, 'chmod', '700', path)}"
+                do = f"correct the mode after this run: {ssh_command(node, 'chmod', '700', path)}"
                 yield self.warns(node.name, saw, do, LATER)
             if not wrong and owner:
                 label = f", label {facts['label']}" if "label" in facts else ""

@@ -287,7 +287,7 @@ class EtcdVersion(Surveyed, id="EtcdVersion"):
         running = reported or guessed  # an image's tag may be older than its program
         if len(set(running.values())) > 1:
             shown = listed(f"{host} {dots(v)}" for host, v in running.items())
-            do = "after the restore, finish the etcd upgrade"
+            do = "after this run, finish the etcd upgrade"
             yield self.warns("", f"the hosts run different versions of etcd: {shown}", do, LATER)
 
     def _one(self, node: Node, server: Version, used: Sequence[Version], how: str) -> Finding:
@@ -299,8 +299,8 @@ class EtcdVersion(Surveyed, id="EtcdVersion"):
             )
             return self.blocks(node.name, saw, do)
         if bad := faults(server, *used):
-            saw = f"etcd is {dots(server)}{how}; this version or that of the tools has known bugs: {'; '.join(bad)}"
-            do = f"after the restore, upgrade etcd and its tools to {dots(better(server))} or later"
+            saw = f"etcd is {dots(server)}{how}; etcd or its tools have known bugs: {'; '.join(bad)}"
+            do = f"after this run, upgrade etcd and its tools to {dots(better(server))} or later"
             return self.warns(node.name, saw, do, LATER)
         return self.ok(node.name, f"etcd and its tools are {server[0]}.{server[1]} (etcd {dots(server)}{how})")
 

@@ -181,4 +181,4 @@ class ControlPlaneNodes(Surveyed, id="ControlPlaneNodes"):
             )
             yield self.blocks("", f"the control-plane node {who.name} ({ready}) is not in the plan", do)
         if not strangers:
-            yield self.ok("", f"{len(control_planes)} control-plane nodes, all in the plan")
+            yield self.ok("", f"{plural(len(control_planes), 'control-plane node')}, all in the plan")

@@ -80,12 +80,12 @@ class UnitsUsable(OnUnits, id="Units"):
             do = f"install an etcd for the host's architecture; to try it: {ssh_command(node, path, '--version')}"
             yield self.blocks(node.name, f"{name} starts {path}, which does not print its version", do)
         if facts.get("UnitFileState") == "disabled":
-            do = f"enable it after the restore: {ssh_command(node, 'systemctl', 'enable', name)}"
+            do = f"enable it after this run: {ssh_command(node, 'systemctl', 'enable', name)}"
             yield self.warns(node.name, f"{name} is disabled, so it does not start after a reboot", do, LATER)
         own = {plan.runs_as.unit_of(one) for one in COMPONENTS}
         if others := [one for one in unit.followers if one not in own]:
             saw = f"systemd stops {listed(others)} together with {name}, and runbook starts only {name} again"
-            do = f"start the others after the restore: {ssh_command(node, 'systemctl', 'start', '--', *others)}"
+            do = f"start the others after this run: {ssh_command(node, 'systemctl', 'start', '--', *others)}"
             yield self.warns(node.name, saw, do)
 
 

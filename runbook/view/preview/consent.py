@@ -62,7 +62,7 @@ def _circumstances(
         ("Hosts", absent),
         *((label.capitalize(), text) for label, text in addresses.rows(plan)),
         ("Checks", f"{passed} passed"),
-        *(("Room", text) for text in room or ["not measured"]),
+        *(("Disk space", text) for text in room or ["not measured"]),
         ("To copy", f"{size(octets)} to each host, before the outage" if octets else "not measured"),
         *(_of_fresh_hosts(plan) if plan.fresh_hosts else times),
     ]

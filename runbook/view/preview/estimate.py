@@ -30,7 +30,7 @@ RUNS = 10
 """Maximum number of journals to read."""
 SIMILAR = 4
 """A rate is used for snapshots up to this factor larger or smaller. Fixed costs dominate the time of a small one."""
-UNKNOWN = "unknown, because this plan has not run on this machine yet"
+UNKNOWN = "unknown, because this machine has no timings of this plan"
 
 
 @dataclass(frozen=True)

@@ -83,7 +83,7 @@ def _network(n: Target, found: Found) -> _Work:
 
 
 def _gitops(n: Target, found: Found) -> _Work:
-    danger = "it applies Git to the older state, and may repeat the accident; this command lists its controllers"
+    danger = "applying Git again may repeat the accident; this command lists its controllers"
     controllers = ("get", "deployments,statefulsets")
     if GITOPS not in found:
         command = _kubectl(n, *controllers, "-A", "-l", f"{add_ons.PART_OF} in ({','.join(add_ons.GITOPS)})")
@@ -94,7 +94,7 @@ def _gitops(n: Target, found: Found) -> _Work:
 
 
 def _addresses(n: Target, found: Found) -> _Work:
-    dead = "or the endpoints of the Service kubernetes keep a dead API server"
+    dead = "so that the Service default/kubernetes stops pointing to a dead API server"
     if OLD_ADDRESSES not in found:
         why = f"delete the key of each old address with `etcdctl del KEY`, {dead}; this command lists the keys"
         yield "only if the address of an API server changed since the snapshot", why, _typed(list_addresses(n))

@@ -43,7 +43,7 @@ def service(plan: Plan) -> list[str]:
     elif members < 3:
         said.append("with fewer than three serving members, each restart of etcd interrupts the Kubernetes API")
     else:
-        said.append("with three or more serving members, the Kubernetes API stays up; with fewer, the checks warn")
+        said.append("the Kubernetes API stays up if three or more members serve; a check warns you if not")
     return said
 
 
@@ -112,7 +112,7 @@ def _loss(plan: Plan, newer: Sequence[Finding]) -> str:
         lost.append(f"none of the cluster's data; any old data on {joining} is set aside")
     if any(repair.defragments for repair in plan.repair):
         lost.append("etcd's old revisions, which are compacted")
-    return "; ".join(lost) or "no member's data: none is replaced"
+    return "; ".join(lost) or "no data, because this repair replaces no member's data"
 
 
 def question(plan: Plan, bound: RunInputs, procedure: Procedure, findings: Sequence[Finding]) -> str:

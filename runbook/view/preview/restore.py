@@ -9,7 +9,7 @@ from typing import Any
 
 from runbook.base.errors import NextStep
 from runbook.base.layout import Screen
-from runbook.base.text import duration, listed, utc
+from runbook.base.text import duration, listed, plural, utc
 from runbook.checks.preflight.cluster_api import ClusterApiRestore
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.checks.preflight.newest_data import FollowedLogEnd, SnapshotChoice
@@ -20,6 +20,7 @@ from runbook.etcd_files.changes import EFFECTS, VERBS
 from runbook.guidance import findings as finding_text
 from runbook.guidance.stakes import figures_in, of_plan
 from runbook.model.finding import Finding
+from runbook.model.kinds import after_count
 from runbook.model.plan import Plan
 from runbook.model.stakes import Loss, Rollback, Stakes
 from runbook.model.step import RunInputs
@@ -33,17 +34,17 @@ KINDS = 3
 NAMES = 4
 """Names in a row about Jobs, access, namespaces or volumes."""
 NAMED = {
-    "namespaces-gone": ("Namespaces", "gone afterwards: {}"),
-    "namespaces-back": ("Namespaces", "back again: {}"),
-    "volumes-gone": ("Volumes", "unknown afterwards, but their data stays: {}"),
-    "volumes-back": ("Volumes", "back again, but their data may be gone: {}"),
+    "namespaces-gone": ("Namespaces", "these will be gone: {}"),
+    "namespaces-back": ("Namespaces", "these come back: {}"),
+    "volumes-gone": ("Volumes", "Kubernetes will forget these, but their data stays: {}"),
+    "volumes-back": ("Volumes", "these come back, but their data may be gone: {}"),
     "jobs": ("May run again", "{}"),
     "access-back": ("Valid again", "{}"),
     "access-changed": ("Valid again", "the earlier content of {}"),
 }
 """Label and text for the findings that name objects."""
-UNNAMED = "every account, binding and Secret that was deleted since"
-DOUBTFUL = "perhaps only until the API servers start: see the warning above"
+UNNAMED = "any account, binding or Secret deleted since the snapshot"
+DOUBTFUL = "may be impossible once the API servers start: see the warning above"
 NEWER = {
     "newer-log": "in the store's shipped log",
     "newer-suspect": "in a suspect snapshot",
@@ -79,7 +80,7 @@ def stakes(plan: Plan, bound: RunInputs, findings: Sequence[Finding], screen: Sc
     objects = [
         *(_table(screen, data, kinds) if "kinds" in data else ()),
         *labelled(screen, _named(lost, counted="kinds" in data and not data.get("at_least")), LABEL),
-        *labelled(screen, [Row("Not counted" if "created" in data else "No count", data.get("why", ""))], LABEL),
+        *labelled(screen, [Row("Not counted", _uncounted(data))], LABEL),
         *labelled(screen, [Row("Do first", text) for text in _do_first(lost, advice if newer else "")], LABEL),
         *(_listing(screen, plan, lost) if any(data.get(verb) for verb in VERBS) else []),
     ]
@@ -88,13 +89,19 @@ def stakes(plan: Plan, bound: RunInputs, findings: Sequence[Finding], screen: Sc
         cluster(plan, bound),
         Row("Source", plan.restore.snapshot.shown),
         Row("Age", _age(data, _revision(lost))),
-        Row("You lose", f"the writes on {beside}; besides, {loss}" if beside else loss),
+        Row("You lose", f"the writes on {beside}; apart from those, {loss}" if beside else loss),
         newer_data(newer, map(_newer, newer)) if newer else Row("Newer data", advice or unknown),
         Row("Rollback", _rollback(plan, at_stake)),
     ]
     return Summary(
         [f for f in rest if f.check not in OF_DATA], [f for f in rest if f.check in OF_DATA], summary, objects
     )
+
+
+def _uncounted(data: Mapping[str, Any]) -> str:
+    """With counts, ``why`` names what they lack. Without any, it gives the reason."""
+    why = str(data.get("why", ""))
+    return f"runbook cannot count what you lose: {why}" if why and "created" not in data else why
 
 
 def _newer(found: Finding) -> str:
@@ -137,12 +144,18 @@ def _loss(loss: Loss | None, data: Mapping[str, Any]) -> str:
         return everything
     if loss == Loss():
         return everything if data.get("at_least") else "no object so far; Leases and events are not counted"
-    return f"{everything}, which is at least {loss}" if data.get("at_least") else str(loss)
+    gone = Loss(loss.created, loss.changed)
+    text = str(gone)
+    if data.get("at_least"):
+        text = everything if gone == Loss() else f"{everything}, including {gone}"
+    if loss.deleted:
+        text += f"; {plural(loss.deleted, 'deleted object comes', 'deleted objects come')} back"
+    return text
 
 
 def _rollback(plan: Plan, at_stake: Stakes) -> str:
     if plan.fresh_hosts:
-        return "only empties the new machines again: they have no old data"
+        return "only empties the new machines, because they have no old data"
     if at_stake.is_final:
         return "IMPOSSIBLE once the API servers start: no host has intact old data"
     if at_stake.rollback is Rollback.DOUBTFUL:
@@ -156,10 +169,11 @@ def _table(screen: Screen, data: Mapping[str, Any], most: int) -> Iterator[str]:
     for verb in (verb for verb in VERBS if data[verb]):
         kinds = data["kinds"][verb]
         kinds = kinds if len(kinds) <= most else kinds[: most - 1]
-        own = [(kind["count"], kind["kind"], kind) for kind in kinds]
+        own = [(kind["count"], after_count(kind["count"], kind["kind"]), kind) for kind in kinds]
         if rest := data[verb] - sum(count for count, *_ in own):
             others = [kind["kind"] for kind in data["kinds"][verb][len(kinds) :]]
-            own.append((rest, "of other kinds" if own else "objects", {"count": len(others), "names": others}))
+            noun = "object" if rest == 1 else "objects"
+            own.append((rest, f"other {noun}" if own else noun, {"count": len(others), "names": others}))
         rows += [("" if number else EFFECTS[verb].capitalize(), *row) for number, row in enumerate(own)]
     digits = max((len(str(count)) for _, count, _, _ in rows), default=0)
     width = min(24, max((len(kind) for _, _, kind, _ in rows), default=0))

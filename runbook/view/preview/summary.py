@@ -87,12 +87,12 @@ def _hosts(whole: RunOutline) -> list[str]:
     if more := len(further(whole.plan)):
         rows.append((f"and {more} more", "", "workers"))
     absent = whole.bound.absent
-    later = "" if whole.plan.repair else ": once back, type `runbook resume` to run the steps there"
+    later = "" if whole.plan.repair else ": when the node is back, type `runbook resume` to run the steps there"
     missing = [f"  without {', '.join(absent)}{later}"] if absent else []
     new = listed(sorted({data_places.new_directory(Target(whole.plan, whole.bound, n)) for n in whole.plan.members}))
     moves = [f"  the data moves to {new}; etcd.yaml is edited; a file blocks the old path"] if whole.plan.moves else []
     when = "while a member is stopped" if whole.plan.repair else "during the outage"
-    holds = [f"  {when}, there is {path}" for path in holding(whole.plan)]
+    holds = [f"  {when}, this file keeps a unit stopped: {path}" for path in holding(whole.plan)]
     holds += ["  the repair may edit the files of etcd's unit; --check names them"] * bool(holds and whole.plan.repair)
     files = [f"  writes {line}" for line in fresh_hosts.files(whole.plan)] if whole.plan.fresh_hosts else []
     return [*columns([tuple(map(printable, row)) for row in rows], "  "), *missing, *moves, *holds, *files]

@@ -140,7 +140,7 @@ def _after_a_salvage(past: RunState) -> Iterator[dict[str, str]]:
             yield {"why": printable(task["why"]), "on": "", "command": printable(task["command"]), "when": ""}
     lost = data_loss.lost(past)
     if lost.salvaged:
-        why = "go through what the salvage lacks, doubts and has changed"
+        why = "review the objects that the salvage could not read, is unsure of, or has changed"
         command = f"cat {quote(lost.count.listing)}" if lost.count.listing else f"runbook report {past.run}"
         yield {"why": why, "on": "", "command": command, "when": ""}
 
@@ -152,8 +152,10 @@ def _revoke_again(past: RunState) -> list[dict[str, str]]:
     is_unknown = lost.count.why and lost.count.loss is None
     if lost.what != SINCE_SNAPSHOT or not (access.count or is_unknown):
         return []
-    which = some(access.names, 8, total=access.count) if access.count else "accounts, bindings and Secrets"
-    why = f"if you had revoked any of these, delete or rotate them again with kubectl: {which}"
+    why = "if you had revoked accounts, bindings or Secrets since the snapshot, delete or rotate them again"
+    if access.count:
+        names = some(access.names, 8, total=access.count)
+        why = f"if you had revoked any of these, delete or rotate them again with kubectl: {names}"
     return [{"why": why, "on": "", "command": "", "when": ""}]
 
 
@@ -216,7 +218,7 @@ def warning(found: Mapping[str, str]) -> str:
     said = f"{found['on']}: {found['saw']}" if found["on"] else found["saw"]
     if found["seen"] == "before":
         lasts = f"; do: {found['do']}" if found["reference"] in LASTING else ""
-        return f"{said} (seen before the restore){lasts}"
+        return f"{said} (seen before the data was replaced){lasts}"
     return f"{said}; do: {found['do']}" if found["do"] else said
 
 
@@ -281,7 +283,7 @@ def essentials(past: RunState, plan: Plan | None) -> list[str]:
         lines += _wrapped("", printable(missing["saw"]))
     counted = lost.discarded if past.back.number else lost.count
     if counted and counted.listing and (past.back.number or not lost.salvaged):
-        note = "names the objects that are known" if counted.why else "names every object"
+        note = "names the objects that runbook could count" if counted.why else "names every object"
         lines += Screen.current().commands([NextStep(f"cat {quote(counted.listing)}", note)])
     return lines
 
@@ -332,7 +334,7 @@ def loss(lost: Lost) -> str:
     if lost.what == REPAIR and lost.warned_of:
         return f"the checks warned that the data on {listed(lost.warned_of)} may have writes that the cluster lacks"
     if lost.what == REPAIR and lost.dropped:
-        return f"the cluster keeps all that it has stored; only the own data of {listed(lost.dropped)} is given up"
+        return f"the cluster keeps all that it has stored; only the copy on {listed(lost.dropped)} is given up"
     if lost.what == REPAIR:
         return "no object: this repair replaces no member's data"
     if lost.what in (NOTHING, OPEN):
@@ -350,7 +352,7 @@ def discarded_objects(lost: Lost) -> str:
         return ""
     counts = lost.discarded.loss
     why = lost.discarded.why
-    objects = f": {counts}" if counts != Loss() else ", of which none was found but Leases and events"
+    objects = f": {counts}" if counts != Loss() else " (runbook found none, apart from Leases and events)"
     return f"{objects}; not counted: {why}" if why else objects
 
 
@@ -397,8 +399,9 @@ def _gone(lost: Lost, objects: Loss) -> list[str]:
 def _unchanged(lost: Lost) -> str:
     if lost.newer_copies:
         return f"changes {_since(lost)}, which only a newer copy has"
-    unchanged = f"no object was created or changed {_since(lost)}"
-    return f"unknown: in the data that was compared, {unchanged}" if lost.count.at_least else f"nothing: {unchanged}"
+    if lost.count.at_least:
+        return f"possibly some changes, although runbook found no object created or changed {_since(lost)}"
+    return f"nothing: no object was created or changed {_since(lost)}"
 
 
 def verified(past: RunState) -> list[str]:

@@ -189,9 +189,9 @@ def test_what_was_created_changed_and_deleted() -> None:
     (told, created, deleted, back, changed) = of("WhatIsLost", lists(listing(edit)))
     assert (back.data["names"], changed.data["names"]) == (["roles/kube-system/x"], ["secrets/default/known"])
     assert {f.severity for f in (told, created, deleted)} == {WARNS}
-    assert "4 created (persistentvolumes 2, certificates.cert-manager.io 1, services 1)" in told.saw
-    assert "1 changed (secrets 1)" in told.saw
-    assert "2 deleted (persistentvolumes 1, roles 1)" in told.saw
+    assert "4 created (2 persistentvolumes, 1 certificates.cert-manager.io object, 1 service)" in told.saw
+    assert "1 changed (1 secret)" in told.saw
+    assert "2 deleted (1 persistentvolume, 1 role)" in told.saw
     assert created.saw.endswith(": pv-1, pv-2")
     assert deleted.saw.endswith(": pv-1")
     counted = {"created": 4, "changed": 1, "deleted": 2, "at_least": False}
@@ -202,7 +202,7 @@ def test_the_same_in_a_packed_list() -> None:
     text = listing(lambda lines: lines.append("pods 52 52 shop/web"))
     packed = "packed\n" + base64.b64encode(gzip.compress(text.partition("\n")[2].encode())).decode()
     assert [f.saw for f in of("WhatIsLost", lists(packed))] == [f.saw for f in of("WhatIsLost", lists(text))]
-    assert "1 created (pods 1)" in of("WhatIsLost", lists(packed))[0].saw
+    assert "1 created (1 pod)" in of("WhatIsLost", lists(packed))[0].saw
     (cut,) = of("WhatIsLost", lists(packed[:50]))
     golden(timeless(cut.saw))
 

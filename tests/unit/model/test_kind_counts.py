@@ -1,0 +1,21 @@
+"""A kind's name agrees with the number before it."""
+
+import pytest
+
+from runbook.model.kinds import after_count
+
+
+@pytest.mark.parametrize(
+    ("kind", "singular", "plural"),
+    [
+        ("nodes", "node", "nodes"),
+        ("leases", "lease", "leases"),
+        ("storageclasses", "storageclass", "storageclasses"),
+        ("networkpolicies", "networkpolicy", "networkpolicies"),
+        ("ingress", "ingress", "ingresses"),
+        ("things.x.io", "things.x.io object", "things.x.io"),
+        ("other", "other key", "other keys"),
+    ],
+)
+def test_one_and_two(kind, singular, plural):
+    assert (after_count(1, kind), after_count(2, kind)) == (singular, plural)
