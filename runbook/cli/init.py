@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import shlex
 from dataclasses import replace
 from pathlib import Path
@@ -21,7 +22,7 @@ from runbook.discovery.init import Made, Request, login, make, tools_in
 from runbook.discovery.output_file import Again, may_write, write
 from runbook.drill import plan as drill_plan
 from runbook.model.login_options import LoginOptions
-from runbook.model.plan import StoreLocation
+from runbook.model.plan import Cluster, StoreLocation
 from runbook.planfile.formats import plan_name
 
 
@@ -142,9 +143,17 @@ def init(
     _show(made, out, output)
 
 
+def _for_programs(made: Made) -> dict[str, Any]:
+    """Programs rely on the key bumpRevision. The text leaves the default out, because a written number never grows."""
+    plan = copy.deepcopy(dict(made.document))
+    if "cluster" in plan["spec"]:
+        plan["spec"]["cluster"].setdefault("bumpRevision", Cluster.bump_revision)
+    return plan
+
+
 def _show(made: Made, out: Path | None, output: str) -> None:
     if output == "json":
-        document: dict[str, Any] = {"plan": made.document, "text": made.text, "file": str(out) if out else None}
+        document: dict[str, Any] = {"plan": _for_programs(made), "text": made.text, "file": str(out) if out else None}
         document |= {"warnings": list(made.warnings), "exit_code": 0}
         click.echo(as_json(document, 2))
         return

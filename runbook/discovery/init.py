@@ -36,7 +36,7 @@ from runbook.hosts.known_hosts import is_private_key
 from runbook.hosts.parallel import connect
 from runbook.model.login_options import LoginOptions, as_options, host_options
 from runbook.model.network_address import host_key, url_address
-from runbook.model.plan import Node, Plan, Ssh, StoreLocation
+from runbook.model.plan import Cluster, Node, Plan, Ssh, StoreLocation
 from runbook.model.recovery_url import is_salvage
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import Claim
@@ -277,7 +277,7 @@ def plan_from(asked: Request, seen: Sequence[HostFacts], found: Source) -> Made:
     if is_salvage(found.url):
         draft.rbac, draft.secrets = [], []
         draft.note("rbac", "a salvage may lack any object, so none is required")
-    if asked.after_a_restore:
+    if asked.after_a_restore and draft.bump != Cluster.bump_revision:  # the default grows by itself
         draft.note("bump", f"{draft.bump} is doubled, so that this plan also works after another restore")
         draft.bump *= 2
     if asked.kind != "restore":

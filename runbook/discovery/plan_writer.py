@@ -10,7 +10,7 @@ from runbook.base.text import size
 from runbook.discovery.draft import Draft, preview_command, run_command
 from runbook.discovery.settings import etcd_version
 from runbook.model.durations import format_duration
-from runbook.model.plan import ApiServer, FreshHosts, NewerCopy, Node, StoreLocation, Worker
+from runbook.model.plan import ApiServer, Cluster, FreshHosts, NewerCopy, Node, StoreLocation, Worker
 from runbook.model.plan_keys import by_key
 from runbook.model.snapshot_url import is_reference
 from runbook.planfile.formats import line
@@ -33,11 +33,7 @@ def render(draft: Draft, seen: Sequence[HostFacts], version: str, at: datetime, 
     clients = [f"clients reach the API at {e}, which does not answer during the outage" for e in endpoints if e]
     spec = {
         "snapshot": _snapshot(draft.source, draft.store, seen, notes("snapshot")),
-        "cluster": {
-            "token": Noted("$RUN", behind="the run's id, so that old and new members never mix"),
-            "bumpRevision": Noted(draft.bump, notes("bump")),
-            "markCompacted": True,
-        },
+        "cluster": _cluster(draft),
         **hosts(draft, seen),
         "restore": {
             "owner": Noted(draft.owner, notes("owner")),
@@ -69,6 +65,15 @@ def render(draft: Draft, seen: Sequence[HostFacts], version: str, at: datetime, 
             "spec": spec,
         }
     )
+
+
+def _cluster(draft: Draft) -> dict[str, Any]:
+    """The default bump is left out, because a number in a plan never grows."""
+    token = Noted("$RUN", behind="the run's id, so that old and new members never mix")
+    if draft.bump == Cluster.bump_revision:
+        grows = "without bumpRevision, the bump is a billion, or as many billions as the cluster needs"
+        return {"token": token, "markCompacted": Noted(True, [grows, *draft.notes("bump")])}
+    return {"token": token, "bumpRevision": Noted(draft.bump, draft.notes("bump")), "markCompacted": True}
 
 
 def hosts(draft: Draft, seen: Sequence[HostFacts]) -> dict[str, Any]:

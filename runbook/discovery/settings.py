@@ -58,14 +58,12 @@ def bump(draft: Draft, seen: Sequence[HostFacts]) -> None:
         draft.bump = rounded(beyond(time.time()) - (snapshot or 0))
         why = "no etcd reported its revision" if last is None else f"etcd is at revision {last}, behind the snapshot"
         draft.note("bump", f"{why}; with this bump, the restored revision is above any that clients may have seen")
-        draft.note("bump", "this number is enough for one restore: write a new plan for the next")
         return
     if (snapshot or 0) + draft.bump <= last + MARGIN:
         draft.bump = enough(last, snapshot or 0)
     seen_as = "the running cluster has" if living is not None else "the data of the stopped members has at least"
     what = f"{draft.bump} alone" if snapshot is None else f"snapshot {snapshot} + bump = {snapshot + draft.bump}"
     draft.note("bump", f"{seen_as} revision {last}; {what} is higher")
-    draft.note("bump", "a number never grows: remove this key from a plan that you keep for later restores")
 
 
 def tools(draft: Draft, seen: Sequence[HostFacts]) -> None:

@@ -371,10 +371,11 @@ def test_a_dead_cluster_is_written_from_its_manifests() -> None:
     golden(*having("3.5.24-0", text.splitlines()))
 
 
-def test_a_written_plan_names_even_the_default_bump() -> None:
-    """Scripts read and replace that line."""
-    text, _ = written(cluster(), SNAPSHOT)
-    assert "bumpRevision: 1000000000\n" in text
+def test_a_written_plan_names_a_bump_only_if_the_default_is_too_small() -> None:
+    _, usual = written(cluster(), SNAPSHOT)
+    assert usual.cluster.bump_may_grow
+    _, restored_before = written(cluster(**{name: {"revision": 1_000_005_000} for name in IPS}), SNAPSHOT)
+    assert restored_before.cluster.bump_revision > 2_000_000_000
 
 
 def test_the_dead_data_may_demand_a_larger_bump() -> None:
