@@ -98,7 +98,7 @@ def run_plan(
         consent = confirm(False, again or f"runbook run {restore.typed}", only, loaded.name, at_once=at_once)
         consent = _after(announcement(loaded, options.pause_at, options.skip), consent)
     # A stream of events describes one run, and a second question starts another.
-    outcome = start(restore, lambda: listener_for(output), consent, ask_again=output != "json")
+    outcome = start(restore, lambda: listener_for(output), consent, ask_again=output != "json", yes=yes)
     if isinstance(outcome, Needless):
         without_a_run(outcome.said, output)
     else:

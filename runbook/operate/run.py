@@ -50,20 +50,21 @@ def start(
     consent: Callable[[str], None] | None = None,
     *,
     ask_again: bool = True,
+    yes: bool = True,
 ) -> RunState | Needless:
     """Carry out a new run from start to end. The binding's absent nodes catch up later.
 
     A snapshot in a store is downloaded first. With ``consent``, all checks run before it gets a summary; it raises if
     the responder declines. Such a run repeats the checks under the lock, and is undone if one blocks or more is at
     stake. ``ask_again`` then asks again and starts a new run. ``listener`` returns a view for each run, so none reads
-    keys at a question.
+    keys at a question. Without ``consent``, only ``yes`` covers a cluster that comes back during the preparation.
     """
     if restore.plan.repair:
         return _repair(restore, listener, consent)
     with supply.local_snapshot(restore.plan, f"runbook run {restore.typed}", sys.stderr) as here:
         restore = approval.require_content(restore, here)
         if not consent:
-            return _begin(restore, here, listener(), Consent(yes=True))
+            return _begin(restore, here, listener(), Consent(yes=yes))
         agreed = Consent(consent)
         while True:
             _ask(restore, here, agreed)

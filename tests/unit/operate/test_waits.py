@@ -181,7 +181,12 @@ def test_a_busy_cluster_causes_two_questions(desk, wait):
     assert len(cluster.prompts) == 2
 
 
-@pytest.mark.parametrize("wait", [halt_under_the_lock, rollback_prompt])
+def approved_run(cluster):
+    plan = str(cluster.desk.plan_path)
+    return "run", plan, "--approve", cluster.desk.type("preview", plan).out.split()[-1]
+
+
+@pytest.mark.parametrize("wait", [halt_under_the_lock, rollback_prompt, approved_run])
 def test_a_script_halts_if_the_cluster_comes_back_during_the_preparation(desk, wait):
     cluster = WaitingCluster(desk, serves=False)
     command = wait(cluster)
