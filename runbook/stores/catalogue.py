@@ -140,16 +140,18 @@ def read(store: Store, now: datetime, cache: SidecarCache | None = None) -> Cata
     return reader.catalogue(reader.lone_sidecars())
 
 
-def read_newest(store: Store, now: datetime, until: datetime | None = None) -> Catalogue:
+def read_newest(store: Store, now: datetime, until: datetime | None = None, *, at_least: int = 0) -> Catalogue:
     """Like :func:`read`, with only the snapshots that can decide ``?latest``, or the choice for the time ``until``.
 
     The number of sidecars that are read does not grow with the store. The result is of no use for pruning.
+    It has ``at_least`` so many of each cluster's newest snapshots.
     """
     reader = _Reader(store, now)
     by_cluster: dict[str, list[Entry]] = {}
     for entry in reader.snapshots:
         by_cluster.setdefault(cluster_of(entry.name), []).append(entry)
     for series in by_cluster.values():
+        reader.read(series[:at_least])
         _read_end(reader, series)
         if until:
             _read_end(reader, [entry for entry in series if _dated(entry.name) <= until])

@@ -113,7 +113,12 @@ def with_disks(cluster: Cluster, visit: Visit) -> Cluster:
 
 def _needs_objects(c: Cluster, visit: Visit) -> bool:
     """Only the members' objects show whether a copy of another log has writes that they lack."""
-    return bool(c.unexplained or (c.newer_than(c.survivor) and not visit.monitor))
+    own = c.copy_of(c.survivor)
+    for copy in c.newer_than(c.survivor):
+        is_clone = own and copy.revision > own.revision and c.is_stranger(copy, c.survivor)  # it has writes of its own
+        if not (is_clone or visit.monitor):
+            return True
+    return bool(c.unexplained)
 
 
 def _by_their_ends(c: Cluster, visit: Visit, disks: Sequence[HostDisk], large: Collection[HostDisk]) -> Cluster | None:

@@ -27,7 +27,7 @@ class Newer:
     def warning(self) -> tuple[str, str]:
         """ID and text for programs."""
         id_ = "set-aside-newer" if self.copy.kind is Kind.SET_ASIDE else "snapshot-newer"
-        return id_, f"newer writes are in {self.copy}: {self.copy.reason}"
+        return id_, f"newer writes may be in {self.copy}: {self.copy.reason}"
 
 
 def newer(c: Cluster, ways: Sequence[Way]) -> Iterator[Newer]:
@@ -38,7 +38,7 @@ def newer(c: Cluster, ways: Sequence[Way]) -> Iterator[Newer]:
         if not way and not ruled_out(c):
             rule = FromSnapshot() if copy.kind is Kind.BACKUP else Survivor()
             loses = "every change since that copy"
-            way = rule.restoring(c, Rank.OFFER, "it has newer writes", copy.source, loses, after(copy.revision))
+            way = rule.restoring(c, Rank.OFFER, "it may have newer writes", copy.source, loses, after(copy.revision))
             way = replace(way, why_not=copy.reason)
         yield Newer(copy, way, c.is_stranger(copy, first.source or c.survivor))
 

@@ -43,7 +43,10 @@ def _has_given_up(member: Copy, copy: Copy) -> bool:
 
 def against_a_start(c: Cluster, member: Copy, ranking: Ranking) -> str:
     """Return why the cluster needs a restore, and not only a start; "" if it may start on the members' data."""
-    if c.quorum or not c.viable or any(m.silent for m in c.voting):  # a silent member may have the newer data
+    if c.quorum or not c.viable:
+        return ""
+    # A majority has every acknowledged write. Fewer members may only have fallen behind a silent one.
+    if sum(not (m.silent or m.broken) for m in c.voting) < c.majority:
         return ""
     if ranking.chosen and ranking.chosen != member:
         return f"the members' data has gone back in time: {ranking.chosen.source} continues it"

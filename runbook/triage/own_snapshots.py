@@ -31,7 +31,7 @@ from runbook.sources.opening.stored import Backup
 from runbook.stores import catalogue, cluster_names
 from runbook.stores.base import Entry, Store, StoreTrouble
 from runbook.stores.sealing import Locked, Unsealable
-from runbook.stores.sidecar import Sidecar, cluster_of
+from runbook.stores.sidecar import Sidecar, cluster_of, is_name
 from runbook.survey.facts.etcd import OtherSource
 from runbook.survey.facts.snapshot import Source
 from runbook.triage.disk_copies import Offer
@@ -40,6 +40,8 @@ from runbook.triage.ways.restoring import with_option
 
 SMALL = 16 << 20
 """Bytes of a snapshot that is read in any case: its metadata file does not show a restore without a bump."""
+_NEWEST = 100
+"""So many metadata files are read. Among older ones, only the last restore is sought."""
 _OTHER_CA = "its metadata file names another CA than the hosts have"
 
 
@@ -56,7 +58,7 @@ class OwnStore:
     def offers(self, known: Sequence[Copy]) -> Iterator[Offer]:
         """Yield its copies. A large one that a ``known`` copy continues stays unread. Raises StoreTrouble."""
         now = datetime.now(UTC)
-        listed = catalogue.read(self.store, now)
+        listed = catalogue.read_newest(self.store, now, at_least=_NEWEST)
         name = (self.given and self.given.cluster) or cluster_names.of_hosts(listed.items, self.wanted.fingerprints)
         good = selection.usable(self.store, listed, None, now, name)
         newest = good[0]
@@ -79,6 +81,15 @@ class OwnStore:
         suspects = _of_other_clusters(cluster_names.of_cluster(listed.items, name) or ())
         yield from map(series.judge, suspects)
         yield from self._passed_over([item for item in listed.items if item.sidecar not in suspects], series)
+        yield from self._unread(listed, newest.cluster)
+
+    def _unread(self, listed: catalogue.Catalogue, cluster: str) -> Iterator[Offer]:
+        """Yield one entry for the snapshots whose metadata files were not read."""
+        names = {entry.name for entry in self.store.entries() if is_name(entry.name)}
+        names -= {item.name for item in listed.items}
+        if own := [name for name in names if cluster_of(name) == cluster]:
+            why = f"by its name, it is older than the store's newest {_NEWEST} snapshots"
+            yield Offer(Copy(f"{self.store.url}/{max(own)}", state=State.UNREAD, unusable=why, count=len(own)))
 
     def _passed_over(self, items: Sequence[catalogue.Item], series: SnapshotSeries) -> Iterator[Offer]:
         """Yield each snapshot that is not good, and one entry for the good ones that were not needed."""

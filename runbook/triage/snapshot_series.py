@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import bisect
-from collections.abc import Callable, Sequence
+import itertools
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 from runbook.sources import selection
@@ -32,12 +33,7 @@ class SnapshotSeries:
     def ends(self) -> list[Sidecar]:
         """Judge and return the last snapshot of each history. For a damaged one, the one before it counts."""
         while intact := self._intact():
-            ends = selection.ends(intact)
-            for sidecar in ends:
-                self.offer(sidecar)
-            newest_history = intact[: intact.index(ends[1])] if ends[1:] else intact
-            if hidden := self._last_before_a_restore(newest_history):
-                ends.insert(1, hidden)
+            ends = list(self._ends_of(intact))
             if len(self._intact()) == len(intact):
                 return ends
         return []
@@ -48,26 +44,34 @@ class SnapshotSeries:
         items = (item for item in listed.items if item.name not in later and not self._is_damaged(item.name))
         return replace(listed, items=tuple(items))
 
+    def _ends_of(self, intact: Sequence[Sidecar]) -> Iterator[Sidecar]:
+        starts = [intact.index(sidecar) for sidecar in selection.ends(intact)]
+        for start, stop in itertools.pairwise([*starts, len(intact)]):
+            snapshots = intact[start:stop]
+            while snapshots:
+                yield snapshots[0]
+                snapshots = snapshots[self._since_the_restore(snapshots) :]
+
     def _is_damaged(self, name: str) -> bool:
         return name in self.offers and self.offers[name].copy.state is State.DAMAGED
 
     def _intact(self) -> list[Sidecar]:
         return [sidecar for sidecar in self.good if not self._is_damaged(sidecar.name)]
 
-    def _last_before_a_restore(self, history: Sequence[Sidecar]) -> Sidecar | None:
-        """Metadata files show no restore without a bump if it has caught up by the next snapshot. Content does."""
-        newest = self.offer(history[0]).copy
+    def _since_the_restore(self, snapshots: Sequence[Sidecar]) -> int:
+        """Count those that are of the first one's log.
+
+        Metadata files show no restore without a bump if it has caught up by the next snapshot. Content does.
+        """
+        newest = self.offer(snapshots[0]).copy
         if not newest.began or (newest.writes and newest.writes.bumped_to == newest.began):
-            return None
+            return len(snapshots)
 
         def is_from_before(sidecar: Sidecar) -> bool:
             return not lineage.continues_its_log(newest, self.offer(sidecar).copy)
 
         # Only those above the revision of its source can be from after the restore. Mostly, all of them are.
-        at = max(1, sum(sidecar.revision > newest.began for sidecar in history))
-        if is_from_before(history[at - 1]):
-            at = bisect.bisect_left(history, True, lo=1, hi=at - 1, key=is_from_before)
-        if at == len(history):
-            return None
-        self.offer(history[at])
-        return history[at]
+        count = max(1, sum(sidecar.revision > newest.began for sidecar in snapshots))
+        if not is_from_before(snapshots[count - 1]):
+            return count
+        return bisect.bisect_left(snapshots, True, lo=1, hi=count - 1, key=is_from_before)

@@ -5,6 +5,7 @@ A name may be in local time, and a file that was copied has the time of the copy
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -34,10 +35,9 @@ class LaterFiles:
                 series.setdefault(names.shape(backup.entry.name), []).append(backup)
         early: set[Backup] = set()
         for files in series.values():
-            if _are_in_order(files):
-                early.update(self._by_bisection(files))
-            else:
-                early.update(file for file in files if self._is_early(file))
+            unordered = _in_no_order(files)
+            early.update(file for file in files if file in unordered and self._is_early(file))
+            early.update(self._by_bisection([file for file in files if file not in unordered]))
         return early
 
     def _by_bisection(self, oldest_first: Sequence[Backup]) -> Iterator[Backup]:
@@ -86,9 +86,12 @@ def about_the_date(chosen: Read, until: datetime | None) -> Iterator[ChoiceWarni
         )
 
 
-def _are_in_order(oldest_first: Sequence[Backup]) -> bool:
-    """Files that were copied together have times in any order."""
+def _in_no_order(oldest_first: Sequence[Backup]) -> set[Backup]:
+    """Return the files whose times may be those of a copy. Files that were copied together have them in any order."""
     if all(names.date_in(file.entry.name) for file in oldest_first):
-        return True
-    seconds = (oldest_first[-1].taken - oldest_first[0].taken).total_seconds()
-    return len(oldest_first) > FEW and seconds > CLOCKS_DIFFER * len(oldest_first) / 2
+        return set()
+    copied = set()
+    for earlier, later in itertools.pairwise(oldest_first):
+        if (later.taken - earlier.taken).total_seconds() < CLOCKS_DIFFER / 2:
+            copied |= {earlier, later}
+    return copied if len(oldest_first) - len(copied) > FEW else set(oldest_first)

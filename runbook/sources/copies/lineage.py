@@ -71,7 +71,12 @@ def have_one_uid(first: Copy, second: Copy) -> bool:
 
 def may_be_two_clusters(first: Copy, second: Copy) -> bool:
     """Return True if they are of different clusters, or if one may be of a clone of the other."""
-    return bool(_other_cluster(first, second)) or _ran_apart(first, second)
+    return bool(_other_cluster(first, second)) or have_other_addresses(first, second)
+
+
+def have_other_addresses(first: Copy, second: Copy) -> bool:
+    """Return True if their members are known to share no address."""
+    return _share_nothing(first.raft.addresses, second.raft.addresses)
 
 
 def fit_one_log(first: Copy, second: Copy) -> bool:
@@ -131,7 +136,7 @@ def _have_other_members(first: Copy, second: Copy) -> bool:
 
 
 def _ran_apart(first: Copy, second: Copy) -> bool:
-    return _have_other_members(first, second) and _share_nothing(first.raft.addresses, second.raft.addresses)
+    return _have_other_members(first, second) and have_other_addresses(first, second)
 
 
 def _by_content(first: Copy, second: Copy) -> Lineage:
@@ -156,7 +161,7 @@ def _in_order(later: Copy, earlier: Copy) -> Lineage:
             is_fork = _contradicts(earlier.writes, later.writes, end)
             return Lineage(Relation.FORKED if is_fork else Relation.SAME, f"both end at revision {end}")
     if not fit_one_log(later, earlier):
-        if later.is_restored and later.writes and earlier.writes and _source_revision(later, later.writes, end) >= end:
+        if _was_restored_from(later, earlier):
             return Lineage(Relation.CONTINUES, "one was restored from a state with all writes of the other")
         return Lineage(Relation.UNKNOWN, "they are of different Raft logs, as before and after a restore")
     if later.revision == end:
@@ -171,19 +176,35 @@ def _may_reuse_revisions(later: Copy, earlier: Copy) -> bool:
 
     A restore by hand can keep all IDs, and a compaction can remove every write that would contradict it.
     """
-    if earlier.is_restored and not _may_share_the_restore(later, earlier):
-        return not is_dated_before(earlier, later)
+    if earlier.is_restored:
+        signs = (later.is_restored, not _lacks_every_trace(later, earlier))
+        if not all(signs):  # in time, either sign fades
+            return not (any(signs) and is_dated_before(earlier, later))
     if earlier.by_clock and later.kind is Kind.MEMBER:  # snapshots are also saved while no Lease is renewed
         return False
     may_be_restored = earlier.is_restored or not earlier.raft.index
     return may_be_restored and is_dated_before(later, earlier)
 
 
-def _may_share_the_restore(later: Copy, restored: Copy) -> bool:
-    """Return False if the later copy has no mark of a restore, or no trace of any object that was created since."""
-    if not (later.is_restored and later.writes and restored.writes):
-        return later.is_restored
-    return _has_a_trace(later.writes, restored.writes, restored.began)
+def _was_restored_from(later: Copy, earlier: Copy) -> bool:
+    """Return True if the source of the later copy was the earlier one, or a later state of its history."""
+    if not (later.is_restored and later.writes and earlier.writes):
+        return False
+    end = earlier.revision
+    bump = later.writes.bumped_to - end  # etcdutl marks the source's revision plus the bump
+    if bump > 0 and bump % BUMP_UNIT == 0:
+        return True
+    if _source_revision(later, later.writes, end) < end:
+        return False
+    # Another history may have reached that revision too.
+    return not (_lacks_every_trace(later, earlier) or is_dated_before(later, earlier))
+
+
+def _lacks_every_trace(later: Copy, earlier: Copy) -> bool:
+    """Return True if the earlier copy has created objects since its restore, and the later one knows none of them."""
+    if not (earlier.is_restored and later.writes and earlier.writes):
+        return False
+    return not _has_a_trace(later.writes, earlier.writes, earlier.began)
 
 
 @functools.lru_cache(maxsize=1024)
@@ -202,9 +223,7 @@ def _source_revision(restored: Copy, writes: Writes, end: int) -> int:
     inherited = max((revision for _, revision in inventory.unpack(writes.live) if revision < limit), default=0)
     if not has_bump:
         return inherited
-    # etcdutl marks the source's revision plus the bump. Only a round bump can be told from that sum.
-    if (writes.bumped_to - end) % BUMP_UNIT == 0:
-        return end
+    # The mark is the sum of the source's revision and the bump. Only a round bump can be told from that sum.
     gap = writes.bumped_to - inherited
     power_of_ten = int(10 ** (len(str(gap)) - 1))
     rest = gap - power_of_ten

@@ -62,6 +62,8 @@ class Ranking:
         if not self._has_more(one, self.chosen):
             return "the chosen copy has all of its writes"
         related = lineage.relate(one, self.chosen)
+        if related.relation is Relation.CONTINUES and lineage.have_other_addresses(one, self.chosen):
+            return "it seems to continue the chosen copy, but at other addresses, so it may be of a clone"
         if related.relation is Relation.CONTINUES:
             return f"it continues the chosen copy, but {self.chosen.obeyed or 'not in the present history'}"
         return f"{_APART[related.relation]}: {related.evidence}"
@@ -85,7 +87,7 @@ def rank(candidates: Sequence[Copy]) -> Ranking:
     usable = [one for one in judged if not one.unusable]
     eligible = [one for one in usable if not one.withheld]
     abandoned = [one for one in usable if one.abandoned]
-    best = _undefeated(ends([one for one in eligible if one.obeyed] or _present(eligible, abandoned)))
+    best = _undefeated(ends([one for one in eligible if one.obeyed] or _at_home(_present(eligible, abandoned))))
     chosen = best[0] if best else None
     others = [*_in_order([one for one in usable if one is not chosen]), *(one for one in judged if one.unusable)]
     return Ranking((chosen, *others) if chosen else tuple(others), chosen, tuple(best) if best[1:] else ())
@@ -107,6 +109,18 @@ def _present(copies: Sequence[Copy], abandoned: Sequence[Copy]) -> list[Copy]:
     if sign is not Presence.RESTORED:
         return [copy for copy in copies if any(lineage.continues(copy, anchor) for anchor in anchors)]
     return [copy for copy in copies if copy in anchors or _may_follow_the_run(copy, anchors, abandoned)]
+
+
+def _at_home(copies: Sequence[Copy]) -> list[Copy]:
+    """Leave out what ran on other hosts. A clone of the disks keeps all IDs, so it seems to continue the original."""
+    fitting = [copy for copy in copies if copy.raft.addresses and not copy.misfits]
+
+    def ran_elsewhere(copy: Copy) -> bool:
+        if copy.presence is not Presence.NONE or not (copy.misfits and fitting):
+            return False
+        return all(lineage.have_other_addresses(copy, other) for other in fitting)
+
+    return [copy for copy in copies if not ran_elsewhere(copy)]
 
 
 def _may_follow_the_run(copy: Copy, sources: Sequence[Copy], abandoned: Sequence[Copy]) -> bool:

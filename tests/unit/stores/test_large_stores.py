@@ -11,10 +11,12 @@ from runbook.cluster.identity import Identity
 from runbook.discovery import snapshot_argument, stored_snapshot
 from runbook.members.followed import restoring
 from runbook.model.snapshot_url import Reference
+from runbook.sources.foreign.belonging import Wanted
 from runbook.sources.selection import find
 from runbook.stores import bundles, catalogue
 from runbook.stores.sidecar import SUFFIX, StoredBundle
 from runbook.stores.upload import rfc3339
+from runbook.triage.own_snapshots import OwnStore
 from tests.support.memory_store import SHA256, MemoryStore
 from tests.support.mock_store import error, serving
 from tests.support.store import NOW
@@ -108,3 +110,15 @@ def test_the_bundles_for_a_revision_of_a_log_begin_with_the_last_one_before_it()
         store.write(sidecar.name + SUFFIX, [sidecars[-1].json().encode()], over=True)
     candidates = bundles.along_log(store, sidecars[1], 35, (NOW + 5 * HOUR).timestamp())
     assert [sidecar.revision for sidecar in candidates] == [20, 10, 40]
+
+
+def test_triage_reads_only_the_newest_metadata_files_and_counts_the_others(monkeypatch):
+    store = MemoryStore()
+    for age in range(500, 0, -1):
+        newest = store.put(NOW - age * HOUR, 1000 - age)
+    monkeypatch.setattr(OwnStore, "_read", lambda *_: None)
+    monkeypatch.setattr(store, "read_small", Mock(side_effect=store.read_small))
+    copies = [offer.copy for offer in OwnStore(store, Wanted()).offers(())]
+    assert copies[0].revision == newest.revision
+    assert sum(copy.count for copy in copies) == 500
+    assert store.read_small.call_count < 120

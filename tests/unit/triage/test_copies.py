@@ -357,6 +357,8 @@ def test_the_last_snapshot_before_a_restore_is_found_although_the_revisions_neve
         content = taken(hours, restored_at=8981) if hours < 4 else taken(hours, lost, restored_at=0)
         answer("push", write(tmp_path, {f"{hours}.db": content}) / f"{hours}.db", store, "--name", "prod")
     assert triage(tmp_path, snapshot=store).newer[0].copy.revision == 8992
+    answer("push", write(tmp_path, {"new.db": taken(0, bump=10**9)}) / "new.db", store, "--name", "prod")
+    assert 8992 in [copy.revision for copy in triage(tmp_path, snapshot=store).situation.cluster.copies]
 
 
 def test_a_later_file_that_cannot_be_fetched_does_not_block_a_time(tmp_path, monkeypatch):
@@ -372,3 +374,10 @@ def test_a_later_file_that_cannot_be_fetched_does_not_block_a_time(tmp_path, mon
     url = f"file://{tmp_path}/b?at={stamp(1.5, '%Y-%m-%dT%H:%M:%SZ')}"
     assert answer("verify", url)["revision"] == 8996
     assert stamp(1) in typed("verify", url).output
+
+
+def test_a_time_finds_copied_files_beside_a_later_one(tmp_path):
+    for hours in range(13):
+        file = write(tmp_path / "b", {f"etcd-{hours}.db": taken(hours)}) / f"etcd-{hours}.db"
+        os.utime(file, (NOW - HOUR + hours if hours else NOW,) * 2)
+    assert answer("verify", f"file://{tmp_path}/b?at={stamp(4.5, '%Y-%m-%dT%H:%M:%SZ')}")["revision"] == 8990

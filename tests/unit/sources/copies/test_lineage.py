@@ -111,7 +111,10 @@ def test_a_runs_snapshot_beats_the_backups_that_it_has_given_up_unless_they_went
         assert rank(records.marked([staged, since])).chosen == since
 
 
-@pytest.mark.parametrize(("states", "way"), [("stopped", "survivor"), ("stopped stopped silent", "restart")])
+@pytest.mark.parametrize(
+    ("states", "way"),
+    [("stopped", "survivor"), ("stopped stopped silent", "survivor"), ("stopped silent silent", "restart")],
+)
 def test_data_that_went_back_is_not_simply_started(states, way):
     why = old_data.against_a_start(cluster(states), MEMBER, rank([MEMBER, LATER]))
     assert decide(cluster(states, needs_restore=why))[0].id == way
@@ -185,3 +188,29 @@ def test_a_renewal_does_not_start_data_that_went_back():
         work = work_of(Cure.RENEW, changed(cluster(state, needs_restore="it went back"), expired=("peer.crt",)))
         assert not work.repairs
         assert "stop etcd on m1" in work.by_hand[0]
+
+
+BY_HAND = copy(1100, 110, {"a": 10, "new": 1050}, presence=Presence.MEMBER, last_write=9000)
+STARTED_AGAIN = replace(BY_HAND, raft=replace(BY_HAND.raft, index=1200))
+ABANDONED = {
+    "an earlier restore": (BY_HAND, copy(2100, 110, {"a": 10, "x": 1900})),
+    "an earlier restore with a bump": (BY_HAND, restored(2000, BUMP, {"a": 10, "x": 1900})),
+    "an earlier restore whose clocks were ahead": (BY_HAND, copy(2100, 110, {"a": 10, "x": 1900}, last_write=9999)),
+    "a restore that was undone by hand": (STARTED_AGAIN, restored(2000, BUMP, {"a": 10, "x": 1900})),
+    "the history before, whose clocks were ahead": (BY_HAND, copy(2000, 2200, {"a": 10}, last_write=9999)),
+}
+
+
+@pytest.mark.parametrize(("member", "abandoned"), ABANDONED.values(), ids=ABANDONED)
+def test_higher_revisions_do_not_let_an_abandoned_history_beat_a_member(member, abandoned):
+    ranking = rank([member, abandoned])
+    assert (ranking.chosen, ranking.newer) == (member, [abandoned])
+
+
+@pytest.mark.parametrize("presence", [Presence.MEMBER, Presence.NONE])
+@pytest.mark.parametrize(("ca", "misfits"), [(b"ours", 1), (b"new", 2)])
+def test_a_clone_of_the_disks_has_the_same_members_but_does_not_fit_the_hosts(presence, ca, misfits):
+    original = replace(STARTED_AGAIN, presence=presence)
+    clone = copy(2000, 2200, {"a": 10, "s": 1500}, at="z", ca=ca, term=3, misfits=misfits)
+    ranking = rank([original, clone])
+    assert (ranking.chosen, ranking.newer) == (original, [clone])
