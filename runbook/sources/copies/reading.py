@@ -144,7 +144,8 @@ class _Series:
                 return False
             if min(dates) > best.last_write + CLOCKS_DIFFER or not names.has_date(lead.backup.entry.name):
                 return True
-        copies = list(own.values())
+        # An empty cluster's files are in order too, but the best file is the one before them.
+        copies = [copy for copy in own.values() if copy.evidence >= best.evidence]
         if len(copies) < 2 or not lineage.continues(copies[-2], copies[-1]):
             return True
         return _written(lead) > _written(next(iter(own))) and not self._was_copied(lead)

@@ -381,3 +381,11 @@ def test_a_time_finds_copied_files_beside_a_later_one(tmp_path):
         file = write(tmp_path / "b", {f"etcd-{hours}.db": taken(hours)}) / f"etcd-{hours}.db"
         os.utime(file, (NOW - HOUR + hours if hours else NOW,) * 2)
     assert answer("verify", f"file://{tmp_path}/b?at={stamp(4.5, '%Y-%m-%dT%H:%M:%SZ')}")["revision"] == 8990
+
+
+def test_backups_of_the_empty_cluster_do_not_vouch_for_the_names_before_them(tmp_path):
+    write(tmp_path / "m1/root/etcd-backup", {"etcd.db": taken(9)})
+    for hours in range(50):  # they were copied, and their names are in local time
+        content = taken(hours, cluster_data.empty() if hours < 4 else None)
+        write(tmp_path / "m1" / USUAL, {f"etcd-{stamp(hours + 8)}.db": content})
+    assert triage(tmp_path).situation.cluster.snapshot.revision == 8992
