@@ -85,6 +85,10 @@ def test_no_snapshot_seems_to_continue_one_that_has_not_led_to_it(triage):
             assert not seems_to or later.continues(earlier), (later, earlier)
 
 
+def test_a_packed_backup_in_a_dated_folder_raises_no_doubt(triage):
+    assert not triage.judged(scatter(triage.pool, 970), searches=False)[0].faults()
+
+
 def backup(triage, history):
     state = triage.pool.states[history][-1]
     return Placed(f"m1/backup/{history}/etcd.db", "file", state, state.at)

@@ -116,8 +116,11 @@ class _Series:
         return [lead for lead in self.claims if lead not in self.read]
 
     def has_right_name(self, lead: Lead) -> bool:
-        """Return True if the file's name has a date, and its time confirms that."""
-        return names.has_date(lead.backup.entry.name) and abs(self.claims[lead] - _written(lead)) <= _ZONES
+        """Return True if the name of the file or of its folder has a date, and the file's time confirms that."""
+        if names.has_date(lead.backup.entry.name):
+            return abs(self.claims[lead] - _written(lead)) <= _ZONES
+        of_folder = names.date_in(lead.backup.place)
+        return bool(of_folder and abs(of_folder[0].timestamp() - _written(lead)) <= _ZONES)
 
     def continues(self, copy: Copy) -> bool:
         """Return True if a file that was read has a later state of this usable copy, and may be chosen like it."""
