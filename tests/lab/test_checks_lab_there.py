@@ -75,7 +75,7 @@ def test_the_checks_say_the_same_of_it(lab: Lab, plan: Plan, there: Plan, tmp_pa
     saw = {f.check: f.saw for f in found}
     assert "Secret default/none" in saw["KnownObjects"]
     assert re.search(r"\d+ .*\(\S+ \d+", saw["SnapshotContent"]), "the keys, and how many of each kind"
-    assert any(kit.by_a_lease() in f.saw for f in found if f.check == "WhatIsLost")
+    assert any(f.data.get("taken") and "dated" not in f.data for f in found if f.check == "WhatIsLost")
     assert saw["SnapshotWhole"].startswith(f"{THERE}: ")
     assert not any(kit.SECRET in f.saw + f.do for f in found)
 
