@@ -12,6 +12,7 @@ from runbook.base.errors import NextStep
 from runbook.base.text import some
 from runbook.model.repair import Repair
 from runbook.sources import newer_copies
+from runbook.sources.copies.copy import Kind
 from runbook.survey.cause import Cure, Need, Problem
 from runbook.survey.facts.etcd import Cluster, Data, Member, names
 from runbook.survey.facts.gaps import Blocker
@@ -159,6 +160,8 @@ def newer_writes(c: Cluster, source: str) -> str:
     """Name the writes in other copies that this source lacks; "" if none is known."""
     places = []
     for copy in c.newer_than(source):
+        if c.dispute and copy.kind is Kind.MEMBER:  # the other side of a split brain is named as that
+            continue
         places.append(newer_copies.place(copy.source, other_cluster=c.is_stranger(copy, source)))
     return f"the newer writes in {some(places, 2)}" if places else ""
 
