@@ -11,6 +11,7 @@ from pathlib import Path
 from runbook.demo.shell import PROMPT
 from runbook.lab import Lab
 from runbook.lab.handle import OPERATOR
+from tests.lab.questions import KUBECTL
 from tests.tutorial import page, picture, scenes, wording
 from tests.tutorial.shell import BASH, Shell
 
@@ -31,7 +32,7 @@ class Reader:
         self.env = kept | {"RUNBOOK_LAB": name, "PATH": path, "LC_ALL": "C.UTF-8"}
 
     def kubectl(self, *words):
-        return self.lab.exec("m1", [*scenes.KUBECTL, *words], check=True).stdout
+        return self.lab.exec("m1", [*KUBECTL, *words], check=True).stdout
 
     def log_in_beside_a_cluster(self, **options):
         """Boot the lab, and open a shell in its network, in which `ssh cp1` and `kubectl` work."""
