@@ -263,8 +263,7 @@ def _without_leader(backup: Backup, member: str, true: str) -> Refused:
 
 
 def _announce(backup: Backup, chosen: Chosen, bring: Sequence[Tool], tell: Tell) -> None:
-    about = f"revision {chosen.status.revision}, {size(chosen.status.db_size)}"
-    tell(f"saving on {chosen.target.name} ({chosen.node.host}): {about}")
+    tell(f"saving on {chosen.target.name} ({chosen.node.host}): about {size(chosen.status.db_size)}")
     if bring:
         tell(f"uploading {' and '.join(t.name for t in bring)} from {backup.hosts.tools.upload}")
 

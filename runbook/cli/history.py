@@ -26,7 +26,8 @@ from runbook.view import history as view
 
 WINDOW = 1 << 18
 """Bytes in flight. SSH's buffers take several times as much memory."""
-HINT = """Times are those of the Lease renewal before a change. ~ marks an estimate.
+HINT = """The log has no timestamps, so TIME is the last Lease renewal before the change.
+~ marks an estimate.
 To go back, add ?until=before-delete:OBJECT or ?until=REVISION to spec.snapshot.from.
 REVISION is the last one to keep."""
 

@@ -200,5 +200,6 @@ def _summary(made: Made, out: Path | None) -> str:
     """Return a summary of the plan, and the next commands."""
     counts = ((len(made.draft.nodes), "node"), (len(made.draft.workers), "worker"))
     kinds = [plural(number, kind) for number, kind in counts if number]
-    head = f"{out or 'the plan'}: a plan for {', '.join(kinds)}, made from the hosts' configuration"
+    origin = "to be built from the backup" if made.draft.fresh else "made from the hosts' configuration"
+    head = f"{out or 'the plan'}: a plan for {', '.join(kinds)}, {origin}"
     return "\n".join([head, *closing("no host was changed", "", made.next)])

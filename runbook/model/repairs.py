@@ -186,9 +186,9 @@ class _Joining(_OfMembers):
 def restart_clients(hosts: Sequence[str]) -> str:
     """Return the work after these hosts' history is given up. No revision is raised, so no client lists again."""
     return (
-        "restart all kubelets (`systemctl restart kubelet`), and the pods that watch the API, such as kube-proxy, "
-        "CoreDNS and operators (`kubectl rollout restart`): "
-        f"those that have read from {listed(hosts)} keep that data in their caches, and may miss changes"
+        "restart all kubelets with `systemctl restart kubelet`. Also use `kubectl rollout restart` for the pods that "
+        "watch the API, such as kube-proxy, CoreDNS and operators. "
+        f"Both may still have the data of {listed(hosts)} in their caches, and miss changes"
     )
 
 
@@ -262,7 +262,7 @@ class Undelete(Repair):
     stands_alone = True
     changes_hosts = may_interrupt = False
     keeps = "the copies of the objects"
-    outlasts_undo = "volumes keep the policy Retain, and a default ServiceAccount that stays keeps its settings"
+    outlasts_undo = "any volume that was set to Retain stays so, and edits to a default ServiceAccount stay too"
 
     @property
     def hosts(self) -> tuple[str, ...]:

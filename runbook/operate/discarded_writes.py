@@ -43,8 +43,8 @@ class DiscardedWrites:
         if self.objects is None:
             return f"{revisions} runbook could not count the objects."
         kinds = by_kind(self.objects.summary())
-        objects = f"Objects: {kinds}." if kinds else "No object was created or changed."
-        return f"{revisions} {objects}\nWrites to Leases and events are discarded too, and deleted objects come back."
+        objects = f"Objects, by kind: {kinds}." if kinds else "No object was created or changed."
+        return f"{revisions} {objects}\nThat count of objects leaves out deletions, Leases and events."
 
 
 def look(plan: Plan, bound: RunInputs, past: RunState, hosts: Hosts) -> Look:

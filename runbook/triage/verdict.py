@@ -34,8 +34,8 @@ _NOTES = ("hosts-not-visited", "host-ignored", "nodes-unread", "newer-versions",
 """The warnings that do not concern the data. They stand above the verdict, and all others end the screen."""
 _IN_THE_TABLE = "hosts-discovered"
 _USUAL_GAPS = {
-    "requests": "writes, Nodes",
-    "endpoint": "the endpoint",
+    "requests": "a test write, Nodes",
+    "endpoint": "the API's endpoint",
     "own-kubeconfig": "~/.kube/config (missing)",
     "etcd-metrics": "etcd's metrics",
     "kernel-log": "the kernel's log",

@@ -192,7 +192,7 @@ def upgraded(mb: float) -> None:
         wipe_two(b.lab)
         spent = b.triage("survivor")
         assert sum(copy["kind"] == "set-aside" for copy in json.loads(spent.out)["copies"]) == 9, spent.out
-        row(f"nine old copies, two disks wiped: {spent.moved:.0f} MB by one download", spent.moved / b.packed, 1.8)
+        row(f"nine old copies, two disks wiped: {spent.moved:.0f} MB by one download", spent.moved / b.packed, 1.2)
 
 
 def host(mb: float) -> None:

@@ -68,7 +68,7 @@ def steps(backup: Backup, files: Sequence[Path], env: Mapping[str, str]) -> Iter
     yield NextStep(f"{check} && {install} && {sudo}systemctl daemon-reload", "installs the units")
     if backup.follow.wanted:
         restart = f"{sudo}systemctl try-restart runbook-follow-{backup.name}.service"
-        yield NextStep(restart, "if log shipping already runs, it gets this unit and this version of runbook")
+        yield NextStep(restart, "restarts log shipping if it runs, to load the new unit and version")
     yield NextStep(f"{sudo}systemctl enable --now {names}", "starts them")
     for service in (file.name for file in units if file in timed):
         yield NextStep(f"{sudo}systemctl start {service}", "tries it once")

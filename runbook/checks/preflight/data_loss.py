@@ -37,7 +37,9 @@ from runbook.stores.sidecar import is_name
 
 Running = Sequence[tuple[Node, Living]]
 """The members that have listed keys, the highest revision first."""
-SAVE_FIRST = "if you need these changes, ask `runbook triage`, or save the objects first (kubectl get KIND -A -o yaml)"
+SAVE_FIRST = (
+    "to keep these changes, save the objects first (kubectl get KIND -A -o yaml); if that fails, ask `runbook triage`"
+)
 TRIAGE_FIRST = "before you restore, run `runbook triage`: a disk may have newer data than the snapshot"
 _DIVERGED = "writes that are only in the diverged data on {}"
 NAMED = {
@@ -182,7 +184,7 @@ class WhatIsLost(OfContent, id="WhatIsLost"):
                 source = replace(source, stakes=Stakes(outdated_by=serving[0].name))
             yield from self._compared(*serving, content, source, diverged, elsewhere)
         else:
-            why = "" if account.complete else "writes that are not in the log that was read"
+            why = "" if account.complete else "any writes after the end of the replayed log"
             why = "the writes since the log was read" if goes_on else why
             summary = by_id.get("changes") or {**Changes().summary(), **account.lost}
             yield from self._counted(source, summary, why, diverged, elsewhere)

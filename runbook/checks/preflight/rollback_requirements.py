@@ -163,7 +163,7 @@ def _short(n: Target, room: Mapping[str, Disk] | None, snapshot: int, database: 
 
 
 class KeptServer(Check, id="KeptServer"):
-    """Each host keeps an etcd server for a rollback."""
+    """Each host has the etcd binary that a rollback needs."""
 
     advice = "Install an etcd server of the same version, or set `spec.tools.etcd`."
     severity = Severity.WARNS

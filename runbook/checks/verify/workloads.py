@@ -364,7 +364,7 @@ class Rbac(_Objects, id="Rbac"):
     """Every API server can read the roles and bindings in the plan."""
 
     advice = "Check that the snapshot contains the object."
-    proves = "the plan's roles exist"
+    proves = "the expected RBAC roles exist"
 
     def named(self, plan: Plan) -> Mapping[str, str]:
         """Names are ``clusterrole/name`` or ``role/namespace/name``, and the same for bindings."""

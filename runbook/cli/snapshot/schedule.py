@@ -94,7 +94,7 @@ def _write_units(backup: Backup, program: Path, directory: Path, output: str) ->
         tell(SHARED)
     for warning in warnings:
         tell(f"warning: {warning}")
-    means = f"the services need {program}, the plan and {directory} where they are"
+    means = f"do not move {program}, the plan or the directory {directory}, because the services use them"
     if backup.recipients:
         means += "; keep a copy of the private key elsewhere"
     document = {"kind": "systemd", "files": list(map(str, files)), "warnings": warnings}
@@ -107,4 +107,4 @@ def _fetch_etcd(backup: Backup) -> NextStep:
     words = ["runbook", "drill", "fetch-etcd"]
     words += ["--local"] if node.ssh.is_local else ["--host", destination(node.host, node.ssh.user, node.ssh.port)]
     login = {} if node.ssh.is_local else as_options(LoginOptions.of(node.ssh).in_plan())
-    return NextStep(command(words, login), "gives the drill the cluster's etcd; repeat it after an upgrade")
+    return NextStep(command(words, login), "copies the etcd binaries for drills. Repeat it after an etcd upgrade")

@@ -21,7 +21,7 @@ def seconds(value: float | None) -> str:
 def title(result: Json) -> str:
     """Return the result in one line."""
     verdict = "restored, but a target was missed" if result["missed_targets"] else RESULTS[result["result"]]
-    return f"Drill of {result['cluster']} at the level {result['level']}: {verdict}"
+    return f"Drill of {result['cluster']} (--level {result['level']}): {verdict}"
 
 
 def _tables(result: Json) -> list[Table]:

@@ -128,7 +128,7 @@ def _proof(c: Cluster, staying: list[Member]) -> str:
     if len(staying) == 1:
         return "which is verified"
     if all(m.hash is not None for m in staying):
-        return f"which is verified, and equal at revision {c.compared}"
+        return "which is verified, and equal on these members"
     return "which is verified, but could not be compared"
 
 

@@ -66,7 +66,7 @@ def with_last_writes(way: Way, sources: Sequence[Member]) -> Way:
     """Add what is lost if one of the members whose data is restored still takes writes."""
     if not (revisions := [m.revision for m in sources if m.serves]):
         return way
-    loses = f"{way.loses}; etcd still serves, so the writes between the run's copy and the outage are lost too"
+    loses = f"{way.loses}; etcd still serves, so you also lose what it stores after the run has copied its data"
     return replace(way, loses=loses, losses=(*way.losses, *after(min(revisions))))
 
 

@@ -79,7 +79,7 @@ def stakes(plan: Plan, bound: RunInputs, procedure: Procedure, findings: Sequenc
     facts = [
         *(Row("Found", text) for text in seen),
         *(Row(label.capitalize(), text) for label, text in addresses.rows(plan)),
-        *(Row("Service", text) for text in service(plan)),
+        *(Row("Impact", text) for text in service(plan)),
         Row("No undo", "; ".join(final)),
     ]
     other = listed(f"{repair.other_data} on {repair.target}" for repair in plan.repair if repair.other_data)

@@ -163,7 +163,7 @@ def _is_better(on_disk: Count, first: Count) -> bool:
 
 def _lacking(count: Count, past: RunState, copies: Sequence[NewerCopy], *, final: bool) -> str:
     """Say what the counts lack. The first checks have named the newer copies themselves."""
-    later = "" if final else "the writes between the first checks and the outage"
+    later = "" if final else "any writes between the first checks and the outage"
     again = "the writes while the old data was back" if _has_uncounted_return(past) else ""
     return "; ".join(filter(None, (count.why, later, again, writes_in(copies) if final else "")))
 

@@ -115,7 +115,7 @@ class StopMember(RepairStep, id="StopMember"):
 class Retire(RepairStep, id="Retire"):
     """Set the removed member's data aside, and leave its manifests where a later ``add`` finds them."""
 
-    label, changes_short = "Set the data of {it} aside", "etcd's data directory"
+    label, changes_short = "Set the data of {it} aside", "etcd's data is renamed"
     after = "the control plane was stopped for good; etcd's old data is set aside"
     after_alone = after_undo = "etcd was stopped for good; its old data is set aside"
     stays = "what the repair has stopped on {it} stays stopped"

@@ -127,7 +127,7 @@ class SwapData(Step, id="SwapData"):
     """
 
     short = "Swap the data"
-    changes_short = "etcd's data directory"
+    changes_short = "etcd's data is replaced"
     undo_short = "swap the data back"
     phase, service = Phase.OUTAGE, ETCD
     effects = (Effect.REPLACES_DATA,)
@@ -265,7 +265,7 @@ class StartApiServers(Step, id="StartApiServers"):
 
 
 class StartControllers(Step, id="StartControllers"):
-    """Start schedulers and controller-managers once the plan's Secrets can be read."""
+    """Start schedulers and controller-managers once any Secrets that the plan lists for a check can be read."""
 
     short = "Start the controllers"
     changes_short = "2 manifests are back"

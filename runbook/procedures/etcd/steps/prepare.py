@@ -88,7 +88,7 @@ class SaveManifests(Step, id="SaveManifests"):
 
 
 class SnapshotKeptData(Step, id="SnapshotKeptData"):
-    """Make a snapshot of the data to restore, on the host with the newest WAL.
+    """Make a snapshot of the data that was set aside, on the host with the newest WAL.
 
     Only for a rollback after restored API servers were started. The set-aside data is copied with its WAL. A temporary
     etcd that no client can reach replays the copy and saves an ordinary snapshot. The original does not change. Every
@@ -200,7 +200,7 @@ class RestoreAside(Step, id="RestoreAside"):
 
 
 class CheckPrepared(CheckStep, id="CheckPrepared"):
-    """Check that each host keeps an etcd server for a rollback.
+    """Check that each host has the etcd binary that a rollback needs.
 
     Read-only. It only warns: without this server, a rollback is impossible once API servers were started.
     """
