@@ -54,15 +54,19 @@ def bump(draft: Draft, seen: Sequence[HostFacts]) -> None:
     dead = max((s.data.revision for s in seen if s.data.revision is not None), default=None)
     last = max((r for r in (living, dead) if r is not None), default=None)
     snapshot = draft.source.revision
+    reached = snapshot or draft.source.least_revision
     if last is None or last < (snapshot or 0):
-        draft.bump = rounded(beyond(time.time()) - (snapshot or 0))
+        clock = beyond(time.time())
+        highest = max([reached, *(copy.revision for copy in draft.source.newer_copies)])
+        # An earlier bump may have put a copy ahead of the clock.
+        draft.bump = rounded(clock - reached) if highest < clock else enough(highest, reached)
         why = "no etcd reported its revision" if last is None else f"etcd is at revision {last}, behind the snapshot"
         draft.note("bump", f"{why}; with this bump, the restored revision is above any that clients may have seen")
         return
-    if (snapshot or 0) + draft.bump <= last + MARGIN:
-        draft.bump = enough(last, snapshot or 0)
+    if reached + draft.bump <= last + MARGIN:
+        draft.bump = enough(last, reached)
     seen_as = "the running cluster has" if living is not None else "the data of the stopped members has at least"
-    what = f"{draft.bump} alone" if snapshot is None else f"snapshot {snapshot} + bump = {snapshot + draft.bump}"
+    what = f"snapshot {reached} + bump = {reached + draft.bump}" if reached else f"{draft.bump} alone"
     draft.note("bump", f"{seen_as} revision {last}; {what} is higher")
 
 

@@ -113,6 +113,7 @@ def _of_store(url: str, store: Store, reference: Reference, listed: catalogue.Ca
         if good and parse_recovery(url):
             last = max(good, key=lambda one: one.taken)
             found = Source(url, damage=_strange_owner(store, last.name), recipients=last.stored.recipients)
+            found = replace(found, least_revision=last.revision)
         else:
             found = replace(
                 _of_file(url, store, reference, listed),

@@ -103,7 +103,7 @@ FORMS: Forms = {
     services.Logged: Form("service line goes_on"),
     snapshot.Source: Form(
         "url sha256 revision raw members damage hints marked_empty unread absent searched store size recipients",
-        when_set="newer_copies cluster shared is_database",
+        when_set="newer_copies cluster shared is_database least_revision",
     ),
     plan.NewerCopy: Form("source revision last_write", when_set="other_cluster"),
     snapshot.StoreState: Form("url newest trouble failed listed option"),

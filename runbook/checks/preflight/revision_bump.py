@@ -46,6 +46,7 @@ GROWN = "grown_bump"
 
 FRESH = 3600 * 1_000_000
 """The bump in a plan that ``init`` wrote within the last hour is high enough for one restore; see :func:`beyond`."""
+_AHEAD = 24 * FRESH
 _RUNS = 50
 """How many of this machine's newest runs are searched for one that has used such a bump."""
 
@@ -188,6 +189,15 @@ class Bump(Surveyed, id="Bump"):
                 )
                 higher = rounded(max(beyond(time.time()) - snapshot, used + HEADROOM))
                 return self.warns("", saw, f"in the plan, set spec.cluster.bumpRevision: {higher}")
+        clock = beyond(time.time())
+        known = max([snapshot, *(copy.revision for copy in plan.restore.newer_copies)])
+        if known < clock and restored > clock + _AHEAD:
+            saw = (
+                f"the restored revision {restored} is far above the one that runbook derives from the clock, so "
+                "its bump after another total loss could be too small"
+            )
+            do = "unless clients have seen such revisions, set spec.cluster.bumpRevision: "
+            return self.warns("", saw, f"{do}{rounded(clock - snapshot)}")
         saw = f"the restored revision {restored} is above any that the cluster can have reached"
         return self.ok("", f"{saw}, unless this bump has been used before")
 

@@ -61,6 +61,8 @@ class Source:
     """Whether several clusters share its store, and nothing has shown yet which of them is meant."""
     is_database: bool = False
     """Whether it is the database of a data directory that triage has verified. No such file has a checksum."""
+    least_revision: int = 0
+    """A revision that it has reached, if only the run can tell its last one."""
 
 
 @dataclass(frozen=True)

@@ -110,7 +110,7 @@ def source_of(c: Cluster, way: Way) -> Source:
     for other in c.newer_than(way.source):
         is_stranger = c.is_stranger(other, way.source)
         newer.append(NewerCopy(other.source, other.revision, rfc3339(other.last_write), is_stranger))
-    return replace(found, newer_copies=tuple(newer))
+    return replace(found, newer_copies=tuple(newer), least_revision=copy.revision if copy else 0)
 
 
 def hosts_of(s: Situation) -> list[Member]:

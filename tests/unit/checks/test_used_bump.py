@@ -6,9 +6,13 @@ import pytest
 import yaml
 
 from runbook.checks.preflight.revision_bump import beyond
+from runbook.discovery import settings
+from runbook.discovery.draft import Draft
 from runbook.model.events import Event
 from runbook.model.finding import Severity
+from runbook.model.plan import NewerCopy, Ssh
 from runbook.runs import directory as runs
+from runbook.survey.facts.snapshot import Source
 from tests.support.backup_plan import NODES
 from tests.support.broken_clusters import no_etcd
 from tests.support.healthy_cluster import PLAN, RUN, bumped, findings
@@ -47,3 +51,27 @@ def test_a_bump_that_another_run_has_reached_is_warned_of(tmp_path, monkeypatch,
     if warns:
         assert run_id in finding.saw
         assert judged(int(finding.do.split()[-1])).severity is Severity.OK
+
+
+def drafted(**source):
+    draft = Draft(ssh=Ssh(), source=Source("s3://backups?latest", **source))
+    settings.bump(draft, ())
+    return draft.bump
+
+
+def test_a_second_total_loss_does_not_add_the_clock_to_the_clock():
+    yesterday = beyond(time.time() - 86400)
+    now = beyond(time.time())
+    assert now <= yesterday + drafted(least_revision=yesterday) <= beyond(time.time())
+
+
+def test_data_that_is_ahead_of_the_clock_is_still_raised():
+    ahead = 2 * beyond(time.time())
+    assert drafted(revision=ahead) >= 10**9
+    assert drafted(revision=50, newer_copies=(NewerCopy("etcd.db", ahead),)) > ahead
+
+
+def test_a_bump_that_overtakes_the_clock_is_warned_of():
+    finding = judged(2 * beyond(time.time()))
+    assert finding.severity is Severity.WARNS
+    assert judged(int(finding.do.split()[-1])).severity is Severity.OK
