@@ -200,8 +200,11 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         voters = tuple(f"{v:x}" for v in load(database.value(b"meta", b"confState", 1 << 16) or b"{}")["voters"])
     except (ValueError, KeyError, TypeError):
         voters = ()
+    revision = database.last_revision()
+    index = database.applied()
+    restored_at = found.bumped_to or (revision - index if index > 1 else 0)  # a restore resets only the index
     return Content(
-        revision=database.last_revision(),
+        revision=revision,
         compacted=compacted,
         keys=sum(kinds.values()),
         kinds=dict(kinds.most_common()),
@@ -210,7 +213,7 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         present=tuple(sorted(found.present)),
         near=_near(wanted, found),
         encrypted=tuple(Encrypted(*e) for e in encrypted),
-        renewed=lease_clock.agreed(found.renewals),
+        renewed=lease_clock.since_restore(found.renewals, restored_at),
         members=tuple(sorted(_members(database), key=lambda m: m.name)),
         voters=voters,
         cluster_version=plain(database.value(b"cluster", b"clusterVersion")),
@@ -233,7 +236,7 @@ def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ..
         kept=found.kept(database),
         created=tuple(found.created),
         bumped_to=found.bumped_to,
-        index=database.applied(),
+        index=index,
         term=database.term(),
         removed=tuple(plain(key) for key, *_ in database.newest_first(b"members_removed")),
     )

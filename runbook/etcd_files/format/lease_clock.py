@@ -24,3 +24,12 @@ def agreed(renewals: Sequence[float]) -> float:
         return votes, at <= now + _AGREE, at
 
     return max(times, key=weight, default=0.0)
+
+
+def since_restore(renewals: Sequence[tuple[int, float]], restored_at: int) -> float:
+    """Like :func:`agreed`, for pairs of revision and time. Leases that a restore has brought along come last.
+
+    They agree with each other, and until the controllers have a leader again, they may be the majority.
+    """
+    renewed = [at for revision, at in renewals if revision > restored_at]
+    return agreed(renewed) or agreed([at for _, at in renewals])

@@ -61,8 +61,8 @@ class Tally:
     namespaces: list[str] = field(default_factory=list)
     present: list[str] = field(default_factory=list)
     alike: list[str] = field(default_factory=list)
-    renewals: list[float] = field(default_factory=list)
-    """The times of the Leases that were written last."""
+    renewals: list[tuple[int, float]] = field(default_factory=list)
+    """The revisions and times of the Leases that were written last."""
     bumped_to: int = 0
     lacks: str = ""
     live_size: int = 0
@@ -195,7 +195,7 @@ class _Pass:
             if head.find(b"k8s:enc:", end, end + 48) >= 0:
                 self._encrypted(place, head, end)
             if place in _SPECIAL:
-                self._special(place, key, head[end:], (offset + end, size - end))
+                self._special(place, key, revision, head[end:], (offset + end, size - end))
             if key.endswith(_IDENTIFYING) and len(self.tally.identifying) < _KINDS:
                 entry = self.database.read(offset, min(size, _NAMESPACE_BYTES))
                 self.tally.identifying[key] = _value(entry, end)
@@ -217,7 +217,7 @@ class _Pass:
         place = place_of(key)
         return place if place in self.tally.places or len(self.tally.places) < _KINDS else b""
 
-    def _special(self, place: bytes, key: bytes, rest: bytes, where: tuple[int, int]) -> None:
+    def _special(self, place: bytes, key: bytes, revision: bytes, rest: bytes, where: tuple[int, int]) -> None:
         """``rest`` is the beginning of the entry after its key, and ``where`` has offset and size of all of that."""
         if place in kept_values.PLACES:
             if len(self.tally.candidates) < _NAMES:
@@ -236,7 +236,7 @@ class _Pass:
             return
         if place == b"leases":
             if len(self.tally.renewals) < lease_clock.ASKED and (at := renewed(rest)):
-                self.tally.renewals.append(at)
+                self.tally.renewals.append((int.from_bytes(revision[:8]), at))
             return
         names = self.tally.volumes if place == b"persistentvolumes" else self.tally.namespaces
         if len(names) < _NAMES:

@@ -148,7 +148,7 @@ def _writes(keyspace: Keyspace, etcd_prefix: str, revision: int) -> tuple[Writes
         if first := inventory.creation(change.stored, start + length, change.name):
             created.append(first + key)
         if key.startswith(LEASES):
-            renewals.append(lease_time(key, change.parsed().value))
+            renewals.append((change.revision, lease_time(key, change.parsed().value)))
     writes = Writes(
         live=(inventory.pack(live),),
         deleted=(inventory.pack(deleted),),
@@ -156,4 +156,4 @@ def _writes(keyspace: Keyspace, etcd_prefix: str, revision: int) -> tuple[Writes
         created=(inventory.pack(created),),
         bumped_to=bumped_to,
     )
-    return writes, lease_clock.agreed(renewals)
+    return writes, lease_clock.since_restore(renewals, bumped_to)

@@ -151,7 +151,7 @@ class Choice:
 
 def about_reading(reading: Reading, ranking: Ranking) -> Iterator[ChoiceWarning]:
     """Yield the warnings about files that claim to be newer than the chosen copy, and were of no use or not read."""
-    if skipped := reading.skipped(ranking):
+    if skipped := [file for file in reading.skipped(ranking) if file.copy.unusable]:
         saw = f"skipped {plural(len(skipped), 'newer backup' if ranking.chosen else 'backup')}: {faults(skipped)}"
         yield ChoiceWarning("newer-faulty", saw, "if you have a good copy of a newer backup, name that instead")
     yield from about_deltas(reading.deltas, ranking.chosen)

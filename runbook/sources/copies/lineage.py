@@ -197,6 +197,9 @@ def _was_restored_from(later: Copy, earlier: Copy) -> bool:
     if _source_revision(later, later.writes, end) < end:
         return False
     # Another history may have reached that revision too.
+    has_reused_revisions = earlier.is_restored and not earlier.writes.bumped_to
+    if has_reused_revisions and not _knows_the_last_creation(later.writes, earlier.writes, earlier.began):
+        return False
     return not (_lacks_every_trace(later, earlier) or is_dated_before(later, earlier))
 
 
@@ -209,9 +212,23 @@ def _lacks_every_trace(later: Copy, earlier: Copy) -> bool:
 
 @functools.lru_cache(maxsize=1024)
 def _has_a_trace(later: Writes, earlier: Writes, since: int) -> bool:
-    created = _lasting(earlier.live) | _lasting(earlier.created)
-    keys = {key for key, revision in created.items() if revision > since}
-    return not keys or not keys.isdisjoint(_revisions(later.live + later.deleted))
+    keys = _created_since(earlier, since)
+    return not keys or not keys.keys().isdisjoint(_revisions(later.live + later.deleted))
+
+
+@functools.lru_cache(maxsize=1024)
+def _knows_the_last_creation(later: Writes, earlier: Writes, since: int) -> bool:
+    """``since`` may be below the source's revision, so an earlier creation may be one that both have inherited."""
+    created = _created_since(earlier, since)
+    if not created:
+        return True
+    last = max(created, key=created.__getitem__)
+    return _created_since(later, since).get(last) == created[last] or last in _revisions(later.deleted)
+
+
+def _created_since(writes: Writes, since: int) -> dict[bytes, int]:
+    created = _lasting(writes.live) | _lasting(writes.created)
+    return {key: revision for key, revision in created.items() if revision > since}
 
 
 def _source_revision(restored: Copy, writes: Writes, end: int) -> int:

@@ -14,6 +14,7 @@ from types import SimpleNamespace
 import pytest
 
 from runbook.base.errors import NotFound
+from runbook.etcd_files.format.content import read as content_of
 from runbook.etcd_files.objects.index import Index
 from runbook.members.followed.restoring import of_any_tool
 from runbook.model.plan import Plan
@@ -389,3 +390,21 @@ def test_backups_of_the_empty_cluster_do_not_vouch_for_the_names_before_them(tmp
         content = taken(hours, cluster_data.empty() if hours < 4 else None)
         write(tmp_path / "m1" / USUAL, {f"etcd-{stamp(hours + 8)}.db": content})
     assert triage(tmp_path).situation.cluster.snapshot.revision == 8992
+
+
+def test_leases_from_before_a_restore_do_not_date_its_first_backup(tmp_path):
+    rows = []
+    for at, (name, hours) in enumerate([("scheduler", 9), ("controller-manager", 9), ("m1", 0)], 100):
+        lease = json.dumps({"spec": {"renewTime": stamp(hours, "%Y-%m-%dT%H:%M:%S.000000Z")}}, separators=(",", ":"))
+        rows.append((at, f"/registry/leases/a/{name}".encode(), lease.encode()))
+    write(tmp_path, {"etcd.db": snapshot(keyspace(rows, meta={b"consistent_index": (2).to_bytes(8)}))})
+    assert content_of(tmp_path / "etcd.db").renewed == NOW
+
+
+def test_backups_among_which_a_person_chooses_are_not_called_skipped(tmp_path):
+    for hours, name in enumerate("ab"):
+        own_write = {f"/registry/secrets/a/{name}".encode(): b"{}"}
+        write(tmp_path / "m1/backup" / name, {"etcd.db": taken(hours, cluster_data.real() | own_write)})
+    facts = triage(tmp_path).situation.cluster
+    assert len(facts.undecided) == 2
+    assert "skipped" not in facts.snapshot.damage

@@ -214,3 +214,9 @@ def test_a_clone_of_the_disks_has_the_same_members_but_does_not_fit_the_hosts(pr
     clone = copy(2000, 2200, {"a": 10, "s": 1500}, at="z", ca=ca, term=3, misfits=misfits)
     ranking = rank([original, clone])
     assert (ranking.chosen, ranking.newer) == (original, [clone])
+
+
+def test_an_inherited_object_is_no_trace_of_a_restore_by_hand():
+    by_hand = copy(52, 32, {"a": 22, "own": 45})  # its source had revision 29, but its index shows only 20
+    other_history = restored(140, 2 * BUMP, {"a": 22, "x": 100})
+    assert has_more(by_hand, other_history)
