@@ -226,12 +226,15 @@ def _shortfall(backup: Backup, sidecar: Sidecar, unbundled: str) -> Refused | No
     if not unbundled:
         return None
     how = "with an incomplete bundle" if sidecar.bundle else "without a bundle"
+    steps = [NextStep(typed("save", backup), "once the problem is fixed")]
+    if sidecar.suspect:
+        steps.insert(0, NextStep("runbook triage --help", "triage finds out whether the cluster has lost its data"))
     return Refused(
         unbundled,
         reference="bundle-not-stored",
         true=f"the snapshot was stored as {sidecar.name}, {how}",
         means="new machines get what is missing only if another snapshot's bundle has it",
-        next=(NextStep(typed("save", backup), "once the problem is fixed"),),
+        next=tuple(steps),
     )
 
 
