@@ -173,7 +173,8 @@ def test_encryption_is_counted_of_what_lives_and_no_value_is_told(tmp_path: Path
 
 
 def lease(value: bytes) -> float:
-    return max(told(keyspace([(2, b"/registry/leases/kube-node-lease/m1", value)])).renewals, default=0)
+    renewals = told(keyspace([(2, b"/registry/leases/kube-node-lease/m1", value)])).renewals
+    return max((at for _, at in renewals), default=0)
 
 
 def test_when_the_newest_lease_was_renewed() -> None:
