@@ -19,6 +19,8 @@ MARK = b"members_removed"
 
 
 def plain_copies(home):
+    assert not list(home.glob("state/.fetched-*"))
+    eventually("ssh's directory is removed", lambda: not list(home.glob(".tmp/runbook-ssh-*")))
     files = [path for folder in ("state", ".tmp") for path in (home / folder).rglob("*") if path.is_file()]
     return [path for path in files if MARK in path.read_bytes()]
 
