@@ -30,15 +30,15 @@ def advice(copies: Sequence[Mapping[str, Any]]) -> str:
     return "if you need them, restore that copy instead"
 
 
-def places(copies: Sequence[Mapping[str, Any]]) -> str:
-    """Name the best copy, and count the others."""
+def places(copies: Sequence[Mapping[str, Any]], most: int = 1) -> str:
+    """Name the best copies, and count the others."""
     names = [place(copy["source"], other_cluster=_is_doubtful(copy)) for copy in copies]
-    return some({"count": len(copies), "names": names}, 1)
+    return some({"count": len(copies), "names": names}, most)
 
 
 def writes_in(copies: Sequence[Mapping[str, Any]]) -> str:
     """Return the part of the loss that no count has; "" without a copy."""
-    return f"the newer writes in {places(copies)}" if copies else ""
+    return f"the newer writes in {places(copies, FIRST)}" if copies else ""
 
 
 def described(copies: Sequence[Mapping[str, Any]]) -> str:

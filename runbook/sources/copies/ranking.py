@@ -62,8 +62,8 @@ class Ranking:
         if not self._has_more(one, self.chosen):
             return "the chosen copy has all of its writes"
         related = lineage.relate(one, self.chosen)
-        if related.relation is Relation.CONTINUES and lineage.have_other_addresses(one, self.chosen):
-            return "it seems to continue the chosen copy, but at other addresses, so it may be of a clone"
+        if related.relation is not Relation.OTHER_CLUSTER and lineage.have_other_addresses(one, self.chosen):
+            return "its members have other addresses than those of the chosen copy, so one may be of a clone"
         if related.relation is Relation.CONTINUES:
             return f"it continues the chosen copy, but {self.chosen.obeyed or 'not in the present history'}"
         return f"{_APART[related.relation]}: {related.evidence}"

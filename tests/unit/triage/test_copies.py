@@ -332,6 +332,7 @@ def test_a_clones_writes_are_not_offered_as_the_clusters_own(tmp_path):
     way = report.ways[0]
     assert way.source == "host://m1/backup/prod/etcd.db"
     assert "staging/etcd.db (perhaps of another cluster)" in way.loses
+    assert "clone" in report.newer[0].copy.reason
     assert [copy.other_cluster for copy in source_of(report.situation.cluster, way).newer_copies] == [True]
 
 
