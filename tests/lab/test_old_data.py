@@ -5,6 +5,7 @@ import json
 import pytest
 
 from runbook.lab import Lab
+from tests.lab.addresses import move
 from tests.lab.conftest import NAME, eventually
 from tests.lab.kit import Desk
 from tests.support.large_cluster import STOP, expire, on, triage
@@ -37,3 +38,25 @@ def test_a_renewal_leaves_old_data_stopped_until_the_newer_copy_is_restored(desk
     assert "etcd-from-backup" in report["ways"][0]["source"]
     desk.runbook("run", report["ways"][0]["plan"], "--yes")
     assert json.loads(desk.etcdctl("m1", "get", LATE, "-w", "json"))["count"] == 1
+
+
+@pytest.mark.parametrize("newer", ["directory", "snapshot"])
+def test_a_move_restores_the_newer_copy_instead_of_starting_old_data(desk, tmp_path, newer):
+    lab = desk.lab
+    on(lab, "m1", f"{STOP}; cp -a /var/lib/etcd/member /var/lib/stale; systemctl start kubelet")
+    eventually("etcd takes a write", lambda: desk.etcdctl("m1", "put", LATE, "{}"))
+    if newer == "snapshot":
+        on(lab, "m1", "mkdir -p /var/backups")
+        desk.etcdctl("m1", "snapshot", "save", "/var/backups/etcd.db")
+        on(lab, "m1", f"{STOP}; rm -r /var/lib/etcd/member")
+    else:
+        on(lab, "m1", f"{STOP}; cd /var/lib; mkdir etcd-from-backup; mv etcd/member etcd-from-backup")
+    on(lab, "m1", "mv /var/lib/stale /var/lib/etcd/member")
+    move(lab, m1="10.0.1.20")
+
+    report, _ = triage(desk, "-o", tmp_path / "plans")
+    assert report["recommended"] == "investigate"
+    (way,) = [way for way in report["ways"] if way["id"] == "readdress"]
+    desk.runbook("run", way["plan"], "--yes")
+    assert json.loads(desk.etcdctl("m1", "get", LATE, "-w", "json")).get("count") == 1
+    assert "https://10.0.1.20:2380" in desk.etcdctl("m1", "member", "list")

@@ -16,6 +16,7 @@ from runbook.survey.facts.etcd import Member, names
 from runbook.survey.moved_hosts import OF_OLD_ADDRESS, moved_hosts
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way, WayOut, Work, said
+from runbook.triage.ways.snapshot import FromSnapshot
 from runbook.triage.ways.survivor import Survivor
 
 _WHY_NOT = "if the old address can come back, that is the better cure"
@@ -26,7 +27,7 @@ class MoveToNewAddress(WayOut):
 
     id, title = Cure.READDRESS, "move to the new address"
     open_if = "a control plane of kubeadm has another address than its settings or the member list"
-    lost = "nothing; if most members have moved, as with `survivor`"
+    lost = "nothing; if the move needs a restore, as with `survivor` or `snapshot`"
     needs = TO_RUN_ETCD | TO_RUN_API | {Need.SIGN, Need.STOP_SERVICES, Need.RESTART_KUBELET}
 
     def judge(self, s: Situation) -> Way:
@@ -36,11 +37,12 @@ class MoveToNewAddress(WayOut):
         if not c.stacked or c.setup != BY_KUBEADM:
             return self.closed("runbook moves only kubeadm's stacked control plane")
         why, s = listed(f"{one.name} has {one.new} instead of {one.old}" for one in moved), once_moved(s)
-        if _needs_restore(s):
-            way = Survivor().judge(s)
+        if reason := _reason_to_restore(s):
+            way = _best_restore(s)
             if not way.open:
-                return self.closed(f"the members need a restore to learn each other's addresses, but {way.why}")
-            why += "; only a quorum can change the member list, so the plan restores the members' own data"
+                return self.closed(f"the move needs a restore, because {reason}, but {way.why}")
+            data = "the members' own data" if way.source == c.survivor else way.source
+            why += f"; {reason}, so the plan restores {data}"
             return replace(way, id=self.id, rank=Rank.BEST_OFFER, why=why, why_not=_WHY_NOT)
         if found := [one for m in _movers(s) for one in s.blockers(m, self.needs)]:
             return self.closed(f"the host would fail at its new address too: {said(found)}")
@@ -49,7 +51,7 @@ class MoveToNewAddress(WayOut):
 
     def work(self, s: Situation) -> Work:
         s, work, moved = once_moved(s), Work(), {one.name: one for one in moved_hosts(s.facts)}
-        if _needs_restore(s):
+        if _reason_to_restore(s):
             return Survivor().work(s)
         staying = [m for m in s.cluster.voting if m.name not in moved]
         if staying and not any(m in s.cluster.sound for m in staying):
@@ -80,10 +82,24 @@ def _movers(s: Situation) -> list[Member]:
     return [m for m in s.cluster.members if m.name in moved]
 
 
-def _needs_restore(s: Situation) -> bool:
-    """Return True if the members that have their address and their data are no quorum."""
+def _reason_to_restore(s: Situation) -> str:
+    """Return why the moved members cannot simply start on their data; "" if they can."""
     c, movers = s.cluster, _movers(s)
-    return c.voters > 1 and not c.quorum and len([m for m in c.voting if m.broken or m in movers]) > c.spare
+    if c.needs_restore:
+        return c.needs_restore
+    missing = [m for m in c.voting if m.broken or m in movers]
+    if c.voters > 1 and not c.quorum and len(missing) > c.spare:
+        return "only a quorum can change the member list"
+    return ""
+
+
+def _best_restore(s: Situation) -> Way:
+    """Return the restore of the best disk, or of a backup that is proven to be newer."""
+    from_disk = Survivor().judge(s)
+    from_backup = FromSnapshot().judge(s)
+    if from_disk.open and from_backup.rank is Rank.BEST_RESTORE:
+        return from_backup
+    return from_disk
 
 
 def once_moved(s: Situation) -> Situation:

@@ -128,3 +128,21 @@ def test_a_host_that_would_still_fail_gets_no_new_pairs() -> None:
     first, way, _ = judged("reissue-certificates", hosts, {"m2": STOPPED})
     assert (first, way.open) == ("investigate", False)
     assert "would fail with new certificates too" in way.why
+
+
+def test_new_pairs_do_not_start_data_that_went_back() -> None:
+    hosts = {"all": {"certificates": {"files": SIGNS}}, "m1": with_files(etcd_peer={"names": ["m1"]})}
+    went_back = {"control_planes": 1, "etcd": {"needs_restore": "it went back"}}
+    assert judged("reissue-certificates", hosts, {"m1": STOPPED}, control_planes=1)[2] == [Reissue("m1")]
+    assert judged("reissue-certificates", hosts, {"m1": STOPPED}, **went_back)[2] == []
+
+    hosts["m1"]["services"] = {"services": {"etcd": {"running": False, "age": None, "moved_to": "/root/etcd.yaml"}}}
+    (repair,) = judged("reissue-certificates", hosts, {"m1": STOPPED}, **went_back)[2]
+    assert repair.files_only
+
+
+def test_a_move_does_not_start_data_that_went_back() -> None:
+    etcd = {"needs_restore": "it went back"}
+    first, way, repairs = judged("readdress", {"m1": at("10.0.2.10")}, control_planes=1, etcd=etcd)
+    assert (first, way.source, repairs) == ("investigate", "member://freshest", [])
+    assert "it went back" in way.why
