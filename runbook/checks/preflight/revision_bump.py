@@ -191,7 +191,9 @@ class Bump(Surveyed, id="Bump"):
                 return self.warns("", saw, f"in the plan, set spec.cluster.bumpRevision: {higher}")
         clock = beyond(time.time())
         known = max([snapshot, *(copy.revision for copy in plan.restore.newer_copies)])
-        if known < clock and restored > clock + _AHEAD:
+        if known >= clock:
+            return self._ahead_of_the_clock(snapshot, restored, known)
+        if restored > clock + _AHEAD:
             saw = (
                 f"the restored revision {restored} is far above the one that runbook derives from the clock, so "
                 "its bump after another total loss could be too small"
@@ -199,7 +201,21 @@ class Bump(Surveyed, id="Bump"):
             do = "unless clients have seen such revisions, set spec.cluster.bumpRevision: "
             return self.warns("", saw, f"{do}{rounded(clock - snapshot)}")
         saw = f"the restored revision {restored} is above any that the cluster can have reached"
-        return self.ok("", f"{saw}, unless this bump has been used before")
+        return self.ok("", f"{saw}, unless an earlier restore has used this bump or a higher one")
+
+    def _ahead_of_the_clock(self, snapshot: int, restored: int, known: int) -> Finding:
+        """Judge the bump of a cluster that an earlier bump has put beyond :func:`beyond`."""
+        saw = (
+            f"the cluster's last revision is unknown, but was at least {known}; if clients have seen a revision "
+            f"above {restored}, their watches stay silent"
+        )
+        if restored < known + MARGIN // 2:
+            return self.warns("", saw, f"in the plan, set spec.cluster.bumpRevision: {enough(known, snapshot)}")
+        do = (
+            f"no action needed unless the cluster was restored, or has made {restored - known} revisions, since "
+            f"revision {known}; then raise spec.cluster.bumpRevision by those bumps and revisions"
+        )
+        return self.warns("", saw, do)
 
     def _unknown(self, snapshot: int, restored: int, living: int | None, safe: int) -> Finding:
         """Judge without a usable revision: no etcd answers, or etcd started empty after the data was lost."""

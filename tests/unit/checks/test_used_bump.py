@@ -1,6 +1,7 @@
 """The bump that comes from the clock is enough for one restore."""
 
 import time
+from dataclasses import replace
 
 import pytest
 import yaml
@@ -27,8 +28,8 @@ def record_run(run_id, bump, state):
         journal.append(Event.STATE, {"from": "planned", "to": state})
 
 
-def judged(bump):
-    (finding,) = [finding for finding in findings(no_etcd(), plan=bumped(PLAN, bump)) if finding.check == "Bump"]
+def judged(bump, plan=PLAN):
+    (finding,) = [finding for finding in findings(no_etcd(), plan=bumped(plan, bump)) if finding.check == "Bump"]
     return finding
 
 
@@ -75,3 +76,13 @@ def test_a_bump_that_overtakes_the_clock_is_warned_of():
     finding = judged(2 * beyond(time.time()))
     assert finding.severity is Severity.WARNS
     assert judged(int(finding.do.split()[-1])).severity is Severity.OK
+
+
+def test_the_clock_proves_nothing_about_a_cluster_that_is_ahead_of_it():
+    now = beyond(time.time())
+    ahead = replace(PLAN, newer_copies=(NewerCopy("etcd.db", 2 * now),))
+    too_low = judged(now, ahead)
+    assert too_low.severity is Severity.WARNS
+    advised = int(too_low.do.split()[-1])
+    assert advised > 2 * now
+    assert judged(advised, ahead).do.startswith("no action needed unless")
