@@ -248,3 +248,15 @@ def test_an_empty_cluster_is_suspect_beside_snapshots_that_cannot_be_read(
         patch.setattr(Files, "read_small", unreadable)
         assert backups.push(empty()).suspect == EMPTY
     assert backups.selected() == good.name
+
+
+def test_only_a_newer_good_push_moves_the_restorable_time(backups: Backups) -> None:
+    def restorable() -> float:
+        return metrics.read(metrics.file(backups.home, "prod"))["restorable_timestamp_seconds"]
+
+    first = backups.push(real(), hours=2)
+    backups.push(real(), hours=3, revision=900)
+    backups.push(empty(), hours=1, revision=5000)
+    assert restorable() == first.taken.timestamp()
+    second = backups.push(real(), revision=2000)
+    assert restorable() == second.taken.timestamp()
