@@ -41,7 +41,9 @@ class RevertToFormer(WayOut):
             refused = "; ".join(f"on {name}, {why}" for name, former in searched for why in former.refused)
             return self.closed(refused or "no former manifest was found; with --snapshot, a bundle is searched too")
         why = "; ".join(f"{host.name} can go back to {listed(map(_described, own.chosen))}" for host, own in found)
-        outage = "the API server of one host at a time, for about a minute"
+        outage = "each of these hosts' API servers is down for about a minute, one after the other"
+        if not s.cluster.quorum:
+            outage = "the cluster stays down at least until the manifests are back"
         if choice := "; ".join(f"on {host.name}, {own.other_data}" for host, own in found if own.other_data):
             loses, why_not = "the writes that only the other directory has", "a person must choose between the two"
             return self.opened(Rank.BEST_OFFER, choice, outage=outage, loses=loses, why_not=why_not)

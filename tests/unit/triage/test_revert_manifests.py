@@ -82,3 +82,9 @@ def test_an_upgrade_can_be_half_done_with_equal_images(left, configured, problem
     facts = facts_of({"control_planes": 1, "hosts": {"m1": {"services": services}}})
     s = Situation.of(replace(facts, kubeadm_version=configured))
     assert ([one.id for one in s.analysis.problems], version_before_upgrade(s)) == (problems, back_to)
+
+
+def test_a_dead_cluster_is_not_told_of_a_short_outage():
+    dead = situation(TYPO, members={"all": {"serves": False, "answers": False}})
+    assert "stays down" in WAYS[Cure.REVERT].judge(dead).outage
+    assert "stays down" not in WAYS[Cure.REVERT].judge(situation(TYPO)).outage
