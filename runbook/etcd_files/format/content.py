@@ -2,9 +2,8 @@
 
 Values are never shown; of most, only the first bytes are read.
 
-Measured by ``tests/bench/reading.py``, compared with a throwaway etcd on a restored copy: 331 MB with 240,000 objects
-take 1.6 s and 38 MB instead of 11 s and 488 MB; 2.5 GB take 2.6 s and 52 MB instead of 21 s and 4.4 GB. So the file is
-read directly, in a separate process.
+The file is read directly, in a separate process, because a throwaway etcd on a restored copy needs far more time and
+memory. ``tests/bench/reading.py`` compares the two.
 """
 
 from __future__ import annotations
