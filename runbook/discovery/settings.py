@@ -58,10 +58,14 @@ def bump(draft: Draft, seen: Sequence[HostFacts]) -> None:
     if last is None or last < (snapshot or 0):
         clock = beyond(time.time())
         highest = max([reached, *(copy.revision for copy in draft.source.newer_copies)])
-        # An earlier bump may have put a copy ahead of the clock.
-        draft.bump = rounded(clock - reached) if highest < clock else enough(highest, reached)
         why = "no etcd reported its revision" if last is None else f"etcd is at revision {last}, behind the snapshot"
-        draft.note("bump", f"{why}; with this bump, the restored revision is above any that clients may have seen")
+        if highest < clock:
+            draft.bump = rounded(clock - reached)
+            below = "any that clients may have seen"
+        else:  # an earlier bump has put a copy ahead of the clock
+            draft.bump = enough(highest, reached)
+            below = f"the highest known one, {highest}"
+        draft.note("bump", f"{why}; with this bump, the restored revision is above {below}")
         return
     if reached + draft.bump <= last + MARGIN:
         draft.bump = enough(last, reached)

@@ -154,6 +154,8 @@ def _planned(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts]
     )
     if way.blocked_by:
         return replace(way, steps=(*way.steps, again))
+    if asked.moved and not is_written:  # `init` would write a plan for the old addresses
+        return way
     writing = () if is_written else (NextStep(plan.typed(plan.file), "writes the plan"),)
     return replace(way, steps=(*way.steps, *writing, *_running(way, s, plan, setting), *_after_the_run(s, hosts)))
 

@@ -253,7 +253,10 @@ class Answer:
             label = "Either:" if one is self.histories[0] else "Or:"
             yield from self._option(label, f"keep the data of {evidence.summary(one.history)}", one.way)
         for way in offered(self.s, self.ways):
-            yield from self._option("Or:", f"{WAYS[way.id].title} ({way.why_not})", way)
+            title = WAYS[way.id].title
+            if way.id is Cure.READDRESS and way.source:
+                title += f" by a restore of {way.source}"
+            yield from self._option("Or:", f"{title} ({way.why_not})", way)
 
     def _newer(self) -> Iterator[str]:
         """Yield the copies with writes that the recommendation gives up. Only the best one has its steps."""

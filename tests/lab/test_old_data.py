@@ -12,6 +12,7 @@ from tests.support.large_cluster import STOP, expire, on, triage
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
 LATE = "/registry/configmaps/default/late"
+GO_BACK = "cd /var/lib; mkdir etcd-from-backup; mv etcd/member etcd-from-backup; mv stale etcd/member"
 
 
 @pytest.fixture
@@ -21,13 +22,30 @@ def desk(tmp_path):
     lab.down()
 
 
+def write_after_a_copy(desk):
+    on(desk.lab, "m1", f"{STOP}; cp -a /var/lib/etcd/member /var/lib/stale; systemctl start kubelet")
+    eventually("etcd takes a write", lambda: desk.etcdctl("m1", "put", LATE, "{}"))
+
+
+def offered_move(desk, plans):
+    report, _ = triage(desk, "-o", plans)
+    assert report["recommended"] == "investigate"
+    (way,) = [way for way in report["ways"] if way["id"] == "readdress"]
+    assert way["plan"], way
+    return way
+
+
+def assert_moved_with_the_write(desk):
+    assert json.loads(desk.etcdctl("m1", "get", LATE, "-w", "json")).get("count") == 1
+    assert "https://10.0.1.20:2380" in desk.etcdctl("m1", "member", "list")
+
+
 def test_a_renewal_leaves_old_data_stopped_until_the_newer_copy_is_restored(desk, tmp_path):
     lab = desk.lab
-    on(lab, "m1", f"{STOP}; cp -a /var/lib/etcd/member /var/lib/stale; systemctl start kubelet")
-    eventually("etcd takes a write", lambda: desk.etcdctl("m1", "put", LATE, "{}"))
+    write_after_a_copy(desk)
     on(lab, "m1", "systemctl stop kubelet")
     expire(lab)
-    on(lab, "m1", "cd /var/lib; mkdir etcd-from-backup; mv etcd/member etcd-from-backup; mv stale etcd/member")
+    on(lab, "m1", GO_BACK)
 
     report, _ = triage(desk, "-o", tmp_path / "first")
     assert report["recommended"] == "renew-certificates"
@@ -43,20 +61,27 @@ def test_a_renewal_leaves_old_data_stopped_until_the_newer_copy_is_restored(desk
 @pytest.mark.parametrize("newer", ["directory", "snapshot"])
 def test_a_move_restores_the_newer_copy_instead_of_starting_old_data(desk, tmp_path, newer):
     lab = desk.lab
-    on(lab, "m1", f"{STOP}; cp -a /var/lib/etcd/member /var/lib/stale; systemctl start kubelet")
-    eventually("etcd takes a write", lambda: desk.etcdctl("m1", "put", LATE, "{}"))
+    write_after_a_copy(desk)
     if newer == "snapshot":
         on(lab, "m1", "mkdir -p /var/backups")
         desk.etcdctl("m1", "snapshot", "save", "/var/backups/etcd.db")
-        on(lab, "m1", f"{STOP}; rm -r /var/lib/etcd/member")
+        on(lab, "m1", f"{STOP}; {GO_BACK}; rm -r etcd-from-backup")
     else:
-        on(lab, "m1", f"{STOP}; cd /var/lib; mkdir etcd-from-backup; mv etcd/member etcd-from-backup")
-    on(lab, "m1", "mv /var/lib/stale /var/lib/etcd/member")
+        on(lab, "m1", f"{STOP}; {GO_BACK}")
     move(lab, m1="10.0.1.20")
 
-    report, _ = triage(desk, "-o", tmp_path / "plans")
-    assert report["recommended"] == "investigate"
-    (way,) = [way for way in report["ways"] if way["id"] == "readdress"]
-    desk.runbook("run", way["plan"], "--yes")
-    assert json.loads(desk.etcdctl("m1", "get", LATE, "-w", "json")).get("count") == 1
-    assert "https://10.0.1.20:2380" in desk.etcdctl("m1", "member", "list")
+    desk.runbook("run", offered_move(desk, tmp_path / "plans")["plan"], "--yes")
+    assert_moved_with_the_write(desk)
+
+
+def test_a_move_that_needs_a_preparation_advises_no_plan_for_the_old_address(desk, tmp_path):
+    lab = desk.lab
+    write_after_a_copy(desk)
+    on(lab, "m1", f"{STOP}; {GO_BACK}; mv /etc/kubernetes/manifests/etcd.yaml /root")
+    move(lab, m1="10.0.1.20")
+
+    for plans in ("preparation", "restore"):
+        way = offered_move(desk, tmp_path / plans)
+        assert "runbook init" not in json.dumps(way)
+        desk.runbook("run", way["plan"], "--yes")
+    assert_moved_with_the_write(desk)

@@ -21,7 +21,7 @@ from tests.real.desk import RealDesk
 from tests.real.disks import pod_subnet
 from tests.real.judge import eventually, servers_not_ready
 from tests.real.lab import NAME, Part, down
-from tests.real.repairs import assert_whole, loop
+from tests.real.repairs import assert_whole, loop, put_old_data_back
 from tests.real.writer import Writer
 
 pytestmark = pytest.mark.real
@@ -176,6 +176,16 @@ def test_all_addresses(desk: RealDesk) -> None:
     members.reset(lab, lab.nodes[1])
     desk.api.delete("node", lab.nodes[1].name)
     assert_joins(lab, lab.nodes[0], lab.nodes[1])
+
+
+@pytest.mark.nodes(1)
+@pytest.mark.usefixtures("last_use")
+def test_moved_with_old_data(desk: RealDesk) -> None:
+    """The only control plane boots with a new address, and with data that went back in time."""
+    writer = put_old_data_back(desk)
+    boot_with(m1="10.0.1.20")
+    readdress(desk, "EtcdRestore", endpoint="10.0.1.20:6443")
+    assert_whole(desk, writer)
 
 
 @pytest.mark.nodes(1)

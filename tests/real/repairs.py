@@ -128,6 +128,28 @@ def test_expired(desk: RealDesk) -> None:
     assert_whole(desk, writer)
 
 
+def put_old_data_back(desk: RealDesk) -> Writer:
+    """Leave the only member stopped on a copy from before the writer's last writes. The newer data lies beside it."""
+    lab, (host,) = desk.lab, desk.lab.nodes
+    stop = f"systemctl stop kubelet{members.KILL}cd /var/lib"
+    with Writer(lab) as writer:
+        lab.exec(host.name, ["sh", "-ec", f"{stop}; cp -a etcd/member stale; systemctl start kubelet"], check=True)
+        writer.wait_for(20)
+    desk.seen = desk.revision_shown()
+    exchange = "newer=$(mktemp -d etcd-XXXX); mv etcd/member $newer; mv stale etcd/member"
+    lab.exec(host.name, ["sh", "-ec", f"{stop}; {exchange}"], check=True)
+    return writer
+
+
+@pytest.mark.nodes(1)
+def test_expired_with_old_data(desk: RealDesk) -> None:
+    """The renewal must not start the old data, or the newer writes would be another history."""
+    writer = put_old_data_back(desk)
+    members.expire(desk.lab, desk.lab.nodes[0])
+    assert loop(desk) == ["renew-certificates", "survivor"]
+    assert_whole(desk, writer)
+
+
 def test_last_disk(desk: RealDesk) -> None:
     """Two hosts lose all their files, and the third host's certificates have expired. It grows back to three."""
     lab, (*lost, last) = desk.lab, desk.lab.nodes

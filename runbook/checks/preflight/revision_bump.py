@@ -181,16 +181,16 @@ class Bump(Surveyed, id="Bump"):
         """Judge a bump that only another restore of this kind can have overtaken."""
         bump = plan.restore.cluster.bump_revision
         restored = snapshot + bump
+        clock = beyond(time.time())
+        known = max([snapshot, *(copy.revision for copy in plan.restore.newer_copies)])
         for run, used in _used_bumps(plan, bound):
             if used == bump or used >= restored:
                 saw = (
                     f"the run {run} has already used the bump {used}; if clients have seen its data, the restored "
                     f"revision {restored} is too low, and their watches stay silent"
                 )
-                higher = rounded(max(beyond(time.time()) - snapshot, used + HEADROOM))
+                higher = rounded(max(clock - snapshot, used + HEADROOM, enough(known, snapshot)))
                 return self.warns("", saw, f"in the plan, set spec.cluster.bumpRevision: {higher}")
-        clock = beyond(time.time())
-        known = max([snapshot, *(copy.revision for copy in plan.restore.newer_copies)])
         if known >= clock:
             return self._ahead_of_the_clock(snapshot, restored, known)
         if restored > clock + _AHEAD:
@@ -206,7 +206,7 @@ class Bump(Surveyed, id="Bump"):
     def _ahead_of_the_clock(self, snapshot: int, restored: int, known: int) -> Finding:
         """Judge the bump of a cluster that an earlier bump has put beyond :func:`beyond`."""
         saw = (
-            f"the cluster's last revision is unknown, but was at least {known}; if clients have seen a revision "
+            f"the cluster's last revision is unknown, but a copy has reached {known}; if clients have seen a revision "
             f"above {restored}, their watches stay silent"
         )
         if restored < known + MARGIN // 2:

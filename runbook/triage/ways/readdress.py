@@ -41,7 +41,7 @@ class MoveToNewAddress(WayOut):
             way = _best_restore(s)
             if not way.open:
                 return self.closed(f"the move needs a restore, because {reason}, but {way.why}")
-            data = "the members' own data" if way.source == c.survivor else way.source
+            data = "the members' own data" if way.source == c.survivor else "the best copy"
             why += f"; {reason}, so the plan restores {data}"
             return replace(way, id=self.id, rank=Rank.BEST_OFFER, why=why, why_not=_WHY_NOT)
         if found := [one for m in _movers(s) for one in s.blockers(m, self.needs)]:

@@ -42,7 +42,7 @@ class RevertToFormer(WayOut):
             return self.closed(refused or "no former manifest was found; with --snapshot, a bundle is searched too")
         why = "; ".join(f"{host.name} can go back to {listed(map(_described, own.chosen))}" for host, own in found)
         outage = "each of these hosts' API servers is down for about a minute, one after the other"
-        if not s.cluster.quorum:
+        if not (s.cluster.quorum and any(s.facts.works(host, API_SERVER) for host in s.facts.hosts)):
             outage = "the cluster stays down at least until the manifests are back"
         if choice := "; ".join(f"on {host.name}, {own.other_data}" for host, own in found if own.other_data):
             loses, why_not = "the writes that only the other directory has", "a person must choose between the two"

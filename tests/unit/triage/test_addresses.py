@@ -9,6 +9,7 @@ from runbook.cluster.identity import BY_WORKLOADS
 from runbook.model.repairs import Readdress, Reissue, Renew
 from runbook.survey.moved_hosts import moved_hosts
 from runbook.triage.decision import WAYS, decide
+from runbook.triage.report import Report
 from runbook.triage.situation import Situation
 from tests.support.survey_cases import facts_of
 
@@ -146,3 +147,10 @@ def test_a_move_does_not_start_data_that_went_back() -> None:
     first, way, repairs = judged("readdress", {"m1": at("10.0.2.10")}, control_planes=1, etcd=etcd)
     assert (first, way.source, repairs) == ("investigate", "member://freshest", [])
     assert "it went back" in way.why
+
+
+def test_the_verdict_says_that_a_move_is_a_restore() -> None:
+    hosts = {f"m{n}": at(f"10.0.2.{n}") for n in (1, 2, 3)}
+    s = Situation.of(facts_of({"hosts": hosts, "members": {"all": STOPPED}}))
+    screen = " ".join(Report(s, tuple(decide(s)), ()).text().split())
+    assert "move to the new address by a restore of member://freshest" in screen

@@ -88,3 +88,5 @@ def test_a_dead_cluster_is_not_told_of_a_short_outage():
     dead = situation(TYPO, members={"all": {"serves": False, "answers": False}})
     assert "stays down" in WAYS[Cure.REVERT].judge(dead).outage
     assert "stays down" not in WAYS[Cure.REVERT].judge(situation(TYPO)).outage
+    only_m1 = Situation.of(replace(situation(TYPO).facts, hosts=dead.facts.hosts[:1]))
+    assert "stays down" in WAYS[Cure.REVERT].judge(only_m1).outage
