@@ -74,14 +74,15 @@ def test_a_move_restores_the_newer_copy_instead_of_starting_old_data(desk, tmp_p
     assert_moved_with_the_write(desk)
 
 
-def test_a_move_that_needs_a_preparation_advises_no_plan_for_the_old_address(desk, tmp_path):
-    lab = desk.lab
+def test_a_manifest_that_was_moved_away_comes_back_without_a_start(desk, tmp_path):
     write_after_a_copy(desk)
-    on(lab, "m1", f"{STOP}; {GO_BACK}; mv /etc/kubernetes/manifests/etcd.yaml /root")
-    move(lab, m1="10.0.1.20")
+    on(desk.lab, "m1", f"{STOP}; {GO_BACK}; mv /etc/kubernetes/manifests/etcd.yaml /root; systemctl start kubelet")
 
-    for plans in ("preparation", "restore"):
-        way = offered_move(desk, tmp_path / plans)
-        assert "runbook init" not in json.dumps(way)
-        desk.runbook("run", way["plan"], "--yes")
-    assert_moved_with_the_write(desk)
+    report, _ = triage(desk, "-o", tmp_path / "first")
+    assert not report["ways"][0]["plan"]
+    assert "systemctl stop kubelet" in json.dumps(report["ways"][0])
+    on(desk.lab, "m1", "systemctl stop kubelet; mv /root/etcd.yaml /etc/kubernetes/manifests")
+
+    report, _ = triage(desk, "-o", tmp_path / "second")
+    desk.runbook("run", report["ways"][0]["plan"], "--yes")
+    assert json.loads(desk.etcdctl("m1", "get", LATE, "-w", "json")).get("count") == 1

@@ -120,6 +120,19 @@ def test_all_at_once_and_two_exchange_their_addresses(fresh_lab, tmp_path: Path)
     assert_moved(desk)
 
 
+def test_a_restore_that_needs_a_preparation_advises_no_init(fresh_lab, tmp_path: Path) -> None:
+    """`init` would write a plan for the old addresses."""
+    desk = responder(fresh_lab(nodes=2), tmp_path)
+    on(desk, "m1", "mv /etc/kubernetes/manifests/etcd.yaml /root")
+    move(desk.lab, m1="10.0.1.20", m2="10.0.1.21")
+    way = desk.triage("-o", "plans")["ways"]["readdress"]
+    assert "runbook init" not in json.dumps(way)
+    desk.runbook("run", desk.home / way["plan"], "--yes")
+    desk.runbook("finish", "--yes")
+    desk.runbook("run", offered(desk), "--yes")
+    assert_moved(desk)
+
+
 def test_a_restore_to_new_addresses_is_rolled_back(fresh_lab, tmp_path: Path) -> None:
     """Before the API serves, all files come back. Afterwards the old data does, at the new addresses."""
     desk = responder(fresh_lab(nodes=2), tmp_path)

@@ -166,7 +166,9 @@ def preparation(s: Situation, *, starts_kubelets: bool) -> Work:
             work.repairs.append(PrepareRestore(m.name, process.moved_manifest, process.config_file))
             if process.is_stopped or process.stopped_daemons or process.moved_manifest:
                 down.append(m)
-    return Work(by_hand=[*work.by_hand, *_without_a_start(s, down)]) if s.cluster.dispute and down else work
+    if down and (s.cluster.dispute or s.cluster.needs_restore):
+        return Work(by_hand=[*work.by_hand, *_without_a_start(s, down)])
+    return work
 
 
 def _to_start(s: Situation, m: Member, daemon: str) -> str:
@@ -192,7 +194,8 @@ def _to_take_part(s: Situation) -> Iterator[str]:
 
 def _without_a_start(s: Situation, down: list[Member]) -> Iterator[str]:
     """Yield a person's work in the place of the repair that prepares these hosts."""
-    yield f"there is no plan yet, because a repair that prepares {names(down)} could start a second cluster"
+    danger = "a second cluster" if s.cluster.dispute else "etcd on its old data"
+    yield f"there is no plan yet, because a repair that prepares {names(down)} could start {danger}"
     for m in down:
         process = s.process(m)
         yield f"on {m.name}, type `systemctl stop kubelet`, and leave it stopped: the restore starts it"

@@ -190,6 +190,14 @@ def test_a_renewal_does_not_start_data_that_went_back():
         assert "stop etcd on m1" in work.by_hand[0]
 
 
+def test_the_preparation_of_a_restore_does_not_start_data_that_went_back():
+    moved_away = changed(cluster("killed"), no_manifest=("etcd",), stray="/root/etcd.yaml")
+    assert work_of(Cure.SURVIVOR, moved_away).repairs
+    work = work_of(Cure.SURVIVOR, replace(moved_away, needs_restore="it went back"))
+    assert not work.repairs
+    assert "systemctl stop kubelet" in work.by_hand[1]
+
+
 BY_HAND = copy(1100, 110, {"a": 10, "new": 1050}, presence=Presence.MEMBER, last_write=9000)
 STARTED_AGAIN = replace(BY_HAND, raft=replace(BY_HAND.raft, index=1200))
 ABANDONED = {
