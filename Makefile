@@ -25,6 +25,7 @@ help-all: ## list all targets
 
 demo: setup ## a real restore of three members: killed, resumed and rolled back; needs no root
 	@$(BIN)/runbook demo
+	@echo "To put runbook on your PATH first, type: . $(BIN)/activate"
 
 test: setup ## lint, types, the fast tests and one real restore; needs no root
 	@sh tests/run.sh test
