@@ -23,6 +23,7 @@ for container in $(crictl ps -q --name '^etcd$'); do crictl stop --timeout 0 "$c
 crictl rm $(crictl ps -a -q --state exited --name '^etcd$') || true
 """
 """Without the dead container the kubelet knows of no crash, and starts the next one at once."""
+KILL_WITH_API = KILL.replace("^etcd$", "^(etcd|kube-apiserver)$")
 
 
 @dataclass(frozen=True)
@@ -94,7 +95,7 @@ def expire(lab: Lab, host: Host) -> None:
     """Sign kubeadm's certificates again, valid until yesterday. Open connections outlast that, so the pods end."""
     places = ("/etc/kubernetes/pki/etcd", "/etc/kubernetes/pki", "/etc/kubernetes", "/root/valid", "/root/kubelet")
     lab.exec(host.name, ["sh", "-c", EXPIRE, "expire", *places], timeout=600, check=True)
-    lab.exec(host.name, ["sh", "-c", KILL.replace("^etcd$", "^(etcd|kube-apiserver)$")], check=True)
+    lab.exec(host.name, ["sh", "-c", KILL_WITH_API], check=True)
 
 
 @contextlib.contextmanager

@@ -131,7 +131,8 @@ def test_expired(desk: RealDesk) -> None:
 def put_old_data_back(desk: RealDesk) -> Writer:
     """Leave the only member stopped on a copy from before the writer's last writes. The newer data lies beside it."""
     lab, (host,) = desk.lab, desk.lab.nodes
-    stop = f"systemctl stop kubelet{members.KILL}cd /var/lib"
+    # A kubelet that starts beside an API server without etcd waits minutes for it.
+    stop = f"systemctl stop kubelet{members.KILL_WITH_API}cd /var/lib"
     with Writer(lab) as writer:
         lab.exec(host.name, ["sh", "-ec", f"{stop}; cp -a etcd/member stale; systemctl start kubelet"], check=True)
         writer.wait_for(20)
