@@ -57,6 +57,8 @@ class Place(NamedTuple):
     """The name of that action's script, or ``upload``."""
     inside: str = ""
     """The script's command, and how far it has got. Only for a power cut: no other accident stops a script."""
+    again: str = ""
+    """Set if the script has been here before. A loop's second pass, as for the log's directory, leaves other files."""
 
 
 class Accident(NamedTuple):
@@ -88,6 +90,7 @@ class _Census(Fuse):
         super().__init__(seed=layout.pace)
         self.layout, self.life, self.steps = layout, life, steps
         self.moments: list[tuple[Accident, int]] = []
+        self.passed: set[tuple[str, str, Place]] = set()
 
     def burn(self, host: FakeHost | None = None) -> bool:
         self.moments += ((accident, self.count) for accident in self._accidents(sys._getframe(1), host))
@@ -101,11 +104,20 @@ class _Census(Fuse):
         if self.layout.own_steps and step not in own_steps.IDS:  # the other stories have those places
             return
         place = Place(step, last.get("to", ""), caller.f_locals.get("event") or caller.f_code.co_name)
+        in_script = place
         if job := caller.f_locals.get("job"):
             place = place._replace(action=job.key.rpartition(".")[2], script=_script(job.action))
+            in_script = self._with_pass(_within(place, job), job, host)
         for kind in self._kinds(step, host):
-            exact = _within(place, job) if job and kind in sweep.POWER_CUTS else place
+            exact = in_script if kind in sweep.POWER_CUTS else place
             yield from (Accident(exact, kind, then) for then in sweep.WAYS_ON[self.layout.what])
+
+    def _with_pass(self, place: Place, job: Job, host: FakeHost | None) -> Place:
+        visit = (host.name if host else "", job.key, place)
+        if visit in self.passed:
+            return place._replace(again="again")
+        self.passed.add(visit)
+        return place
 
     def _kinds(self, step: str, host: FakeHost | None) -> Iterable[str]:
         if self.layout.meddle or self.layout.broken:  # these stories differ from a restore only in the outage

@@ -77,7 +77,7 @@ NOTICED: dict[Mutation, tuple[Part, str]] = {
     mutations.no_marker: (Part("restore", "RestoreAside", "power", "forward", "RESTORE"), StartEtcd.short),
     mutations.no_aside_marker: (Part("restore", "SwapData", "engine", "backward"), ".old"),
     mutations.no_barrier: (Part("restore", "SwapData", "silent", "forward"), "did not suffice"),
-    mutations.undo_unproven: (Part("undo", "SwapData", "silent", "backward"), "in place on"),
+    mutations.undo_unproven: (Part("undo", "SwapData", "silent", "backward"), ", not old m"),
     mutations.journal_after_acting: (Part("restore", "StopEtcd", "engine", "backward"), "run-continued-elsewhere"),
     mutations.no_ready: (Part("api-put-back", "SwapData", "engine", "forward"), "data moved under a running"),
     mutations.containers_only: (Part("crash-loop", "StopEtcd", "engine", "forward"), "data moved under a wanted"),
