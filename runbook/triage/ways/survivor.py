@@ -64,10 +64,12 @@ class Survivor(Restore):
 
 def with_last_writes(way: Way, sources: Sequence[Member]) -> Way:
     """Add what is lost if one of the members whose data is restored still takes writes."""
-    if not (revisions := [m.revision for m in sources if m.serves]):
+    serving = [m for m in sources if m.serves]
+    if not serving:
         return way
-    loses = f"{way.loses}; etcd still serves, so you also lose what it stores after the run has copied its data"
-    return replace(way, loses=loses, losses=(*way.losses, *after(min(revisions))))
+    late_writes = f"etcd still serves on {names(serving)}, so you also lose its writes after the run has made its copy"
+    revision = min(m.revision for m in serving)
+    return replace(way, loses=f"{way.loses}; {late_writes}", losses=(*way.losses, *after(revision)))
 
 
 def _loss(c: Cluster) -> tuple[str, tuple[Loss, ...]]:
