@@ -28,6 +28,8 @@ BLOCK = 1 << 20
 LARGE_VALUE = 1024
 """Bytes. A shorter value costs less than its checksum saves."""
 PUT, DELETE, TXN, REVOKE, ALARM, HEADER = 4, 5, 6, 9, 10, 100
+ACTIVATE, DEACTIVATE = 1, 2
+NOSPACE, CORRUPT = 1, 2
 SHORT_VALUE = 100
 """Bytes. A transaction may compare such a value, as that of a lock. Kubernetes compares only revisions."""
 MAY_DELETE = re.compile(rb"[\x1a*][\x80-\xff]*[\0-\x7f]\n[\x80-\xff]*[\0-\x7f](?!\n..?/)[\0-/]", re.DOTALL)
@@ -132,6 +134,7 @@ class Request:
         self.index, self.kind, self.data = 0, 0, b""
         self.compared = 0
         """The revision at which the writer has read the key."""
+        self.alarm: dict[int, Any] = {}
         self.writes: list[tuple[int, dict[int, Any]]] = []
         try:
             entry = dict(fields(dict(fields(record))[3]))
@@ -143,6 +146,8 @@ class Request:
             self.writes = []
 
     def _take(self, kind: int, body: bytes) -> None:
+        if kind == ALARM:
+            self.alarm = dict(fields(body))
         if kind in (PUT, DELETE):
             self.writes.append((kind, dict(fields(body))))
         for number, part in fields(body) if kind == TXN else ():
@@ -180,19 +185,36 @@ class Excerpt:
         self.leases: dict[bytes, tuple[int, int]] = {}
         self.revisions: dict[int, int] = {}
         """By the number of a write. The next renewal of a Lease shows the revision of the one before."""
+        self.alarms: set[tuple[int, int]] = set()
+        """Member and type of each active alarm. A request that an alarm refuses is in the log, but has no revision."""
 
     def take(self, request: Request) -> None:
         """Count the next entry, and keep it if it matters."""
         while self.entries and self.entries[-1][1] >= request.index:  # a new leader has replaced these
             self.entries.pop()
+        if request.kind == ALARM:
+            self._change_alarms(request)
+        may_write = (request.writes or request.kind == REVOKE) and not self._is_refused(request)
         if request.kind == ALARM or any(self._matters(*write) for write in request.writes):
             self.entries.append(["entry", request.index, self.writes, self.lasting, request.data, *self.renewal[1:]])
             self.revisions.setdefault(self.renewal[0], 0)
-            self.writes += 1
-        elif request.writes or request.kind == REVOKE:
+            if may_write:
+                self.writes += 1
+        elif may_write:
             self._count(request)
         if request.index == self.order["applied"]:
             self.revisions[self.writes] = self.order["revision"]
+
+    def _change_alarms(self, request: Request) -> None:
+        action, member, alarm = (request.alarm.get(number, 0) for number in (1, 2, 3))
+        if action == ACTIVATE:
+            self.alarms.add((member, alarm))
+        elif action == DEACTIVATE:
+            self.alarms.discard((member, alarm))
+
+    def _is_refused(self, request: Request) -> bool:
+        active = {alarm for _, alarm in self.alarms}
+        return CORRUPT in active or (NOSPACE in active and any(kind == PUT for kind, _ in request.writes))
 
     def _matters(self, kind: int, write: dict[int, Any]) -> bool:
         key = write.get(1, b"")

@@ -244,6 +244,29 @@ def test_the_host_finds_the_deletion_with_its_revision_and_time(dead, host):
 
 
 @pytest.mark.slow
+def test_writes_that_an_alarm_has_refused_do_not_move_a_deletion(host):
+    with cluster() as (member,):
+        for name in ("before", "during", "after"):
+            member.put(NAMESPACES + name)
+        renew(member, 0)
+        truth = {"before": member.delete(f"{NAMESPACES}before")}
+        member.call("maintenance/alarm", action="ACTIVATE", memberID=1, alarm="NOSPACE")
+        renew(member, 1)
+        truth["during"] = member.delete(f"{NAMESPACES}during")
+        member.call("maintenance/alarm", action="DEACTIVATE", memberID=1, alarm="NOSPACE")
+        truth["after"] = member.delete(f"{NAMESPACES}after")
+        for minute in (2, 3):
+            for number in range(10):
+                member.put(f"/registry/pods/a/{number}")
+            renew(member, minute)
+        member.snapshot()
+        member.kill()
+        skimming.skim(disk := host.disk(member.data), serves=False)
+        _, found = deletions(log_search.events(disk, [NAMESPACES], [NAMESPACES], counted=True), 0)
+    assert {deletion.namespace: deletion.revision for deletion in found} == truth
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize(("host", "most"), [("all", 100_000), ("no-python", 7_000_000)], indirect=["host"])
 def test_the_nodes_come_without_the_database(dead, host, most):
     disk = host.disk(dead.data)
