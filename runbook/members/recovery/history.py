@@ -113,12 +113,22 @@ def events_of_excerpt(entries: Sequence[Picked], revisions: Mapping[int, int]) -
 
 
 def _confirm(db: sqlite3.Connection) -> None:
-    """Keep the hints that agree with later ones: each wrong guess lowers the shift by one, and nothing raises it."""
-    later = None
-    for write, guesses, shift in db.execute("SELECT * FROM hints ORDER BY write DESC"):
+    """Keep the hints that agree with later ones: each wrong guess lowers the shift by one.
+
+    Only writes that the log lacks raise the shift, as after ``--force-new-cluster``. Two equal hints show that.
+    """
+    later = doubted = None
+    for hint in db.execute("SELECT * FROM hints ORDER BY write DESC"):
+        _, guesses, shift = hint
         if later is None or 0 <= shift - later[1] <= later[0] - guesses:
-            db.execute("INSERT INTO anchors VALUES (?, ?, ?)", (write, guesses, shift))
-            later = (guesses, shift)
+            kept = [hint]
+        elif doubted and shift == doubted[2] < later[1]:
+            kept = [hint, doubted]
+        else:
+            doubted = hint
+            continue
+        db.executemany("INSERT INTO anchors VALUES (?, ?, ?)", kept)
+        later, doubted = (guesses, shift), None
 
 
 def _numbered(db: sqlite3.Connection) -> Iterator[Event]:
@@ -127,6 +137,10 @@ def _numbered(db: sqlite3.Connection) -> Iterator[Event]:
     for write, guesses, guessed, *rest in db.execute("SELECT * FROM events ORDER BY rowid"):
         while after and after[0] < write:
             before, after = after, anchors.fetchone()
+        if before and after and write < after[0] and before[2] < after[2]:
+            # The log lacks writes around here. A moment that is too early is better than one after the accident.
+            yield Event(max(0, write + before[2]), False, *rest)
+            continue
         near = sorted(filter(None, (after, before)), key=lambda anchor: abs(anchor[1] - guesses))
         exact = bool(near) and (
             (near[0][1] == guesses and not guessed) or (len(near) == 2 and near[0][2] == near[1][2])

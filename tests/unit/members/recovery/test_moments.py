@@ -148,6 +148,31 @@ def test_the_history_infers_outcomes_and_revisions_in_a_purged_log() -> None:
             assert {one for one in truth if one[0] > 150} <= _exact(events(disk)) <= truth
 
 
+def test_writes_that_the_log_lacks_do_not_raise_earlier_revisions() -> None:
+    """`--force-new-cluster` drops entries that the database has. Too high a revision would restore the accident."""
+    truth: dict[bytes, int] = {}
+    with cluster() as (member,):
+        renewed = 0
+        for number in range(10):
+            compare = {"key": b64("/lease"), "target": "MOD", "mod_revision": renewed}
+            answer = member.call("kv/txn", compare=[compare], success=[{"request_put": {"key": b64("/lease")}}])
+            renewed = int(answer["header"]["revision"])
+            truth[f"/pod/{number}".encode()] = member.put(f"/pod/{number}")
+            if number == 5:
+                member.put("/dropped")
+        member.snapshot()
+        member.kill()
+        with disks_of([member]) as disks:
+            disk = newest_log(disks)
+            entries = list(disk.entries.between(0, disk.entries.last))
+            disk.entries.truncate(0)
+            for index, data in entries:
+                disk.entries.add(records.Entry(index, 2, records.NORMAL, b"" if b"/dropped" in data else data))
+            found = [event for event in events(disk) if event.key in truth]
+    assert {event.key: event.revision for event in found} == truth
+    assert [event.key for event in found if not event.exact] == [b"/pod/5"]
+
+
 def _exact(found: Iterator[Event]) -> set[tuple[int, bytes]]:
     return {(event.revision, event.key) for event in found if event.exact}
 
