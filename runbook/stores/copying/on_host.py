@@ -185,13 +185,15 @@ class Excerpt:
         self.leases: dict[bytes, tuple[int, int]] = {}
         self.revisions: dict[int, int] = {}
         """By the number of a write. The next renewal of a Lease shows the revision of the one before."""
-        self.alarms: set[tuple[int, int]] = set()
-        """Member and type of each active alarm. A request that an alarm refuses is in the log, but has no revision."""
+        self.alarms: list[tuple[int, set[tuple[int, int]]]] = [(0, set())]
+        """From each index on, member and type of the active alarms. A request that they refuse gets no revision."""
 
     def take(self, request: Request) -> None:
         """Count the next entry, and keep it if it matters."""
         while self.entries and self.entries[-1][1] >= request.index:  # a new leader has replaced these
             self.entries.pop()
+        while self.alarms[-1][0] >= request.index:
+            self.alarms.pop()
         if request.kind == ALARM:
             self._change_alarms(request)
         may_write = (request.writes or request.kind == REVOKE) and not self._is_refused(request)
@@ -207,13 +209,14 @@ class Excerpt:
 
     def _change_alarms(self, request: Request) -> None:
         action, member, alarm = (request.alarm.get(number, 0) for number in (1, 2, 3))
+        _, active = self.alarms[-1]
         if action == ACTIVATE:
-            self.alarms.add((member, alarm))
+            self.alarms.append((request.index, active | {(member, alarm)}))
         elif action == DEACTIVATE:
-            self.alarms.discard((member, alarm))
+            self.alarms.append((request.index, active - {(member, alarm)}))
 
     def _is_refused(self, request: Request) -> bool:
-        active = {alarm for _, alarm in self.alarms}
+        active = {alarm for _, alarm in self.alarms[-1][1]}
         return CORRUPT in active or (NOSPACE in active and any(kind == PUT for kind, _ in request.writes))
 
     def _matters(self, kind: int, write: dict[int, Any]) -> bool:

@@ -35,7 +35,7 @@ from runbook.model.plan import Recovery
 from runbook.model.step import Result
 from runbook.operate import rollback_source
 from runbook.procedures import kept_data
-from runbook.stores.copying import shared_copy
+from runbook.stores.copying import on_host, shared_copy
 from runbook.survey.facts.etcd import Cluster
 from runbook.triage.deletions import deletions, with_deletions
 from tests.support import wal
@@ -241,6 +241,15 @@ def test_the_host_finds_the_deletion_with_its_revision_and_time(dead, host):
     assert [one.namespace for one in quick[1]] == ["shop"]
     assert log_search.may_have_deleted(disk, [NAMESPACES], 0)
     assert not log_search.may_have_deleted(disk, ["/registry/configmaps/", "/registry/leases/"], 0)
+
+
+@pytest.mark.parametrize(("index", "writes"), [(2, 1), (3, 0)], ids=["replaced by a new leader", "committed"])
+def test_only_an_alarm_that_stays_in_the_log_refuses_writes(index, writes):
+    excerpt = on_host.Excerpt({"put": [], "deleted": [], "restless": [], "applied": 0})
+    alarm = wal.proto((on_host.ALARM, wal.proto((1, on_host.ACTIVATE), (2, 7), (3, on_host.NOSPACE))))
+    for at, data in ((2, alarm), (index, wal.put("/a", "v"))):
+        excerpt.take(on_host.Request(wal.proto((3, wal.proto((3, at), (4, data))))))
+    assert excerpt.writes == writes
 
 
 @pytest.mark.slow
