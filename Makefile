@@ -136,10 +136,10 @@ acks: setup tools ## kill three members 1,000 times, and look for every acknowle
 bench: setup tools ## measure the figures of docs/dev/figures.md on this machine
 	$(BIN)/python -m tests.bench.cockpit
 	$(BIN)/python -m tests.bench.silence
-	$(BIN)/python tests/bench/startup.py
-	$(BIN)/python tests/bench/staging.py
-	$(BIN)/python tests/bench/outage.py
-	$(BIN)/python tests/bench/reading.py
+	$(BIN)/python -m tests.bench.startup
+	$(BIN)/python -m tests.bench.staging
+	$(BIN)/python -m tests.bench.outage
+	$(BIN)/python -m tests.bench.reading
 	$(BIN)/python -m tests.bench.recovery
 	$(BIN)/python -m tests.bench.copies
 	$(BIN)/python -m tests.bench.line

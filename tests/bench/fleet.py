@@ -32,16 +32,17 @@ CLUSTERS, MIB = 500, 20
 def report(home: Path, server: Server, nights: list[int]) -> None:
     """Time the page from a directory and from S3. The statements are invented; their signatures are real."""
     place = server.place("evidence")
-    server.put("evidence/marker", b"x")
-    signed = Signed(next(home.rglob("marker")).parent)  # the server serves this directory; uploads would take minutes
+    signed = Signed(home / "evidence")
     for night in range(max(nights)):
         for number in range(CLUSTERS):
             made = invented(f"c{number}", 1 + 24 * night)
             file, data = signed.folder / made["predicate"]["file"], json.dumps(made, indent=2).encode()
-            file.write_bytes(data)
-            Path(f"{file}.sig").write_bytes(sshsig.sign(data, signed.key, NAMESPACE))
+            files = {file: data, Path(f"{file}.sig"): sshsig.sign(data, signed.key, NAMESPACE)}
             for suffix in (".dsse", ".md", ".html"):  # listed, but never read
-                file.with_suffix(suffix).touch()
+                files[file.with_suffix(suffix)] = b""
+            for path, body in files.items():
+                path.write_bytes(body)
+                server.put(f"evidence/{path.name}", body)
         for kind, url in (("a directory", str(signed.folder)), ("S3", place.url)) if night + 1 in nights else ():
             options = ("--endpoint", place.endpoint, "--region", place.region, "--output=html", "--exit-code")
             before = _cpu()
@@ -97,6 +98,6 @@ if __name__ == "__main__":
         access(s3, patch, Path(folder))
         patch.setenv("RUNBOOK_STATE_DIR", f"{folder}/state")
         if sys.argv[1] == "report":
-            report(Path(folder), s3, numbers or [1, 8, 30])
+            report(Path(folder), s3, numbers or [1, 8])
         else:
             drill(Path(folder), s3, numbers[0] if numbers else 200)

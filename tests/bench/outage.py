@@ -1,6 +1,6 @@
 """The outage, measured: `runbook run` against a script that types the guide's commands, on one lab, in one run.
 
-Run as root: `python tests/bench/outage.py [--quick] [--rounds N] [--output json]`. Three hosts are restored again and
+Run as root: `python -m tests.bench.outage [--quick] [--rounds N] [--output json]`. Three hosts are restored again and
 again, from a snapshot of 2 MB and one of 500 MB, by the script (``baseline.sh``) and by runbook in turns, so that a
 slow moment of the machine hits both; medians are shown. Runbook restores from a plan that says the snapshot's sha256,
 as `init` writes it, and from one that does not: then the hash is taken anew before the first transfer. Only ratios

@@ -1,6 +1,6 @@
 """The CPU that a short command costs: `runbook --help`, `runbook validate`, and bare Python to compare with.
 
-Run: `python tests/bench/startup.py [ROUNDS]`. CPU seconds are the child's user and system time, as the kernel counts
+Run: `python -m tests.bench.startup [ROUNDS]`. CPU seconds are the child's user and system time, as the kernel counts
 them: other work on the machine hardly changes them. The commands take turns, so that a slow moment hits all of them.
 """
 
