@@ -265,7 +265,7 @@ class StartApiServers(Step, id="StartApiServers"):
 
 
 class StartControllers(Step, id="StartControllers"):
-    """Start schedulers and controller-managers once any Secrets in spec.verify.secrets can be read."""
+    """Start schedulers and controller-managers once every Secret in spec.verify.secrets can be read."""
 
     short = "Start the controllers"
     changes_short = "2 manifests are back"
