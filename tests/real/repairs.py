@@ -143,7 +143,7 @@ def put_old_data_back(desk: RealDesk) -> Writer:
 
 
 @pytest.mark.nodes(1)
-def test_expired_with_old_data(desk: RealDesk) -> None:
+def test_renewal_with_old_data(desk: RealDesk) -> None:
     """The renewal must not start the old data, or the newer writes would be another history."""
     writer = put_old_data_back(desk)
     members.expire(desk.lab, desk.lab.nodes[0])
