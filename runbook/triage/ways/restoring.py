@@ -19,7 +19,7 @@ from runbook.survey.facts.etcd import Cluster, Data, Member, names
 from runbook.survey.facts.kubelet import KUBELET, RUNTIME
 from runbook.survey.facts.snapshot import Source
 from runbook.triage.situation import Situation
-from runbook.triage.way import Loss, Rank, Way, WayOut, Work, newer_writes, of_separate_clusters
+from runbook.triage.way import Loss, Rank, Way, WayOut, Work, against_old_data, newer_writes, of_separate_clusters
 
 RESTORE_OUTAGE = "the API is down, but pods keep running"
 _RELOAD = "`systemctl daemon-reload`"
@@ -154,6 +154,8 @@ def can_start_kubelets(s: Situation) -> bool:
 def preparation(s: Situation, *, starts_kubelets: bool) -> Work:
     """Return what the hosts of a restore need first. ``starts_kubelets``: the restore itself does that."""
     work, down = Work(by_hand=list(_to_take_part(s))), []
+    if any(s.cured(m, Cure.RENEW) for m in hosts_of(s)):
+        work.by_hand += against_old_data(s)
     for m in hosts_of(s):
         process = s.process(m)
         daemons = [name for name in process.stopped_daemons if not (name == KUBELET and starts_kubelets)]

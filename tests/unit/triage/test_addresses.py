@@ -149,6 +149,18 @@ def test_a_move_does_not_start_data_that_went_back() -> None:
     assert "it went back" in way.why
 
 
+@pytest.mark.parametrize("way", ["readdress", "survivor"])
+def test_old_data_is_stopped_before_a_person_renews_certificates_for_a_restore(way: str) -> None:
+    host = with_files(etcd_peer={"not_after": 1})
+    if way == "readdress":
+        host |= at("10.0.2.10")
+    case = {"hosts": {"m1": host}, "members": {"m1": STOPPED}, "control_planes": 1}
+    went_back = Situation.of(facts_of({**case, "etcd": {"needs_restore": "it went back"}}))
+    stop, renew = WAYS[way].work(went_back).by_hand
+    assert stop.startswith("stop etcd on m1")
+    assert renew.startswith("renew them")
+
+
 def test_the_verdict_says_that_a_move_is_a_restore() -> None:
     hosts = {f"m{n}": at(f"10.0.2.{n}") for n in (1, 2, 3)}
     s = Situation.of(facts_of({"hosts": hosts, "members": {"all": STOPPED}}))
