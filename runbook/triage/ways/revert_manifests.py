@@ -42,7 +42,7 @@ class RevertToFormer(WayOut):
             return self.closed(refused or "no former manifest was found; with --snapshot, a bundle is searched too")
         why = "; ".join(f"{host.name} can go back to {listed(map(_described, own.chosen))}" for host, own in found)
         outage = "each of these hosts' API servers is down for about a minute, one after the other"
-        if not (s.cluster.quorum and any(s.facts.works(host, API_SERVER) for host in s.facts.hosts)):
+        if _is_down(s):
             outage = "the cluster stays down at least until the manifests are back"
         if choice := "; ".join(f"on {host.name}, {own.other_data}" for host, own in found if own.other_data):
             loses, why_not = "the writes that only the other directory has", "a person must choose between the two"
@@ -50,6 +50,14 @@ class RevertToFormer(WayOut):
         if doubt := s.cluster.needs_restore or next(_doubts(s, found), ""):
             return self.opened(Rank.BEST_OFFER, why, outage=outage, why_not=doubt)
         return self.opened(Rank.REPAIR, why, outage=outage, loses=ONLY_EDITS, remark=why)
+
+
+def _is_down(s: Situation) -> bool:
+    """Return True if no API server can serve. One that was not asked may."""
+    if not s.cluster.quorum:
+        return True
+    failing_hosts = {host.name for host in s.facts.hosts if s.facts.works(host, API_SERVER) is False}
+    return all(m.name in failing_hosts for m in s.hosts if m.node.is_api_host)
 
 
 def to_revert(s: Situation) -> list[tuple[HostFacts, Former]]:

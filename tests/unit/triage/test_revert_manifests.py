@@ -20,9 +20,9 @@ TYPO = {**DOWN, "invalid": "line 15", "changed_ago": MONTH}
 NO_IMAGE = {**DOWN, "has_image": False, "has_container": False, "changed_ago": 60}
 
 
-def situation(api, members=None, other_data="", **copy):
+def situation(api, members=None, other_data="", control_planes=3, **copy):
     host = {"services": {"services": {API: api}}, "api": {"ready": api.get("running", True)}}
-    facts = facts_of({"hosts": {"m1": host}, "members": members or {}})
+    facts = facts_of({"hosts": {"m1": host}, "members": members or {}, "control_planes": control_planes})
     first, *others = facts.hosts
     former = Former(first.place, (FormerManifest(API, "/root/copy.yaml", **copy),), other_data=other_data)
     return Situation.of(replace(facts, hosts=(replace(first, former=former), *others)))
@@ -88,5 +88,12 @@ def test_a_dead_cluster_is_not_told_of_a_short_outage():
     dead = situation(TYPO, members={"all": {"serves": False, "answers": False}})
     assert "stays down" in WAYS[Cure.REVERT].judge(dead).outage
     assert "stays down" not in WAYS[Cure.REVERT].judge(situation(TYPO)).outage
-    only_m1 = Situation.of(replace(situation(TYPO).facts, hosts=dead.facts.hosts[:1]))
-    assert "stays down" in WAYS[Cure.REVERT].judge(only_m1).outage
+    only_api_server = situation(TYPO, control_planes=1)
+    assert only_api_server.cluster.quorum
+    assert "stays down" in WAYS[Cure.REVERT].judge(only_api_server).outage
+
+
+def test_api_servers_that_nobody_has_asked_are_not_called_down():
+    facts = situation(TYPO).facts
+    only_m1_was_read = Situation.of(replace(facts, hosts=facts.hosts[:1]))
+    assert "stays down" not in WAYS[Cure.REVERT].judge(only_m1_was_read).outage
