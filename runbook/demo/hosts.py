@@ -140,6 +140,8 @@ def install_kubernetes(host: PlainHost, everyone: Sequence[PlainHost], pki: Clus
     """Give the host the lab's certificates and manifests, with its own paths and ports."""
     for folder in ("root", "run", "tmp", "var/log", "var/lib/etcd", "var/lib/etcd-runbook"):
         (host.root / folder).mkdir(0o700, parents=True)
+    # A closed run removes an empty workspace, and the checks accept none below /var/tmp that does not exist yet.
+    write(host.path("/var/lib/etcd-runbook/.keep"), "")
     in_lab = [one.as_in_lab for one in everyone]
     write(host.path("/etc/hosts"), hosts_file(in_lab))
     files = pki.control_plane(host.as_in_lab)
