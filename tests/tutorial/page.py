@@ -94,7 +94,9 @@ def beginning(lines, most):
 
 
 def _after_live_view(lines):
-    return max((i + 1 for i, line in enumerate(lines) if STEP.match(line)), default=0)
+    """The live view of `finish` has no steps, so it ends with its first line."""
+    ends = [i + 1 for i, line in enumerate(lines) if STEP.match(line) or line.startswith("ended: ")]
+    return max(ends, default=0)
 
 
 def _text(lines):

@@ -117,7 +117,8 @@ def table(lines: Sequence[Row | Fold], run: str, hosts: Sequence[str], width: in
             drawn.add_row("", Text(line.title, style="dim"), *cells, "")
         else:
             style = "bold" if line.state in (StepState.ACTING, StepState.UNDOING) else ""
-            drawn.add_row(str(line.number), Text(line.title, style=style), *cells, Text(time(line)))
+            took = "skipped" if line.was_skipped else time(line)
+            drawn.add_row(str(line.number), Text(line.title, style=style), *cells, Text(took))
     return drawn
 
 

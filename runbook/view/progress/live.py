@@ -147,6 +147,8 @@ class Live:
         down = not self.end and board.past.in_outage and not board.past.outdated
         clock = _wrapped(self._clock(board), width, CLOCK, style="bold red" if down else "bold")
         below = self._below(board, width, height - len(clock) - LEAST - 1)
+        if board.command == "finish":  # the run's steps would look like another outage
+            return Group(*clock, *below)
         room = height - len(clock) - len(below) - 1  # one line for the heading
         rows = fold(list(board.rows.values()), max(LEAST - 1, room - min(LOG, room // 3)), over=bool(self.end))
         return Group(*clock, table(rows, self.run, board.hosts, width, self._time), *below)

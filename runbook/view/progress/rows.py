@@ -48,6 +48,8 @@ class Row:
     """End of the last command of this attempt, by host."""
     said: dict[str, str] = field(default_factory=dict)
     """Output of this attempt's failed commands, by host; already reported when they ended."""
+    was_skipped: bool = False
+    """By ``--skip-step``."""
 
     @property
     def title(self) -> str:

@@ -236,7 +236,7 @@ class Tracker:
             return []  # only checks ran, so there is nothing to undo
         why = entry.why
         if entry.reason:  # a step's own message was printed before
-            why = "the preparation failed" if entry.reason == PREPARING_FAILED else ""
+            why = "undoing the preparation" if entry.reason == PREPARING_FAILED else ""
         return [f"── {entry.to}{f': {why}' if why else ''} ──"]
 
     def _begin(self, entry: HostCommand) -> list[str]:
@@ -288,8 +288,11 @@ class Tracker:
             row.ended = entry.time
         if record:
             row.marks |= dict.fromkeys(record.failures, Mark.NO)
+            row.was_skipped = record.was_skipped
             if record.was_skipped:
                 row.marks = dict.fromkeys(row.marks, Mark.NONE)
+            elif record.step.is_pause and row.state not in EVERYWHERE:
+                row.marks = dict.fromkeys(row.marks, Mark.WAITING)
             return of_own_step(record, entry, f"{self.label(row)} ")
         label, title = self.label(row), row.step.name() if self.brief else row.step.title()
         return of_step(row, entry, label, title, with_absent=bool(self.past.absent))

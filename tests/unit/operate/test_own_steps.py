@@ -420,3 +420,16 @@ def test_a_finished_local_step_gets_a_tick(team: Team) -> None:
     Console(file=screen, width=80).print(table(list(board.rows.values()), run.id, board.hosts, 80, lambda _: ""))
     (row,) = (row for row in screen.getvalue().splitlines() if "tell the team" in row)
     assert row.count("✓") == 1
+
+
+def test_the_table_names_a_skipped_step_and_shows_no_pause_as_a_failure(team: Team) -> None:
+    team.write(step("smoke"), pause("before-outage"))
+    run = team.restore("--skip-step", "smoke", code=4)
+    plan = known_plan(run, replay_run(run))
+    assert plan
+    board = Tracker(plan, for_plan(plan), run.lines())
+    screen = io.StringIO()
+    Console(file=screen, width=80).print(table(list(board.rows.values()), run.id, board.hosts, 80, lambda _: ""))
+    (row,) = (row for row in screen.getvalue().splitlines() if "smoke" in row)
+    assert row.endswith("skipped")
+    assert "✗" not in screen.getvalue()

@@ -23,6 +23,7 @@ from runbook.view.progress.listener import Start
 from runbook.view.progress.live import Live
 from runbook.view.progress.rows import Mark, Row
 from runbook.view.progress.tracker import Tracker
+from tests.fake.desk import Desk
 from tests.fake.sessions import PROCEDURE, RUN, Life, plan
 from tests.support.golden import golden
 from tests.support.patching import everywhere
@@ -58,6 +59,16 @@ def lines_until(step: str, state: str) -> tuple[Life, int]:
     assert life.session("forward") == "complete"
     at = next(i for i, one in enumerate(life.lines) if one.get("step") == step and one.get("to") == state)
     return life, at + 1
+
+
+def test_finish_does_not_draw_the_steps_of_the_outage_again(tmp_path, monkeypatch) -> None:
+    desk = Desk(tmp_path, monkeypatch)
+    run = desk.restore()
+    desk.type("finish", "--yes")
+    live, _, _ = view(desk.plan)
+    live.start(Start(desk.plan, PROCEDURE, run.id, run.lines()))
+    live.stop(None, replay(run.lines()))
+    assert "Stop etcd" not in "".join(plainly(live))
 
 
 def test_the_clock_is_first_then_steps_go_down_and_hosts_across() -> None:
