@@ -130,7 +130,7 @@ def unapproved_undos(past: RunState, plan: Plan) -> str:
 def what_stays(past: RunState) -> str:
     """After a rollback, name the steps whose changes remain; "" if there are none."""
     names = [f"`{record.step.name}`" for record in past.own.values() if record.is_in_effect]
-    return f"what these steps of your plan have done was not undone: {', '.join(names)}" if names else ""
+    return f"these steps of your plan were not undone: {', '.join(names)}" if names else ""
 
 
 def require_undone(past: RunState, sentences: Sentences, cause: str = "") -> None:

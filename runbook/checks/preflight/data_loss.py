@@ -38,7 +38,8 @@ from runbook.stores.sidecar import is_name
 Running = Sequence[tuple[Node, Living]]
 """The members that have listed keys, the highest revision first."""
 SAVE_FIRST = (
-    "to keep these changes, save the objects first (kubectl get KIND -A -o yaml); if that fails, ask `runbook triage`"
+    "to keep these changes, save the objects first (kubectl get KIND -A -o yaml); "
+    "if kubectl fails, `runbook triage` says why"
 )
 TRIAGE_FIRST = "before you restore, run `runbook triage`: a disk may have newer data than the snapshot"
 _DIVERGED = "writes that are only in the diverged data on {}"

@@ -94,7 +94,7 @@ def _write_units(backup: Backup, program: Path, directory: Path, output: str) ->
         tell(SHARED)
     for warning in warnings:
         tell(f"warning: {warning}")
-    means = f"do not move {program}, the plan or the directory {directory}, because the services use them"
+    means = f"do not move {program}, the plan or {directory.absolute()}, because the services use them"
     if backup.recipients:
         means += "; keep a copy of the private key elsewhere"
     document = {"kind": "systemd", "files": list(map(str, files)), "warnings": warnings}

@@ -67,7 +67,7 @@ def with_last_writes(way: Way, sources: Sequence[Member]) -> Way:
     serving = [m for m in sources if m.serves]
     if not serving:
         return way
-    late_writes = f"etcd still serves on {names(serving)}, so you also lose its writes after the run has made its copy"
+    late_writes = f"etcd still serves on {names(serving)}, so you also lose new writes that arrive during the run"
     revision = min(m.revision for m in serving)
     return replace(way, loses=f"{way.loses}; {late_writes}", losses=(*way.losses, *after(revision)))
 

@@ -296,12 +296,13 @@ def _kept(past: RunState, plan: Plan | None) -> str:
     """Say where the changes that a rollback has discarded are until `runbook finish`; "" if there was none."""
     if past.fresh_hosts or not past.back.number:
         return ""
-    hidden = f"the hidden directory .{tag(past.run, past.back.number)}.old"
+    hidden = f".{tag(past.run, past.back.number)}.old"
+    kept = f"until `runbook finish`, each host keeps the discarded data in the hidden directory {hidden}"
     if not (plan and past.discarded_on):
-        return f"{hidden} on each host has them, until `runbook finish`"
+        return kept
     run_dir = f"{plan.node(past.discarded_on).paths.workspace}/{past.run}"
     file = f"{past.back.dir(run_dir) if past.back.base else run_dir}/discarded.db on {past.discarded_on}"
-    return f"until `runbook finish`, they are in {hidden} on each host and, if etcd still answered, in {file}"
+    return f"{kept}; if etcd answered when the rollback began, there is also a snapshot of it in {file}"
 
 
 def headline(lost: Lost) -> str:
