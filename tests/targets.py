@@ -37,8 +37,6 @@ COSTLY: Named = {
     "compat/test_builds": (ALL,),
     "damage/test_sweep": (ALL,),
     "demo/test_mac": (ALL,),
-    "stores/test_trouble": (ALL,),
-    "unit/backup/test_suspect_snapshots": ("what_is_suspect",),
     "unit/engine/test_api_hosts": ("a_sample_of",),
     "unit/engine/test_sweep": (
         "a_host_stays_silent",
@@ -48,15 +46,14 @@ COSTLY: Named = {
         "somebody_puts",
         "*own WAL directory]",
     ),
-    "unit/members/recovery/test_at_the_stop": (ALL,),
-    "unit/test_largest_cluster": (ALL,),
-    "unit/triage/test_real_members": (ALL,),
 }
-"""Slow tests that CI has no time for. The gate runs all of them."""
+"""Slow tests that CI has no time for. The gate draws two of each file."""
 
 SAMPLED: Named = {
     "lab/test_schedule_alerts": (ALL,),
+    "stores/test_trouble": (ALL,),
     "stores/test_vanishing": ("who_", "the_server_vanishes"),
+    "unit/backup/test_suspect_snapshots": ("what_is_suspect",),
     "unit/checks/test_snapshot_on_node": ("the_same_is_said_of",),
     "unit/engine/test_absent_nodes": ("half_way_and_", "the_engine_dies_while"),
     "unit/engine/test_sweep": ("the_sweep_notices", "a_rollback_that_restores"),
@@ -67,8 +64,11 @@ SAMPLED: Named = {
     "unit/operate/test_forgeries": ("a_hostile_host_gains", "evidence_of_one_host", "and_nothing_with_one"),
     "unit/operate/test_hostile_hosts": ("a_plan_that_is_none",),
     "unit/runs/test_host_records": ("a_run_whose_journal_lost",),
+    "unit/members/recovery/test_at_the_stop": (ALL,),
     "unit/members/recovery/test_large_disks": (ALL,),
     "unit/sources/test_hostile_files": ("no_check_fails_itself_by", "hostile_manifests_cost"),
+    "unit/test_largest_cluster": (ALL,),
+    "unit/triage/test_real_members": (ALL,),
     "unit/triage/test_rules": ("every_pair_of_states",),
     "unit/view/test_screens": ("clock_and_current_step",),
 }

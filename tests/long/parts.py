@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from tests import seeds, targets
@@ -22,29 +22,51 @@ class Draw:
     """Each test gets another pair of etcd's series and SSH client."""
 
 
+@dataclass(frozen=True)
+class Some:
+    """Costly draws, of which the seed chooses so many. The soak has the others."""
+
+    most: int
+    draws: tuple[Draw, ...]
+
+
 MIXES = [(etcd, ssh) for etcd in ("", *OTHER_SERIES) for ssh in ("fabric", "openssh")]
 SEEDED = ("*seeded",)
+PLACES = "unit/engine/test_sweep_places"
+OUTAGES = ("outage[manifest-copy-wins]", "outage[kubelet-disabled]", "outage[token-key-differs]")
 
-TARGETS = {"test": "test", "slow": "test-slow"}
-"""The parts that are targets of Make."""
+TARGETS = {"test": "test"}
+"""The parts that are targets of Make. The slow tests of CI are no part, because a release needs CI too."""
 
-DRAWS = {
+DRAWS: dict[str, tuple[Draw | Some, ...]] = {
     "samples": (
-        *(Draw(file, starts) for file, starts in targets.COSTLY.items()),
-        *(Draw(file, starts, most=8) for file, starts in targets.SAMPLED.items()),
+        *(Draw(file, starts, most=2) for file, starts in targets.COSTLY.items()),
+        *(Draw(file, starts, most=4) for file, starts in targets.SAMPLED.items()),
         Draw("unit/members/recovery/test_replay", ("*3.7",), most=3),
-        Draw("stores/test_contract", most=20),
+        Draw("stores/test_contract", most=12),
     ),
-    "proof": (Draw("unit/engine/test_sweep_places", ("the_sweep_notices", "a_fault_that")),),
-    "sweep": (Draw("unit/engine/test_sweep_places", ("each_accident", "pairs")),),
+    "proof": (Draw(PLACES, ("the_sweep_notices",), most=6), Draw(PLACES, ("a_fault_that",))),
+    "sweep": (
+        Draw(PLACES, ("each_accident", "pairs")),
+        Draw(PLACES, ("a_share_of_the_accidents[rollback",), most=1),
+        Draw(PLACES, ("a_share_of_the_accidents[return",), most=1),
+        Draw(PLACES, ("a_share_of_the_accidents[own-steps-rollback",), most=1),
+    ),
     "labs": (
         Draw("lab/test_every_command"),
-        Draw("lab/test_manual", most=2),
-        Draw("lab/test_fresh_hosts", ("empty_hosts_are_built",)),
-        Draw("lab/test_external_etcd", ("another_machine",)),
-        Draw("lab/test_layouts", ("a_reboot_starts_nothing*[etcd-unit",)),
-        Draw("lab/test_crio"),
-        Draw("lab/test_new_directory", ("restore_and_finish",)),
+        Draw("lab/test_manual", most=1),
+        Some(
+            3,
+            (
+                Draw("lab/test_fresh_hosts", ("empty_hosts_are_built",)),
+                Draw("lab/test_external_etcd", ("another_machine",)),
+                Draw("lab/test_layouts", ("a_reboot_starts_nothing*[etcd-unit",)),
+                Draw("lab/test_crio"),
+                Draw("lab/test_new_directory", ("restore_and_finish",)),
+                Draw("lab/test_sites"),
+                Draw("lab/test_drill_sockets"),
+            ),
+        ),
         Draw("lab/test_undelete", ("one_command",)),
         Draw("lab/test_repair", ("a_member_is_replaced_while",)),
         Draw("lab/test_old_data", most=1),
@@ -53,25 +75,23 @@ DRAWS = {
         Draw("lab/test_checks_lab", ("all_are_silent", "one_fault_a_host", "a_living_member", "encrypted")),
         Draw("lab/test_checks_lab_around", ("a_providers_host",)),
         Draw("lab/test_drill", ("the_api_reads_all",)),
-        Draw("lab/test_drill_sockets"),
         Draw("lab/test_hosts_upload", ("small_ones", "a_mismatch", "a_full_disk")),
         Draw("lab/test_procedure_hosts", ("data_never_moves",)),
         Draw("lab/test_refusals", ("another_run_holds", "a_terminal_is_asked", "nobody_to")),
         Draw("lab/test_snapshot_save", ("it_is_taken", "a_restore_that_is_under")),
         Draw("lab/test_snapshot_schedule", ("by_hand_from_etcd",)),
-        Draw("lab/test_sites"),
         Draw("lab/test_source"),
         Draw("lab/test_ssh_configurations", most=6),
-        Draw("lab/test_ssh_transports", most=30),
+        Draw("lab/test_ssh_transports", most=15),
         Draw("lab/test_wal_etcd", ("every_acknowledged_write_is_in_the_snapshot",), most=1),
     ),
     # The stacked layout and the repair `readdress` have only IPv6.
     "kills": (
-        Draw("lab/test_layouts", ("a_restore_and_its_rollback*seeded",), mixed=True),
+        Draw("lab/test_layouts", ("a_restore_and_its_rollback*seeded",), most=2, mixed=True),
         Draw("lab/test_layouts", ("a_restore_is_rolled_back*seeded",), most=1, mixed=True),
-        Draw("lab/test_repair_sweep", ("rolled_back*seeded",), most=8, mixed=True),
-        Draw("lab/test_repair_sweep", ("resumed*seeded",), most=2, mixed=True),
-        Draw("lab/test_undelete", SEEDED, mixed=True),
+        Draw("lab/test_repair_sweep", ("rolled_back*seeded",), most=3, mixed=True),
+        Draw("lab/test_repair_sweep", ("resumed*seeded",), most=1, mixed=True),
+        Draw("lab/test_undelete", SEEDED, most=1, mixed=True),
     ),
     "faults": (
         Draw("broken/test_accidents", most=1),
@@ -79,33 +99,39 @@ DRAWS = {
         Draw("broken/test_lost_disks", most=1),
         Draw("faults/triage/test_clusters", most=1),
         Draw("faults/test_power", most=1),
-        Draw("faults/test_power_cuts", ("*ext4-all", "*xfs-data", "the_guard")),
+        Draw("faults/test_power_cuts", ("*ext4-all", "*xfs-data"), most=12),
+        Draw("faults/test_power_cuts", ("the_guard",)),
     ),
     "compat": (
         Draw("compat/test_interface", ("*0.5.0",)),
         Draw("compat/test_killed_runs", most=2),
-        Draw("compat/test_killed_operations", most=2),
-        Draw("compat/test_killed_repairs", most=2),
+        Draw("compat/test_killed_operations", most=1),
+        Draw("compat/test_killed_repairs", most=1),
     ),
-    # In this order they need three boots: the first wants a cluster that was never restored.
+    # In this order they need at most two boots: the first wants a cluster that was never restored.
     "real": (
         Draw("real/recoveries", ("survivor",)),
         Draw("real/recoveries", ("round_trip",)),
-        Draw("real/undelete", ("a_namespace_is_undeleted",)),
-        Draw("real/undelete_seeds", most=1),
-        Draw("real/repairs", ("expired",)),
-        Draw(
-            "real/outages/scenarios",
-            ("outage[manifest-copy-wins]", "outage[kubelet-disabled]", "outage[token-key-differs]"),
-            most=2,
+        Some(
+            1,
+            (
+                Draw("real/undelete", ("a_namespace_is_undeleted",)),
+                Draw("real/undelete_seeds", most=1),
+                Draw("real/outages/scenarios", OUTAGES, most=1),
+            ),
         ),
-        Draw("real/fresh_hosts", ("fresh_hosts",)),
-        Draw("real/units", ("kubespray",)),
+        Some(
+            1,
+            (
+                Draw("real/repairs", ("expired",)),
+                Draw("real/fresh_hosts", ("fresh_hosts",)),
+                Draw("real/units", ("kubespray",)),
+            ),
+        ),
     ),
 }
 NAMES = (*TARGETS, *DRAWS)
 NEEDS = {
-    "slow": ("more-tools",),
     "samples": ("lab-tools", "stores"),
     **dict.fromkeys(("labs", "kills", "faults", "compat"), ("lab-tools",)),
     "real": ("real-tools",),
@@ -114,22 +140,41 @@ NEEDS = {
 
 
 def files(names: Iterable[str]) -> list[str]:
-    return sorted({f"tests/{draw.file}.py" for name in names for draw in DRAWS.get(name, ())})
+    found = set()
+    for name in names:
+        found |= {f"tests/{draw.file}.py" for draw in _possible(name)}
+    return sorted(found)
 
 
 def chosen(name: str, cases: Sequence[Case], seed: int) -> list[Case]:
-    """Return the tests of a part. Raises LookupError if it names one that does not exist."""
+    """Return the tests of a part. Raises LookupError if it names one that does not exist, whatever the seed."""
+    usual = [case for case in cases if not case.etcd and case.kubernetes in ("", NEWEST)]
+    named = {draw: _named(draw, usual) for draw in _possible(name)}
+    mixes = itertools.cycle(seeds.chance(name, seed).sample(MIXES, len(MIXES)))
     found: list[Case] = []
-    for draw in DRAWS.get(name, ()):
-        usual = [case for case in cases if not case.etcd and case.kubernetes in ("", NEWEST)]
-        named = [case for case in usual if targets.names({draw.file: draw.starts}, case.test)]
-        if gone := targets.unknown_names({draw.file: draw.starts}, [case.test for case in named]):
-            raise LookupError(f"tests/long/parts.py names long tests that do not exist: {'; '.join(gone)}")
-        chance = seeds.chance(draw, seed)
-        if draw.most and draw.most < len(named):
-            named = chance.sample(named, draw.most)
+    for draw in _taken(name, seed):
+        tests = named[draw]
+        if draw.most and draw.most < len(tests):
+            tests = seeds.chance(draw, seed).sample(tests, draw.most)
         if draw.mixed:
-            mixes = itertools.cycle(chance.sample(MIXES, len(MIXES)))
-            named = [replace(case, etcd=etcd, ssh=ssh) for case, (etcd, ssh) in zip(named, mixes, strict=False)]
-        found += named
+            tests = [replace(case, etcd=etcd, ssh=ssh) for case, (etcd, ssh) in zip(tests, mixes, strict=False)]
+        found += tests
     return found
+
+
+def _possible(name: str) -> Iterator[Draw]:
+    for entry in DRAWS.get(name, ()):
+        yield from entry.draws if isinstance(entry, Some) else [entry]
+
+
+def _taken(name: str, seed: int) -> Iterator[Draw]:
+    for entry in DRAWS.get(name, ()):
+        yield from seeds.chance(entry, seed).sample(entry.draws, entry.most) if isinstance(entry, Some) else [entry]
+
+
+def _named(draw: Draw, cases: Sequence[Case]) -> list[Case]:
+    table = {draw.file: draw.starts}
+    named = [case for case in cases if targets.names(table, case.test)]
+    if gone := targets.unknown_names(table, [case.test for case in named]):
+        raise LookupError(f"tests/long/parts.py names long tests that do not exist: {'; '.join(gone)}")
+    return named

@@ -85,6 +85,10 @@ def test_each_part_of_the_gate_has_its_tests():
             parts.chosen(name, [], 1)
     assert {(case.etcd, case.ssh) for case in parts.chosen("kills", cases, 1)} == set(parts.MIXES)
     assert {case.kubernetes for case in parts.chosen("real", cases, 1)} == {NEWEST}
+    drawn_files = set()
+    for seed in range(30):
+        drawn_files |= {case.file for case in parts.chosen("real", cases, seed)}
+    assert sorted(drawn_files) == parts.files(["real"])
 
 
 @pytest.mark.slow

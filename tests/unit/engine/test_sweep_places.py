@@ -13,7 +13,7 @@ from runbook.procedures.etcd.steps.outage import StartEtcd
 from tests.fake import mutations
 from tests.fake.places import EARLY_UNDO, LAYOUTS, OWN_WAL, UNDO, Census, census, drawn
 from tests.fake.sweep import Case, all_end_well, doubles, faults
-from tests.seeds import SEED
+from tests.seeds import SEED, chance
 from tests.support.patching import everywhere
 
 pytestmark = [pytest.mark.slow, pytest.mark.long, pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")]
@@ -24,11 +24,26 @@ def _without_checks(monkeypatch: pytest.MonkeyPatch) -> None:
     everywhere(monkeypatch, "runbook.operate.checking.inspect", lambda *_args, **_kwargs: [])
 
 
+LONG_STORIES = ("rollback", "return", "own-steps-rollback")
+"""Each of their cases begins with a whole restore. The gate plays one share of each, and the soak has the others."""
+SHARES = 8
+
+
 @pytest.mark.sweep
 @pytest.mark.timeout(3600)
-@pytest.mark.parametrize("story", LAYOUTS)
+@pytest.mark.parametrize("story", [story for story in LAYOUTS if story not in LONG_STORIES])
 def test_each_accident_at_each_place(story: str) -> None:
     all_end_well(drawn(census(LAYOUTS[story]), SEED).values())
+
+
+@pytest.mark.sweep
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("share", range(SHARES))
+@pytest.mark.parametrize("story", LONG_STORIES)
+def test_a_share_of_the_accidents(story: str, share: int) -> None:
+    cases = list(drawn(census(LAYOUTS[story]), SEED).values())
+    chance(story, SEED).shuffle(cases)  # neighbours differ only in the kind of accident, so a stride would miss kinds
+    all_end_well(cases[share::SHARES])
 
 
 @pytest.mark.sweep
