@@ -139,7 +139,7 @@ def _numbered(db: sqlite3.Connection) -> Iterator[Event]:
             before, after = after, anchors.fetchone()
         if before and after and write < after[0] and before[2] < after[2]:
             # The log lacks writes around here. A moment that is too early is better than one after the accident.
-            may_have_failed = guesses - before[1]
+            may_have_failed = guesses - guessed - before[1]
             yield Event(max(0, write + before[2] - may_have_failed), False, *rest)
             continue
         near = sorted(filter(None, (after, before)), key=lambda anchor: abs(anchor[1] - guesses))

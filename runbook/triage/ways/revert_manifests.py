@@ -57,7 +57,8 @@ def _is_down(s: Situation) -> bool:
     if not s.cluster.quorum:
         return True
     failing_hosts = {host.name for host in s.facts.hosts if s.facts.works(host, API_SERVER) is False}
-    return all(m.name in failing_hosts for m in s.hosts if m.node.is_api_host)
+    api_hosts = {m.name for m in s.hosts if m.node.is_api_host}
+    return bool(api_hosts) and api_hosts <= failing_hosts
 
 
 def to_revert(s: Situation) -> list[tuple[HostFacts, Former]]:

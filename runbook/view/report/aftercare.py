@@ -302,7 +302,7 @@ def _kept(past: RunState, plan: Plan | None) -> str:
         return kept
     run_dir = f"{plan.node(past.discarded_on).paths.workspace}/{past.run}"
     file = f"{past.back.dir(run_dir) if past.back.base else run_dir}/discarded.db on {past.discarded_on}"
-    return f"{kept}; if etcd answered when the rollback began, there is also a snapshot of it in {file}"
+    return f"{kept}; runbook also tried to save a snapshot of that data as {file}"
 
 
 def headline(lost: Lost) -> str:

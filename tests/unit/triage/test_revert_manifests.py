@@ -97,3 +97,10 @@ def test_api_servers_that_nobody_has_asked_are_not_called_down():
     facts = situation(TYPO).facts
     only_m1_was_read = Situation.of(replace(facts, hosts=facts.hosts[:1]))
     assert "stays down" not in WAYS[Cure.REVERT].judge(only_m1_was_read).outage
+
+
+def test_a_cluster_is_not_called_down_if_only_its_etcd_hosts_were_named():
+    s = situation(TYPO)
+    members = tuple(replace(m, node=replace(m.node, services=("etcd",))) for m in s.cluster.members)
+    only_etcd = replace(s, cluster=replace(s.cluster, members=members))
+    assert "stays down" not in WAYS[Cure.REVERT].judge(only_etcd).outage
