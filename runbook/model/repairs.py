@@ -188,7 +188,7 @@ def restart_clients(hosts: Sequence[str]) -> str:
     return (
         "restart all kubelets with `systemctl restart kubelet`. Also use `kubectl rollout restart` for the pods that "
         "watch the API, such as kube-proxy, CoreDNS and operators. "
-        f"Both may still have the data of {listed(hosts)} in their caches, and miss changes"
+        f"Kubelets and pods may still have the data of {listed(hosts)} in their caches, and miss changes"
     )
 
 

@@ -158,7 +158,7 @@ def _history_lines(c: Cluster, history: History) -> dict[str, str]:
 
 def summary(history: History) -> str:
     """Return one line for the verdict."""
-    only = f"{plural(history.only.count, 'object')} only here" if history.only else "not compared"
+    only = f"has {plural(history.only.count, 'object')} that the others lack" if history.only else "not compared"
     return f"{listed(history.hosts)}: {_age(history)}; {only}"
 
 
