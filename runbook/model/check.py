@@ -31,6 +31,12 @@ class Check(ABC):
     """What to do in general if the check does not pass, for the list of references. Findings have the exact advice."""
     severity: ClassVar[Severity] = Severity.BLOCKS
     """The worst severity that the check reports for a host; every check may also warn."""
+    if_ignored: ClassVar[str | None] = None
+    """For a check that predicts whether something will work: what happens if it is right, and is ignored. It goes on
+    from "If the check is right, ". A check that can block has this, or ``guards``, or both."""
+    guards: ClassVar[str | None] = None
+    """For a check that guards data or exclusive access: the harm that it prevents. It goes on from "Without it, ".
+    Nobody can ignore it, so ``advice`` must be a way out. With both, only findings of ``predicts`` can be ignored."""
     round: ClassVar[int] = 2
     """When the check runs. 0: opens the connections; hosts that do not answer are skipped from then on. 1: needs open
     connections because it measures time, or ends the other checks because a host is locked. 2: everything else."""
@@ -156,8 +162,15 @@ class Check(ABC):
         return Finding(self.id(), host, Severity.WARNS, saw, do, data=data or {})
 
     def blocks(self, host: str, saw: str, do: str) -> Finding:
-        """Return a finding that prevents the restore."""
-        return Finding(self.id(), host, Severity.BLOCKS, saw, do)
+        """Return a finding that prevents the restore. It can be ignored if the check only predicts."""
+        return Finding(self.id(), host, Severity.BLOCKS, saw, do, if_ignored=None if self.guards else self.if_ignored)
+
+    def predicts(self, host: str, saw: str, do: str) -> Finding:
+        """Return a blocking finding that can be ignored, although the check also guards.
+
+        The check must still judge all that it guards on this host.
+        """
+        return Finding(self.id(), host, Severity.BLOCKS, saw, do, if_ignored=self.if_ignored)
 
     def reports_lock(self, host: str, saw: str, do: str) -> Finding:
         """Return a finding that another run has locked the host."""

@@ -101,6 +101,8 @@ class Finding:
     for_triage: TriageAdvice | None = field(default=None, compare=False)
     stakes: Stakes | None = field(default=None, compare=False)
     """The parts of the stakes that this check has seen."""
+    if_ignored: str | None = field(default=None, compare=False)
+    """What happens if this finding is right, and is ignored. None: it cannot be ignored."""
 
     @property
     def reference(self) -> str:
