@@ -115,7 +115,10 @@ def _apply_step(history: RunHistory, line: Line) -> None:
     history.steps[line["step"]] = StepState(line["to"])
     if line["step"] == _first_stop_step(history) and line["trigger"] == Trigger.ADOPT:
         _open_outage_if_stopping(history, line)
-    _close_outage_if_serving(history, line)
+    if history.in_outage and _has_started(history, line, Effect.ENDS_OUTAGE):
+        _close_outage(history, line)
+    if _has_started(history, line, Effect.STARTS_CONTROLLERS):
+        _close_controller_stop(history, line)
 
 
 def _apply_loss_count(history: RunHistory, line: Line) -> None:
@@ -202,6 +205,7 @@ def _begin_generation(history: RunHistory, line: Line) -> None:
         rollback_why=history.rollback_why,
         rollback_reason=history.rollback_reason,
         open_outage_start=history.outage_start if history.in_outage else None,
+        controller_stops=tuple(history.controller_stops),
     )
     history.earlier_generations.append(earlier)
     history.generation_count = line["generation"]
@@ -231,6 +235,10 @@ def _undo_generation(history: RunHistory, line: Line) -> None:
         history.outages.append(Outage(earlier.open_outage_start))
     elif history.in_outage:  # the stop step was started, but stopped no API server
         _close_outage(history, line)
+    if earlier.controller_stops and earlier.controller_stops[-1].end is None:
+        history.controller_stops = list(earlier.controller_stops)
+    else:
+        _close_controller_stop(history, line)
     history.generation = earlier.generation
     history.steps = earlier.steps
     history.may_have_served = earlier.may_have_served
@@ -260,6 +268,8 @@ def _apply_status_change(history: RunHistory, line: Line) -> None:
         history.rollback_reason = history.reason
     if line["to"] == RunStatus.ROLLED_BACK and history.in_outage:  # undone before any API server was stopped
         _close_outage(history, line)
+    if line["to"] == RunStatus.ROLLED_BACK:
+        _close_controller_stop(history, line)
     if line["to"] == RunStatus.HALTED:
         history.halted_from = RunStatus(line["from"])
 
@@ -287,15 +297,20 @@ def _open_outage_if_stopping(history: RunHistory, line: Line) -> None:
     is_from_hosts = line["event"] != Event.BEGIN and bool(earlier_lines)
     start_line = earlier_lines[-1] if is_from_hosts else line
     history.outages.append(Outage(line_time(start_line)))
+    if not history.are_controllers_stopped:
+        history.controller_stops.append(Outage(line_time(start_line)))
 
 
-def _close_outage_if_serving(history: RunHistory, line: Line) -> None:
-    """End the outage when the last API server is ready, restored or old."""
-    step = line["step"]
-    has_started_api = step == history.step_with_effect(Effect.ENDS_OUTAGE) and line["to"] in FINISHED
-    has_undone_stop = step == history.step_with_effect(Effect.BEGINS_OUTAGE) and line["to"] == StepState.UNDONE
-    if history.in_outage and (has_started_api or has_undone_stop):
-        _close_outage(history, line)
+def _has_started(history: RunHistory, line: Line, start: Effect) -> bool:
+    """Return True if a step's line shows that services run again: by the step with this effect, or by an undo."""
+    if line["to"] == StepState.UNDONE:
+        return bool(line["step"] == history.step_with_effect(Effect.BEGINS_OUTAGE))
+    return line["to"] in FINISHED and line["step"] == history.step_with_effect(start)
+
+
+def _close_controller_stop(history: RunHistory, line: Line) -> None:
+    if history.are_controllers_stopped:
+        history.controller_stops[-1] = Outage(history.controller_stops[-1].start, end=line_time(line))
 
 
 def _close_outage(history: RunHistory, line: Line) -> None:

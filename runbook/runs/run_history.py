@@ -11,12 +11,13 @@ from runbook.base.clock import between
 from runbook.model.counted_loss import LossCount
 from runbook.model.finding import Finding
 from runbook.model.generation import FIRST_GENERATION, OLD_DATA, Generation
-from runbook.model.reason import PREPARING_FAILED
+from runbook.model.own_step import LOCAL
+from runbook.model.reason import PAUSED, PREPARING_FAILED
 from runbook.model.recovery_report import RecoveryReport
 from runbook.model.repair import Repair
 from runbook.model.repairs import repairs_in_header
 from runbook.model.run_status import RunStatus
-from runbook.model.states import FINISHED, NOT_BEGUN, StepState
+from runbook.model.states import FINISHED, NOT_BEGUN, StepState, parse_journalled_answer
 from runbook.model.step import Effect
 from runbook.runs import first_release
 from runbook.runs.entries import CheckResult, EngineStart, EntryType, StepChange, entries_of, entry_of
@@ -36,10 +37,23 @@ SNAPSHOT_STAMP = "snapshot_stamp"
 
 
 class Outage(NamedTuple):
-    """A time during which the control plane is down."""
+    """A time during which the API servers, or the controllers, are stopped."""
 
     start: datetime
     end: datetime | None = None
+
+
+@dataclass(frozen=True)
+class Pause:
+    """The pause at which a run waits. Its name and message are a plan's text, and may have come from a host."""
+
+    step_id: str
+    name: str
+    message: str
+
+    def document(self) -> dict[str, str]:
+        """Return the value of ``paused`` in JSON."""
+        return {"step": self.name, "id": self.step_id, "message": self.message}
 
 
 @dataclass(frozen=True)
@@ -55,6 +69,7 @@ class EarlierGeneration:
     rollback_reason: str
     open_outage_start: datetime | None
     """Start of the outage that was not over by then; None if there was none."""
+    controller_stops: tuple[Outage, ...] = ()
 
 
 @dataclass
@@ -133,6 +148,8 @@ class RunHistory:
     build_with_other_steps: dict[str, Any] = field(default_factory=dict)
     """The newest build that has continued the run with other steps than the previewed ones; empty if none has."""
     outages: list[Outage] = field(default_factory=list)
+    controller_stops: list[Outage] = field(default_factory=list)
+    """The times without scheduler and controller-manager. Each begins with an outage, and outlasts it."""
     lines: Sequence[Line] = field(default=(), repr=False, compare=False)
     """The replayed lines."""
 
@@ -245,8 +262,15 @@ class RunHistory:
 
         If another machine took the run over, count only until then: this journal does not know the rest.
         """
+        return self._total_seconds(self.outages, now)
+
+    def controllers_stopped_seconds(self, now: datetime | None = None) -> float:
+        """Return how long the run has had the controllers stopped. That includes :meth:`outage_seconds`."""
+        return self._total_seconds(self.controller_stops, now)
+
+    def _total_seconds(self, outages: Sequence[Outage], now: datetime | None) -> float:
         open_end = self.known_until if self.superseded_at or now is None else now
-        lengths = (between(outage.start, outage.end or open_end) for outage in self.outages)
+        lengths = (between(outage.start, outage.end or open_end) for outage in outages)
         return round(sum(lengths), 3)
 
     @property
@@ -274,6 +298,20 @@ class RunHistory:
     def in_outage(self) -> bool:
         """True if the control plane is down now."""
         return bool(self.outages) and self.outages[-1].end is None
+
+    @property
+    def are_controllers_stopped(self) -> bool:
+        """True if this run has stopped the controllers, and has not seen them run again."""
+        return bool(self.controller_stops) and self.controller_stops[-1].end is None
+
+    @property
+    def pause(self) -> Pause | None:
+        """The pause at which the run waits; None if it goes on, has halted for another reason, or is over."""
+        record = self.own_steps.get(self.current_step)
+        if record is None or self.status != RunStatus.HALTED or self.reason != PAUSED or self.closed:
+            return None
+        answer = self.last_change(record.step.id).saw.get(LOCAL, "")
+        return Pause(record.step.id, record.step.name, parse_journalled_answer(answer).reason_text)
 
     @property
     def is_outdated(self) -> bool:
