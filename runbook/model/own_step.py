@@ -16,6 +16,10 @@ STEP_POINTS = (BEFORE_OUTAGE, BEFORE_CONTROLLERS, AFTER_VERIFY)
 LOCAL = "local"
 """The responder's machine. No node may have this name."""
 ALL = "all"
+ANY = "any"
+"""The first node that takes part and has an API server, unless a node has this name."""
+WORKERS = "workers"
+"""Those of ``spec.workers``, unless a node has this name."""
 
 OWN_STEPS = "own_steps"
 """The field of a journal's first line that lists the run's own steps."""
@@ -32,7 +36,7 @@ class OwnStep:
     name: str
     at: str
     on: str = LOCAL
-    """``local``, ``all``, or a node's name."""
+    """``local``, ``all``, ``any``, ``workers``, or a node's name."""
     run: str = ""
     undo: str = ""
     pause: str = ""

@@ -414,10 +414,19 @@ def _node_reference_errors(plan: PlanView) -> Iterator[PathAndMessage]:
         yield where, "a member's data has no fixed checksum; remove sha256"
     api_only_entries = [entry for entry in distinct_machine_entries(plan) if entry[: len(API_HOSTS)] == API_HOSTS]
     names += [name for entry in api_only_entries if isinstance(name := plan.get((*entry, "name")), str)]
-    for entry in (*plan.entries((*SPEC, "verify", "checks")), *plan.entries(STEPS)):
+    yield from _place_errors(plan, (*SPEC, "verify", "checks"), ["local", "all", *names])
+    yield from _place_errors(plan, STEPS, ["local", "all", "any", "workers", *names])
+    if "workers" not in names and not list(plan.entries((*SPEC, "workers"))):
+        for entry in plan.entries(STEPS):
+            if plan.get((*entry, "on")) == "workers":
+                yield (*entry, "on"), "spec.workers is empty, so this step would run nowhere; list the workers there"
+
+
+def _place_errors(plan: PlanView, section: KeyPath, places: Collection[str]) -> Iterator[PathAndMessage]:
+    for entry in plan.entries(section):
         on = plan.get((*entry, "on"))
-        if isinstance(on, str) and on not in (*names, "local", "all"):
-            yield (*entry, "on"), f"found {quote_value(on)}; {describe_choices(on, ['local', 'all', *names])}"
+        if isinstance(on, str) and on not in places:
+            yield (*entry, "on"), f"found {quote_value(on)}; {describe_choices(on, places)}"
 
 
 def _own_step_errors(plan: PlanView) -> Iterator[PathAndMessage]:

@@ -9,7 +9,17 @@ from functools import cache
 from runbook.base.shell import load
 from runbook.base.text import clipped
 from runbook.cluster.commands import path_in_run_dir, script
-from runbook.model.own_step import AFTER_VERIFY, ALL, BEFORE_CONTROLLERS, BEFORE_OUTAGE, LOCAL, ListedStep, OwnStep
+from runbook.model.own_step import (
+    AFTER_VERIFY,
+    ALL,
+    ANY,
+    BEFORE_CONTROLLERS,
+    BEFORE_OUTAGE,
+    LOCAL,
+    WORKERS,
+    ListedStep,
+    OwnStep,
+)
 from runbook.model.plan import Plan, Worker
 from runbook.model.procedure import Procedure
 from runbook.model.step import EMPTY_PROBE, Command, Effect, Phase, Probe, Scope, Step, Target, probe
@@ -50,7 +60,15 @@ class PlanStep(Step, base=True):
         place = self.entry(nodes[0].plan).on
         if place == LOCAL:
             return (replace(nodes[0], host=THIS_MACHINE),)
+        if self.is_on(WORKERS, nodes[0].plan):
+            return tuple(workers)
+        if self.is_on(ANY, nodes[0].plan):
+            return tuple(target for target in nodes if target.node.is_api_host)[:1]
         return tuple(target for target in nodes if place in (ALL, target.name))
+
+    def is_on(self, keyword: str, plan: Plan) -> bool:
+        """Return True if ``on`` is this keyword, and not a node of the same name."""
+        return self.entry(plan).on == keyword and all(node.name != keyword for node in plan.nodes)
 
     def do(self, target: Target) -> Sequence[Command]:
         return self._commands(target, OWN_RUN, self.entry(target.plan).run)
