@@ -23,6 +23,9 @@ PlanHost = TypeVar("PlanHost", Node, Worker, Node | Worker)
 Answers = Mapping[str, tuple[Result, ...]]
 """By host name, one result for each command from ``host_commands``, in order."""
 
+UNVERIFIED_RESULT = "a cluster that does not work would count as verified, and `finish` would remove its old data"
+"""What each check of the verification ``guards`` against. It holds nothing up, because all steps have run by then."""
+
 
 class Check(ABC):
     """One check. The first line of the docstring is its title in every table."""

@@ -29,6 +29,7 @@ class BundleFits(Check, id=check_ids.BUNDLE_FITS):
     """The bundle has the CAs and the keys of the snapshot's cluster, and the files that the plan lists."""
 
     advice = "Use another snapshot, or write the plan again."
+    guards = "the cluster could get CAs and keys that do not belong to its data"
     slow = True
 
     def look(self, plan: Plan, inputs: RunInputs) -> tuple[fit.Fit, dict[str, bool]] | Unread:

@@ -34,6 +34,7 @@ class EndpointServed(Check, id="EndpointServed"):
     """
 
     advice = "Correct the port in `spec.restore.freshHosts.endpoint`, or start the load balancer."
+    if_ignored = "kubelets and other clients do not reach the restored cluster"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The endpoint's addresses, and whether it takes a connection."""
@@ -81,6 +82,7 @@ class OldClusterGone(Check, id="OldClusterGone"):
     """
 
     advice = "Turn the old control planes off, or repair them instead."
+    guards = "two copies of the cluster would act on the same workers and volumes"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The certificates at the old endpoint, and at each old API server's own address."""

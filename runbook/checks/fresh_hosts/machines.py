@@ -26,6 +26,8 @@ class NewMachines(Check, id="NewMachines"):
     """Each host is empty, and has the volumes that the manifests expect."""
 
     advice = "Use a new machine, or empty this one with `kubeadm reset`."
+    if_ignored = "the pod that needs the path does not start, and the run halts"
+    guards = "the run could overwrite another cluster's files, and its rollback remove that cluster's pods"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Files of a cluster, pods, open ports, and missing volumes."""
@@ -67,6 +69,7 @@ class MachinePrograms(Check, id="MachinePrograms"):
     """Each host has kubeadm and a kubelet of the cluster's version, the other programs, and the images."""
 
     advice = "Install what the message names."
+    if_ignored = "a step fails on that host, or its control plane does not start"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The programs of any restore, and those of a newcomer. A run takes etcd's own from its image."""

@@ -55,6 +55,8 @@ class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
     advice = (
         "Correct the address in the plan or on the host. If the old address can come back, that is the better cure."
     )
+    if_ignored = "the services cannot listen at the new address, and the run halts with them down"
+    guards = "a copy of a host could take over the peers and workers of its original"
     collectors = (CONFIG, MACHINE)
 
     def applies(self, plan: Plan) -> bool:
@@ -170,6 +172,7 @@ class Signing(Surveyed, id="Signing"):
     """The hosts can sign for their new names, and their clocks are right."""
 
     advice = "Correct the clock, or have the owner of the CA add the names to the certificates."
+    if_ignored = "the signing fails, or the other hosts reject the dates of the new certificates"
     round = 1
     collectors = (MACHINE,)
 

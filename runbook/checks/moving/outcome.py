@@ -13,7 +13,7 @@ from runbook.checks.preflight.snapshot_content import names as some
 from runbook.checks.preflight.workers import nodes_of, now_and_later, renewed
 from runbook.checks.verify.workloads import CHECK_API_SERVERS, GRACE, LISTING, OnCluster
 from runbook.cluster import clients, node_listing
-from runbook.model.check import Answers, hosts_that_answered
+from runbook.model.check import UNVERIFIED_RESULT, Answers, hosts_that_answered
 from runbook.model.finding import ADVICE_FOR_LATER, Finding
 from runbook.model.network_address import host_of, is_self_address, normalize_host, parse_ip_address
 from runbook.model.plan import Node, Plan
@@ -63,6 +63,7 @@ class Moved(OnCluster, id="Moved"):
     """The endpoint, the Service `kubernetes` and the Nodes lead to the new addresses."""
 
     advice = "Give the load balancer or the DNS name the new addresses, and look for `--node-ip` in the kubelet's unit."
+    guards = UNVERIFIED_RESULT
     collectors = (MACHINE,)
 
     def applies(self, plan: Plan) -> bool:
@@ -141,6 +142,7 @@ class WorkersFollow(OnCluster, id="WorkersFollow"):
     """The workers renew their Leases, and are Ready."""
 
     advice = "On the worker, correct the server in /etc/kubernetes/kubelet.conf, and restart the kubelet."
+    guards = UNVERIFIED_RESULT
 
     def applies(self, plan: Plan) -> bool:
         """Only if addresses or the endpoint have changed."""

@@ -40,6 +40,7 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
     """Each API server has the planned port and the planned etcd."""
 
     advice = "Correct the node's `apiServer` in the plan, or `kube-apiserver.yaml` on the host."
+    if_ignored = "the API server serves another etcd's data, or the run waits for it in vain with the cluster down"
     collectors = (CONFIG,)
 
     def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
@@ -179,6 +180,7 @@ class ApiServersListed(Surveyed, id="ApiServersListed"):
     """Every API server that uses an external etcd is in the plan."""
 
     advice = "Add the host to `spec.controlPlane.hosts`, or make sure that its API server never starts again."
+    guards = "an API server that is not stopped could write from its old cache into the restored data"
     skip_on_catch_up = True
     slow, fetches_snapshot = True, True
     collectors = (CONFIG, STATUS)

@@ -100,6 +100,7 @@ class Certificates(OnFiles, id="Certificates"):
     """The certificates are valid for 30 days and for all addresses."""
 
     advice = "Renew the certificate, or correct the plan."
+    if_ignored = "a service does not start or its clients reject it, and the run halts with the cluster down"
 
     def applies(self, plan: Plan) -> bool:
         """Beside a unit, the check has another ID."""
@@ -144,6 +145,7 @@ class SameCertificates(OnFiles, id="SameCertificates"):
     """All hosts have the same CAs and service account key."""
 
     advice = "Copy the right file, with its key, to all hosts."
+    if_ignored = "the hosts reject each other's certificates or tokens, and the run may halt with the cluster down"
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A restore does not fix differences, and many of them would break the restored cluster.
@@ -211,6 +213,7 @@ class Chain(OnFiles, id="Chain"):
     """Each certificate was signed by the right CA."""
 
     advice = "Replace the certificate, or the CA, with the right one."
+    if_ignored = "the certificate is rejected, and the run halts with the cluster down"
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Find a renewed CA with old certificates, or files of another cluster. Other checks report missing files."""

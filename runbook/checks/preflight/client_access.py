@@ -134,6 +134,7 @@ class ClientCertificate(OnFiles, id="ClientCertificate"):
     """Etcd accepts the certificate in the plan."""
 
     advice = "Set `spec.paths.etcdCert` and `etcdKey` to a pair that etcd accepts."
+    if_ignored = "runbook cannot see whether etcd serves, now or later, and the run halts in its outage"
     collectors = (CERTIFICATES, CONFIG, STATUS, HANDSHAKES)
 
     def concerns(self, plan: Plan, place: Node | Worker) -> bool:
@@ -210,6 +211,7 @@ class StepCommands(Surveyed, id="StepCommands"):
     """Etcdctl and kubectl work on every host."""
 
     advice = "Run the command on the host, and fix the error that it prints."
+    if_ignored = "runbook cannot see whether the cluster serves, now or later, and the run halts in its outage"
     collectors = (STATUS, MEMBER_LIST, CONTROL_PLANE_NODES, HANDSHAKES)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:

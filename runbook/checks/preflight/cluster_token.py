@@ -21,6 +21,7 @@ class Token(Surveyed, id="Token"):
     """The cluster token in the plan is new."""
 
     advice = "Remove `spec.cluster.token`."
+    guards = "an old member could join the restored cluster, and mix two histories"
     skip_on_catch_up = True
     collectors = (CONFIG, STATUS)
 

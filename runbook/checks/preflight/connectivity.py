@@ -15,7 +15,7 @@ from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Surveyed
 from runbook.hosts.commands import is_member, read_only_command, read_only_script, ssh_command
 from runbook.model import check_ids, repair_order
-from runbook.model.check import Answers, Check, hosts_that_answered, plan_hosts
+from runbook.model.check import UNVERIFIED_RESULT, Answers, Check, hosts_that_answered, plan_hosts
 from runbook.model.finding import DEAD_WORKER, Finding, Severity, TriageAdvice
 from runbook.model.login_options import effective_login
 from runbook.model.network_address import parse_ip_address
@@ -119,6 +119,7 @@ class Reachable(Check, id=check_ids.REACHABLE):
 
     guards_lock = True
     advice = "Fix the SSH login, the host key or sudo, as the message says."
+    guards = "a host that nobody has looked at could go on serving the old data"
     round = 0
 
     def host_commands(self, target: Target) -> Sequence[Command]:
@@ -134,6 +135,7 @@ class StillReachable(Reachable, id="StillReachable"):
     """Every host is still reachable by SSH, as root."""
 
     advice = "Fix the connection to the host, then resume the run."
+    guards = UNVERIFIED_RESULT
 
     def retry_seconds(self, plan: Plan) -> float:
         """A host may be busy for a moment."""
@@ -171,6 +173,7 @@ class PeerNames(Check, id="PeerNames"):
     """Every host can resolve the names in the peer URLs."""
 
     advice = "Add the names to DNS or to `/etc/hosts`."
+    if_ignored = "the members do not find each other, and the run halts while it waits for etcd"
 
     def applies(self, plan: Plan) -> bool:
         """Only if peer URLs contain names, and a member is started."""

@@ -51,6 +51,7 @@ class DataDirectory(Check, id="DataDirectory"):
     """The old data can be moved aside, and no earlier run left data."""
 
     advice = "Make the directory `member` a plain directory on the same file system."
+    guards = "the old data might not be set aside whole, and a rollback could not bring it back"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Data and WAL directory: type, mount points, hidden files."""
@@ -133,6 +134,7 @@ class Ownership(Surveyed, id="Ownership"):
     """Etcd can use data with the current owner, mode and label."""
 
     advice = "Set `spec.restore.owner`, or correct the directory's mode."
+    if_ignored = "etcd cannot open the restored data, and the run halts with the cluster down"
     collectors = (CONFIG,)
 
     def host_commands(self, target: Target) -> Sequence[Command]:

@@ -21,6 +21,7 @@ class DataDisk(Check, id="DataDisk"):
     """The disk for etcd's data is mounted."""
 
     advice = "Stop etcd, mount the disk, and run `runbook triage`. If the disk is gone, remove its entry or its unit."
+    guards = "the newest data could be overlooked, and the next mount would hide what the run writes"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """/etc/fstab, the mount units, and the database that the running etcd has open."""
@@ -57,6 +58,7 @@ class DisksWork(Surveyed, id="DisksWork"):
     """No disk that the run writes to is read-only or failing."""
 
     advice = "Read `dmesg` on the host, repair the disk, and mount it read-write."
+    if_ignored = "a write fails and the run stops there, or etcd gets its data on a disk that is failing"
     collectors = (DISKS,)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:

@@ -39,6 +39,7 @@ class DiskSpace(Surveyed, id="DiskSpace"):
     """The disks have room for the snapshot and the restored data."""
 
     advice = "Free disk space on the host."
+    if_ignored = "the disk fills up, which fails the run and can stop an etcd that still serves"
     collectors: ClassVar[tuple[Fact[Any], ...]] = (DISKS,)
 
     def concerns(self, plan: Plan, place: Node | Worker) -> bool:

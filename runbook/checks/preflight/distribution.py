@@ -74,6 +74,7 @@ class Distribution(Surveyed, id="Distribution"):
     """No host belongs to a distribution that manages etcd."""
 
     advice = "Follow the recovery manual of the host's distribution. A restore of a snapshot comes last."
+    if_ignored = "the distribution starts or reconfigures etcd behind the run's back, and can undo the restore"
     collectors = (CONFIG,)
 
     def host_commands(self, target: Target) -> Sequence[Command]:

@@ -96,6 +96,7 @@ class Encryption(OfContent, id="Encryption"):
     """Every API server has the snapshot's keys, and its KMS plugins."""
 
     advice = "Give the API server the encryption keys from the time of the snapshot, and start its KMS plugins."
+    if_ignored = "the API server cannot read the encrypted objects, and may not become ready"
     collectors = (CONFIG, CONTROL_PLANE_NODES)
 
     def concerns(self, plan: Plan, place: Node | Worker) -> bool:

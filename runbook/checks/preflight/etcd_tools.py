@@ -147,6 +147,7 @@ class Tools(Surveyed, id="Tools"):
     """Every host has the programs that the steps need."""
 
     advice = "Install the package that the message names, or upload the program with `spec.tools.upload`."
+    if_ignored = "a step fails for lack of the program, possibly with the cluster down"
     collectors = (PROGRAMS, CONFIG, STATUS)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
@@ -191,6 +192,7 @@ class EtcdTools(Surveyed, id=check_ids.ETCD_TOOLS):
     """Etcdctl and etcdutl have all options that the steps need."""
 
     advice = "Set `spec.tools.upload` to a directory with newer tools."
+    if_ignored = "the preparation fails, or the run cannot verify the restored etcd and halts with the cluster down"
     collectors = (PROGRAMS,)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
@@ -284,6 +286,7 @@ class EtcdVersion(Surveyed, id="EtcdVersion"):
     """Etcd and its tools have matching versions without known faults."""
 
     advice = "Set `spec.tools.upload` to a directory with tools of etcd's version."
+    if_ignored = "etcd may refuse the restored data, and the run halts with the cluster down"
     collectors = (PROGRAMS, CONFIG, STATUS)
 
     def local_commands(self, plan: Plan, inputs: RunInputs) -> Sequence[Command]:

@@ -27,6 +27,7 @@ class Locks(Check, id="Locks"):
 
     guards_lock = True
     advice = "Ask the holder of the other run to finish it, or adopt that run."
+    guards = "two runs could change the same host, and destroy each other's data"
     severity = Severity.LOCKED_BY_OTHER_RUN
     round = 1
 
@@ -86,6 +87,7 @@ class OtherJobs(Check, id="OtherJobs"):
     """No backup and no manual restore is running."""
 
     advice = "Wait until the job is finished, or stop it."
+    guards = "another restore or an upgrade could replace the data during the run"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Running jobs of etcdctl, etcdutl and kubeadm."""

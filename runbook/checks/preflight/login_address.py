@@ -20,6 +20,7 @@ class LoginAddress(Surveyed, id="LoginAddress"):
     """No host is reached through a virtual IP."""
 
     advice = "Set the node's `host` in the plan to an address of its own."
+    if_ignored = "the run loses its connection when that API server stops, and halts half-way"
     collectors = (CONFIG, MACHINE)
     why_unchanging = "The plan names the address, and which address is virtual is a part of the cluster's design."
 

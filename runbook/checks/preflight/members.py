@@ -58,6 +58,7 @@ class Members(Surveyed, id=check_ids.MEMBERS):
     """Every running member of the cluster is in the plan."""
 
     advice = "Add the member to `spec.nodes`, or make sure that it never starts again."
+    guards = "a member outside the plan could go on serving the old data: a split brain"
     skip_on_catch_up = True
     collectors = (STATUS, MEMBER_LIST)
 
@@ -155,6 +156,8 @@ class ControlPlaneNodes(Surveyed, id="ControlPlaneNodes"):
     """Every control-plane node in Kubernetes is in the plan."""
 
     advice = "Add the node to `spec.nodes`, or delete it from Kubernetes."
+    if_ignored = "that host comes back with its old data, and its clients get errors or outdated answers"
+    guards = "a running control plane could go on working with the old data"
     skip_on_catch_up = True
     collectors = (CONTROL_PLANE_NODES,)
 

@@ -97,6 +97,7 @@ class BackupsCluster(OfContent, id="BackupsCluster"):
     """The newest backup in the directory is of this cluster."""
 
     advice = "Name one file in `spec.snapshot.from`. `runbook triage` finds the newest backup of this cluster."
+    guards = "the data of another cluster could replace this one's"
 
     def applies(self, plan: Plan) -> bool:
         """A file that a person has named may be of another cluster on purpose, so other checks only warn of it."""

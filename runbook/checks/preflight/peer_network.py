@@ -36,6 +36,7 @@ class PeerPorts(Surveyed, id="PeerPorts"):
     """The hosts can reach each other's peer ports."""
 
     advice = "Open the peer ports in the firewalls between the hosts."
+    if_ignored = "the members do not reach each other, and the run halts while it waits for etcd"
     collectors = (STATUS,)
 
     def applies(self, plan: Plan) -> bool:

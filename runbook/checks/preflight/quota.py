@@ -27,6 +27,7 @@ class Quota(DiskSpace, id="Quota"):
     """The snapshot is below etcd's quota on every host."""
 
     advice = "Raise `--quota-backend-bytes` in `etcd.yaml`."
+    if_ignored = "the restored etcd raises NOSPACE, and refuses every write"
     collectors = (CONFIG, DISKS)
     judges_accepted = False
     slow = True

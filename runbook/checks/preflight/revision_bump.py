@@ -91,6 +91,7 @@ class Bump(Surveyed, id=check_ids.BUMP):
     """The restored revision is above the cluster's current one."""
 
     advice = "Set `spec.cluster.bumpRevision` to the number in the message."
+    guards = "revisions would be used twice, and clients would silently keep outdated objects"
     skip_on_catch_up = True
     goes_stale = True
     always_recorded = True

@@ -56,6 +56,7 @@ class ServicesStart(Surveyed, id="ServicesStart"):
     """Nothing is known to keep the services from starting."""
 
     advice = "Correct what the message names; new data would not cure it. Then ask `runbook triage`."
+    if_ignored = "the service does not start again, and the run halts with that service down"
     collectors = (host_facts.MACHINE, host_facts.KUBELET, host_facts.SERVICES)
 
     def concerns(self, plan: Plan, place: Node | Worker) -> bool:

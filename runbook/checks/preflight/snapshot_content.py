@@ -157,6 +157,8 @@ class SnapshotContent(OfContent, id=check_ids.SNAPSHOT_CONTENT):
     """The snapshot contains a cluster with the same etcd version."""
 
     advice = "Use another snapshot."
+    if_ignored = "etcd does not start on the restored data, and the run halts with the cluster down"
+    guards = "a file without a usable cluster could replace the cluster's data"
     collectors = (CONFIG, STATUS)
 
     def unread(self, plan: Plan, inputs: RunInputs, unread: Unread | None) -> Iterator[Finding]:
@@ -226,6 +228,9 @@ class KnownObjects(OfContent, id="KnownObjects"):
 
     why_unchanging = "It compares the plan with the snapshot, and the run is bound to the checksums of both."
     advice = "Correct `spec.verify`, or use a snapshot that has the objects."
+    if_ignored = (
+        "the restored cluster lacks these objects, and the run halts before the controllers start or ends unverified"
+    )
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan names objects."""

@@ -86,6 +86,7 @@ class SnapshotWhole(Check, id=check_ids.SNAPSHOT_WHOLE):
     """The snapshot is complete, undamaged, and the planned one."""
 
     advice = "Use another copy, or another snapshot."
+    guards = "damaged data, or data that nobody has approved, could replace the cluster's"
     skip_on_catch_up = True
     slow, fetches_snapshot = True, True
 

@@ -29,6 +29,7 @@ class SnapshotUsers(OfContent, id="SnapshotUsers"):
     """The certificates can log in to the restored etcd."""
 
     advice = "Set `spec.paths.etcdCert` and `etcdKey` to the pair of a user with the role root."
+    if_ignored = "the restored etcd refuses that login, and the run halts with the cluster down"
     collectors = (CERTIFICATES, CONFIG)
 
     def concerns(self, plan: Plan, place: Node | Worker) -> bool:

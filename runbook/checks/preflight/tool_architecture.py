@@ -43,6 +43,7 @@ class ToolArchitecture(Check, id="ToolArchitecture"):
     """The plan's programs are built for the hosts."""
 
     advice = "Use builds for the hosts' architecture in `spec.tools`."
+    if_ignored = "the first step that needs such a program fails"
 
     def applies(self, plan: Plan) -> bool:
         """Other checks start the host's own etcdctl and etcdutl."""

@@ -59,6 +59,7 @@ class Peers(Surveyed, id=check_ids.PEERS):
     """No member named by the hosts or the snapshot runs outside the plan."""
 
     advice = "Add the member to `spec.nodes`, or make sure that it never starts again."
+    guards = "a member outside the plan could go on serving the old data: a split brain"
     skip_on_catch_up = True
     slow, fetches_snapshot = True, True
     collectors: ClassVar[tuple[Fact[Any], ...]] = (CONFIG, STATUS, MEMBER_LIST)
@@ -149,6 +150,7 @@ class MovesAlone(Peers, id="MovesAlone"):
     """A member that moves as the plan's only one has no peers."""
 
     advice = "Add the other members to `spec.nodes`."
+    guards = "a member could move away from peers that still count on its vote"
     slow = fetches_snapshot = False
     collectors = (CONFIG, STATUS, CLUSTER_VIEW)
 

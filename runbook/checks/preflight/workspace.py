@@ -25,6 +25,7 @@ class WorkspaceOwner(Check, id="WorkspaceOwner"):
 
     guards_lock = True
     advice = "Set `spec.paths.workspace` to a directory that belongs to root."
+    guards = "another user could read the cluster's Secrets, or change what the run executes as root"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """Owner and mode of the directory and all its parents."""

@@ -42,6 +42,7 @@ class WorkspacePrograms(Check, id="WorkspacePrograms"):
     """The tools can run in the directory for runs."""
 
     advice = "Set `spec.paths.workspace` to a directory on a file system without noexec."
+    if_ignored = "the first step that needs such a tool fails"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The mount, and where the tools would come from."""

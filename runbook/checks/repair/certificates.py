@@ -32,6 +32,7 @@ class MemberCertificates(OnFiles, id="MemberCertificates"):
     """
 
     advice = "Copy the CA from a member that serves, and issue the host's certificates anew."
+    if_ignored = "the host cannot work with the others, and the repair may halt with one member fewer"
     collectors = (CERTIFICATES, CONFIG, STATUS)
 
     def applies(self, plan: Plan) -> bool:
@@ -119,6 +120,7 @@ class Reissuable(OnFiles, id=check_ids.REISSUABLE):
     """New certificates come from the cluster's own CAs."""
 
     advice = "List all control planes in `spec.nodes`, and first one that has the cluster's CAs with their keys."
+    guards = "a wrong CA could replace the cluster's own"
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan issues certificates anew."""

@@ -73,6 +73,7 @@ class FenceSafe(Surveyed, id="FenceSafe"):
     """
 
     advice = "List all hosts in `spec.nodes`, or type `runbook triage`."
+    guards = "the fence could stop the real cluster, or the only copy of its data"
     collectors = (CONFIG, STATUS)
 
     def applies(self, plan: Plan) -> bool:
@@ -190,6 +191,7 @@ class StaysFenced(Surveyed, id="StaysFenced"):
     """No restart and no renewal is meant to start a fenced host."""
 
     advice = "Write `replace` or `add` for that host, or restore the cluster."
+    guards = "a fenced host could serve its wrong data again"
     collectors = (CONFIG,)
 
     def applies(self, plan: Plan) -> bool:

@@ -34,6 +34,8 @@ class FormerManifests(Surveyed, id=check_ids.FORMER_MANIFESTS):
     """The former manifests fit the host, its data and its versions."""
 
     advice = "Correct the copy, or name another one."
+    if_ignored = "the pod does not work with the former manifest, and the repair halts or ends unverified"
+    guards = "etcd could start on the wrong data, or with a version or a setting that damages it"
     collectors = (CONFIG, CLUSTER_VIEW)
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:

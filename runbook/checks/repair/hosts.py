@@ -44,6 +44,8 @@ class RepairFiles(Check, id="RepairFiles"):
     """Each host under repair has its manifests, and its data or its certificates."""
 
     advice = "Put the files back, or choose the repair that the message names."
+    if_ignored = "a step fails on that host, and the repair may halt with one member fewer"
+    guards = "etcd could start an empty cluster, or delete data that an earlier run has kept"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """What the host lacks."""
@@ -126,6 +128,7 @@ class RepairSettings(Surveyed, id="RepairSettings"):
     """
 
     advice = "Correct the plan, or etcd's settings on the host."
+    guards = "the repair could move the wrong data, or start a cluster of its own on that host"
     collectors = (CONFIG, STATUS)
 
     def applies(self, plan: Plan) -> bool:
@@ -213,6 +216,7 @@ class Renewal(Surveyed, id="Renewal"):
     """The hosts can sign their certificates again, and their clocks are right."""
 
     advice = "Correct the clock, or have the owner of the CA issue the certificates."
+    if_ignored = "the signing fails, or the other hosts reject the dates of the new certificates"
     round = 1
     collectors = (CONFIG, MACHINE)
 
@@ -273,6 +277,7 @@ class RepairRoom(Surveyed, id="RepairRoom"):
     """The disks have room for the snapshot, a defragmentation, and a newcomer's copy of the database."""
 
     advice = "Free space on the host. Delete none of etcd's files."
+    if_ignored = "the repair fails, and a disk that fills up can stop a member that serves"
     collectors = (DISKS, STATUS)
 
     def applies(self, plan: Plan) -> bool:

@@ -45,6 +45,7 @@ class NewcomerFits(Surveyed, id="NewcomerFits"):
     """A newcomer's etcd is not older than the cluster's, and its quota holds the database."""
 
     advice = "Give etcd on that host the version and the quota of the other members."
+    if_ignored = "the member cannot join, or it raises NOSPACE and the whole cluster refuses writes"
     collectors = (CONFIG, STATUS)
 
     def applies(self, plan: Plan) -> bool:
@@ -78,6 +79,7 @@ class BlankHosts(Check, id="BlankHosts"):
     """A newcomer without kubeadm's files can get them from a serving member."""
 
     advice = "Install kubeadm on the host, or join it with `kubeadm join --control-plane`."
+    if_ignored = "the host gets no working control plane, and the repair may halt with one member fewer"
 
     def applies(self, plan: Plan) -> bool:
         """Only if a node joins kubeadm's stacked etcd."""

@@ -120,6 +120,7 @@ class NewerData(Surveyed, id=check_ids.NEWER_DATA):
     """
 
     advice = "Restore the cluster from that host's data, or move the data away if you do not want it."
+    guards = "the only copy of some writes could be replaced"
     collectors = (CONFIG, CLUSTER_VIEW)
     needs_download = True
     goes_stale = True

@@ -18,7 +18,7 @@ from runbook.hosts.commands import is_member
 from runbook.members import remote_database
 from runbook.members.remote_reader import Unreadable
 from runbook.model import check_ids, repair_order
-from runbook.model.check import Answers, Check, hosts_that_answered
+from runbook.model.check import UNVERIFIED_RESULT, Answers, Check, hosts_that_answered
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.repairs import CORRUPT
@@ -40,6 +40,7 @@ class Repaired(Surveyed, id=check_ids.REPAIRED):
     """
 
     advice = "Type `runbook triage`, which names what is left."
+    guards = UNVERIFIED_RESULT
     proves = "on {hosts}, {saw}"
     collectors = (STATUS,)
 
@@ -135,6 +136,7 @@ class AlarmsBefore(Surveyed, id=check_ids.ALARMS_BEFORE):
     """Etcd's alarms before the repair."""
 
     advice = "Nothing is needed. The verification compares the alarms with these."
+    if_ignored = "the verification may take an old alarm for a new one"
     always_recorded = skip_on_catch_up = True
     collectors = (STATUS,)
 
@@ -164,6 +166,7 @@ class NoNewAlarm(Surveyed, id="NoNewAlarm"):
     """No alarm of etcd has arisen during the run."""
 
     advice = "Type `runbook triage`, which names the cause, and writes the plan that clears the alarm."
+    guards = UNVERIFIED_RESULT
     collectors = (STATUS,)
 
     def __init__(self, *, is_last: bool = False) -> None:

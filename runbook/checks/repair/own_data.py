@@ -40,6 +40,7 @@ class OwnData(Check, id="OwnData"):
     """
 
     advice = "Type `runbook triage`, which finds the host with the copy, and replaces its member."
+    guards = "two hosts could vote as one member, which can lose acknowledged writes"
 
     def applies(self, plan: Plan) -> bool:
         """Only if the plan may start a member on its data, and has another one."""
@@ -109,6 +110,7 @@ class WholeLog(Surveyed, id="WholeLog"):
     """
 
     advice = "Type `runbook triage`, which states the loss, and offers a restore or a salvage."
+    guards = "etcd would drop the acknowledged writes behind the hole"
     collectors = (STATUS,)
     needs_download = True
 

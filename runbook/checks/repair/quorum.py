@@ -67,6 +67,7 @@ class Quorum(Surveyed, id=check_ids.QUORUM):
     """
 
     advice = "Change the plan as the message says, or type `runbook triage`."
+    guards = "the repair could cost the quorum, or spread the data of the wrong cluster"
     collectors = (CONFIG, CLUSTER_VIEW)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
@@ -223,6 +224,7 @@ class SameData(Surveyed, id="SameData"):
     """
 
     advice = "Type `runbook triage --deep`, which finds the member with the wrong data."
+    guards = "wrong data could be copied to another member, or the difference hidden for good"
     collectors = (CLUSTER_VIEW,)
 
     def applies(self, plan: Plan) -> bool:

@@ -44,6 +44,7 @@ class KubeletActive(Surveyed, id="KubeletActive"):
     """The kubelet is active on every host."""
 
     advice = "Start the kubelet."
+    if_ignored = "no static pod stops or starts on that host, and the run halts in its outage"
     collectors = (KUBELET_UNIT,)
 
     def concerns(self, plan: Plan, place: Node | Worker) -> bool:
@@ -74,6 +75,7 @@ class Runtime(Check, id=check_ids.RUNTIME):
     """The container runtime answers on every control-plane host."""
 
     advice = "Start the container runtime, or correct its endpoint in the kubelet's settings."
+    if_ignored = "the run cannot see the host's containers, and halts, possibly with the cluster down"
     after_upload = False
 
     def host_commands(self, target: Target) -> Sequence[Command]:
@@ -159,6 +161,7 @@ class OwnerExists(Check, id="OwnerExists"):
     """The data owner in the plan exists on every control-plane host."""
 
     advice = "Set `spec.restore.owner: keep`."
+    if_ignored = "the preparation fails, and is undone"
 
     def applies(self, plan: Plan) -> bool:
         """Not for ``keep``, the default: the new data gets the old data's owner."""

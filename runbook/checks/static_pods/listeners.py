@@ -132,6 +132,7 @@ class Listeners(Surveyed, id="Listeners"):
     """Only etcd and the API server use their ports."""
 
     advice = "Stop the other process on the port."
+    if_ignored = "the port stays taken, and the run halts after it has stopped services"
     collectors = (CONFIG,)
 
     def retry_seconds(self, plan: Plan) -> float:

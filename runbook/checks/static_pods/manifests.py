@@ -70,6 +70,8 @@ class Manifests(OnManifests, id="Manifests"):
     """The static pod manifests exist and are readable."""
 
     advice = "Put kubeadm's manifests back, or correct `spec.paths.manifests`."
+    if_ignored = "the run cannot stop or start that pod, and halts, possibly with the cluster down"
+    guards = "etcd could start with settings that nobody has read, and that destroy its data"
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Each must run its program: the steps move these files away and back."""
@@ -108,6 +110,7 @@ class OtherManifests(OnManifests, id="OtherManifests"):
     """No other manifest runs a part of the control plane."""
 
     advice = "Move the other manifest out of the directory."
+    guards = "the kubelet could start a pod from the copy while its data is being replaced"
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Check every file without a leading dot, even ``etcd.yaml.bak``, because the kubelet reads them all."""
@@ -145,6 +148,8 @@ class EtcdManifest(OnManifests, id="EtcdManifest"):
     """Each etcd.yaml matches the plan."""
 
     advice = "Correct the plan, or `etcd.yaml` on the host."
+    if_ignored = "the run cannot reach the restored etcd, and halts with the cluster down"
+    guards = "the run could replace the data of another member, or in a directory that etcd does not use"
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Report all differences at once: the steps use the plan's values, etcd those of its manifest."""
@@ -173,6 +178,8 @@ class EtcdFlags(OnManifests, id="EtcdFlags"):
     """Etcd's settings are clear, and none endangers the data."""
 
     advice = "Correct the setting in `etcd.yaml`, or in etcd's configuration file."
+    if_ignored = "etcd does not start, and the run halts with the cluster down"
+    guards = "etcd could start with a setting that destroys its data, or splits the cluster"
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Check flags, ETCD_… variables and the configuration file. A setting that cannot be read blocks."""
@@ -200,6 +207,8 @@ class PodNames(OnManifests, id="PodNames"):
     """The static pods have kubeadm's names, namespace and labels."""
 
     advice = "Use kubeadm's names in the manifest."
+    if_ignored = "the run does not find that pod, and halts with the cluster down or ends unverified"
+    guards = "the run could take a running etcd for stopped, and move its data"
 
     def concerns(self, plan: Plan, place: Node | Worker) -> bool:
         """The hosts whose pods are stopped."""

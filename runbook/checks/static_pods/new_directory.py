@@ -25,6 +25,7 @@ class HostPath(OnManifests, id="HostPath"):
     """One volume of etcd.yaml is the data directory (new-directory only)."""
 
     advice = "Use `strategy: swap`."
+    guards = "etcd could start on other data than the run has put in place"
 
     def applies(self, plan: Plan) -> bool:
         """Only if the manifest is edited."""
@@ -60,6 +61,7 @@ class OldDirectory(Check, id="OldDirectory"):
     """The whole data directory can be set aside (new-directory only)."""
 
     advice = "Move other files out of the data directory, or use `strategy: swap`."
+    guards = "files that are not etcd's would be moved with the old data, and removed with it"
 
     def applies(self, plan: Plan) -> bool:
         """Only if the directory is renamed."""

@@ -45,6 +45,8 @@ class UnitsUsable(OnUnits, id="Units"):
     """Each unit starts its service as its files say."""
 
     advice = "Correct `spec.etcd.unit` in the plan, or the unit on the host."
+    if_ignored = "the service does not start, and the run halts with the cluster down"
+    guards = "the run could stop the wrong process, and move the data under a running etcd"
     judges_accepted = False  # the run itself holds the unit by then
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
@@ -95,6 +97,8 @@ class EtcdUnit(OnUnits, id="EtcdUnit"):
     """Etcd's unit matches the plan, and does not endanger data."""
 
     advice = "Correct the plan, or the setting in the unit's files."
+    if_ignored = "etcd does not start or cannot be reached, and the run halts with the cluster down"
+    guards = "the run could replace the wrong data, or etcd could start with a setting that destroys it"
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """The steps use the plan's values, etcd those of its unit."""
@@ -125,6 +129,7 @@ class RepairUnit(Surveyed, id="RepairUnit"):
     """
 
     advice = "Correct the plan, or the unit's files on the host."
+    guards = "the repair could move the wrong data, or start a cluster of its own on that host"
     collectors = (CONFIG, STATUS)
 
     def applies(self, plan: Plan) -> bool:

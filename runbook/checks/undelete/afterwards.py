@@ -12,7 +12,7 @@ from runbook.base.untrusted import ParseError
 from runbook.checks.surveyed import examined
 from runbook.checks.undelete.beforehand import JOURNALLED, OLD_ONE, VOLUMES
 from runbook.model import check_ids
-from runbook.model.check import Answers, Check, hosts_that_answered
+from runbook.model.check import UNVERIFIED_RESULT, Answers, Check, hosts_that_answered
 from runbook.model.finding import NOT_BACK, Finding
 from runbook.model.plan import Plan
 from runbook.model.step import Command, RunInputs, Target
@@ -44,6 +44,7 @@ class Undeleted(Check, id=check_ids.UNDELETED):
     """
 
     advice = "Find out what has deleted or changed the object. `runbook snapshot extract` shows it as it was."
+    guards = UNVERIFIED_RESULT
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The items, and the new UIDs."""
@@ -95,6 +96,7 @@ class UndeletedWork(Check, id="UndeletedWork"):
     """
 
     advice = "See the events in the namespace. Then check again with `runbook resume`."
+    guards = UNVERIFIED_RESULT
 
     def retry_seconds(self, plan: Plan) -> float:
         """Pods may have to pull their images."""

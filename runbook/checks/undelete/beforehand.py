@@ -65,6 +65,7 @@ class Undeletable(Check, id=check_ids.UNDELETABLE):
 
     needs_download = True
     advice = "Read each warning before you answer. docs/repairs.md explains them."
+    guards = "objects could be created without knowing what the cluster has in their place"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The objects that exist, the versions that are served, and the scripts' programs."""

@@ -13,7 +13,7 @@ from runbook.cluster import member_view
 from runbook.cluster.clients import HASHES, etcdctl, hashing
 from runbook.cluster.member_view import total
 from runbook.hosts.commands import is_member, read_only_script, ssh_command
-from runbook.model.check import Answers, Check, hosts_that_answered
+from runbook.model.check import UNVERIFIED_RESULT, Answers, Check, hosts_that_answered
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.services import ETCD
@@ -25,6 +25,7 @@ class EtcdHealthy(Check, id="EtcdHealthy"):
     """All members have the same data and no alarm."""
 
     advice = "Check etcd's log on the host."
+    guards = UNVERIFIED_RESULT
     proves = "etcd is healthy"
 
     def retry_seconds(self, plan: Plan) -> float:

@@ -27,7 +27,7 @@ from runbook.hosts.commands import (
     ssh_command,
 )
 from runbook.model import repair_order
-from runbook.model.check import Answers, Check, hosts_that_answered
+from runbook.model.check import UNVERIFIED_RESULT, Answers, Check, hosts_that_answered
 from runbook.model.finding import ADVICE_FOR_LATER, Finding, Severity
 from runbook.model.network_address import host_and_port, parse_ip_address
 from runbook.model.plan import Node, Plan
@@ -78,6 +78,7 @@ class NodesReady(OnCluster, id="NodesReady"):
     """
 
     advice = "Check the kubelet's log on the node."
+    guards = UNVERIFIED_RESULT
     proves = "{saw}"
 
     def applies(self, plan: Plan) -> bool:
@@ -195,6 +196,7 @@ class Pods(OnCluster, id="Pods"):
     """
 
     advice = "Check the containers on the host."
+    guards = UNVERIFIED_RESULT
     proves = "control-plane pods are ready"
 
     def applies(self, plan: Plan) -> bool:
@@ -368,6 +370,7 @@ class Secrets(_Objects, id="Secrets"):
     """Every API server can read the Secrets in the plan."""
 
     advice = "Check the encryption configuration of the API server on the host."
+    guards = UNVERIFIED_RESULT
     proves = "the plan's Secrets can be read"
 
     def named(self, plan: Plan) -> Mapping[str, str]:
@@ -383,6 +386,7 @@ class Rbac(_Objects, id="Rbac"):
     """Every API server can read the roles and bindings in the plan."""
 
     advice = "Check that the snapshot contains the object."
+    guards = UNVERIFIED_RESULT
     proves = "the expected RBAC roles exist"
 
     def named(self, plan: Plan) -> Mapping[str, str]:
@@ -404,6 +408,7 @@ class OwnChecks(OnCluster, id="OwnChecks"):
     """The plan's own checks pass."""
 
     advice = "Run the check manually; it is in `spec.verify.checks` of the plan."
+    guards = UNVERIFIED_RESULT
     proves = "passed: {saw}"
 
     def applies(self, plan: Plan) -> bool:
@@ -446,6 +451,7 @@ class HeldBack(OnCluster, id="HeldBack"):
     """No local check is waiting for approval."""
 
     advice = "Read the check, then approve it with the command in the message."
+    guards = UNVERIFIED_RESULT
 
     def applies(self, plan: Plan) -> bool:
         """Only after an adoption that brought in local checks."""
