@@ -109,7 +109,7 @@ def _choose(first: Host, others: Sequence[Host]) -> Task:
     )
     note = (
         f"Choose a SNAPSHOT. {where} Give copies of it and of {server.path('token')} to "
-        "`runbook snapshot verify FILE --token-file TOKEN`: the restore checks them only after it has moved the data."
+        "`runbook snapshot verify FILE --token-file TOKEN`. The restore checks them only after it has moved the data."
     )
     return _each(note, having, lambda s: ("ls", "-lt", s.snapshots))
 

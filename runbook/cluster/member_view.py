@@ -21,17 +21,22 @@ Judge = Callable[[Target, Result], str | Reason]
 
 
 def total(judge: Judge, target: Target) -> Callable[[Result], str | Reason]:
-    """Return the judge for this host; it never raises."""
+    """Return the judge for an etcd that must answer on this host. A refused login is final. It never raises."""
 
     def judged(result: Result) -> str | Reason:
         if etcd.DENIED.search(result.err):
             return Reason(NOT_DONE, _denied(target), final=True)
-        try:
-            return judge(target, result)
-        except untrusted.ParseError as error:
-            return f"{error} ({result.tail(1)})" if result.tail(1) else str(error)
+        return judge_without_raising(judge, target, result)
 
     return judged
+
+
+def judge_without_raising(judge: Judge, target: Target, result: Result) -> str | Reason:
+    """Return the judge's verdict, or why the answer cannot be parsed."""
+    try:
+        return judge(target, result)
+    except untrusted.ParseError as error:
+        return f"{error} ({result.tail(1)})" if result.tail(1) else str(error)
 
 
 def _denied(target: Target) -> str:
@@ -40,7 +45,7 @@ def _denied(target: Target) -> str:
     return (
         "etcd has authentication enabled, and does not take the plan's certificate for a user with the role root. "
         "Turn authentication off, resume, and afterwards turn it on again, with enable in place of disable. "
-        f"Type this on {first.name}; it asks for the password: "
+        f"The command asks for root's password. Type it on {first.name}: "
         f"{etcdctl_by_hand(first, '--user=root', 'auth', 'disable')}"
     )
 

@@ -121,6 +121,8 @@ def probe_bump_is_enough(target: Target) -> Probe:
     that. If it answered then and is silent now, it may have written until now. The restored revision must then exceed
     the earlier one by a margin, and the step notes that the last revision is unknown (``leader_last``). A host that
     catches up later is not asked: the others already serve the restored data.
+
+    An etcd that refuses the plan's certificate counts as silent, because the restore may be the cure for that.
     """
     if target.inputs.joining:
         return EMPTY_PROBE
@@ -152,4 +154,5 @@ def probe_bump_is_enough(target: Target) -> Probe:
     status_command = etcdctl(target, "endpoint", "status", "-w", "json", timeout=5)
     args = (target.generation_dir, str(client_port(target)), *status_command.unmasked_argv())
     command = script(scripts.LAST_REVISION, *args, timeout=15, changes=False)
-    return probe("the restored revision is above the running etcd's last one", command, total(judge, target), slow=True)
+    claim = "the restored revision is above the running etcd's last one"
+    return probe(claim, command, lambda result: member_view.judge_without_raising(judge, target, result), slow=True)

@@ -413,35 +413,54 @@ def test_what_only_looks_like_them_stays(text: str) -> None:
 # The program's own words.
 
 
-def own_texts() -> Iterator[tuple[str, str]]:
-    """Every text of one line in the source, and where it stands; what is filled in is a name, a path or a number."""
-    root = Path(redaction.__file__).parents[2]
-    for file in sorted(root.rglob("*.py")):
-        if file.is_relative_to(root / "base/redaction") or file.is_relative_to(root / "lab"):
-            continue
-        tree = ast.parse(file.read_text())
-        inner = {id(v) for n in ast.walk(tree) if isinstance(n, ast.JoinedStr) for v in n.values}
-        for node in ast.walk(tree):
-            where = f"{file.relative_to(root)}:{getattr(node, 'lineno', 0)}"
-            if isinstance(node, ast.JoinedStr):
-                for filled in ("m1", "/var/lib/etcd", "3"):
-                    parts = (v.value if isinstance(v, ast.Constant) else filled for v in node.values)
-                    yield where, "".join(map(str, parts))
-            elif isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in inner:
-                yield where, node.value
+def texts_in(file: Path) -> Iterator[str]:
+    """Yield a script's messages, or a module's texts without its docstrings. A path stands for what is filled in."""
+    if file.suffix == ".sh":
+        yield from re.findall(r"""\b(?:echo|printf) ("[^"]*"|'[^']*')""", file.read_text())
+        return
+    left_out = set()
+    for node in ast.walk(ast.parse(file.read_text())):
+        if isinstance(node, ast.Expr):
+            left_out.add(node.value)
+        elif isinstance(node, ast.JoinedStr):
+            left_out.update(node.values)
+            yield "".join(str(part.value) if isinstance(part, ast.Constant) else "/usr/bin/m1" for part in node.values)
+        elif isinstance(node, ast.Constant) and isinstance(node.value, str) and node not in left_out:
+            yield node.value
+            if node.value.endswith(" "):
+                yield f"{node.value}/usr/bin/m1"
 
 
-@pytest.mark.long
 @pytest.mark.slow
 def test_own_words_are_never_masked() -> None:
     """Advice that is masked is no advice. Of a text that fails here: word it otherwise, or add it to ``OWN``."""
-    texts = [(where, text) for where, text in own_texts() if "\n" not in text.strip()]
-    assert len(texts) > 5000
-    lost = [(where, redact(text)) for where, text in texts if redact(text) != text]
-    with_a_token = "view/status_page/access.py"  # the URL of the page, which is a credential
-    assert [where for where, _ in lost if where.startswith(with_a_token)], "a token in a URL is masked"
-    others = [(where.partition(":")[0], text) for where, text in lost if not where.startswith(with_a_token)]
-    assert others == [("discovery/kubeconfig.py", "Bearer •••")], "that is a request's header, and no advice"
+    root = Path(redaction.__file__).parents[2]
+    modules_by_text = {}
+    for file in (*root.rglob("*.py"), *root.rglob("*.sh")):
+        module = str(file.relative_to(root))
+        if not module.startswith(("base/redaction/", "lab/")):
+            modules_by_text |= dict.fromkeys(texts_in(file), module)
+    assert len(modules_by_text) > 5000
+    masked_texts = {(module, redact(text)) for text, module in modules_by_text.items() if is_masked(text)}
+    credentials = {
+        ("discovery/kubeconfig.py", f"Basic {MASK}"),
+        ("discovery/kubeconfig.py", f"Bearer {MASK}"),
+        ("view/status_page/access.py", f"http/usr/bin/m1:///usr/bin/m1/?token={MASK}"),
+    }
+    assert masked_texts == credentials
+
+
+def is_masked(text: str) -> bool:
+    return redact(text).count(MASK) > text.count(MASK)
+
+
+@pytest.mark.slow
+def test_recorded_advice_is_never_masked() -> None:
+    """The golden files have the sentences as they are put together, with their commands."""
+    files = list(Path(__file__).parents[1].rglob("golden/*.txt"))
+    assert len(files) > 20
+    lines = {line for file in files for line in file.read_text().splitlines() if not line.startswith("=== ")}
+    assert list(filter(is_masked, lines)) == []
 
 
 def test_the_phrases_that_are_kept_are_in_use_and_hide_no_secret() -> None:

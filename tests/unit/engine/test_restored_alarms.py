@@ -3,6 +3,7 @@
 import pytest
 
 from runbook.cluster import member_view
+from runbook.cluster.clients import etcdctl_by_hand
 from runbook.model.reason import RESTORED_ALARM
 from runbook.model.step import Result, RunInputs, Target
 from tests.fake.sessions import Life, plan
@@ -61,4 +62,4 @@ def test_a_refused_login_is_final_and_has_a_whole_command(error):
     assert reason.final
     assert f"--endpoints={target.node.client_urls[0]} " in reason.text
     assert f"--key={target.node.paths.etcd_key} " in reason.text
-    assert reason.text.endswith("--user=root auth disable")
+    assert reason.text.endswith(etcdctl_by_hand(target, "--user=root", "auth", "disable"))

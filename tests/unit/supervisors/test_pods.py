@@ -135,6 +135,9 @@ BUMP = PLAN.cluster.bump_revision
         # One that died since: what was known of it is a lower bound.
         (Result(4, FIGURES + status(99 + BUMP - MAX_UNSEEN_REVISIONS)), ""),
         (Result(4, FIGURES + status(100 + BUMP - MAX_UNSEEN_REVISIONS)), str(100 + BUMP - MAX_UNSEEN_REVISIONS)),
+        # One whose authentication refuses the certificate is as good as silent.
+        (Result(4, FIGURES, "Error: etcdserver: permission denied"), ""),
+        (Result(4, FIGURES + status(100 + BUMP), "Error: etcdserver: user name is empty"), str(100 + BUMP)),
         (Result(1, "", "cat: snapshot.json: No such file"), "No such file"),
         (Result(0, "", ""), "JSON"),
     ],
