@@ -3,76 +3,16 @@
 from __future__ import annotations
 
 import os
-import re
-import shlex
 from collections.abc import Iterator
 from pathlib import Path
-from typing import NamedTuple
 
+from runbook.checks.shell_text import scripts_in
 from runbook.checks.surveyed import looked
 from runbook.model.check import Answers, Check
 from runbook.model.finding import Finding, Severity
 from runbook.model.own_step import LOCAL
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.step import RunInputs
-
-_INTERPRETER = re.compile(r"(ba|da|z|k)?sh|python[\d.]*|perl|ruby|node|source|\.")
-_INLINE = re.compile(r"-[a-z]*[cms]|-")
-"""After such an option, an interpreter reads no script from a file."""
-_BEFORE_A_PROGRAM = re.compile(
-    r"\w+=.*|-.*|[\d.]+[smh]?|env|exec|sudo|time|timeout|nice|if|then|else|do|while|until|!|\{"
-)
-_LITERAL = re.compile(r"[\w./~+@ -]+")
-_SEPARATORS = ";&|()\n"
-
-
-class Script(NamedTuple):
-    """A file that a shell text runs. It need not be executable if an interpreter reads it."""
-
-    path: str
-    is_interpreted: bool
-
-
-def scripts_in(text: str) -> Iterator[Script]:
-    """Yield the scripts that a shell text plainly runs. What only a shell can work out is passed over."""
-    for words in _commands(text):
-        while words and _BEFORE_A_PROGRAM.fullmatch(words[0]):
-            del words[0]
-        if not words:
-            continue
-        program, *arguments = words
-        if program in ("cd", "pushd"):
-            return
-        if "/" in program and _LITERAL.fullmatch(program):
-            yield Script(program, is_interpreted=False)
-        if _INTERPRETER.fullmatch(program.rpartition("/")[2]):
-            yield from _interpreted(arguments)
-
-
-def _interpreted(arguments: list[str]) -> Iterator[Script]:
-    for word in arguments:
-        if _INLINE.fullmatch(word) or not _LITERAL.fullmatch(word):
-            return
-        if not word.startswith("-") and word != "pipefail":
-            yield Script(word, is_interpreted=True)
-            return
-
-
-def _commands(text: str) -> list[list[str]]:
-    before_documents = text.replace("\\\n", "").partition("<<")[0]
-    lexer = shlex.shlex(before_documents.replace("\n", "\n\n"), posix=True, punctuation_chars=_SEPARATORS)
-    lexer.whitespace = " \t"  # the line breaks are doubled, because a comment swallows one
-    lexer.whitespace_split = True
-    commands: list[list[str]] = [[]]
-    try:
-        for word in lexer:
-            if word and not word.strip(_SEPARATORS):
-                commands.append([])
-            else:
-                commands[-1].append(word)
-    except ValueError:  # a quote is not closed
-        return []
-    return commands
 
 
 def directory_of_check(plan: Plan, text: str) -> Path:

@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from runbook.checks.local_scripts import LocalScripts, scripts_in
+from runbook.checks.local_scripts import LocalScripts
 from runbook.checks.runner import run_here
+from runbook.checks.shell_text import scripts_in
 from runbook.checks.verify.workloads import OwnChecks
 from runbook.model.own_step import OwnStep
 from runbook.model.plan import OwnCheck, RestorePlan, Snapshot, Verify
