@@ -13,6 +13,7 @@ from typing import Any, BinaryIO
 import click
 
 from runbook.model.durations import parse_age
+from runbook.model.own_step import STEP_POINTS
 from runbook.model.times import TIME_EXAMPLES, NotATime, parse_time
 
 ENDPOINT = click.option(
@@ -76,7 +77,7 @@ SNAPSHOT = click.option(
     help="Restore this file or URL instead of spec.snapshot.from. A path begins at the current directory.",
 )
 PLAN = click.argument("plan", type=click.Path(path_type=Path))
-RUN = click.argument("run", required=False, shell_complete=_complete_run_or_node)
+RUN = click.argument("run", required=False, metavar="[RUN|PLAN]", shell_complete=_complete_run_or_node)
 YES = click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 WITHOUT = click.option(
     "--without",
@@ -84,6 +85,13 @@ WITHOUT = click.option(
     metavar="NODE",
     shell_complete=_complete_run_or_node,
     help="Continue without an unreachable node (minority only; repeatable).",
+)
+PAUSE_AT = click.option(
+    "--pause-at",
+    multiple=True,
+    type=click.Choice(STEP_POINTS),
+    metavar="POINT",
+    help="Halt at before-outage, before-controllers or after-verify, until you resume. Repeatable.",
 )
 SKIP_STEP = click.option(
     "--skip-step", "skip", multiple=True, metavar="NAME", help="Leave out this step of spec.steps. Repeatable."

@@ -10,10 +10,10 @@ import click
 from runbook.base import process
 from runbook.cli.confirm import build_confirmer
 from runbook.cli.log_options import with_log_options
-from runbook.cli.options import ACCEPT_MANIFEST, APPROVE_LOCAL, OUTPUT, RUN, SKIP_STEP, WITHOUT, YES
+from runbook.cli.options import ACCEPT_MANIFEST, APPROVE_LOCAL, OUTPUT, PAUSE_AT, RUN, SKIP_STEP, WITHOUT, YES
 from runbook.cli.output import listener_for, show_run_result
 from runbook.guidance import run_selection
-from runbook.model.command_lines import repeat_command
+from runbook.model.command_lines import repeat_command, step_arguments
 from runbook.operate import resume as use_case
 from runbook.operate.consent.prompt import Consent
 
@@ -27,6 +27,7 @@ from runbook.operate.consent.prompt import Consent
     help="A plan with other connection, timeout, verify or notify settings, or corrected steps.",
 )
 @APPROVE_LOCAL
+@PAUSE_AT
 @SKIP_STEP
 @WITHOUT
 @ACCEPT_MANIFEST
@@ -37,6 +38,7 @@ def resume(
     run: str | None,
     plan_file: Path | None,
     approve_local: str,
+    pause_at: tuple[str, ...],
     skip: tuple[str, ...],
     without: tuple[str, ...],
     accepting: tuple[str, ...],
@@ -50,11 +52,13 @@ def resume(
     """
     process.outlive_terminal()
     selected_run = run_selection.select_run(run, "resume")
+    if not plan_file and (named_plan := run_selection.load_named_plan(run)):
+        use_case.warn_of_unused_edits(selected_run, named_plan)
     ask_to_confirm = (
         None
         if yes or not sys.stdin.isatty()
-        else build_confirmer(False, repeat_command("resume", selected_run.id, without))
+        else build_confirmer(False, repeat_command("resume", selected_run.id, without, *step_arguments(pause_at, skip)))
     )
-    options = use_case.ResumeOptions(plan_file, without, accepting, approve_local, skip)
+    options = use_case.ResumeOptions(plan_file, without, accepting, approve_local, skip, pause_at)
     outcome = use_case.resume(selected_run, options, listener_for(output), Consent(ask_to_confirm, yes))
     show_run_result(outcome, output)

@@ -13,10 +13,9 @@ from runbook.base.process import interrupt_on_signals
 from runbook.base.text import visible
 from runbook.cli.confirm import build_confirmer
 from runbook.cli.log_options import with_log_options
-from runbook.cli.options import OUTPUT, PLAN, SKIP_STEP, SNAPSHOT, WITHOUT, YES
+from runbook.cli.options import OUTPUT, PAUSE_AT, PLAN, SKIP_STEP, SNAPSHOT, WITHOUT, YES
 from runbook.cli.output import listener_for, show_nothing_to_do, show_run_result
 from runbook.cli.preview import show_preview
-from runbook.model.own_step import STEP_POINTS
 from runbook.operate.outcome import NoRunNeeded
 from runbook.operate.own_steps.step_options import NO_OPTIONS, StepOptions
 from runbook.operate.planning import approval
@@ -34,13 +33,7 @@ from runbook.view.preview.own_steps import announcement
 @WITHOUT
 @click.option("--approve", metavar="DIGEST", help="Run only if this is the digest that `preview` printed.")
 @click.option("--dry-run", is_flag=True, help="Change nothing: the same as `runbook preview --check`.")
-@click.option(
-    "--pause-at",
-    multiple=True,
-    type=click.Choice(STEP_POINTS),
-    metavar="POINT",
-    help="Halt at before-outage, before-controllers or after-verify, until you resume. Repeatable.",
-)
+@PAUSE_AT
 @SKIP_STEP
 @OUTPUT
 @with_log_options

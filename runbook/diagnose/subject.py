@@ -11,6 +11,7 @@ from runbook.base.errors import RunbookError
 from runbook.base.files import decoded
 from runbook.base.text import listed
 from runbook.guidance import approved_plan, run_selection
+from runbook.guidance.plan_handle import is_plan_file, plan_name_in
 from runbook.model.plan import Node, Plan, RunsAs, Worker
 from runbook.model.services import API_SERVER, ETCD, STATIC_POD, SYSTEMD
 from runbook.model.step import RunInputs
@@ -64,14 +65,9 @@ class Piece:
     """Its values are masked already. Masking the whole text might break its syntax."""
 
 
-def is_plan(what: str) -> bool:
-    """Whether the argument is a plan: an existing file, or a name like one. Everything else is a run."""
-    return what.endswith((".yaml", ".yml")) or os.path.isfile(what)
-
-
 def find(what: str | None) -> Subject:
     """Find the named plan or run, or choose a run. Raises UsageError, or PlanErrors for an invalid plan."""
-    return _of_plan(Path(what)) if what and is_plan(what) else _of_run(run_selection.select_run(what, "diagnose"))
+    return _of_plan(Path(what)) if what and is_plan_file(what) else _of_run(run_selection.select_run(what, "diagnose"))
 
 
 def of_hosts(facts: Facts, silent: Mapping[str, str]) -> Subject:
@@ -131,7 +127,7 @@ def _of_run(run: runs.Run) -> Subject:
 def _name(run: runs.Run, history: RunHistory | None) -> str:
     """Return the name of a run's plan; the run's id begins with it."""
     name = history.header.get("plan") if history and history.header else None
-    return name if isinstance(name, str) and name else run.id.rsplit("-", 2)[0]
+    return name if isinstance(name, str) and name else plan_name_in(run.id)
 
 
 def pieces(subject: Subject) -> Iterator[Piece]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import os
 import shlex
 from collections.abc import Mapping
 from dataclasses import replace
@@ -101,7 +102,7 @@ def _require_settings_unchanged(run: runs.Run, history: RunHistory) -> None:
         next=(
             NextStep(
                 f"cp {shlex.quote(str(run.plan_path))} settings.yaml",
-                "creates settings.yaml; write your settings into that file",
+                "creates settings.yaml; write your settings into it, and read its local commands",
             ),
             f"runbook resume {run.id} --plan settings.yaml",
         ),
@@ -132,6 +133,11 @@ def _require_header_field(run: runs.Run, header: Mapping[str, object], key: str)
 def _with_settings(plan: Plan, settings_plan: Plan) -> Plan:
     """Return the newer plan with the approved text, which the hosts have. Raises UsageError if pinned fields differ."""
     changed_fields = planfile.pinned_differences(plan, settings_plan)
+    if changed_fields and settings_plan.directory != plan.directory:
+        # In another checkout, a relative path is unchanged if it is written as before.
+        moved_plan, _ = planfile.read(plan.text, plan.file, base=settings_plan.directory)
+        rewritten_fields = planfile.pinned_differences(moved_plan, settings_plan)
+        changed_fields = [field for field in changed_fields if field in rewritten_fields]
     if changed_fields:
         raise UsageError(
             f"{settings_plan.file}: these fields cannot change during a run: {', '.join(changed_fields)}",
@@ -145,14 +151,24 @@ def _with_settings(plan: Plan, settings_plan: Plan) -> Plan:
                 ),
             ),
         )
-    return replace(settings_plan, text=plan.text)
+    return replace(_with_approved_files(plan, settings_plan), text=plan.text)
+
+
+def _with_approved_files(plan: Plan, settings_plan: Plan) -> Plan:
+    """Keep the snapshot and the tools that were approved, if this machine has them. Else they are beside the file."""
+    if plan.tools.upload and os.path.exists(plan.tools.upload):
+        settings_plan = replace(settings_plan, tools=plan.tools)
+    if isinstance(plan, RestorePlan) and isinstance(settings_plan, RestorePlan):
+        approved_path = (plan.snapshot.literal or plan.snapshot).path
+        new_path = (settings_plan.snapshot.literal or settings_plan.snapshot).path
+        if new_path != approved_path and os.path.exists(approved_path):
+            snapshot = replace(plan.snapshot, identity_file=settings_plan.snapshot.identity_file)
+            return replace(settings_plan, snapshot=snapshot)
+    return settings_plan
 
 
 def apply_settings_file(plan: Plan, file: Path, history: RunHistory) -> Plan:
-    """For ``resume --plan``: return the plan with the file's settings. Raises UsageError if pinned fields differ.
-
-    Local checks from an adopted plan stay held back if the file has the same ones: it may be a copy.
-    """
+    """For ``resume --plan``: return the plan with the file's settings. Raises UsageError if pinned fields differ."""
     file_plan = with_grown_bump(_load_settings_file(file, plan, history), history)
     settings_plan = _with_journalled_source(_with_settings(plan, file_plan), history)
     if local_checks.digest_still_unapproved(settings_plan, history):
@@ -168,10 +184,12 @@ def _load_settings_file(file: Path, plan: Plan, history: RunHistory) -> Plan:
     return planfile.load_with_warnings(file, base=file.parent, snapshot=source)[0]
 
 
-def save_settings(run: runs.Run, file: Path, journal: Journal, plan: Plan, history: RunHistory) -> None:
+def save_settings(
+    run: runs.Run, file: Path, journal: Journal, plan: Plan, history: RunHistory, *, is_step_directory: bool = True
+) -> None:
     """Save a copy of the file with the run, atomically; journal its SHA-256 and the base of its relative paths.
 
-    ``plan`` is the parsed file.
+    ``plan`` is the parsed file. ``is_step_directory``: local steps start beside it from now on.
     """
     text = file.read_bytes()
     if plan.snapshot_option:
@@ -181,4 +199,6 @@ def save_settings(run: runs.Run, file: Path, journal: Journal, plan: Plan, histo
     sha256 = hashlib.sha256(text).hexdigest()
     withheld = local_checks.digest_still_unapproved(plan, history)
     fields = {"file": str(absolute), "base": str(absolute.parent), "sha256": sha256, "withheld": withheld}
-    journal.append(Event.SETTINGS, fields)
+    if history.unapproved_digest and local_checks.vouches_for(plan, history.unapproved_digest):
+        local_checks.record_approval(journal, history.unapproved_digest)
+    journal.append(Event.SETTINGS, {**fields, "is_step_directory": is_step_directory})

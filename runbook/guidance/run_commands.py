@@ -13,7 +13,7 @@ from runbook.cluster import admission
 from runbook.cluster.admission import UNTIL
 from runbook.guidance import fresh_hosts, host_facts, own_steps, repairs
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
-from runbook.guidance.lost_plan import plan_arguments, quoted_plan_path
+from runbook.guidance.lost_plan import plan_arguments
 from runbook.model import check_ids
 from runbook.model.generation import OLD_DATA, RESTORED_DATA
 from runbook.model.plan import Paths
@@ -22,6 +22,7 @@ from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus
 from runbook.model.states import StepState
 from runbook.model.step import Effect
 from runbook.runs import first_release
+from runbook.runs.local_checks import local_plan_files
 from runbook.runs.run_history import RunHistory
 
 
@@ -284,7 +285,8 @@ def advice_without_hosts(
 
 
 def _resume_with_plan_command(history: RunHistory, run_id: str, note: str) -> NextStep:
-    file = "FILE" if quoted_plan_path(history) == "PLAN" else quoted_plan_path(history)
+    files = local_plan_files(history)
+    file = shlex.quote(files[-1]) if files else "FILE"
     return NextStep(f"runbook resume {run_id} --plan {file}", note)
 
 

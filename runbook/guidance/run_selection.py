@@ -1,22 +1,27 @@
-"""Select the run for a command: by ID, by an unambiguous prefix, or the only one that fits the command."""
+"""Select the run for a command: by ID, by an unambiguous prefix, by its plan, or the only one that fits."""
 
 from __future__ import annotations
 
+import os
 import re
 import shlex
 import sys
 from collections.abc import Sequence
+from pathlib import Path
 from typing import NamedTuple
 
 from runbook.base import invocation
 from runbook.base.errors import NextStep, RunbookError, UsageError
-from runbook.base.state_directory import usual_state_path
+from runbook.base.state_directory import state_path, usual_state_path
 from runbook.base.text import columns, stamp, visible
-from runbook.guidance import run_commands
+from runbook.guidance import plan_handle, run_commands
+from runbook.guidance.approved_plan import try_load_plan
+from runbook.model.plan import Plan
 from runbook.model.run_status import RunStatus
 from runbook.procedures.replay import replay_run
 from runbook.runs import directory as runs
 from runbook.runs.directory import Run
+from runbook.runs.local_checks import local_plan_files
 from runbook.runs.run_history import RunHistory
 
 ENDED_STATES = (RunStatus.COMPLETE, RunStatus.ROLLED_BACK)
@@ -81,6 +86,8 @@ def select_run(name: str | None, verb: str) -> Run:
     only unfinished one. For ``status`` and ``serve`` it is the newest unfinished run, else the newest open one, else
     the newest of all: asking for the status is never a mistake. For ``report`` it is the newest run with an outage.
     """
+    if plan := load_named_plan(name):
+        return _select_by_plan(plan, verb)
     if name is not None:
         return _select_by_name(name, verb)
     all_runs = _drop_invalid_runs(list_local_runs())
@@ -132,6 +139,79 @@ def count_if_all_closed() -> int:
     """The number of known runs if all are closed; 0 if one is open or none is known."""
     all_runs = list_local_runs()
     return len(all_runs) if all(local_run.is_closed for local_run in all_runs) else 0
+
+
+def load_named_plan(name: str | None) -> Plan | None:
+    """Return the plan whose file stands in the place of RUN; None if the argument is a run's. Raises PlanErrors."""
+    if not name or not plan_handle.is_plan_file(name):
+        return None
+    if any(run.id.startswith(name) for run in _list_run_directories()):
+        return None
+    return plan_handle.load_handle(Path(name))
+
+
+def _list_run_directories() -> list[Run]:
+    """Unlike ``all_runs``, this creates no directory: a look at a colleague's run leaves nothing here."""
+    return runs.all_runs() if os.path.exists(state_path() / "runs") else []
+
+
+def list_runs_of_plan(plan: Plan) -> list[LocalRun]:
+    """The plan's runs on this machine, newest first. Refused runs do not count."""
+    namesakes = [run for run in _list_run_directories() if plan_handle.plan_name_in(run.id) == plan.name]
+    local_runs = _drop_invalid_runs([_load_local_run(run) for run in namesakes])
+    return [local_run for local_run in local_runs if _counts_for_plan(local_run, plan)]
+
+
+def _counts_for_plan(local_run: LocalRun, plan: Plan) -> bool:
+    """A run with damaged files counts, so that the responder hears of the damage."""
+    history = local_run.history
+    if history is None:
+        return True
+    if history.was_refused or not history.header:
+        return False
+    run_plan = try_load_plan(local_run.run, history)
+    if run_plan is None:
+        return True
+    is_same_file = os.path.realpath(plan.file) in map(os.path.realpath, local_plan_files(history))
+    return plan_handle.is_same_operation(plan, run_plan) and (is_same_file or plan_handle.shares_a_host(plan, run_plan))
+
+
+def pick_open_run(plan: Plan, plan_runs: Sequence[LocalRun], verb: str) -> Run | None:
+    """Return the plan's one open run, if it has any. Raises UsageError if it has several."""
+    open_runs = [local_run for local_run in plan_runs if not local_run.is_closed]
+    if len(open_runs) > 1:
+        raise _ambiguous_run_error(f"{plan.file} has more than one open run; name one of these", open_runs, verb)
+    return open_runs[0].run if open_runs else None
+
+
+def _select_by_plan(plan: Plan, verb: str) -> Run:
+    plan_runs = list_runs_of_plan(plan)
+    if open_run := pick_open_run(plan, plan_runs, verb):
+        return open_run
+    if plan_runs and _has_work_after_closing(plan_runs[0], verb):
+        return plan_runs[0].run
+    file = shlex.quote(str(plan.file))
+    raise UsageError(
+        f"{plan.file} has no open run on this machine",
+        reference="no-run-known",
+        true="nothing was changed",
+        means=_PER_USER_NOTE,
+        next=(
+            NextStep(f"runbook status {file}", "asks the hosts for a run, and changes nothing"),
+            NextStep(f"runbook adopt {file}", "takes over a run that was started on another machine"),
+            NextStep("runbook runs", "lists the runs on this machine"),
+        ),
+    )
+
+
+def _has_work_after_closing(closed_run: LocalRun, verb: str) -> bool:
+    """A closed run still has a report, and perhaps an undo to try again, or files on a host that was away."""
+    history = closed_run.history
+    if history and verb == "rollback":
+        return any(record.undo_failures for record in history.own_steps.values())
+    if history and verb == "finish":
+        return bool(history.closed_without)
+    return verb == "report"
 
 
 def _select_by_name(name: str, verb: str) -> Run:
@@ -211,6 +291,7 @@ def _no_run_error(verb: str) -> UsageError:
         means=_PER_USER_NOTE,
         next=(
             *diagnose_advice,
+            NextStep("runbook status PLAN", "asks the plan's hosts for a run, and changes nothing"),
             NextStep("runbook adopt --host [user@]HOST", "takes over a run that was started on another machine"),
             NextStep("runbook run PLAN", "starts a new run"),
         ),

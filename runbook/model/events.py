@@ -32,6 +32,7 @@ class Event(StrEnum):
     LOSS = "loss"
     LOST = "lost"
     MANIFEST = "manifest"
+    PAUSES_ADDED = "pauses"
     PRESENT = "present"
     OUTCOME_CHECKED = "proven"
     RUN = "run"

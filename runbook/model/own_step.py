@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from typing import Any, Literal
 
 BEFORE_OUTAGE = "before-outage"
@@ -88,6 +88,13 @@ def parse_listed_steps(header: Mapping[str, Any]) -> tuple[ListedStep, ...]:
         ListedStep(step["id"], step["name"], step["at"], bool(step.get("is_pause")))
         for step in header.get(OWN_STEPS, ())
     )
+
+
+def header_with_pauses(header: Mapping[str, Any], points: Collection[str]) -> dict[str, Any]:
+    """Return a journal's first line as it would be had the run also begun with a pause at each of these points."""
+    steps = dict.fromkeys((*list_own_steps((), points), *parse_listed_steps(header)))
+    ordered_steps = sorted(steps, key=lambda step: STEP_POINTS.index(step.at))
+    return {**header, OWN_STEPS: [asdict(step) for step in ordered_steps]}
 
 
 def is_step_listing(value: object) -> bool:

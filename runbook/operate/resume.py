@@ -5,10 +5,12 @@ from __future__ import annotations
 import shlex
 import sys
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
+from runbook.base import terminal
 from runbook.base.errors import RunbookError
+from runbook.base.text import listed
 from runbook.guidance import preconditions
 from runbook.guidance.approved_plan import apply_settings_file, load_plan_and_inputs, save_settings, try_load_plan
 from runbook.model.command_lines import repeat_command, step_arguments
@@ -21,12 +23,17 @@ from runbook.operate.consent.prompt import Consent
 from runbook.operate.nodes import changed_manifests
 from runbook.operate.operation import ResponderChoices
 from runbook.operate.outcome import Finished, NothingToDo, Outcome
-from runbook.operate.own_steps.step_options import require_step_edits_allowed, resolve_skipped_steps
+from runbook.operate.own_steps import script_directory
+from runbook.operate.own_steps.step_options import (
+    require_points_ahead,
+    require_step_edits_allowed,
+    resolve_skipped_steps,
+)
 from runbook.operate.session import Session, open_engine
 from runbook.operate.snapshots.snapshot_supply import SnapshotSupply
 from runbook.operate.undelete import deleted_objects
 from runbook.procedures.registry import procedure_of_run
-from runbook.procedures.replay import replay
+from runbook.procedures.replay import replay, replay_run
 from runbook.runs import directory as runs
 from runbook.runs import local_checks
 from runbook.runs.journal import Journal
@@ -47,6 +54,8 @@ class ResumeOptions:
     """The digest of an adopted run's local commands, which run from now on."""
     skipped_steps: Sequence[str] = ()
     """Names of the plan's own steps to leave out."""
+    pause_at: Sequence[str] = ()
+    """Points at which to add a pause."""
 
 
 def resume(run: runs.Run, options: ResumeOptions, progress: Progress, consent: Consent) -> Outcome:
@@ -60,27 +69,47 @@ def resume(run: runs.Run, options: ResumeOptions, progress: Progress, consent: C
         preconditions.require_resumable(history, run.id)
         preconditions.require_nodes_not_needed(history, run.id, options.without)
 
-        command = repeat_command("resume", run.id, options.without, *step_arguments((), options.skipped_steps))
+        command = repeat_command(
+            "resume", run.id, options.without, *step_arguments(options.pause_at, options.skipped_steps)
+        )
         plan, inputs = _load_plan(run, history, options, command)
         if options.settings_file:
             command += f" --plan {shlex.quote(str(options.settings_file))}"
+        elif options.approve_local:
+            script_directory.warn_of_missing_scripts(plan, history)
+        require_points_ahead(history, options.pause_at)
         skipped_ids = resolve_skipped_steps(plan, options.skipped_steps)
         plan = deleted_objects.capture_for_resume(plan, history, command, sys.stderr)
 
         with SnapshotSupply(history, inputs.sha256, command) as supply:
             plan = supply.fetch_if_needed(plan, procedure_of_run(history.header).steps, sys.stderr)
             ask_before_continuing(consent, plan, inputs, history, options.without)
+            if options.pause_at:  # before the engine, which takes its steps from the journal
+                journal.append(Event.PAUSES_ADDED, {"points": list(options.pause_at)})
 
             choices = ResponderChoices(consent, options.without, options.accepted_manifests)
             with open_engine(Session("resume", run, journal, plan, inputs), progress, choices, supply) as engine:
                 if options.settings_file:
-                    save_settings(run, options.settings_file, journal, engine.plan, engine.history)
+                    _save_settings(run, options.settings_file, journal, engine.plan, engine.history)
                 if skipped_ids:
                     journal.append(Event.SKIP, {SKIPPED_STEPS: skipped_ids})
                 preconditions.require_recorded_consent(engine.history, run.id)
                 engine.resume()
 
         return Finished(replay(journal.lines))
+
+
+def warn_of_unused_edits(run: runs.Run, named_plan: Plan) -> None:
+    """``resume PLAN`` only names the run. Whoever has corrected that file must hear that it takes ``--plan``."""
+    run_plan = try_load_plan(run, replace(replay_run(run), unapproved_digest=""))
+    if run_plan is None:
+        return
+    keys = ("steps", "verify", "timeouts", "nodes", "workers")
+    if edited_keys := [f"spec.{key}" for key in keys if getattr(named_plan, key) != getattr(run_plan, key)]:
+        terminal.warn(
+            f"{named_plan.file} differs from the run's plan in {listed(edited_keys)}. The run keeps its own, "
+            f"unless you add --plan {shlex.quote(str(named_plan.file))}"
+        )
 
 
 def _load_plan(run: runs.Run, history: RunHistory, options: ResumeOptions, command: str) -> tuple[Plan, RunInputs]:
@@ -94,16 +123,21 @@ def _load_plan(run: runs.Run, history: RunHistory, options: ResumeOptions, comma
     return changed_plan, inputs
 
 
+def _save_settings(run: runs.Run, file: Path, journal: Journal, plan: Plan, history: RunHistory) -> None:
+    is_step_directory = script_directory.should_start_beside(plan, history)
+    save_settings(run, file, journal, plan, history, is_step_directory=is_step_directory)
+
+
 def _record_approval_and_logins(run: runs.Run, journal: Journal, options: ResumeOptions) -> None:
     """These options count even if there is nothing to resume."""
     if options.approve_local and local_checks.accept_approval(replay(journal.lines), options.approve_local, run.id):
-        journal.append(Event.LOCAL_APPROVED, {"digest": options.approve_local, "holder": runs.user_at_machine()})
+        local_checks.record_approval(journal, options.approve_local)
     if options.settings_file and preconditions.only_finish_or_rollback_remains(replay(journal.lines)):
         _save_changed_logins(run, journal, options.settings_file)
 
 
 def _save_changed_logins(run: runs.Run, journal: Journal, settings_file: Path) -> None:
-    """Keep the file's settings if it reaches a host in another way, because `rollback` and `finish` take no plan.
+    """Keep the file's settings if it reaches a host in another way, or may approve local undos, for later commands.
 
     The file has no say in the exit code, which tells scripts whether the run is complete.
     """
@@ -113,11 +147,15 @@ def _save_changed_logins(run: runs.Run, journal: Journal, settings_file: Path) -
         approved_plan, _ = load_plan_and_inputs(run, history, "", use_saved_settings=False)
         changed_plan = apply_settings_file(approved_plan, settings_file, history)
         current_plan = try_load_plan(run, history)
-        if current_plan and (current_plan.nodes, current_plan.workers) == (changed_plan.nodes, changed_plan.workers):
+        has_same_logins = current_plan and (current_plan.nodes, current_plan.workers) == (
+            changed_plan.nodes,
+            changed_plan.workers,
+        )
+        if has_same_logins and not history.unapproved_digest:
             return
         require_step_edits_allowed(run, history, approved_plan, changed_plan)
     except RunbookError as error:
         print(f"warning: the file of --plan is not used: {error.message}", file=sys.stderr)
         return
-    save_settings(run, settings_file, journal, changed_plan, history)
+    _save_settings(run, settings_file, journal, changed_plan, history)
     print(f"Recorded: `rollback` and `finish` use the addresses and logins in {settings_file}.", file=sys.stderr)

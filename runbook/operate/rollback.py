@@ -24,6 +24,7 @@ from runbook.operate.consent.prompt import Consent
 from runbook.operate.nodes import changed_manifests
 from runbook.operate.operation import ResponderChoices
 from runbook.operate.outcome import Finished, NothingToDo, Outcome
+from runbook.operate.own_steps import script_directory
 from runbook.operate.session import Session, open_engine
 from runbook.procedures.replay import replay
 from runbook.runs import directory as runs
@@ -112,6 +113,9 @@ def _ask_or_warn(run: runs.Run, history: RunHistory, options: RollbackOptions, c
     """Ask if writes are discarded, and somebody can answer. The warnings are part of that question, or stand alone."""
     warnings = _list_warnings(run, history, options)
     command = options.format_command(run.id)
+    if options.approve_local:
+        plan, _ = load_plan_and_inputs(run, history, command)
+        script_directory.warn_of_missing_scripts(plan, history)
     is_same_direction = history.generation.data_to_restore == options.data_to_restore
     if consent.ask and history.generation.is_rollback and is_same_direction:
         plan, inputs = load_plan_and_inputs(run, history, command)
@@ -147,7 +151,7 @@ def _list_warnings(run: runs.Run, history: RunHistory, options: RollbackOptions)
 def _record_options(journal: Journal, plan: Plan, options: RollbackOptions) -> None:
     """Journal what the responder has agreed to, so that `resume` can continue this rollback."""
     if options.approve_local:
-        journal.append(Event.LOCAL_APPROVED, {"digest": options.approve_local, "holder": runs.user_at_machine()})
+        local_checks.record_approval(journal, options.approve_local)
     if plan.repair and options.give_up:
         journal.append(Event.CONSENT, {"text": "--give-up: the repair ends half-way"})
     if not plan.repair and options.discard_writes:

@@ -167,7 +167,9 @@ def _require_login_files(plan: Plan, run: Run, journal: Journal) -> None:
     history = replay(journal.lines)
     is_stored_plan = plan.file.parent == run.path  # not a file from `resume --plan`
     suggested_copy = ""
-    if is_stored_plan and history.status not in (RunStatus.COMPLETE, RunStatus.ROLLED_BACK):
+    # With a copy, `resume --plan` would approve local commands that nobody has read.
+    may_be_copied = is_stored_plan and not history.unapproved_digest
+    if may_be_copied and history.status not in (RunStatus.COMPLETE, RunStatus.ROLLED_BACK):
         # The plan's relative paths are valid only in this directory.
         base = Path(history.settings_base if plan.file == run.settings_path else history.header["plan_base"])
         suggested_copy = str((base if base.is_dir() else Path()) / f"{plan.name}-resumed.yaml")

@@ -102,6 +102,7 @@ REQUIRED_FIELDS: Mapping[str, Mapping[str, TypeCheck]] = {
     Event.MANIFEST: {"host": _is_text, "file": _is_text, "was": _is_text, "is": _is_text},
     Event.EVIDENCE: {"step": _is_text, "hosts": _is_text_list},
     Event.LOCAL_APPROVED: {"digest": _is_sha256},
+    Event.PAUSES_ADDED: {"points": _is_text_list},
     Event.SKIP: {SKIPPED_STEPS: _is_text_list},
     Event.BUILD: {"previewed": _is_mapping, "running": _is_mapping},
 }

@@ -1,7 +1,8 @@
 """Withhold the `on: local` checks and steps of an adopted run: nothing from a host runs on the responder's machine.
 
 Their text came from a host, so it may be forged. The checks are skipped and reported as pending until the responder has
-read them and approved their digest (``resume --approve-local DIGEST``). A step halts the run until then.
+read them and approved their digest (``resume --approve-local DIGEST``). A step halts the run until then. A file of the
+responder's with the same commands approves them too (``adopt PLAN``, ``resume --plan``).
 """
 
 from __future__ import annotations
@@ -13,13 +14,18 @@ from dataclasses import replace
 from pathlib import Path
 
 from runbook.base.errors import NextStep, UsageError
+from runbook.base.state_directory import state_path
 from runbook.model.events import Event
 from runbook.model.own_step import LOCAL, OwnStep
 from runbook.model.plan import OwnCheck, Plan
+from runbook.runs.directory import user_at_machine
+from runbook.runs.journal import Journal
 from runbook.runs.run_history import RunHistory
 
 WITHHELD = "withheld"
 """The place where a withheld check runs: none."""
+FROM_HOSTS = "adopt"
+"""The ``file`` of settings that `adopt` has taken from the hosts."""
 
 
 def checks_on_this_machine(plan: Plan) -> Sequence[OwnCheck]:
@@ -32,23 +38,47 @@ def steps_on_this_machine(plan: Plan) -> Sequence[OwnStep]:
     return [step for step in plan.steps if step.run and step.on == LOCAL]
 
 
+def local_plan_files(history: RunHistory) -> list[str]:
+    """Return the paths under which this machine's responder has named the run's plan, the newest last."""
+    files = []
+    for line in history.lines:
+        if line["event"] in (Event.RUN, Event.ADOPTED):
+            files = [str(line["plan_file"])] if line.get("plan_file") else []
+        elif line["event"] == Event.SETTINGS and line.get("file", FROM_HOSTS) != FROM_HOSTS:
+            files.append(str(line["file"]))
+    return files
+
+
 def step_directory(history: RunHistory) -> Path:
-    """Return where these commands start: in the plan's directory or, once the run was adopted, in the current one."""
-    is_adopted = any(line["event"] == Event.ADOPTED for line in history.lines)
-    return Path() if is_adopted else Path(history.header.get("plan_base", ""))
+    """Return where these commands start: beside the responder's plan or, after ``adopt --host``, right here."""
+    for line in reversed(history.lines):
+        if line["event"] == Event.SETTINGS and line.get("is_step_directory"):
+            return Path(line["base"])
+        if line["event"] == Event.ADOPTED:
+            return Path(str(line.get("plan_file", ""))).parent
+    return Path(history.header.get("plan_base", ""))
 
 
 def digest_still_unapproved(new_plan: Plan, history: RunHistory) -> str:
-    """Return the digest that still needs approval after ``resume --plan``, whose file may be a copy of a host's.
+    """Return the digest that still needs approval after ``resume --plan``.
 
     Other checks are the responder's own. But correcting one step does not show that the others were read.
     """
-    if not history.unapproved_digest:
+    if not history.unapproved_digest or vouches_for(new_plan, history.unapproved_digest):
         return ""
-    new_digest = approval_digest(new_plan)
-    if steps_on_this_machine(new_plan) or new_digest == history.unapproved_digest:
-        return new_digest
+    if steps_on_this_machine(new_plan) or _is_kept_by_a_run(new_plan):
+        return approval_digest(new_plan)
     return ""
+
+
+def vouches_for(file_plan: Plan, digest: str) -> bool:
+    """Return True if the responder's own file has the commands with this digest."""
+    return approval_digest(file_plan) == digest and not _is_kept_by_a_run(file_plan)
+
+
+def _is_kept_by_a_run(plan: Plan) -> bool:
+    """A file in a run's directory may have come from a host."""
+    return plan.file.resolve().is_relative_to((state_path() / "runs").resolve())
 
 
 def approval_digest(plan: Plan) -> str:
@@ -72,7 +102,7 @@ def without_secret_posts(plan: Plan, history: RunHistory) -> Plan:
     if not plan_source_lines:
         return plan
     newest_source = plan_source_lines[-1]
-    if newest_source["event"] == Event.SETTINGS and newest_source.get("file") != "adopt":
+    if newest_source["event"] == Event.SETTINGS and newest_source.get("file") != FROM_HOSTS:
         return plan
     webhooks = tuple(webhook for webhook in plan.notify if not (webhook.headers_from or webhook.routing_key_from))
     return replace(plan, notify=webhooks)
@@ -90,6 +120,11 @@ def accept_approval(history: RunHistory, typed_digest: str, run_id: str) -> bool
         advice = "shows the command with the right digest; read the checks first"
         raise _wrong_digest_error(typed_digest, reason, NextStep(f"runbook status {run_id}", advice))
     raise _wrong_digest_error(typed_digest, "no check of this run waits for approval", f"runbook resume {run_id}")
+
+
+def record_approval(journal: Journal, digest: str) -> None:
+    """Journal that the commands with this digest may run on this machine."""
+    journal.append(Event.LOCAL_APPROVED, {"digest": digest, "holder": user_at_machine()})
 
 
 def _wrong_digest_error(typed_digest: str, reason: str, next_step: str) -> UsageError:

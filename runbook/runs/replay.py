@@ -8,7 +8,7 @@ from dataclasses import replace
 from runbook.model.counted_loss import LossCount
 from runbook.model.events import Event
 from runbook.model.generation import OLD_DATA, Generation
-from runbook.model.own_step import SKIPPED_STEPS
+from runbook.model.own_step import SKIPPED_STEPS, header_with_pauses
 from runbook.model.reason import PAUSED
 from runbook.model.run_status import RunStatus, Trigger
 from runbook.model.states import FINISHED, StepState
@@ -40,6 +40,9 @@ def apply_line(history: RunHistory, line: Line) -> None:
             history.header = dict(line)
             history.run_id = line["run"]
             history.own_steps = initial_records(line)
+        case Event.PAUSES_ADDED:
+            history.header = header_with_pauses(history.header, line["points"])
+            history.own_steps = initial_records(history.header) | history.own_steps
         case Event.INPUTS_KNOWN:
             # Take values that were unknown at the first line.
             history.header |= {key: line[key] for key in ("snapshot_sha256", "preview_digest")}

@@ -11,9 +11,11 @@ from runbook.base.errors import NextStep, RunbookError, UsageError
 from runbook.base.untrusted import shown
 from runbook.guidance.approved_plan import try_load_plan
 from runbook.model.command_lines import step_arguments
-from runbook.model.own_step import OWN_STEPS, SKIPPED_STEPS, list_own_steps
+from runbook.model.own_step import OWN_STEPS, SKIPPED_STEPS, ListedStep, header_with_pauses, list_own_steps
 from runbook.model.plan import Plan
+from runbook.model.run_status import ROLLBACK_STATUSES, RunStatus
 from runbook.planfile.rules import describe_choices
+from runbook.procedures.registry import procedure_of_run
 from runbook.runs.directory import Run
 from runbook.runs.run_history import RunHistory
 
@@ -78,6 +80,33 @@ def resolve_skipped_steps(plan: Plan, names: Sequence[str]) -> list[str]:
             message = f"--skip-step {shown(name)}: spec.steps has no such step; {hint}"
             raise UsageError(message, reference="step-option", true=NOTHING_CHANGED, next=(_preview_advice(plan),))
     return [ids_by_name[name] for name in names]
+
+
+def require_points_ahead(history: RunHistory, points: Sequence[str]) -> None:
+    """Raise UsageError if ``resume --pause-at`` names a point at which the run would not stop."""
+    for pause in list_own_steps((), points):
+        if history.repairs:
+            reason = "only a restore can pause, and this run is a repair"
+        elif history.generation.is_rollback or history.status in ROLLBACK_STATUSES:
+            reason = "the run is being rolled back, and a rollback has no pauses"
+        elif _has_reached(history, pause):
+            reason = "the run has already reached that point"
+        else:
+            continue
+        raise UsageError(
+            f"--pause-at {pause.at}: {reason}",
+            reference="step-option",
+            true=NOTHING_CHANGED,
+            next=(NextStep(f"runbook status {history.run_id}", "shows where the run stands"),),
+        )
+
+
+def _has_reached(history: RunHistory, pause: ListedStep) -> bool:
+    if history.status == RunStatus.COMPLETE:
+        return True
+    step_ids = [step.id() for step in procedure_of_run(header_with_pauses(history.header, [pause.at])).steps]
+    paused_ids = {step_id for step_id, record in history.own_steps.items() if record.has_paused}
+    return any(history.has_begun(step_id) or step_id in paused_ids for step_id in step_ids[step_ids.index(pause.id) :])
 
 
 def _preview_advice(plan: Plan) -> NextStep:

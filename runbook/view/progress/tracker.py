@@ -54,6 +54,7 @@ SENTENCES: Mapping[str, str] = {
     Event.LOCAL_APPROVED: "the plan's local checks, which came from a host, were approved",
     Event.MANIFEST: "{host}: the changed {file} is accepted (sha256 {is}, was {was})",
     Event.OUTCOME_CHECKED: "the hosts were asked how the run ended",
+    Event.PAUSES_ADDED: "`resume --pause-at` has added a pause",
     Event.SKIP: "",  # each of these steps says so in its turn
     Event.SUPERSEDED: "the hosts refuse commands from this machine: {said}",
 }

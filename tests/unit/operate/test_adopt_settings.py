@@ -174,16 +174,15 @@ def test_they_run_once_their_digest_is_approved(place: Scene) -> None:
     )
 
 
-def test_a_copy_of_the_settings_is_no_approval(place: Scene, tmp_path: Path) -> None:
-    """The advice is to copy the run's settings, and to change a path there."""
+def test_the_runs_own_copy_of_the_plan_is_no_approval(place: Scene, tmp_path: Path) -> None:
+    """That copy came from a host."""
     from runbook.guidance.approved_plan import apply_settings_file, save_settings
 
     begun(place, PLAN + CHECKS)
     run = place.adopt().run
-    same, other = tmp_path / "same.yaml", tmp_path / "other.yaml"
-    same.write_text(PLAN + CHECKS)
+    other = tmp_path / "other.yaml"
     other.write_text(PLAN + CHECKS.replace("payments", "mine"))
-    for file, withheld in ((same, True), (other, False)):
+    for file, withheld in ((run.plan_path, True), (other, False)):
         history = replay_run(run)
         plan, _ = load_plan_and_inputs(run, history, "runbook resume", use_saved_settings=False)
         newer = apply_settings_file(plan, file, history)

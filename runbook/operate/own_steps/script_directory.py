@@ -1,0 +1,39 @@
+"""Whether the scripts of a plan's local steps are in the directory in which those steps start."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+from runbook.base import terminal
+from runbook.base.text import listed, printable
+from runbook.checks.local_scripts import scripts_in
+from runbook.model.plan import Plan
+from runbook.runs.local_checks import step_directory, steps_on_this_machine
+from runbook.runs.run_history import RunHistory
+
+
+def should_start_beside(file_plan: Plan, history: RunHistory) -> bool:
+    """Return True unless the file of ``resume --plan`` is a copy that has left the scripts behind."""
+    missing_beside_file = _find_missing_scripts(file_plan, file_plan.directory)
+    missing_so_far = _find_missing_scripts(file_plan, step_directory(history))
+    return not missing_so_far < missing_beside_file
+
+
+def warn_of_missing_scripts(plan: Plan, history: RunHistory) -> None:
+    """This only warns: a script must not keep a cluster down, and a step or undo that fails can be tried again."""
+    directory = step_directory(history)
+    if missing_scripts := _find_missing_scripts(plan, directory):
+        terminal.warn(
+            printable(
+                f"the plan's local steps start in {directory.absolute()}, which lacks "
+                f"{listed(sorted(missing_scripts))}; after `runbook adopt PLAN`, they start beside that file"
+            )
+        )
+
+
+def _find_missing_scripts(plan: Plan, directory: Path) -> set[str]:
+    paths = set()
+    for step in steps_on_this_machine(plan):
+        paths |= {script.path for script in (*scripts_in(step.run), *scripts_in(step.undo))}
+    return {path for path in paths if not os.path.exists(directory / os.path.expanduser(path))}
