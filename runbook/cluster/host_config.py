@@ -9,6 +9,7 @@ import posixpath
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 
+from runbook.base.text import listed
 from runbook.model.host_paths import separate_wal_dir
 from runbook.model.network_address import is_self_url
 from runbook.model.plan import ApiServer, Paths
@@ -36,6 +37,22 @@ class Setting:
     def variable(self) -> bool:
         """Whether an environment variable sets it."""
         return self.by.startswith("ETCD_")
+
+
+@dataclass(frozen=True)
+class SettingPlace:
+    """Where a person finds the setting ``name``: how it is spelled, and in which of the host's files."""
+
+    name: str
+    spelling: str
+    files: tuple[str, ...]
+
+    def __str__(self) -> str:
+        return f"{self.spelling} in {listed(self.files)}"
+
+    def advise_removal(self) -> str:
+        """Return the work of removing it."""
+        return f"remove {self.spelling} from {listed(self.files)}"
 
 
 def is_true(text: str) -> bool:
@@ -121,6 +138,18 @@ class MemberConfig(ServiceConfig):
     forces_new_cluster: bool = False
     dangers: tuple[str, ...] = ()
     """Settings that discard or hide data at every start."""
+    find_files: Callable[[str], tuple[str, ...]] = field(default=lambda _: (), compare=False)
+    """Returns the files that have a flag or a variable, if the service has more files than ``origin``."""
+
+    def place_of(self, name: str) -> SettingPlace:
+        """Return where a setting is written, or else where it can be added."""
+        if self.config_file:
+            return SettingPlace(name, name, (self.config_file,))
+        setting = self.settings.get(name)
+        spelling = f"--{name}"
+        if setting and (setting.variable or setting.by.startswith("-")):
+            spelling = setting.by
+        return SettingPlace(name, spelling, self.find_files(spelling) or (self.origin,))
 
     @property
     def name(self) -> str:

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
+from runbook.cluster.etcd_config import FORCE
+from runbook.cluster.host_config import SettingPlace
 from runbook.model.plan import Node
 from runbook.model.services import ETCD
 from runbook.supervisors.observation import Service
@@ -59,7 +61,8 @@ class Process:
     config_file: str = ""
     """The configuration file of a static pod. With one, the flags in the manifest have no effect."""
     settings_file: str = "etcd's settings"
-    """What has them, for a message."""
+    """What stands for a setting's place in the facts of an older release."""
+    setting_places: tuple[SettingPlace, ...] = ()
     forces_new_cluster: bool = False
     unconfigured: tuple[str, ...] = ()
     """The host's services that have no manifest, or no unit that can start."""
@@ -79,6 +82,19 @@ class Process:
         """Whether the host has no etcd.yaml anywhere, or a unit that a repair has left stopped."""
         return ETCD in self.unconfigured and not self.moved_manifest
 
+    def place_of(self, name: str) -> SettingPlace:
+        """Return where one of etcd's settings is written."""
+        for place in self.setting_places:
+            if place.name == name:
+                is_moved = self.moved_manifest and not self.config_file
+                return replace(place, files=(self.moved_manifest,)) if is_moved else place
+        return SettingPlace(name, name, (self.settings_file,))
+
+    def advise_against_force(self, host: str) -> str:
+        """Return the work that keeps etcd from forcing a new cluster at its next start."""
+        work = f"{self.place_of(FORCE).advise_removal()} on {host}"
+        return f"{work}, and type `systemctl daemon-reload`" if self.unit else work
+
 
 def process_of(facts: Facts, name: str) -> Process:
     """Return how the host of this name starts its etcd."""
@@ -93,6 +109,7 @@ def process_of(facts: Facts, name: str) -> Process:
         moved_manifest=etcd.moved_to,
         config_file="" if etcd.is_unit else services.config_file,
         settings_file=etcd.origin if etcd.is_unit else services.config_file or posixpath.basename(etcd.origin),
+        setting_places=services.setting_places,
         forces_new_cluster=services.forces_new_cluster,
         unconfigured=services.unconfigured,
         was_reset=services.blank,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from runbook.base.plain_data import Form, Forms
 from runbook.cluster.etcd import EndpointStatus
+from runbook.cluster.host_config import SettingPlace
 from runbook.cluster.identity import Setup
 from runbook.cluster.member_database import Written
 from runbook.members.recovery.account import PassedOver
@@ -53,7 +54,7 @@ FORMS: Forms = {
         "began_empty log_lacks_writes setup dispute histories rivals compared set_aside kept other_source replay "
         "voters_at_start unnamed empty_snapshot saved_since stacked clients silent_hosts not_checked no_plan notes "
         "passed_over failed_logins copies searched",
-        when_set="undecided unexplained needs_restore before_deletion",
+        when_set="undecided unexplained needs_restore before_deletion last_history",
     ),
     etcd.Member: Form(
         "node data why id revision has_database has_workloads answers serves bare refusal own_writes blamed "
@@ -67,6 +68,7 @@ FORMS: Forms = {
         "hosts read_from unread revision last_write age_seconds newest_object only different log_lacks_writes "
         "if_chosen longer_logs"
     ),
+    etcd.LastHistory: Form("hosts others_had"),
     etcd.Objects: Form("count kinds names"),
     etcd.SetAside: Form("member directory revision why"),
     etcd.OtherSource: Form("url revision what loses has_log members passed_over"),
@@ -98,8 +100,10 @@ FORMS: Forms = {
     nodes.Leader: Form("service lease renewed"),
     gaps.Blocker: Form("way id host saw do commands"),
     services.Services: Form(
-        "services runtime_error blank upgrade_backup upgrade_left fenced dangers forces_new_cluster config_file"
+        "services runtime_error blank upgrade_backup upgrade_left fenced dangers forces_new_cluster config_file",
+        when_set="setting_places listen_peer_urls",
     ),
+    SettingPlace: Form("name spelling files"),
     services.Logged: Form("service line goes_on"),
     snapshot.Source: Form(
         "url sha256 revision raw members damage hints marked_empty unread absent searched store size recipients",

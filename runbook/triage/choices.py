@@ -1,4 +1,4 @@
-"""For each competing history, the way that keeps it. Only a person can choose, so none is recommended. Pure."""
+"""For each competing history, the way that keeps it. It is recommended only if all others are lost. Pure."""
 
 from __future__ import annotations
 
@@ -36,8 +36,21 @@ class Choice:
 
 def choices(s: Situation) -> list[Choice]:
     """Return a choice for each history. One that has a quorum replaces the others, and any other is restored."""
+    if s.cluster.last_history:
+        return []
     known = {one.hosts: one for one in s.cluster.rivals}
     return [_choice(s, known.get(hosts) or History(hosts)) for hosts in s.cluster.histories if hosts]
+
+
+def only_choice(s: Situation) -> Choice | None:
+    """Return the way to recommend, if only one history can be restored."""
+    if not (last := s.cluster.last_history):
+        return None
+    choice = _choice(s, next(history for history in s.cluster.rivals if history.hosts == last.hosts))
+    if not choice.way.open:
+        return choice
+    way = replace(choice.way, rank=Rank.RESTORE, loses=f"{choice.way.loses}; {last.others_had}")
+    return replace(choice, way=replace(way, why_not="the recommended option comes first"))
 
 
 def taken_as_right(c: Cluster, hosts: tuple[str, ...]) -> Cluster:

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from runbook.survey.cause import Cure, Need
 from runbook.survey.causes.data import hides_data
+from runbook.triage.choices import only_choice
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way, WayOut, with_proven_loss
 from runbook.triage.ways.clear_alarm import ClearAlarms
@@ -53,6 +54,8 @@ RESTORES = tuple(id_ for id_, way in WAYS.items() if isinstance(way, Restore))
 def decide(s: Situation) -> list[Way]:
     """Return all ways: the recommended one, the other open ones, then the closed ones."""
     ways = {id_: _judged(way, s) for id_, way in WAYS.items()}
+    if choice := only_choice(s):
+        ways[choice.way.id] = choice.way
     fence = ways.pop(Cure.FENCE)  # it only gains time, so another way must follow it
     if all(way.rank > Rank.OTHERWISE for way in ways.values()):
         ways[Cure.INVESTIGATE] = Investigate().as_last_answer(s)
@@ -68,6 +71,8 @@ def _order(way: Way) -> tuple[bool, Rank]:
 def _judged(way: WayOut, s: Situation) -> Way:
     if s.cluster.no_plan and way.needs_members:
         return way.closed("etcd's members and their data could not be examined")
+    if s.cluster.last_history and way.chooses_data:
+        return way.closed("all members must first get the one history that can be restored")
     if s.cluster.dispute and way.chooses_data:
         return way.closed("a person must first choose a side of the split brain")
     return with_proven_loss(way.judge(s), s)
@@ -92,5 +97,6 @@ def restore_is_no_cure(s: Situation) -> bool:
     if c.no_plan:  # no disk was read, so only the database files show that there is data
         lost = [m for m in c.voting if not (m.serves or s.disks(m).database)]
     is_in_doubt = c.lacks_object or c.cannot_grow or s.is_deadlocked or bool(c.needs_restore or c.unexplained)
+    is_in_doubt |= s.needs_new_member_list or bool(c.last_history)
     is_in_doubt |= any(Need.TRUST_DATA in one.prevents for one in s.faults)
     return bool(s.faults) and len(lost) <= c.spare and not is_in_doubt

@@ -36,6 +36,7 @@ from runbook.triage import (
 from runbook.triage.choices import taken_as_right
 from runbook.triage.decision import decide
 from runbook.triage.deletions import window_closes
+from runbook.triage.last_history import with_last_history
 from runbook.triage.search import Search
 from runbook.triage.situation import Situation
 
@@ -108,7 +109,7 @@ def with_disks(cluster: Cluster, visit: Visit) -> Cluster:
             if not is_needed and (found := _by_their_ends(cluster, visit, disks, disks)):
                 return depth.with_gaps(found, no_room)
             raise
-        return _with_other_data(_with_hashes(cluster, visit), visit, disks)
+        return with_last_history(_with_other_data(_with_hashes(cluster, visit), visit, disks), disks)
 
 
 def _needs_objects(c: Cluster, visit: Visit) -> bool:

@@ -18,7 +18,7 @@ from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts.etcd import Cluster
 from runbook.survey.facts.snapshot import Source
 from runbook.triage import membership, restores, unnamed_hosts
-from runbook.triage.choices import Choice, choices
+from runbook.triage.choices import Choice, choices, only_choice
 from runbook.triage.decision import RESTORES, WAYS, decide, with_fence_first
 from runbook.triage.examine import Options, Tell, examine, examine_without_plan, refuse_locked
 from runbook.triage.former_manifests import FormerManifests
@@ -73,6 +73,8 @@ def run(
             way = former.with_plan(way, own)
         elif way.id is Cure.READDRESS:
             way = restores.for_move(way, own, asked, seen)
+        elif way.id is Cure.REPLACE and (choice := only_choice(s)):
+            way = replace(own, situation=choice.situation).with_work(way, choice.work, way.id)
         else:
             way = own.with_plan(way)
         return replace(way, steps=(*way.steps, again))

@@ -98,6 +98,11 @@ class Situation:
         c = self.cluster
         return c.viable and not c.quorum and sum(m.broken or m in self.held_back for m in c.voting) > c.spare
 
+    @property
+    def needs_new_member_list(self) -> bool:
+        """Whether the members have a fault that only a restore of their own data cures."""
+        return any(fault.cured_by == (Cure.SURVIVOR,) for fault in self.faults)
+
     def _would_start(self, m: Member) -> bool:
         if self.process(m).is_fenced or self.blockers(m, TO_RUN_ETCD):
             return False

@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Mapping
 from dataclasses import replace
 
+from runbook.base.text import listed
 from runbook.cluster.data_location import Location, OpenDatabase
 from runbook.hosts.commands import ssh_command
 from runbook.survey.facts import Facts
@@ -56,7 +57,8 @@ def _of(m: Member, process: Process, location: Location) -> Advice | None:
     if location.running_on:
         remedy = (
             f"etcd's next start uses {m.node.paths.data_dir}; if it has served the right data until now, correct "
-            f"{process.settings_file}, or restore member://{m.name}?dir={_copy_of(m, location.running_on)}"
+            f"{listed(process.place_of('data-dir').files)}, "
+            f"or restore member://{m.name}?dir={_copy_of(m, location.running_on)}"
         )
         says = f"on {m.name}, {location.running_on}"
         return _saving(Advice("etcd-uses-other-data", says, remedy), m, process, location.running_on)

@@ -37,7 +37,8 @@ def warnings(s: Situation) -> Iterator[tuple[str, str]]:
             danger = "every API server may read from it, and kubelets then delete their pods: stop that etcd now"
         if FenceEmpty().judge(s).open:
             danger = "kubelets that read from it may delete their pods: take the recommended steps now, which stop it"
-        yield "empty-cluster", f"the empty cluster on {names(empty)} can look healthy; {danger}"
+        state = "can look healthy" if any(m.answers for m in empty) else "does not answer now, but may later"
+        yield "empty-cluster", f"the empty cluster on {names(empty)} {state}; {danger}"
     if c.empty_snapshot:
         yield "snapshot-empty", f"{c.empty_snapshot} is of an empty cluster, so no plan uses it: name an older snapshot"
     for one in (one for one in c.unnamed if one not in c.runs_elsewhere):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Iterator, Mapping
+from functools import partial
 from typing import Any
 
 from runbook.base.untrusted import ParseError
@@ -13,6 +14,7 @@ from runbook.model.services import API_SERVER, ETCD
 from runbook.supervisors import dangers
 from runbook.supervisors.flags import Settings, api_address, etcd_settings, kubernetes_settings, with_etcd_defaults
 from runbook.supervisors.systemd.account import account_of
+from runbook.supervisors.systemd.setting_files import files_with
 from runbook.supervisors.systemd.unit import Start, Unit
 
 OTHER_ROOTS = ("RootDirectory", "RootImage", "BindPaths", "BindReadOnlyPaths", "TemporaryFileSystem", "DynamicUser")
@@ -63,6 +65,7 @@ def member(unit: Unit) -> MemberConfig:
         user=unit.owner("user"),
         group=unit.owner("group"),
         forces_new_cluster=bool(dangers.forces_new_cluster(settings)),
+        find_files=partial(files_with, unit),
         dangers=tuple(dangers.destroys(settings)),
         unclear=tuple(unclear),
     )

@@ -131,7 +131,12 @@ def doubts(facts: Facts) -> Iterator[Problem]:
         hashes = listed(f"{m.name} has {m.hash}" for m in c.members if m.hash is not None)
         says = f"the members' hashes differ at revision {c.compared}, and no majority agrees: {hashes}"
         yield causes.HASHES_DIFFER.seen("", says)
-    if c.dispute:
+    if c.last_history:
+        says = (
+            f"the disks have several histories, and only that of {listed(c.last_history.hosts)} has a usable database"
+        )
+        yield causes.OTHER_HISTORIES_LOST.seen("", says)
+    elif c.dispute:
         rivals = " or that of ".join(listed(history) for history in c.histories)
         remedy = f"do not start or replace any member; decide which data is right: that of {rivals}"
         yield causes.HISTORIES_COMPETE.seen(
@@ -188,13 +193,15 @@ def data_directory(facts: Facts) -> Iterator[Problem]:
         own, host = view.service, view.host
         if own.name != ETCD or host.name not in lacking or not (host.disks and (former := host.disks.former)):
             continue
-        setting = "the data directory" if own.is_unit else "the hostPath of etcd's data"
+        setting = f"the hostPath of etcd's data in {own.origin}"
+        if own.is_unit:
+            setting = str(process_of(facts, host.name).place_of("data-dir"))
         says = (
-            f"{setting} in {own.origin} on {host.name} is {lacking[host.name]}, which lacks the cluster's data; "
+            f"{setting} on {host.name} is {lacking[host.name]}, which lacks the cluster's data; "
             f"{former.directory} has a database of {size(former.size)}, last written {duration(former.ago)} ago"
         )
         remedy = (
-            f"set {setting} in {own.origin} on {host.name} back to {former.directory}, and then restart the API "
+            f"set {setting} on {host.name} back to {former.directory}, and then restart the API "
             "server; if that data is outdated, rename its directory instead"
         )
         found = replace(view.fault(DATA_DIRECTORY_CHANGED, says, remedy), steps=())

@@ -14,9 +14,12 @@ from runbook.survey.analyzing import Analyzer
 from runbook.survey.cause import Look, Problem, Severity
 from runbook.survey.causes import member as causes
 from runbook.survey.facts import Facts, HostFacts, NotChecked
+from runbook.survey.facts.etcd import Cluster
 from runbook.survey.facts.member import Connection, MemberState
 from runbook.survey.facts.nodes import Pulse
+from runbook.survey.members import process_of
 from runbook.survey.moved_hosts import moved_hosts
+from runbook.survey.peer_urls import Difference, Reach, against_quorum, differences
 from runbook.survey.requests import may_run
 
 STALLING = 0.5
@@ -54,28 +57,45 @@ def peer_ports(facts: Facts) -> Iterator[Problem]:
 @Analyzer
 def peer_urls(facts: Facts) -> Iterator[Problem]:
     """A flag does not change the member list. A member that has a leader all the same fails at the next join."""
-    for one in (one for one in moved_hosts(facts) if one.is_edited):
-        host = facts.host(one.name)
+    if not (cluster := facts.etcd):
+        return
+    blocking = {difference.member.name: difference for difference in against_quorum(facts, cluster)}
+    for name, difference in blocking.items():
+        yield causes.PEER_URLS_PREVENT_QUORUM.seen(name, _describe(difference), service=ETCD)
+    moves = {move.name: move for move in moved_hosts(facts) if move.is_edited and move.name not in blocking}
+    for name, move in moves.items():
+        host = facts.host(name)
         severity = Severity.RISK if host and host.member and host.member.has_leader else Severity.FAULT
-        said = f"etcd on {one.name} has {one.new} in its settings, but the member list has {one.old}"
-        yield causes.PEER_URL_OUTDATED.seen(one.name, said, service=ETCD, severity=severity)
+        evidence = f"etcd on {name} has {move.new} in its settings, but the member list has {move.old}"
+        yield causes.PEER_URL_OUTDATED.seen(name, evidence, service=ETCD, severity=severity)
+    for difference in differences(facts, cluster):
+        if difference.member.name not in {*blocking, *moves}:
+            yield _correctable(facts, cluster, difference)
 
 
-@Analyzer
-def loopback_peer_url(facts: Facts) -> Iterator[Problem]:
-    """A restore by hand leaves such a URL, unless it is given the right one. The member's settings do not change it."""
-    for entry in facts.etcd.roster if facts.etcd else ():
-        host = facts.host(entry.name)
-        if not (host and host.member and host.member.has_leader and entry.peer_urls):
-            continue
-        if all(map(is_self_url, entry.peer_urls)) and not all(map(is_self_url, host.node.peer_urls)):
-            configured = ",".join(host.node.peer_urls)
-            evidence = (
-                f"etcd on {host.name} has the peer URL {configured} in its settings, but the member list has "
-                f"{listed(entry.peer_urls)}, so no other member can join"
-            )
-            remedy = f"{causes.PEER_URL_LOOPBACK.remedy}; the arguments are {entry.id:x} --peer-urls={configured}"
-            yield causes.PEER_URL_LOOPBACK.seen(host.name, evidence, service=ETCD, remedy=remedy)
+def _describe(difference: Difference) -> str:
+    member = difference.member
+    return (
+        f"etcd on {member.name} has the peer URL {listed(member.node.peer_urls)} in its settings, "
+        f"but the member list has {listed(difference.entry.peer_urls)}"
+    )
+
+
+def _correctable(facts: Facts, cluster: Cluster, difference: Difference) -> Problem:
+    """Return a difference that needs no restore. If the listed URL works, the setting is what is wrong."""
+    member, entry = difference.member, difference.entry
+    process = process_of(facts, member.name)
+    cause = causes.PEER_URL_LOOPBACK if all(map(is_self_url, entry.peer_urls)) else causes.PEER_URL_DIFFERS
+    remedy = f"{cause.remedy}; the arguments are {entry.id:x} --peer-urls={','.join(member.node.peer_urls)}"
+    if difference.reach is Reach.YES or all(map(is_self_url, member.node.peer_urls)):
+        remedy = (
+            f"set {process.place_of('initial-advertise-peer-urls')} on {member.name} to {','.join(entry.peer_urls)}"
+        )
+    elif not cluster.quorum:
+        remedy = f"once etcd has a quorum, {remedy}"
+    is_cut_off = cluster.quorum and difference.reach is not Reach.YES and not (member.serves or process.is_stopped)
+    severity = Severity.FAULT if is_cut_off else Severity.RISK
+    return cause.seen(member.name, _describe(difference), service=ETCD, remedy=remedy, severity=severity)
 
 
 @Analyzer

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from runbook.base.errors import NextStep
 from runbook.base.text import listed
+from runbook.cluster.etcd_config import FORCE
 from runbook.hosts.commands import ssh_command
 from runbook.model.repairs import NOSPACE
 from runbook.model.services import ETCD
@@ -131,18 +132,18 @@ def destructive_settings(facts: Facts) -> Iterator[Problem]:
     """Yield the settings that destroy data. They are no reason to start a member that is down."""
     for m in facts.etcd.members if facts.etcd else ():
         host, process = facts.host(m.name), process_of(facts, m.name)
-        where = f"{process.settings_file} on {m.name}"
         dangers = host.services.dangers if host and host.services else ()
         if process.forces_new_cluster:
             dangers = dangers[1:]  # that flag comes first
             yield causes.FORCES_NEW_CLUSTER.seen(
                 m.name,
-                f"{where} has --force-new-cluster, so its next start drops all others",
-                remedy=f"remove force-new-cluster from {where}",
+                f"etcd on {m.name} has {process.place_of(FORCE)}, so its next start drops all others",
+                remedy=process.advise_against_force(m.name),
                 severity=Severity.FAULT if m.serves and not m.broken else Severity.RISK,
             )
         for danger in dangers:
-            yield causes.FLAG_DESTROYS_DATA.seen(m.name, f"{where}: {danger}", remedy=f"correct {where}")
+            remedy = f"{process.place_of('proxy').advise_removal()} on {m.name}"
+            yield causes.FLAG_DESTROYS_DATA.seen(m.name, f"on {m.name}, {danger}", remedy=remedy)
 
 
 @Analyzer

@@ -112,6 +112,15 @@ HISTORIES_COMPETE = Cause(
     explains=(*_WITHOUT_OBJECTS, NO_LEADER.id, NO_QUORUM.id),
     also_explains=lambda _, other: bool({Cure.RESTART, Cure.REPLACE} & {*other.cured_by}) and not other.prevents,
 )
+OTHER_HISTORIES_LOST = Cause(
+    id="other-histories-lost",
+    layer=Layer.ETCD,
+    title="The disks have several histories, and only one of them can be restored",
+    remedy="give all members the data of that history",
+    cured_by=(Cure.SURVIVOR, Cure.REPLACE),
+    explains=HISTORIES_COMPETE.explains,
+    also_explains=HISTORIES_COMPETE.also_explains,
+)
 MAY_BE_EMPTY = Cause(
     id="may-be-empty",
     layer=Layer.ETCD,

@@ -1,7 +1,8 @@
 """What hinders an etcd member that has its data: the network, a slow disk, and the quota."""
 
-from runbook.survey.cause import Cause, Layer, Need, Severity
+from runbook.survey.cause import Cause, Cure, Layer, Need, Severity
 from runbook.survey.causes.consequences import OF_ETCD
+from runbook.survey.causes.quorum import ends_without_etcd
 
 PEER_UNREACHABLE = Cause(
     id="peer-unreachable",
@@ -49,4 +50,21 @@ PEER_URL_LOOPBACK = Cause(
     title="etcd's member list has a peer URL on the loopback, so no other member can join",
     remedy="give the member its own peer URL with `etcdctl member update`",
     severity=Severity.RISK,
+)
+PEER_URL_DIFFERS = Cause(
+    id="peer-url-differs",
+    layer=Layer.ETCD,
+    title="etcd's member list has another peer URL than the member's settings",
+    remedy=PEER_URL_LOOPBACK.remedy,
+    severity=Severity.RISK,
+)
+PEER_URLS_PREVENT_QUORUM = Cause(
+    id="peer-urls-prevent-quorum",
+    layer=Layer.ETCD,
+    title="The members call each other at wrong peer URLs, and only a quorum could correct the member list",
+    remedy="restore the members' own data, which writes a new member list",
+    cured_by=(Cure.SURVIVOR,),
+    explains=(*OF_ETCD, "killed-repeatedly"),
+    also_explains=lambda problem, other: other.id == "no-leader" or ends_without_etcd(problem, other),
+    symptoms=("tls: first record does not look like a TLS handshake",),
 )

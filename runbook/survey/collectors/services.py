@@ -20,6 +20,7 @@ from runbook.survey.facts.services import Logged, Services
 RECENT_ERRORS = load(__file__, "recent_errors", "survey.RECENT_ERRORS")
 WATCHED = 5
 """Seconds in which an error must come again. A controller asks for its Lease at least that often."""
+_NAMED_IN_ADVICE = ("force-new-cluster", "proxy", "data-dir", "initial-advertise-peer-urls")
 _SETTLED = 75
 """The age of an API server at which its start, when it refuses everybody, has left the recent logs."""
 
@@ -43,6 +44,8 @@ def _collect(visit: Visit) -> Collecting[Services]:
         dangers=member.dangers if member else (),
         forces_new_cluster=bool(member and member.forces_new_cluster),
         config_file=member.config_file if member else "",
+        setting_places=tuple(map(member.place_of, _NAMED_IN_ADVICE)) if member else (),
+        listen_peer_urls=member.urls("listen-peer-urls") if member else (),
     )
 
 

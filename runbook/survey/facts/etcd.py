@@ -251,6 +251,14 @@ class History:
 
 
 @dataclass(frozen=True)
+class LastHistory:
+    """The only one of several histories that can be restored. ``others_had`` says what is known of the rest."""
+
+    hosts: tuple[str, ...]
+    others_had: str
+
+
+@dataclass(frozen=True)
 class Cluster:
     """All members. ``survivor`` is the URL of the best data on their disks, "" if there is none.
 
@@ -282,6 +290,8 @@ class Cluster:
     histories: tuple[tuple[str, ...], ...] = ()
     rivals: tuple[History, ...] = ()
     """The contents of the ``histories``."""
+    last_history: LastHistory | None = None
+    """Set if the ``dispute`` leaves nothing to choose."""
     compared: int = 0
     """The revision at which the members' hashes were taken; 0 if fewer than two members have one."""
     set_aside: tuple[SetAside, ...] = ()

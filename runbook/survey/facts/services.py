@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from runbook.cluster.host_config import SettingPlace
 from runbook.model.plan import Node
 from runbook.supervisors.observation import Observation, Service
 
@@ -19,6 +20,9 @@ class Services(Observation):
     forces_new_cluster: bool = False
     config_file: str = ""
     """etcd's configuration file. With one, its flags have no effect."""
+    setting_places: tuple[SettingPlace, ...] = ()
+    """Those of etcd's settings that advice may name."""
+    listen_peer_urls: tuple[str, ...] = ()
 
     def of(self, name: str) -> Service | None:
         """Return the service of this name, if the host should run it."""

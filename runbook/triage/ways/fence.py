@@ -23,9 +23,18 @@ class FenceEmpty(WayOut):
             return self.closed("no host serves an empty cluster")
         if not (where := real_data(s)):
             return self.closed("nothing that was read shows where the real data is")
-        why = f"an empty cluster on {names(serving)} takes writes that will be lost; the real data is {where}"
+        danger = "takes writes that will be lost"
+        if not any(_has_leader(s, m) for m in serving):
+            danger = "serves nobody now, but any write that it takes later is lost"
+        why = f"an empty cluster on {names(serving)} {danger}; the real data is {where}"
         down = "no API server answers until the real cluster is back"
         outage = "none for the real cluster" if s.cluster.quorum else down
+        if (
+            s.cluster.quorum
+            and not s.cluster.stacked
+            and (api_hosts := [m for m in _to_fence(s) if m.node.is_api_host])
+        ):
+            outage = f"none for etcd; the API server on {names(api_hosts)} stops too, until its member is replaced"
         why_not = "the recommended plan stops that cluster too"
         return self.opened(Rank.DEADLINE, why, outage=outage, why_not=why_not, remark=why)
 
@@ -38,7 +47,19 @@ class FenceEmpty(WayOut):
 
 def serving_empty(s: Situation) -> list[Member]:
     """Return the hosts on which an empty cluster runs, or is about to start again."""
-    return [m for m in s.cluster.members if m.data is Data.EMPTY and (m.answers or not _stays_down(s, m))]
+    empty = (m for m in s.cluster.members if m.data is Data.EMPTY and not _waits_in_vain(s, m))
+    return [m for m in empty if m.answers or not _stays_down(s, m)]
+
+
+def _waits_in_vain(s: Situation, m: Member) -> bool:
+    """Return True if it runs, but has never served, while the API servers work with the real cluster's members."""
+    has_served = m.answers or m.revision > 1
+    return s.cluster.quorum and not (s.cluster.stacked or has_served or s.process(m).is_stopped)
+
+
+def _has_leader(s: Situation, m: Member) -> bool:
+    host = s.facts.host(m.name)
+    return bool(host and host.member and host.member.has_leader)
 
 
 def _stays_down(s: Situation, m: Member) -> bool:

@@ -85,7 +85,7 @@ def investigation(s: Situation) -> Iterator[NextStep]:
         yield by_hand(f"if there is none, {SalvageDisk.title}")
     if sum(any(m.serves and m.name in history for m in c.members) for history in c.histories) > 1:
         yield by_hand("several sides serve now, and only one can keep its writes: choose soon")
-    if c.histories:
+    if c.histories and not c.last_history:
         yield by_hand("compare the sides with --explain, and keep one of them")
     for m in () if c.dispute else (m for m in unjudged(c) if not m.unexamined):
         cause = f" ({m.why})" if m.why else ""

@@ -156,10 +156,10 @@ def _to_start_as_it_is(s: Situation, m: Member) -> Iterator[str]:
     """Yield the work for a member that was held back. ``thenStart`` edits nothing, and the quorum waits for it."""
     process = s.process(m)
     yield from s.obstacles(m, TO_RUN_ETCD | {Need.STOP_SERVICES})
+    if process.forces_new_cluster:
+        yield process.advise_against_force(m.name)
     if process.moved_manifest:
         yield f"move {process.moved_manifest} back to {m.node.paths.manifests} on {m.name}"
-    if process.forces_new_cluster:
-        yield f"remove force-new-cluster from {process.settings_file} on {m.name}"
 
 
 def _empty_stopped_first(s: Situation, repairs: list[Repair]) -> list[Repair]:

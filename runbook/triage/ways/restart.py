@@ -7,7 +7,7 @@ from runbook.model.repairs import Restart
 from runbook.model.services import API_AND_CONTROLLERS, ETCD
 from runbook.survey.cause import TO_RUN_API, TO_RUN_ETCD, Cure, Need, Problem
 from runbook.survey.causes.quorum import keeps_etcd_down
-from runbook.survey.facts.etcd import Cluster, Member, names
+from runbook.survey.facts.etcd import Member, names
 from runbook.survey.facts.kubelet import KUBELET, RUNTIME
 from runbook.triage.situation import Situation
 from runbook.triage.way import Rank, Way, WayOut, Work, entry, said
@@ -24,11 +24,13 @@ class RestartStopped(WayOut):
         c = s.cluster
         if c.runs_elsewhere:
             return self.closed("members that run were not named, so it is unknown what the cluster needs")
-        if unread := _to_read(c):
+        if unread := _to_read(s):
             why = f"a restore is needed, but {names(unread)} could not be read, and may have the newest data"
             return self.opened(Rank.REPAIR, why, outage="until the restore", remark=why)
         if not c.viable:
             return self.closed(f"a quorum needs {plural(c.majority, 'member')} with data, and fewer are left")
+        if s.needs_new_member_list:
+            return self.closed("no quorum can form with this member list")
         if not (helped := [m for m in s.hosts if _reasons(s, m)]):
             return self.closed("nothing shows that a restart would help")
         failing = (m for m in c.voting if any(one.is_fault and _stays(one) for one in s.on(m)))
@@ -44,7 +46,7 @@ class RestartStopped(WayOut):
     def work(self, s: Situation) -> Work:
         """Return the entries. If a quorum first needs a person's work, there is none: the run could not be verified."""
         c = s.cluster
-        stopped = _to_read(c) or [m for m in s.hosts if _reasons(s, m)]
+        stopped = _to_read(s) or [m for m in s.hosts if _reasons(s, m)]
         waiting = [m for m in stopped if s.obstacles(m, self.needs)]
         able = [m for m in c.voting if not (m.broken or s.obstacles(m, TO_RUN_ETCD) or m in waiting)]
         too_early = waiting and not c.quorum and len(able) < c.majority
@@ -58,9 +60,10 @@ def _stays(problem: Problem) -> bool:
     return keeps_etcd_down(problem) and Cure.RENEW not in problem.cured_by
 
 
-def _to_read(c: Cluster) -> list[Member]:
+def _to_read(s: Situation) -> list[Member]:
     """Return the silent members that may have writes which a restore from the other disks would lose."""
-    if c.viable or c.complete:
+    c = s.cluster
+    if (c.viable and not s.needs_new_member_list) or c.complete:
         return []
     return [m for m in c.members if m.silent and not (m.broken or m.serves or c.failed_login(m))]
 

@@ -21,7 +21,7 @@ from runbook.survey.facts.snapshot import Source
 from runbook.triage.situation import Situation
 from runbook.triage.way import Loss, Rank, Way, WayOut, Work, against_old_data, newer_writes, of_separate_clusters
 
-RESTORE_OUTAGE = "the API is down, but pods keep running"
+RESTORE_OUTAGE = "the restore stops the API, but pods keep running"
 _RELOAD = "`systemctl daemon-reload`"
 
 
@@ -165,7 +165,7 @@ def preparation(s: Situation, *, starts_kubelets: bool) -> Work:
         if process.unit or not m.node.is_member:
             work.by_hand += [_to_start(s, m, name) for name in reversed(daemons) if process.has_pods]
             if process.forces_new_cluster:
-                work.by_hand.append(f"remove force-new-cluster from {process.unit} on {m.name}, and type {_RELOAD}")
+                work.by_hand.append(process.advise_against_force(m.name))
         elif process.moved_manifest or process.forces_new_cluster or daemons:
             work.repairs.append(PrepareRestore(m.name, process.moved_manifest, process.config_file))
             if process.is_stopped or process.stopped_daemons or process.moved_manifest:
@@ -205,7 +205,7 @@ def _without_a_start(s: Situation, down: list[Member]) -> Iterator[str]:
         yield f"on {m.name}, type `systemctl stop kubelet`, and leave it stopped: the restore starts it"
         if RUNTIME in process.stopped_daemons:
             yield _to_start(s, m, RUNTIME)
+        if process.forces_new_cluster:
+            yield process.advise_against_force(m.name)
         if process.moved_manifest:
             yield f"move {process.moved_manifest} back to {m.node.paths.manifests} on {m.name}"
-        if process.forces_new_cluster:
-            yield f"remove force-new-cluster from {process.settings_file} on {m.name}"

@@ -51,11 +51,13 @@ class Survivor(Restore):
             state = c.needs_restore
         elif c.serves_its_data:
             state = f"{names(c.broken)} cannot join: {LACKS_WRITES}"
-        elif c.viable:
+        elif c.viable and not s.needs_new_member_list:
             state, later = "the cluster has no quorum", "it is needed only if no majority can come back"
         why = f"{state}; {what} can restore the cluster"
         way = self.restoring(c, Rank.OFFER if later else Rank.RESTORE, why, source, loses, losses, later)
         remarks = [state] if s.is_deadlocked or c.serves_its_data or c.needs_restore else []
+        if c.viable and s.needs_new_member_list:
+            remarks.append("without a quorum, only a restore can correct the member list")
         if c.other_source:
             remarks.append(f"the source is {what.removesuffix(',')}")
         way = replace(way, remark="; ".join(remarks))

@@ -67,3 +67,9 @@ def test_a_cluster_that_clients_have_filled_is_fenced_only_beside_a_members_data
     c = cluster(states, snapshot=SNAPSHOT)
     c = replace(c, members=(replace(c.members[0], has_workloads=True), *c.members[1:]))
     assert (with_fence_first(decide(c))[0].id is Cure.FENCE) == fences
+
+
+def test_an_empty_member_that_never_served_costs_no_api_server():
+    c = changed(cluster("up up empty", stacked=False), 2, answers=False, revision=1, unit="etcd.service")
+    assert [way.id for way in decide(c) if way.open] == [Cure.REPLACE]
+    assert list(map(str, work_of(Cure.REPLACE, c).repairs)) == ["replace m3"]

@@ -1,0 +1,42 @@
+"""Find the files of a unit that have one of its flags or variables."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+
+from runbook.base.untrusted import ParseError
+from runbook.supervisors.systemd import syntax
+from runbook.supervisors.systemd.unit import Unit
+
+
+def files_with(unit: Unit, spelling: str) -> tuple[str, ...]:
+    """Return the files that give this flag or variable its value. What none has belongs beside ``ExecStart``."""
+    word = re.compile(rf"(?<![\w${{-]){re.escape(spelling)}(?![\w-])")
+    command_files = [path for path, text in unit.of_kind("file").items() if _values(text, "ExecStart")]
+    if any(map(word.search, unit.setting("ExecStart"))):
+        return tuple(command_files[-1:])
+    in_effect = {name: value.text for name, value in unit.start.variables.items()}
+    files = []
+    for path, variables in _variables_by_file(unit).items():
+        for name, value in variables.items():
+            if in_effect.get(name) == value and (name == spelling or word.search(value)):
+                files.append(path)
+    return tuple(dict.fromkeys(files or command_files[-1:]))
+
+
+def _values(unit_file: str, key: str) -> list[str]:
+    return [value for name, value in syntax.service_settings(unit_file) if name == key]
+
+
+def _variables_by_file(unit: Unit) -> dict[str, dict[str, str]]:
+    variables: dict[str, dict[str, str]] = {}
+    for path, text in unit.of_kind("file").items():
+        with contextlib.suppress(ParseError):  # the check of the unit reports that
+            for assignment in syntax.words(" ".join(_values(text, "Environment"))):
+                name, _, value = assignment.partition("=")
+                variables.setdefault(path, {})[name] = unit.resolved(value).text
+    for path, text in unit.of_kind("variables").items():
+        with contextlib.suppress(ParseError):
+            variables[path] = syntax.environment_file(text)
+    return variables

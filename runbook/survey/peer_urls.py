@@ -1,0 +1,94 @@
+"""Compare the peer URLs in etcd's member list with each member's settings. Pure.
+
+A member takes its peer URLs from its settings only at its first start. The others call it at the listed ones.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import NamedTuple
+
+from runbook.model.network_address import host_and_port, is_self_address, normalize_host, parse_ip_address
+from runbook.survey.facts import Facts, HostFacts
+from runbook.survey.facts.etcd import Cluster, Listed, Member
+from runbook.survey.members import process_of
+from runbook.survey.moved_hosts import moved_hosts
+
+
+class Reach(Enum):
+    """Whether the listed URLs lead to the member. For a DNS name, that is unknown."""
+
+    YES = auto()
+    UNKNOWN = auto()
+    NO = auto()
+
+
+@dataclass(frozen=True)
+class Difference:
+    """A member whose ``entry`` in the member list has other peer URLs than its settings."""
+
+    member: Member
+    entry: Listed
+    reach: Reach
+
+
+class _Url(NamedTuple):
+    scheme: str
+    host: str
+    port: int
+
+
+def differences(facts: Facts, cluster: Cluster) -> Iterator[Difference]:
+    """Yield them for the members with usable data. A host that is halfway through a move needs more than a new URL."""
+    entries = {entry.id: entry for entry in cluster.roster if entry.peer_urls}
+    moving = {move.name for move in moved_hosts(facts) if not move.is_edited or _certifies(facts, move.name, move.old)}
+    for member in cluster.members:
+        host = facts.host(member.name)
+        entry = entries.get(member.id)
+        if not (host and entry) or member.broken or member.name in moving:
+            continue
+        if _parse(entry.peer_urls) != _parse(member.node.peer_urls):
+            yield Difference(member, entry, _reach(host, entry))
+
+
+def against_quorum(facts: Facts, cluster: Cluster) -> list[Difference]:
+    """Return the differences that keep the members from a quorum; none if a start of the stopped ones may bring it."""
+    if cluster.quorum or cluster.voters < 2:
+        return []
+    suspects = [
+        difference
+        for difference in differences(facts, cluster)
+        if difference.reach is not Reach.YES and not difference.member.learner
+    ]
+    unreachable = [difference.member for difference in suspects if difference.reach is Reach.NO]
+    usable = [member for member in cluster.voting if not member.broken]
+    all_run = not any(member.silent or process_of(facts, member.name).is_stopped for member in usable)
+    return suspects if all_run or len(usable) - len(unreachable) < cluster.majority else []
+
+
+def _certifies(facts: Facts, name: str, address: str) -> bool:
+    """Return True if the host's certificates have this address, or were not read."""
+    host = facts.host(name)
+    if not (host and host.certificates):
+        return True
+    return any(address in map(normalize_host, file.names) for file in host.certificates.files)
+
+
+def _parse(urls: tuple[str, ...]) -> set[_Url]:
+    return {_Url(url.partition(":")[0].lower(), *(host_and_port(url, 0) or (url, 0))) for url in urls}
+
+
+def _reach(host: HostFacts, entry: Listed) -> Reach:
+    listeners = _parse(host.node.peer_urls) | _parse(host.services.listen_peer_urls if host.services else ())
+    reach = Reach.NO
+    for url in _parse(entry.peer_urls):
+        bound = {listener.host for listener in listeners if (listener.scheme, listener.port) == (url.scheme, url.port)}
+        if not bound or is_self_address(url.host):
+            continue
+        if url.host in bound or (url.host in host.addresses and bound & {"0.0.0.0", "::"}):  # noqa: S104
+            return Reach.YES
+        if not all(map(parse_ip_address, (url.host, *bound))):
+            reach = Reach.UNKNOWN
+    return reach

@@ -1,0 +1,84 @@
+"""Find out whether only one of the competing histories can be restored, so that nobody has to choose."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from runbook.base.text import some
+from runbook.etcd_files.format.object_names import RESTLESS
+from runbook.etcd_files.wal import requests
+from runbook.members.recovery import account
+from runbook.members.recovery.candidate import Relation, relation
+from runbook.members.recovery.disks import Disk
+from runbook.sources.copies.copy import Kind
+from runbook.survey.facts.etcd import Cluster, Data, LastHistory, Member
+from runbook.survey.facts.snapshot import FoundCopy
+from runbook.triage.disk_copies import DISPUTED
+from runbook.triage.ways.restoring import ruled_out
+
+
+def with_last_history(cluster: Cluster, disks: Sequence[Disk]) -> Cluster:
+    """Enter that history if all others are proven lost. The copies were ranked. Raises OSError for this machine."""
+    readable = [history for history in cluster.rivals if history.read_from]
+    if len(readable) != 1 or not _was_all_read(cluster):
+        return cluster
+    history = readable[0]
+    by_name = {disk.name: disk for disk in disks}
+    source = by_name[history.read_from]
+    others = [name for rival in cluster.rivals if rival is not history for name in rival.hosts]
+    members = {member.name: member for member in cluster.members}
+    if not (others and source.candidate().is_set_up):  # it may have started empty
+        return cluster
+    if not all(name in members and _is_lost(members[name], by_name[name], source) for name in others):
+        return cluster
+    url = f"member://{source.name}"
+    keys = list(dict.fromkeys(key for name in others for key in _keys_written_apart(by_name[name], source)))
+    has_backup = any(copy.snapshot and copy.kind is not Kind.MEMBER for copy in cluster.copies)
+    if cluster.newer_than(url) or (keys and has_backup):  # that copy may bring another history back, with a log
+        return cluster
+    others_had = "; ".join(_describe(by_name[name]) for name in others)
+    if keys:
+        objects = some(account.names(keys[:3]), 3, total=len(keys))
+        others_had += f", with writes that {source.name} may lack, to {objects}"
+    copies = sorted((_after_choice(copy, url) for copy in cluster.copies), key=lambda copy: not copy.chosen)
+    return replace(cluster, last_history=LastHistory(history.hosts, others_had), copies=tuple(copies))
+
+
+def _was_all_read(cluster: Cluster) -> bool:
+    if cluster.silent_hosts or cluster.unnamed or ruled_out(cluster) or any(copy.in_doubt for copy in cluster.copies):
+        return False
+    return not any(member.data is Data.UNKNOWN for member in cluster.members)
+
+
+def _is_lost(member: Member, disk: Disk, source: Disk) -> bool:
+    """Return True if its database is proven damaged or gone, and its log does not continue the source's database."""
+    if member.answers:  # a running etcd may still give a snapshot
+        return False
+    if member.has_database and member.fault != "database-damaged":
+        return False
+    other, kept = disk.candidate(), source.candidate()
+    return other.log_end <= kept.end or relation(other, kept) is Relation.DIFFERENT
+
+
+def _keys_written_apart(disk: Disk, source: Disk) -> list[bytes]:
+    """Return the keys in the requests that follow the last one which the source's log has too, the newest first."""
+    keys = []
+    for index in range(disk.entries.last, disk.entries.first - 1, -1):
+        entry = disk.entries.at(index)
+        if entry and entry == source.entries.at(index):
+            break
+        for _, write in requests.possible_writes(*requests.request(entry)):
+            keys.append(write.get(requests.KEY, b""))
+    return [key for key in keys if not key.startswith(RESTLESS)]
+
+
+def _describe(disk: Disk) -> str:
+    log = f"its log ends at entry {disk.log.last_index}" if disk.log else "no log"
+    return f"{disk.name} has no usable database, and {log}"
+
+
+def _after_choice(copy: FoundCopy, url: str) -> FoundCopy:
+    if copy.source == url:
+        return replace(copy, chosen=True, reason="it is of the only history that can be restored")
+    return replace(copy, reason=f"it has no write that {url} lacks") if copy.reason == DISPUTED else copy
