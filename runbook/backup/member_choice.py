@@ -311,7 +311,7 @@ def _renewal(target: Target, path: str) -> str:
         return "issue the certificate again, with the tool that installed the cluster"
     if path == node.paths.etcd_ca:
         return "kubeadm does not renew a CA: replace it by hand"
-    restart = f"mv {node.paths.manifests}/etcd.yaml /root/ && sleep 30 && mv /root/etcd.yaml {node.paths.manifests}/"
+    restart = f"move its manifest out of {node.paths.manifests}, and back after 30 s"
     if path != f"{kubeadm_certificates.beside(node)}/server.crt":
         return ssh_command(node, "kubeadm", "certs", "renew", kubeadm_certificates.renewal(path))
     return (

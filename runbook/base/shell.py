@@ -9,6 +9,8 @@ from pathlib import Path
 
 NO_ANSWER = 70
 """The exit code of a script in which a program has failed; see ``must.sh``."""
+FUNCTIONS = ("commit_file", "find_manifest", "note_manifest_name")
+"""Shell functions for every script, each in the file of its name."""
 _CALLS_MUST = re.compile(r"(?:^|[|(){;&!]|\b(?:if|then|else|do)) *(?:must|no_answer) ", re.MULTILINE)
 
 
@@ -35,7 +37,7 @@ def load(module: str, name: str, shown: str = "") -> Script:
 
     The comment lines at the top of the file are for readers and are not sent to hosts. ``shown`` is the name in
     journals and previews, if different. Raises ValueError for a script without a command, which would always succeed.
-    A script that calls the functions of ``must.sh`` or ``commit_file.sh`` begins with them.
+    A script that calls the functions of ``must.sh`` or :data:`FUNCTIONS` begins with them.
     """
     path = Path(module).with_name(f"{name.lower()}.sh")
     lines = path.read_text(encoding="utf-8").splitlines(keepends=True)
@@ -43,8 +45,9 @@ def load(module: str, name: str, shown: str = "") -> Script:
     if all(not line.strip() or line.lstrip().startswith("#") for line in body.splitlines()):
         raise ValueError(f"{path} has no command; write the script, or remove the file")
     functions = load(__file__, "must") if name != "must" and _CALLS_MUST.search(body) else ""
-    if "commit_file " in body:
-        functions += load(__file__, "commit_file")
+    for function in FUNCTIONS:
+        if f"{function} " in body:
+            functions += load(__file__, function)
     return Script(shown or name, f"{functions}\n{body}")
 
 

@@ -16,7 +16,8 @@ case ${KUBELET_RUNTIME-} in crio) space= ;; cri-docker) space=moby ;; *) space=k
 containerd() { [ -n "$space" ] && ctr --connect-timeout 3s -n "$space" "$@" 2> /dev/null; }
 # The host of an external etcd may have no kubectl. There, the image is that of the newest container.
 images() {
-  for manifest in "$manifests/etcd.yaml" "$manifests/.etcd.yaml.fenced"; do
+  find_manifest "$manifests" etcd.yaml ""
+  for manifest in "$manifests/$manifest_name" "$manifests/.$manifest_name.fenced"; do
     in_yaml "$manifest" '{{range .spec.containers}}{{println .image}}{{end}}' && return
   done
   for id in $(crictl ps -a -q $labels 2> /dev/null); do

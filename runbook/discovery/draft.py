@@ -188,7 +188,7 @@ def _remembered(seen: Sequence[HostFacts], source: Source) -> Iterator[Known]:
     for w in source.members:
         yield Known(w.name, w.peer_urls, w.client_urls, "known from the snapshot")
     for s in seen:
-        file = s.setup.unit or "etcd.yaml"
+        file = s.setup.etcd_file
         for name, urls in s.setup.initial_cluster.items():
             yield Known(
                 name, urls, (), f"known from {s.setup.name}'s {file}, as of the time when {s.setup.name} joined"

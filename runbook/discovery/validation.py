@@ -185,11 +185,11 @@ def _unusable_units(heard: Sequence[HostFacts]) -> None:
 def _edit(s: HostFacts) -> str:
     if s.setup.member and s.setup.member.unit:
         return ssh_command(s.node, "systemctl", "cat", s.setup.member.unit)
-    return ssh_command(s.node, "vi", f"{s.setup.paths.manifests}/etcd.yaml")
+    return ssh_command(s.node, "vi", f"{s.setup.paths.manifests}/{_file(s)}")
 
 
 def _file(s: HostFacts) -> str:
-    return s.setup.unit or "etcd.yaml"
+    return s.setup.etcd_file
 
 
 def _unreachable(members: Sequence[HostFacts]) -> None:

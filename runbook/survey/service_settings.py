@@ -84,7 +84,7 @@ def _copies(view: ServiceView) -> Iterator[Problem]:
     for path in own.copies:
         yield causes.MANIFEST_COPY.seen(
             host,
-            f"{path} on {host} starts {own.name}, whatever is done to {own.name}.yaml",
+            f"{path} on {host} starts {own.name}, whatever is done to {posixpath.basename(own.origin)}",
             service=own.name,
             remedy=f"move {path} on {host} {'out of that directory' if own.configured else f'to {own.origin}'}",
             severity=Severity.FAULT if view.is_down else Severity.RISK,

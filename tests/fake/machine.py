@@ -226,6 +226,12 @@ class FakeHost(Files):
             self.put(f"{args[0]}/{name}", name, synced=True)
         return 0
 
+    def _run_sed(self, argv: list[str], out: list[str], err: list[str]) -> Step:
+        """The search for a manifest with another name. Here, all have kubeadm's."""
+        yield from ()
+        assert argv[1] == "-nE"
+        return 0
+
     def _run_sh(self, argv: list[str], out: list[str], err: list[str]) -> Step:
         text, args = argv[2], argv[4:]
         native: dict[str, Callable[[list[str], list[str], list[str]], Step]] = {

@@ -124,7 +124,7 @@ def no_new_kubelet() -> None:
 
 def no_guard_at_the_start() -> None:
     """Etcd is started although an API server's manifest is there again."""
-    _cut("START", 'if [ -e "$from/$unless.yaml" ]', lines=4)
+    _cut("START", 'if [ -e "$from/$manifest_name" ]', lines=4)
     StartEtcd.ready = SwapData.done  # type: ignore[method-assign,assignment]
 
 

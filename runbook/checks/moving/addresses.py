@@ -99,7 +99,8 @@ class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
                     node.name, saw, "turn that host off for good, or take its workers out of spec.workers"
                 )
             else:
-                yield from self._around(target, old, has, *answers[node.name])
+                manifests = addresses.manifests(target, configs[node].answer)
+                yield from self._around(target, old, has, manifests, *answers[node.name])
         olds = {_old(plan, node, config) for node, config in configs.items()}
         for node, config in configs.items():
             urls = (
@@ -110,7 +111,7 @@ class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
                 yield self.warns(node.name, saw, "afterwards, write the new address there", ADVICE_FOR_LATER)
 
     def _around(
-        self, target: Target, old: str, has: Sequence[str], status: Result, naming: Result
+        self, target: Target, old: str, has: Sequence[str], manifests: Sequence[str], status: Result, naming: Result
     ) -> Iterator[Finding]:
         plan, new = target.plan, target.node.address
         if old == new:
@@ -125,7 +126,7 @@ class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
                 )
             else:
                 yield self.warns(target.name, saw, "keep the copy away from the original's workers and volumes")
-        if others := [path for path in naming.out.splitlines() if path not in addresses.manifests(target)]:
+        if others := [path for path in naming.out.splitlines() if path not in manifests]:
             saw = f"the run does not edit these files, which have {old}: {listed(others)}"
             yield self.warns(
                 target.name, saw, f"write {new} into {listed(others)}, on each host that has them", ADVICE_FOR_LATER

@@ -189,10 +189,10 @@ def _both(plan: Plan, node: Node, result: Result, in_place: StaticPod | None) ->
 
 def _faults(plan: Plan, node: Node, before: StaticPod, after: StaticPod) -> Iterator[tuple[str, str]]:
     named, members = repair_files.config_file(plan, node.name), repair_files.joins(plan, node.name)
-    place, edits = before.config_file or "etcd.yaml", bool(members or etcd_pod.forces_new_cluster(before))
+    place, edits = before.config_file or "etcd's manifest", bool(members or etcd_pod.forces_new_cluster(before))
     if (before.config_file or "") != named and (named or edits):
         do = f"add `configFile: {before.config_file}` to the repair" if before.config_file else "remove configFile"
-        yield f"etcd reads its settings from {place}, but the repair would edit {named or 'etcd.yaml'}", do
+        yield f"etcd reads its settings from {place}, but the repair would edit {named or 'the manifest'}", do
         return
     if differ := list(manifests.differences(node, before, plan.members)):
         yield "; ".join(differ), f"correct the plan, or {place} on the host"

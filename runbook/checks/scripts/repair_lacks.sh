@@ -11,7 +11,7 @@ done
 for f in $pods; do
   case $(source_of "$from" "$f" "$elsewhere") in
     "") echo "manifest $f" ;;
-    "$from/.$f.removed") echo "retired $f" ;;
+    "$from"/.*.removed) echo "retired $f" ;;
   esac
 done
 if [ -n "$elsewhere" ]; then

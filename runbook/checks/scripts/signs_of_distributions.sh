@@ -1,9 +1,10 @@
 # Arguments: manifests directory, then files and directories of other distributions. Prints which of them exist, and
 # whether etcd runs as a service.
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 dir=$1
 shift
-has() { [ -e "$dir/$1" ] || [ -e "$dir/.$1.fenced" ]; }
+has() { find_manifest "$dir" "$1" ""; [ -e "$dir/$manifest_name" ] || [ -e "$dir/.$manifest_name.fenced" ]; }
 has etcd.yaml && ! of_rke2 "$dir" && echo "pod etcd"
 has kube-apiserver.yaml && echo "pod kube-apiserver"
 for p in "$@"; do [ -e "$p" ] && echo "sign $p"; done

@@ -23,7 +23,16 @@ from runbook.model.step import Command, RunInputs, Target
 from runbook.supervisors.kubeadm import addresses
 from runbook.supervisors.mixed import of_pods
 from runbook.supervisors.static_pods import etcd_pod, host_config, pod_manifest
-from runbook.supervisors.static_pods.manifest_files import FOUR, File, copies, not_running, of_node, readable
+from runbook.supervisors.static_pods.manifest_files import (
+    FOUR,
+    File,
+    copies,
+    manifest_of,
+    name_of,
+    not_running,
+    programs_by_name,
+    readable,
+)
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
 REPLACED = load(__file__, "replaced_links", "manifest_links.REPLACED")
@@ -76,7 +85,8 @@ class Manifests(OnManifests, id="Manifests"):
     def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Each must run its program: the steps move these files away and back."""
         bad: dict[str, str] = {}
-        own = of_node(plan, node)
+        etcd_name = name_of(found, ETCD)
+        own = programs_by_name(found, plan.pod_services(node))
         for name, program in own.items():
             file = found.get(name)
             if file is None:
@@ -92,17 +102,17 @@ class Manifests(OnManifests, id="Manifests"):
             if len(other) == len(own):  # all are present, but one starts its program in another way
                 name = next(iter(bad))
                 edit = ssh_command(node, "vi", f"{node.paths.manifests}/{name}")
-                do = f"change {name} so that it starts {FOUR[name]} directly, without a shell: {edit}"
-            elif other == ["etcd.yaml"] and node.is_api_host:
+                do = f"change {name} so that it starts {own[name]} directly, without a shell: {edit}"
+            elif other == [etcd_name] and node.is_api_host:
                 do += "; if etcd is external, list the API servers in spec.controlPlane.hosts"
-            elif "etcd.yaml" in own and "etcd.yaml" not in found:
+            elif etcd_name in own and etcd_name not in found:
                 do = _unless_moved(do)
             yield self.blocks(node.name, f"{node.paths.manifests}: {'; '.join(bad.values())}", do)
         else:
-            which = "all four manifests" if own == FOUR else f"the host's manifests, {listed(own)},"
+            which = "all four manifests" if len(own) == len(FOUR) else f"the host's manifests, {listed(own)},"
             yield self.ok(node.name, f"{which} are in {node.paths.manifests}")
-            if plan.uses_new_directory and node.is_member and found["etcd.yaml"].kind == "link":
-                saw = "etcd.yaml is a symbolic link; new-directory replaces it with an edited plain file"
+            if plan.uses_new_directory and node.is_member and found[etcd_name].kind == "link":
+                saw = f"{etcd_name} is a symbolic link; new-directory replaces it with an edited plain file"
                 yield self.warns(node.name, saw, "to keep the link, set spec.restore.strategy to swap")
 
 
@@ -114,7 +124,7 @@ class OtherManifests(OnManifests, id="OtherManifests"):
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Check every file without a leading dot, even ``etcd.yaml.bak``, because the kubelet reads them all."""
-        own = of_node(plan, node)
+        own = programs_by_name(found, plan.pod_services(node))
         second = copies(found, own, or_similar=not plan.repair)
         known, absent = {*own, *second}, own.keys() - found.keys()
         others = (file for file in found.values() if file.name not in known and file.kind != "directory")
@@ -127,11 +137,13 @@ class OtherManifests(OnManifests, id="OtherManifests"):
             name = next(iter(second))
             move = ssh_command(node, "mv", *(f"{node.paths.manifests}/{one}" for one in second), "/root/")
             do = f"move each such file to another directory: {move}"
+            if kept := [file for file, program in own.items() if file not in FOUR and program in second.values()]:
+                do = f"keep one manifest for each program; to keep {listed(kept)}, {do}"
             if lost := [f"{one}.yaml" for one in second.values() if f"{one}.yaml" in absent]:
                 do = f"the host has no {listed(dict.fromkeys(lost))}: give the right file that name, and keep no other"
-            if name in FOUR and plan.unit_services(node):
+            if name in programs_by_name(found) and plan.unit_services(node):
                 do = f"if this pod is the cluster's etcd, remove spec.etcd from the plan; otherwise {do}"
-            elif name in FOUR:
+            elif name in programs_by_name(found):
                 do = f"if etcd and the API server share their hosts, remove spec.controlPlane.hosts; otherwise {do}"
             handled = concerns.stopped(plan, node) | ({ETCD} if concerns.handles_etcd(plan, node) else set())
             say = self.blocks if not plan.repair or handled & {*second.values()} else self.warns
@@ -153,24 +165,26 @@ class EtcdManifest(OnManifests, id="EtcdManifest"):
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Report all differences at once: the steps use the plan's values, etcd those of its manifest."""
-        file = found.get("etcd.yaml")
+        file = manifest_of(found, ETCD)
         if ETCD not in plan.pod_services(node) or file is None or file.pod is None or file.pod.main.program != "etcd":
             return  # reported by the check of the four manifests
         if list(file.pod.settings) == ["config-file"]:
             return  # the file could not be read; reported by the check of etcd's flags
         pod = addresses.etcd_afterwards(plan, node, file.text, file.pod)
-        differ = list(differences(node, pod, plan.members))
+        differ = list(differences(node, pod, plan.members, file.name))
         if differ:
             yield self.blocks(
-                node.name, "; ".join(differ), f"correct the plan, or {file.pod.config_file or 'etcd.yaml'} on the host"
+                node.name, "; ".join(differ), f"correct the plan, or {file.pod.config_file or file.name} on the host"
             )
         else:
             yield self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}, data in {node.paths.data_dir}")
 
 
-def differences(node: Node, pod: pod_manifest.StaticPod, members: Sequence[Node]) -> Iterator[str]:
+def differences(
+    node: Node, pod: pod_manifest.StaticPod, members: Sequence[Node], file_name: str | None = None
+) -> Iterator[str]:
     """Yield what etcd's pod says otherwise than the plan. ``members`` are all of the plan's."""
-    member = host_config.member(pod, node.paths.manifests)
+    member = host_config.member(pod, node.paths.manifests, file_name)
     return member_settings.differences(node, member, members, volume_at=pod.volume_at)
 
 
@@ -183,18 +197,18 @@ class EtcdFlags(OnManifests, id="EtcdFlags"):
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Check flags, ETCD_… variables and the configuration file. A setting that cannot be read blocks."""
-        file = found.get("etcd.yaml")
+        file = manifest_of(found, ETCD)
         if file is None or file.pod is None or file.pod.main.program != "etcd":
             return  # reported by the check of the four manifests
-        edit = ssh_command(node, "vi", file.pod.config_file or f"{node.paths.manifests}/etcd.yaml")
-        place = file.pod.config_file or "etcd.yaml"
+        edit = ssh_command(node, "vi", file.pod.config_file or f"{node.paths.manifests}/{file.name}")
+        place = file.pod.config_file or file.name
         destroys, unknown = list(etcd_pod.destroys(file.pod)), list(etcd_pod.unknown(file.pod))
         weakens = list(etcd_pod.weakens(file.pod))
         if destroys:
             yield self.blocks(node.name, "; ".join(destroys), f"remove this setting from {place}: {edit}")
         if unknown:
             do = f"in {place}, give every setting once, with a plain value: {edit}"
-            yield self.blocks(node.name, f"etcd.yaml: {'; '.join(unknown)}", do)
+            yield self.blocks(node.name, f"{file.name}: {'; '.join(unknown)}", do)
         if weakens:
             yield self.warns(
                 node.name, "; ".join(weakens), f"remove this setting from {place} unless you need it: {edit}"
@@ -221,7 +235,7 @@ class PodNames(OnManifests, id="PodNames"):
     def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Require kubeadm's names in the manifests of those pods."""
         differ = []
-        for name, program in FOUR.items():
+        for name, program in programs_by_name(found).items():
             file = found.get(name) if program in concerns.stopped(plan, node) else None
             if file is not None and file.pod is not None and file.pod.main.program == program:
                 odd = list(_odd_names(file.pod, program))
@@ -264,8 +278,8 @@ class ManifestLinks(Check, id="ManifestLinks"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A link returns only if its target has the saved content; otherwise the saved content returns as a file."""
         for node, (result,) in hosts_that_answered(answers, plan.nodes):
-            rows = (line.partition(" ") for line in result.out.splitlines())
-            replaced = {name: target for name, _, target in rows if name in FOUR}
+            rows = (line.partition("/") for line in result.out.splitlines())
+            replaced = {name: target for name, _, target in rows if target}
             for name, target in replaced.items():
                 path = f"{node.paths.manifests}/{name}"
                 saw = f"{path} was a link to {target}, and is a plain file now, because their contents differ"

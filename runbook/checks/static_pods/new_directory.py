@@ -13,9 +13,10 @@ from runbook.hosts.commands import is_member, read_only_script
 from runbook.model.check import Answers, Check, hosts_that_answered
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan
+from runbook.model.services import ETCD
 from runbook.model.step import Command, RunInputs, Target
 from runbook.supervisors.static_pods import host_paths, pod_manifest
-from runbook.supervisors.static_pods.manifest_files import File
+from runbook.supervisors.static_pods.manifest_files import File, manifest_of
 
 CONTENT = shell("directory_content", "new_directory.CONTENT")
 USE_SWAP = "set spec.restore.strategy to swap"
@@ -33,7 +34,7 @@ class HostPath(OnManifests, id="HostPath"):
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Make the edit that the swap will make, and parse the result."""
-        file, data = found.get("etcd.yaml"), node.paths.data_dir
+        file, data = manifest_of(found, ETCD), node.paths.data_dir
         if file is None or file.pod is None or file.pod.data_dir != data:
             return  # reported by the checks of the manifests
         if around := [path for _, path in file.pod.mounted() if data.startswith(f"{path.rstrip('/')}/")]:
@@ -43,9 +44,9 @@ class HostPath(OnManifests, id="HostPath"):
             saw = f"etcd's configuration file {config} is in the data directory, so the new directory would lack it"
             yield self.blocks(node.name, saw, USE_SWAP)
         elif _can_move(file.text, file.pod, data):
-            yield self.ok(node.name, f"one volume of etcd.yaml has the hostPath {data}")
+            yield self.ok(node.name, f"one volume of {file.name} has the hostPath {data}")
         else:
-            saw = f"exactly one volume of etcd.yaml must have the hostPath {data}, and hold --data-dir"
+            saw = f"exactly one volume of {file.name} must have the hostPath {data}, and hold --data-dir"
             yield self.blocks(node.name, saw, USE_SWAP)
 
 

@@ -1,11 +1,13 @@
-# Arguments: manifest directory, saved copies, files. Prints name and target of each manifest that was a symbolic link
+# Arguments: manifest directory, saved copies, files. Prints NAME/TARGET of each manifest that was a symbolic link
 # when it was saved, and is a plain file now.
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 from=$1
 saved=$2
 shift 2
 for f in "$@"; do
-  if [ -L "$saved/.$f.link" ] && [ -f "$from/$f" ] && [ ! -L "$from/$f" ]; then
-    echo "$f $(readlink -- "$saved/.$f.link")"
+  find_manifest "$from" "$f" "$saved"
+  if [ -L "$saved/.$f.link" ] && [ -f "$from/$manifest_name" ] && [ ! -L "$from/$manifest_name" ]; then
+    printf '%s/%s\n' "$manifest_name" "$(readlink -- "$saved/.$f.link")"
   fi
 done

@@ -3,7 +3,8 @@
 
 found=
 for dir in "$1" ${2:+"$2"}; do
-  file=$dir/kube-apiserver.yaml
+  find_manifest "$dir" kube-apiserver.yaml ""
+  file=$dir/$manifest_name
   [ -f "$file" ] || { printf '%s: the file does not exist\n' "$file"; continue; }
   words=$(in_yaml "$file" '{{range .spec.containers}}{{range .command}}{{.}} {{end}}{{range .args}}{{.}} {{end}}{{end}}') ||
     { printf '%s: kubectl is missing, or cannot parse it\n' "$file"; continue; }

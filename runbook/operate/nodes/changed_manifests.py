@@ -46,6 +46,13 @@ class Manifest:
     name: str
     current: bytes | None
     saved: bytes | None
+    name_in_place: str | None = None
+    """``name`` is that of the saved copy. A static pod's manifest may have another."""
+
+    @property
+    def shown_name(self) -> str:
+        """The name by which the responder knows the file."""
+        return printable(self.name_in_place or self.name)
 
     @property
     def is_changed(self) -> bool:
@@ -73,7 +80,9 @@ class Manifest:
         texts = ((text or b"")[:MAX_COMPARED_BYTES].decode(errors="replace") for text in (self.saved, self.current))
         old, new = (redact(text).splitlines()[:MAX_COMPARED_LINES] for text in texts)
         lines = list(
-            difflib.unified_diff(old, new, f"saved {self.name}", f"{self.name} on {self.host}", n=1, lineterm="")
+            difflib.unified_diff(
+                old, new, f"saved {self.shown_name}", f"{self.shown_name} on {self.host}", n=1, lineterm=""
+            )
         )
         overflow_note = [f"… {plural(len(lines) - MAX_DIFF_LINES, 'more line')}"] if len(lines) > MAX_DIFF_LINES else []
         if not lines:
@@ -82,19 +91,19 @@ class Manifest:
 
 
 def parse_manifests(host: str, result: Result) -> list[Manifest]:
-    """Parse a host's output: per line a name, then both contents in base64, ``-`` for a missing file."""
+    """Parse a host's output: per line a name, both contents in base64 or ``-``, and perhaps the name in place."""
     manifests = []
     for line in result.out.splitlines():
-        words = line.split()
-        if len(words) != 3:
+        words = line.split(maxsplit=3)
+        if len(words) < 3:
             continue
         try:
             contents = [
-                None if word == "-" else base64.b64decode(word.lstrip("="), validate=True) for word in words[1:]
+                None if word == "-" else base64.b64decode(word.lstrip("="), validate=True) for word in words[1:3]
             ]
         except ValueError:
             continue
-        manifests.append(Manifest(host, words[0], *contents))
+        manifests.append(Manifest(host, words[0], contents[0], contents[1], *words[3:]))
     return manifests
 
 
@@ -174,9 +183,9 @@ def _build_mismatch_error(
     if not changed and not missing:
         return None
     files = [file for manifest in changed for file in manifest.changed_files()]
-    messages = [f"{manifest.host}: {manifest.name} was changed since this run saved it" for manifest in files]
+    messages = [f"{manifest.host}: {manifest.shown_name} was changed since this run saved it" for manifest in files]
     messages += [
-        f"{manifest.host}: {manifest.name} is missing, both in the kubelet's directory and among the saved copies"
+        f"{manifest.host}: {manifest.shown_name} is missing, both in the kubelet's directory and among the saved copies"
         for manifest in missing
     ]
     diff_lines = [f"  {line}" for manifest in files for line in manifest.diff_lines()]
@@ -190,7 +199,9 @@ def _build_mismatch_error(
         advice.append(NextStep(retry_command, 'after putting the saved copy back: see "By hand"'))
         advice.append(NextStep(f"{retry_command} {accept_options}", "accepts the changed file instead"))
     advice += [
-        NextStep(retry_command, f"after restoring {manifest.name} on {manifest.host}, from a backup or with kubeadm")
+        NextStep(
+            retry_command, f"after restoring {manifest.shown_name} on {manifest.host}, from a backup or with kubeadm"
+        )
         for manifest in missing
     ]
     advice += [
@@ -223,7 +234,7 @@ def _accept_changes(
     if problems := find_blocking_problems(active_run.plan, target, all_manifests, active_run.hosts):
         history = active_run.history
         run_id = active_run.inputs.run
-        names = ", ".join(manifest.name for manifest in changed)
+        names = ", ".join(manifest.shown_name for manifest in changed)
         error_fields = next_steps.describe_situation(history, run_id)
         retry_command = _retry_command(history, run_id, is_rollback=is_rollback)
         error_fields["next"] = (
@@ -245,14 +256,14 @@ def _accept_changes(
         saved_sha256 = hashlib.sha256(manifest.saved or b"").hexdigest()
         current_sha256 = hashlib.sha256(manifest.current or b"").hexdigest()
         active_run.journal.append(
-            Event.MANIFEST, {"file": manifest.name, "was": saved_sha256, "is": current_sha256}, host=target.name
+            Event.MANIFEST, {"file": manifest.shown_name, "was": saved_sha256, "is": current_sha256}, host=target.name
         )
         actions = {target.name: [supervisor(target).accept_config(manifest.name, current_sha256)]}
         result = active_run.executor.run_actions(active_run.procedure.lock_step, actions, "accept")[target.name]
         if not result.ok:
             error_fields = active_run.describe_situation()
             raise Halted(
-                f"{target.name}: the accepted {manifest.name} could not be saved: {describe_command_failure(result)}",
+                f"{target.name}: the accepted {manifest.shown_name} could not be saved: {describe_command_failure(result)}",
                 reference="manifest-not-accepted",
                 **error_fields,
             )

@@ -15,8 +15,8 @@ from runbook.cluster.file_edits import REPLACE_FILE
 from runbook.model.network_address import host_and_port, normalize_host, parse_ip_address
 from runbook.model.plan import Move, Node, Plan
 from runbook.model.services import COMPONENTS
-from runbook.model.step import Command, Target
-from runbook.supervisors.static_pods import edits, pod_manifest
+from runbook.model.step import Command, Result, Target
+from runbook.supervisors.static_pods import edits, manifest_files, pod_manifest
 from runbook.supervisors.static_pods.blank_host import KUBEADMS_OWN
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
@@ -52,9 +52,10 @@ def _in_personal(change: Change, text: str) -> str:
     return replace(change, endpoint="").in_text(text)
 
 
-def manifests(target: Target) -> list[str]:
-    """Return the manifests in the kubelet's directory."""
-    return [f"{target.node.paths.manifests}/{name}.yaml" for name in COMPONENTS]
+def manifests(target: Target, listing: Result) -> list[str]:
+    """Return the paths of the control plane's manifests, from the listing of the kubelet's directory."""
+    names = manifest_files.programs_by_name(manifest_files.readable(listing) or {})
+    return [f"{target.node.paths.manifests}/{name}" for name in names]
 
 
 def saved_manifests(target: Target) -> dict[str, Edit]:

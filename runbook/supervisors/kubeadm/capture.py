@@ -19,12 +19,12 @@ from runbook.cluster import clients
 from runbook.cluster.commands import script
 from runbook.model.bundle import Bundle, File
 from runbook.model.plan import Node
-from runbook.model.services import COMPONENTS
+from runbook.model.services import COMPONENTS, KUBE_SYSTEM
 from runbook.model.step import Command, Result, Target
 from runbook.planfile.locations import check_host_path
 from runbook.supervisors.kubeadm import kubelet, needs, scripts
 from runbook.supervisors.kubeadm.needs import Kind, Need
-from runbook.supervisors.static_pods import pod_manifest
+from runbook.supervisors.static_pods import manifest_files, pod_manifest
 
 ASKING = 15.0
 """Seconds for one request to the API server."""
@@ -36,6 +36,7 @@ ROUNDS = 12
 _HEADERS = 3072
 """The most bytes that an archive adds to a file."""
 _ENDINGS = (".yaml", ".yml", ".json")
+_KUBEADMS_NAMES = {f"{KUBE_SYSTEM}/{program}": name for name, program in manifest_files.FOUR.items()}
 _WHY = {"absent": "does not exist", "large": "is too large", "unreadable": "cannot be read"}
 
 
@@ -213,7 +214,10 @@ def within_limit(bundle: Bundle) -> Bundle:
 
 
 def originals(files: Iterable[File], warnings: list[str]) -> Iterator[File]:
-    """Yield one manifest of each pod. The kubelet reads files with any ending, so a copy would overrule the edits."""
+    """Yield one manifest of each pod. The kubelet reads files with any ending, so a copy would overrule the edits.
+
+    The control plane's get kubeadm's names, so that the bundles of all hosts agree.
+    """
     taken: dict[str, str] = {}
     for file in sorted(files, key=_originals_first):
         directory, name = posixpath.split(file.path)
@@ -221,6 +225,7 @@ def originals(files: Iterable[File], warnings: list[str]) -> Iterator[File]:
             warnings.append(printable(f"{file.path} is left out, because {taken[pod]} has the same pod"))
         elif pod:
             taken[pod] = name
+            name = _KUBEADMS_NAMES.get(pod, name)
             yield replace(file, path=f"{directory}/{re.sub(r'[^A-Za-z0-9._+-]', '-', name)}")
 
 

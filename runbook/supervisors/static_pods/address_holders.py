@@ -15,7 +15,8 @@ VARIABLES, FLAGS = ("address", "vip_address"), ("--address", "--vip")
 
 
 def _holders(files: Mapping[str, manifest_files.File]) -> list[tuple[str, Container]]:
-    pods = {file.name: file.pod for file in files.values() if file.pod and file.name not in manifest_files.FOUR}
+    control_plane = manifest_files.programs_by_name(files)
+    pods = {file.name: file.pod for file in files.values() if file.pod and file.name not in control_plane}
     return [
         (name, container)
         for name, pod in pods.items()

@@ -12,15 +12,21 @@ from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Target
 
 
+def _name_in_place(saved: str, copy: str) -> str:
+    """Return the shell word for the name that a saved copy has in the kubelet's directory; see ``find_manifest.sh``."""
+    return f'"$(grep -s . {saved}/.{copy}.name || echo {copy})"'
+
+
 def stop(target: Target) -> Sequence[str]:
     """Return the lines that stop etcd and the API server, if their manifests are saved."""
     manifests, run_dir = shlex.quote(target.node.paths.manifests), shlex.quote(target.run_dir)
     files = [f"{name}.yaml" for name in (ETCD, API_SERVER) if target.runs_service(name)]
-    saved, in_place = (" ".join(f"{place}/{file}" for file in files) for place in (f"{run_dir}/manifests", manifests))
+    saved = " ".join(f"{run_dir}/manifests/{file}" for file in files)
+    in_place = f"{manifests}/{_name_in_place(f'{run_dir}/manifests', '$f')}"
     return [
         comment("it is fine if mv misses a file"),
         f"if ls {saved}; then mkdir -p {run_dir}/by-hand",
-        f"  mv {in_place} {run_dir}/by-hand/",
+        f"  for f in {' '.join(files)}; do mv {in_place} {run_dir}/by-hand/; done",
         "else echo 'the saved manifests are missing: STOP, and change nothing on this host'; fi",
         *container_runtime.export_lines(target.node),
         comment("both must list nothing. Stop a container with `crictl stop ID`, and a pod with `crictl stopp ID`"),
@@ -35,7 +41,8 @@ def start(target: Target) -> Sequence[str]:
     one = f'cp -a "$f" {manifests}/".${{f##*/}}" && sync -d {manifests}/".${{f##*/}}"'
     return [
         f"for f in {run_dir}/manifests/*.yaml; do {one} &&",
-        '  to=${f##*/} && if [ -e "${f%/*}/.$to.fenced" ]; then to=.$to.fenced; fi &&',
+        f"  to={_name_in_place(f'{run_dir}/manifests', '${f##*/}')} &&",
+        '  if [ -e "${f%/*}/.${f##*/}.fenced" ]; then to=.$to.fenced; fi &&',
         f'  mv -T {manifests}/".${{f##*/}}" {manifests}/"$to"; done',
     ]
 
@@ -56,6 +63,6 @@ def give_back(target: Target, names: Sequence[str]) -> Sequence[str]:
     place, saved = shlex.quote(target.node.paths.manifests), shlex.quote(f"{target.run_dir}/manifests")
     return [
         f"cp -a {saved}/{name} {place}/.{name}.{target.inputs.run} && sync -d {place}/.{name}.{target.inputs.run} && "
-        f"mv -T {place}/.{name}.{target.inputs.run} {place}/{name} && sync -d {place}"
+        f"mv -T {place}/.{name}.{target.inputs.run} {place}/{_name_in_place(saved, name)} && sync -d {place}"
         for name in map(shlex.quote, names)
     ]

@@ -5,36 +5,40 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from runbook.base.text import printable
 from runbook.cluster.host_config import Account, ApiServerConfig, HostConfig, MemberConfig, ServiceConfig
 from runbook.model.services import API_SERVER, ETCD
 from runbook.supervisors.dangers import NEEDED_OF_API
 from runbook.supervisors.flags import with_etcd_defaults
 from runbook.supervisors.static_pods import address_holders, etcd_pod
-from runbook.supervisors.static_pods.manifest_files import File
+from runbook.supervisors.static_pods.manifest_files import File, name_of
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
 
 def of_files(found: Mapping[str, File], directory: str, moved: StaticPod | None = None) -> HostConfig:
     """Return the configuration in a manifests directory. ``moved`` stands in for an etcd.yaml that is not there."""
     pods = {name: file.pod for name, file in found.items()}
-    etcd, api = pods.get("etcd.yaml", moved), pods.get("kube-apiserver.yaml")
+    etcd_name, api_name = name_of(found, ETCD), name_of(found, API_SERVER)
+    etcd, api = pods.get(etcd_name, moved), pods.get(api_name)
     return HostConfig(
-        member(etcd, directory) if etcd else None,
-        api_server(api, directory) if api else None,
+        member(etcd, directory, etcd_name) if etcd else None,
+        api_server(api, directory, api_name) if api else None,
         tuple(pod.name for pod in pods.values() if pod),
-        fenced=any(file.fenced for name, file in found.items() if name in ("etcd.yaml", "kube-apiserver.yaml")),
+        fenced=any(file.fenced for name, file in found.items() if name in (etcd_name, api_name)),
         virtual_ips=tuple(address_holders.addresses_in(found)),
     )
 
 
-def of_pod(pod: StaticPod, directory: str, name: str) -> ServiceConfig:
+def of_pod(pod: StaticPod, directory: str, name: str, file_name: str | None = None) -> ServiceConfig:
     """Return the settings of any part of the control plane."""
-    return member(pod, directory) if name == ETCD else ServiceConfig(**_shared(pod, directory, name))
+    if name == ETCD:
+        return member(pod, directory, file_name)
+    return ServiceConfig(**_shared(pod, directory, name, file_name))
 
 
-def member(pod: StaticPod, directory: str) -> MemberConfig:
+def member(pod: StaticPod, directory: str, file_name: str | None = None) -> MemberConfig:
     """Return the settings of etcd's pod."""
-    shared = _shared(pod, directory, ETCD)
+    shared = _shared(pod, directory, ETCD, file_name)
     if pod.flag("data-dir"):  # otherwise the settings were not understood, or the pod keeps no data
         shared["settings"] = with_etcd_defaults(pod.settings)
     return MemberConfig(
@@ -48,20 +52,23 @@ def member(pod: StaticPod, directory: str) -> MemberConfig:
     )
 
 
-def api_server(pod: StaticPod, directory: str) -> ApiServerConfig:
+def api_server(pod: StaticPod, directory: str, file_name: str | None = None) -> ApiServerConfig:
     """Return the settings of the API server's pod."""
     filled = (it for name in NEEDED_OF_API if (it := pod.settings.get(name)) and it.filled)
     unclear = [
         f"{it.by} is {it.value}, which only the kubelet can resolve; runbook needs a plain value" for it in filled
     ]
     return ApiServerConfig(
-        **_shared(pod, directory, API_SERVER), listens=pod.api_server, unclear=(*unclear, *pod.main.settings.faults)
+        **_shared(pod, directory, API_SERVER, file_name),
+        listens=pod.api_server,
+        unclear=(*unclear, *pod.main.settings.faults),
     )
 
 
-def _shared(pod: StaticPod, directory: str, program: str) -> dict[str, Any]:
+def _shared(pod: StaticPod, directory: str, program: str, file_name: str | None) -> dict[str, Any]:
+    file_name = file_name or f"{program}.yaml"
     return {
-        "origin": f"{directory}/{program}.yaml",
+        "origin": f"{directory}/{printable(file_name)}",
         "settings": pod.settings,
         "readable": pod.main.program == program,
         "on_host": pod.on_host,

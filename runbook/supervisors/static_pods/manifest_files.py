@@ -10,13 +10,12 @@ from functools import lru_cache
 from runbook.base import untrusted
 from runbook.base.shell import load
 from runbook.cluster.commands import script
-from runbook.model.plan import Node, Plan
 from runbook.model.services import API_SERVER, COMPONENTS, ETCD
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.static_pods import pod_manifest
 
 FOUR = {f"{name}.yaml": name for name in COMPONENTS}
-"""kubeadm's static pods, and the program in each."""
+"""kubeadm's names for the manifests, which a run's copies have too, and the program in each."""
 ASK = 20.0
 """Seconds for reading the files."""
 
@@ -24,9 +23,19 @@ READ = load(__file__, "read_manifests", "manifests.READ")
 ELSEWHERE = load(__file__, "read_elsewhere", "manifests.ELSEWHERE")
 
 
-def of_node(plan: Plan, node: Node) -> dict[str, str]:
-    """Return those of :data:`FOUR` that the plan expects on this host."""
-    return {name: program for name, program in FOUR.items() if program in plan.pod_services(node)}
+def name_of(files: Mapping[str, File], program: str) -> str:
+    """Return the name of a program's manifest, as the host has found it; kubeadm's if the host has none."""
+    return next((file.name for file in files.values() if file.chosen_for == program), f"{program}.yaml")
+
+
+def manifest_of(files: Mapping[str, File], program: str) -> File | None:
+    """Return the manifest of one of the control plane's programs."""
+    return files.get(name_of(files, program))
+
+
+def programs_by_name(files: Mapping[str, File], programs: Collection[str] = COMPONENTS) -> dict[str, str]:
+    """Return these programs by the names of their manifests, also of those that are missing."""
+    return {name_of(files, program): program for program in programs}
 
 
 def read_all(target: Target) -> Command:
@@ -37,7 +46,7 @@ def read_all(target: Target) -> Command:
 def read_elsewhere(result: Result) -> Command | None:
     """Return the question for what the manifests in this answer refer to; None if they refer to nothing."""
     found = readable(result) or {}
-    pods = [file.pod for name in ("etcd.yaml", "kube-apiserver.yaml") if (file := found.get(name)) and file.pod]
+    pods = [file.pod for name in (ETCD, API_SERVER) if (file := manifest_of(found, name)) and file.pod]
     config = next((pod.config_file for pod in pods if pod.config_file and pod.runs("etcd")), "")
     pairs = [word for pod in pods for name in pod.wanted_variables for word in (pod.container, name)]
     wanted = (config or pairs) and "".join([config, *pairs]).isprintable()
@@ -58,6 +67,8 @@ class File:
     why: str = ""
     fenced: bool = False
     """A fence hides it from the kubelet, as ``.NAME.fenced``."""
+    chosen_for: str | None = None
+    """The program whose manifest it is, although it does not have kubeadm's name."""
 
 
 @lru_cache(maxsize=16)
@@ -84,11 +95,12 @@ def files(text: str) -> Mapping[str, File]:
         tuple((of, name, value) for of, (name, _, value) in pairs),
     )
     fenced = {name for kind, name, _ in rows if kind == "fenced"}
+    programs = {name: program for kind, program, name in texts if kind == "runs"}
     found = (_file(name, kind, body, elsewhere) for kind, name, body in rows if kind not in _NO_FILES)
-    return {file.name: replace(file, fenced=file.name in fenced) for file in found}
+    return {file.name: replace(file, fenced=file.name in fenced, chosen_for=programs.get(file.name)) for file in found}
 
 
-_NO_FILES = ("config", "variable", "fenced")
+_NO_FILES = ("config", "variable", "fenced", "runs")
 
 
 def _file(name: str, kind: str, body: bytes, elsewhere: pod_manifest.Elsewhere) -> File:
@@ -104,7 +116,7 @@ def _file(name: str, kind: str, body: bytes, elsewhere: pod_manifest.Elsewhere) 
         return File(name, kind, text, None, str(error))
 
 
-def copies(found: Mapping[str, File], own: Collection[str] = FOUR, *, or_similar: bool = False) -> dict[str, str]:
+def copies(found: Mapping[str, File], own: Collection[str], *, or_similar: bool = False) -> dict[str, str]:
     """Return the files besides ``own`` that start a component of the control plane too, each with that component.
 
     The kubelet reads every file without a leading dot, and of two with the same pod, the last name wins. So
@@ -144,6 +156,6 @@ def readable(result: Result) -> Mapping[str, File] | None:
 
 
 def etcd_pod_in(result: Result) -> pod_manifest.StaticPod | None:
-    """Return the pod of etcd.yaml in an answer to :func:`read_all`, if it can be read."""
-    file = (readable(result) or {}).get("etcd.yaml")
+    """Return etcd's pod in an answer to :func:`read_all`, if it can be read."""
+    file = manifest_of(readable(result) or {}, ETCD)
     return file.pod if file else None

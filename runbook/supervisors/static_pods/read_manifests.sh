@@ -1,11 +1,17 @@
 # Prints every name without a leading dot, as the kubelet selects them: kind, then name and content in base64.
 # A simple name stays as it is, after a colon.
 # A manifest that a fence hides is printed under its own name, after a line of the kind `fenced`.
+# A line of the kind `runs` has a program, and the name of its manifest if that is not kubeadm's.
 # shellcheck disable=SC2209  # the words file, link and directory, not the commands
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 # A failing disk may refuse a single file. The kubelet cannot read that one either.
 is_readable() { head -c 1048576 -- "$@" < /dev/null > /dev/null 2>&1 || [ $? != 1 ]; }
 cd -- "$1" || exit 3
+for program in etcd kube-apiserver kube-controller-manager kube-scheduler; do
+  find_manifest . "$program.yaml" ""
+  [ "$manifest_name" = "$program.yaml" ] || printf 'runs :%s %s\n' "$program" "$(printf %s "$manifest_name" | must base64 -w 0)"
+done
 set --
 for f in * .*.fenced; do [ ! -f "$f" ] || set -- "$@" "$f"; done
 all_read=

@@ -75,7 +75,7 @@ class StaticPods(Mover):
         return container_runtime.with_endpoint(self.target.node, container_logs.show(name))
 
     def config_files(self, *services: str) -> tuple[str, ...]:
-        """Each manifest is named after its component."""
+        """A saved copy has kubeadm's name. The host knows what the manifest is called; see ``find_manifest.sh``."""
         return tuple(f"{name}.yaml" for name in self._own(services or COMPONENTS))
 
     @property
@@ -351,8 +351,8 @@ class StaticPods(Mover):
 
     def forget_retired(self) -> list[Command]:
         """Remove what :meth:`retire` has left."""
-        files = (f"{self.target.node.paths.manifests}/.{name}.yaml.removed" for name in COMPONENTS)
-        return [script(repair_scripts.FORGET_RETIRED, *files, timeout=self._wait)]
+        words = (self.target.node.paths.manifests, *manifest_files.FOUR)
+        return [script(repair_scripts.FORGET_RETIRED, *words, timeout=self._wait)]
 
     def fence(self) -> list[Action]:
         """Hide the manifests as ``.FILE.fenced``, and stop their pods. etcd is last, and may take half a minute."""

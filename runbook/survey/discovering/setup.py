@@ -16,6 +16,7 @@ from runbook.cluster.kubeadm_certificates import KUBECONFIG
 from runbook.hosts.commands import read_only_script
 from runbook.model import host_lock
 from runbook.model.plan import Paths
+from runbook.model.services import ETCD
 from runbook.model.step import Command, Result, Target
 from runbook.model.transport import HOST_LOCK_PATH
 from runbook.model.trouble import Cause, HostFailure
@@ -132,15 +133,16 @@ def _with_manifests(found: HostSetup, answer: Result, first: Mapping[str, str]) 
     with contextlib.suppress(ValueError):
         stray = pod_manifest.manifest(_decoded(first.get("stray-text", "")))
     config = replace(host_config.of_files(files, directory, stray), moved_to=first.get("stray", ""))
-    found = _configured(replace(found, manifests=tuple(files), has_etcd_manifest="etcd.yaml" in files, config=config))
+    file = manifest_files.manifest_of(files, ETCD)
+    found = _configured(replace(found, manifests=tuple(files), has_etcd_manifest=bool(file), config=config))
     if found.member:
         return found
-    if (file := files.get("etcd.yaml")) and file.pod:
+    if file and file.pod:
         not_etcd = manifest_files.not_running(file.pod, "etcd")
     elif file:
-        unusable = f"{directory}/etcd.yaml: {file.why}"
+        unusable = f"{directory}/{printable(file.name)}: {file.why}"
     elif not found.api and (odd := [one.name for one in files.values() if one.pod and one.pod.runs("etcd")]):
-        unusable = f"etcd runs from {listed(odd)}, not from kubeadm's etcd.yaml"
+        unusable = f"etcd runs from {listed(odd)}, but not as the command of a pod that is called etcd"
     return replace(found, unusable=unusable, not_etcd=not_etcd)
 
 

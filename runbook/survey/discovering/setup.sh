@@ -1,5 +1,6 @@
 # Arguments: signs, joined by |; the default manifests directory; the kubelet's staticPodPath, if known; then FILE=PATH
 # for each known volume of a stray manifest. Read-only.
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -u
 export LC_ALL=C
@@ -58,7 +59,8 @@ left_over() {
     LC_ALL=C find -H "$volume" ! -type d 2>&1 | must grep -v 'No such file' | must head -n 1
   done)" ]
 }
-if [ ! -e "$dir/etcd.yaml" ] && [ ! -e "$dir/.etcd.yaml.fenced" ]; then
+find_manifest "$dir" etcd.yaml ""
+if [ ! -e "$dir/$manifest_name" ] && [ ! -e "$dir/.$manifest_name.fenced" ]; then
   IFS='|'
   for sign in $signs; do if [ -e "$sign" ]; then say sign "$sign"; fi; done
   unset IFS

@@ -345,6 +345,6 @@ def test_a_script_stops_at_an_unset_word(name: str) -> None:
     text: str = all_scripts()[name]
     if name == "DIGEST":
         return  # read-only, one word
-    for functions in ("must", "commit_file"):
+    for functions in ("must", *shell.FUNCTIONS):
         text = text.removeprefix(shell.load(shell.__file__, functions))
     assert text.lstrip().startswith(("set -eu", "set -u"))

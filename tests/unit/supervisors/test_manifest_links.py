@@ -64,7 +64,7 @@ def test_if_the_target_differs_the_saved_content_returns_and_is_reported(host, n
     host.start()
     assert (host.manifest.is_symlink(), host.manifest.read_text()) == (False, "saved")
     assert (host.managed.read_text() if host.managed.exists() else None) == now
-    assert host.run(REPLACED, "etcd.yaml") == f"etcd.yaml {host.target}\n"
+    assert host.run(REPLACED, "etcd.yaml") == f"etcd.yaml/{host.target}\n"
 
 
 def test_an_accepted_link_returns(host):

@@ -139,7 +139,7 @@ class Host:
             raise ParseError(f"cannot read the directory {self.target.node.paths.manifests}")
         found = dict.fromkeys(COMPONENTS, Manifest())
         for name in COMPONENTS:
-            if file := files.get(f"{name}.yaml"):
+            if file := manifest_files.manifest_of(files, name):
                 found[name] = Manifest(file.text, file.pod.main.elsewhere if file.pod else NOT_READ)
         return found
 

@@ -1,8 +1,10 @@
 # Arguments: the text of the script that saves manifests, the manifests directory, where to save, a component, then a
 # command. If ``stage.sh`` has marked that pod, saves its manifest as it is now, and runs the command.
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -eu
 [ -e "${3%/*}/former/$4.restarts" ] || exit 0
-if [ -e "$2/$4.yaml" ]; then sh -c "$1" runbook "$2" "$3" "$4.yaml"; fi
+find_manifest "$2" "$4.yaml" "$3"
+if [ -e "$2/$manifest_name" ]; then sh -c "$1" runbook "$2" "$3" "$4.yaml"; fi
 shift 4
 exec "$@"

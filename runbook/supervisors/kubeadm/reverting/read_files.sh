@@ -1,9 +1,10 @@
 # Arguments: pairs of a path and a component. Of a directory, that component's manifest is meant. Read-only. Prints a line
 # for each pair: `missing`, or `own` or `shared` (others than root can write to it) with the content in base64.
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 while [ $# -gt 1 ]; do
   file=$1
-  [ ! -d "$file" ] || file=$1/$2.yaml
+  [ ! -d "$file" ] || { find_manifest "$1" "$2.yaml" ""; file=$1/$manifest_name; }
   shift 2
   if [ ! -f "$file" ]; then echo missing; continue; fi
   kind=own

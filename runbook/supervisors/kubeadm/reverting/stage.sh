@@ -1,6 +1,7 @@
 # Arguments: the manifests directory, the run's directory, `stacked` or "", then pairs of a path and a component.
 # Copies the manifests that differ from those in place into ``former``. ``NAME.restarts`` marks the pods to restart: those
 # that change, and those that depend on them. They have cached the old state, or wait in the kubelet's back-off.
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -eu
 umask 077
@@ -12,17 +13,20 @@ while [ $# -gt 1 ]; do
   file=$1 name=$2
   shift 2
   [ -e "$file" ] || { echo "$file is missing" >&2; exit 1; }
-  [ ! -d "$file" ] || file=$file/$name.yaml
-  if [ ! -f "$file" ] || cmp -s -- "$file" "$live/$name.yaml"; then continue; fi
+  [ ! -d "$file" ] || { find_manifest "$file" "$name.yaml" ""; file=$file/$manifest_name; }
+  find_manifest "$live" "$name.yaml" ""
+  if [ ! -f "$file" ] || cmp -s -- "$file" "$live/$manifest_name"; then continue; fi
+  note_manifest_name "$former" "$name.yaml"
   cat -- "$file" > "$former/.part"
   [ -s "$former/.part" ] || { echo "$file is empty" >&2; exit 1; }
   commit_file "$former/.part" "$former/$name.yaml"
 done
 follows=
 for name in etcd kube-apiserver kube-controller-manager kube-scheduler; do
+  find_manifest "$live" "$name.yaml" ""
   if [ -e "$former/$name.yaml" ]; then
     case $name/$stacked in etcd/stacked | kube-apiserver/*) follows=yes ;; esac
-  elif [ -z "$follows" ] || [ ! -e "$live/$name.yaml" ]; then
+  elif [ -z "$follows" ] || [ ! -e "$live/$manifest_name" ]; then
     continue
   fi
   touch -- "$former/$name.restarts"

@@ -1,6 +1,7 @@
 # Functions for a host that has lost kubeadm's files. Each script begins with the arguments: manifest directory,
 # and the three directories of renewable.sh. Read-only.
 # shellcheck disable=SC2034 # the script that follows reads the variables
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 manifests=$1 of_etcd=$2 pki=$3 configs=$4
 shift 4
@@ -20,7 +21,10 @@ issued_files() {
 # kubeadm would keep a certificate for another address, so a host is blank only without any of these files.
 is_blank() {
   for pod in $PODS; do
-    [ ! -e "$manifests/$pod" ] && [ ! -e "$manifests/.$pod.removed" ] && [ ! -e "$manifests/.$pod.fenced" ] || return 1
+    find_manifest "$manifests" "$pod" ""
+    for file in "$manifest_name" ".$manifest_name.removed" ".$manifest_name.fenced"; do
+      [ ! -e "$manifests/$file" ] || return 1
+    done
   done
   { shared_files; issued_files; } | while IFS= read -r file; do [ ! -e "$file" ] || exit 1; done
 }

@@ -132,7 +132,7 @@ def _look(target: Target, config: HostConfig, failing: Collection[str]) -> Obser
     asked["files"] = observing.files_question(files)
     if sent:
         asked["probes"] = probes.question(sent)
-    if target.plan.is_stacked and not config.member and "etcd.yaml" not in host.files:
+    if target.plan.is_stacked and not config.member and not manifest_files.manifest_of(host.files, ETCD):
         asked |= _is_blank(target)
     answers = yield asked
     kinds = observing.kinds(files, answers["files"])
@@ -152,7 +152,7 @@ class _Pod:
     def __init__(self, name: str, target: Target, host: _Host, config: HostConfig) -> None:
         self.name, self._n, self._host = name, target, host
         directory, exports = target.node.paths.manifests, container_runtime.export_lines(target.node)
-        file = host.files.get(f"{name}.yaml")
+        file = manifest_files.manifest_of(host.files, name)
         self._pod = pod = file.pod if file else None
         service = manifests.described(name, directory, host.files)
         service = replace(
@@ -161,7 +161,7 @@ class _Pod:
             show_log=container_runtime.with_endpoint(target.node, service.show_log),
             halt=(*exports, *service.halt) if service.halt else (),
         )
-        settings = host_config.of_pod(pod, directory, name) if pod else None
+        settings = host_config.of_pod(pod, directory, name, file.name) if file and pod else None
         if name == ETCD and not file:
             service, settings = replace(service, moved_to=config.moved_to), config.member
         elif not file and config.moved_to:

@@ -34,11 +34,12 @@ _BEYOND_OUR_PARSER = re.compile(r"<<:|!!")
 
 def described(name: str, directory: str, files: Mapping[str, File]) -> Service:
     """Return a service as the manifests directory describes it."""
-    file = files.get(f"{name}.yaml")
-    copies = (printable(f"{directory}/{one}") for one, its in manifest_files.copies(files).items() if its == name)
+    file = manifest_files.manifest_of(files, name)
+    all_copies = manifest_files.copies(files, manifest_files.programs_by_name(files))
+    copies = (printable(f"{directory}/{one}") for one, its in all_copies.items() if its == name)
     service = Service(
         name,
-        f"{directory}/{name}.yaml",
+        printable(f"{directory}/{manifest_files.name_of(files, name)}"),
         show_log=show(name),
         configured=bool(file),
         copies=tuple(copies),

@@ -4,12 +4,15 @@
 #   process NAME STATE WORDS     a process of that name in the host's network, with its command line in base64
 #   backup DIRECTORY             the manifests that `kubeadm upgrade` has saved, oldest first
 #   left DIRECTORY               the new manifests of its last run, if that has changed only etcd
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 directory=$1
 shift
 for name; do
-  stat -L -c "changed $name %Z" -- "$directory/$name.yaml" 2> /dev/null
-  for file in "$directory/.$name".y*ml* "$directory"/*/"$name".y*ml* "${directory%/*}/$name".y*ml* \
+  find_manifest "$directory" "$name.yaml" ""
+  stat -L -c "changed $name %Z" -- "$directory/$manifest_name" 2> /dev/null
+  for file in "$directory/.$name".y*ml* "$directory/.$manifest_name.removed" \
+    "$directory"/*/"$name".y*ml* "${directory%/*}/$name".y*ml* \
     "${directory%/*}"/*/"$name".y*ml* /root/"$name".y*ml* /root/*/"$name".y*ml* /tmp/"$name".y*ml* /tmp/*/"$name".y*ml*; do
     case $file in "$directory/$name"* | *.sw?) continue ;; esac
     [ ! -f "$file" ] || find "$file" -uid 0 -printf "lookalike $name %p\n"

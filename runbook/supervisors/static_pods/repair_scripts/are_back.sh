@@ -1,8 +1,10 @@
 # Arguments: manifest directory, saved copies, components. Read-only.
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 from=$1 saved=$2
 shift 2
 for name in "$@"; do
-  [ ! -e "$saved/.$name.yaml.was" ] || [ -e "$from/$name.yaml" ] || [ -e "$from/.$name.yaml.fenced" ] ||
-    { echo "$from/$name.yaml is missing"; exit 1; }
+  find_manifest "$from" "$name.yaml" "$saved"
+  [ ! -e "$saved/.$name.yaml.was" ] || [ -e "$from/$manifest_name" ] || [ -e "$from/.$manifest_name.fenced" ] ||
+    { echo "$from/$manifest_name is missing"; exit 1; }
 done

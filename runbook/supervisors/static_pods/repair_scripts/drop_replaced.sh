@@ -4,6 +4,7 @@
 # server (``sourcesReady``). The old etcd keeps the ports and the database's lock, so that may be never. The proof of an
 # edit is a second ready sandbox; crictl lists the newest first. It is waited for only if the manifest's file has
 # changed since the newest sandbox was created.
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -eu
 from=$1
@@ -15,10 +16,11 @@ sandboxes() {
 }
 older_than_manifest() {
   created=$(sandboxes -o json | grep -o '"createdAt": *"[0-9]*"' | head -n 1 | tr -dc 0-9)
-  [ -n "$created" ] && [ "$(( created / 1000000000 ))" -lt "$(stat -L -c %Z -- "$from/$name.yaml")" ]
+  [ -n "$created" ] && [ "$(( created / 1000000000 ))" -lt "$(stat -L -c %Z -- "$from/$manifest_name")" ]
 }
 for name in "$@"; do
-  [ -e "$from/$name.yaml" ] || continue
+  find_manifest "$from" "$name.yaml" ""
+  [ -e "$from/$manifest_name" ] || continue
   while older_than_manifest && [ "$(cut -d. -f1 /proc/uptime)" -lt "$end" ]; do sleep 0.5; done
   for old in $(sandboxes -q | tail -n +2); do
     echo "stopping the pod of $name from before the edit of its manifest" >&2

@@ -1,5 +1,11 @@
-# Arguments: the manifests that ``retire.sh`` has left, all in one directory. Removes them.
+# Arguments: manifest directory, files. Removes the hidden manifests that ``retire.sh`` or ``issue_files.sh`` has left.
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -eu
-rm -f -- "$@"
-sync -d -- "${1%/*}"
+from=$1
+shift
+for f in "$@"; do
+  find_manifest "$from" "$f" ""
+  rm -f -- "$from/.$f.removed" "$from/.$manifest_name.removed"
+done
+sync -d -- "$from"

@@ -1,13 +1,15 @@
 # Arguments: manifest directory, saved copies, files. Read-only. On a fenced host, a manifest's place is behind the fence.
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -u
 from=$1
 saved=$2
 shift 2
 for f in "$@"; do
-  file=$from/$f
-  [ -e "$file" ] || file=$from/.$f.fenced
-  [ -e "$file" ] || { echo "$from/$f is missing"; exit 1; }
+  find_manifest "$from" "$f" "$saved"
+  file=$from/$manifest_name
+  [ -e "$file" ] || file=$from/.$manifest_name.fenced
+  [ -e "$file" ] || { echo "$from/$manifest_name is missing"; exit 1; }
   [ -e "$saved/$f" ] || { echo "the saved copy $saved/$f is missing"; exit 1; }
   cmp -- "$file" "$saved/$f" > /dev/null || {
     echo "$file was changed since this run saved it ($saved/$f)"

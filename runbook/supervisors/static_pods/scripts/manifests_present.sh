@@ -1,14 +1,16 @@
 # Arguments: manifest directory, saved copies, files. Read-only. After a rollback most saved copies are gone: then it is
 # enough that the file exists.
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -u
 from=$1
 saved=$2
 shift 2
 for f in "$@"; do
-  file=$from/$f
-  [ -e "$file" ] || file=$from/.$f.fenced
-  [ -e "$file" ] || { echo "$from/$f is missing"; exit 1; }
+  find_manifest "$from" "$f" "$saved"
+  file=$from/$manifest_name
+  [ -e "$file" ] || file=$from/.$manifest_name.fenced
+  [ -e "$file" ] || { echo "$from/$manifest_name is missing"; exit 1; }
   [ -e "$saved/$f" ] || continue
   cmp -- "$file" "$saved/$f" > /dev/null || {
     echo "$file was changed since this run saved it ($saved/$f)"

@@ -1,5 +1,6 @@
 # Arguments: manifest directory, saved copies, boot ID or "", components. Removes their manifests, but only if the saved,
 # durable copy of each is identical. Prints the components that had one. ``stop.sh`` explains the markers of a boot.
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -eu
 umask 077
@@ -11,9 +12,10 @@ boot=$3
 shift 3
 parked=
 for name in "$@"; do
-  if [ -e "$from/$name.yaml" ]; then
-    cmp -- "$from/$name.yaml" "$saved/$name.yaml" > /dev/null || {
-      echo "$from/$name.yaml was changed since this run saved it ($saved/$name.yaml)" >&2
+  find_manifest "$from" "$name.yaml" "$saved"
+  if [ -e "$from/$manifest_name" ]; then
+    cmp -- "$from/$manifest_name" "$saved/$name.yaml" > /dev/null || {
+      echo "$from/$manifest_name was changed since this run saved it ($saved/$name.yaml)" >&2
       exit 1
     }
     parked="$parked $name"
@@ -23,7 +25,8 @@ if [ -n "$boot" ]; then
   for name in $parked; do touch -- "$place/$name.stopping.$boot" || :; done
 fi
 for name in "$@"; do
-  rm -f -- "$from/$name.yaml" "$from/.$name.yaml.$run"
+  find_manifest "$from" "$name.yaml" "$saved"
+  rm -f -- "$from/$manifest_name" "$from/.$name.yaml.$run"
 done
 sync -d -- "$from"
 echo "$parked"

@@ -1,18 +1,20 @@
 # Arguments: manifest directory, saved copies, files. Read-only. Prints each file's name, then the file in place and the
-# saved copy: ``=`` and the content in base64, or ``-`` if it is missing.
+# saved copy: ``=`` and the content in base64, or ``-`` if it is missing. The name of the file in place comes last.
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -u
 from=$1
 saved=$2
 shift 2
 for f in "$@"; do
+  find_manifest "$from" "$f" "$saved"
   printf '%s' "$f"
-  for place in "$from" "$saved"; do
-    if [ -e "$place/$f" ]; then
-      printf ' =%s' "$(must head -c 1048576 -- "$place/$f" | must base64 -w 0)"
+  for file in "$from/$manifest_name" "$saved/$f"; do
+    if [ -e "$file" ]; then
+      printf ' =%s' "$(must head -c 1048576 -- "$file" | must base64 -w 0)"
     else
       printf ' -'
     fi
   done
-  printf '\n'
+  printf ' %s\n' "$manifest_name"
 done

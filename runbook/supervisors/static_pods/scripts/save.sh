@@ -1,5 +1,6 @@
 # Arguments: manifest directory, saved copies, files. Of a symbolic link, saves the content, and the link itself as
 # ``.FILE.link``. Among the copies, ``.FILE.fenced`` marks a manifest that a fence has hidden.
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -eu
 from=$1
@@ -7,9 +8,11 @@ saved=$2
 shift 2
 mkdir -p -m 700 -- "$saved"
 for f in "$@"; do
-  file=$from/$f
-  if [ ! -e "$file" ] && [ -e "$from/.$f.fenced" ]; then
-    file=$from/.$f.fenced
+  find_manifest "$from" "$f" "$saved"
+  note_manifest_name "$saved" "$f"
+  file=$from/$manifest_name
+  if [ ! -e "$file" ] && [ -e "$from/.$manifest_name.fenced" ]; then
+    file=$from/.$manifest_name.fenced
     touch -- "$saved/.$f.fenced"
   fi
   if [ -L "$file" ]; then cp -aT -- "$file" "$saved/.$f.link"; fi

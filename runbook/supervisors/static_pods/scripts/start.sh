@@ -3,6 +3,7 @@
 # its target still has the saved content. A new file gets its directory's SELinux label; `cp -a` would bring the copy's.
 #
 # Without `lift`, a manifest that this run has taken from behind a fence returns there.
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -eu
 from=$1
@@ -12,32 +13,34 @@ unless=$4
 lift=$5
 shift 5
 if [ -n "$unless" ]; then
-  if [ -e "$from/$unless.yaml" ]; then
-    echo "$from/$unless.yaml was put back by someone: remove that file, then type runbook resume" >&2
+  find_manifest "$from" "$unless.yaml" "$saved"
+  if [ -e "$from/$manifest_name" ]; then
+    echo "$from/$manifest_name was put back by someone: remove that file, then type runbook resume" >&2
     exit 1
   fi
 fi
 for name in "$@"; do
+  find_manifest "$from" "$name.yaml" "$saved"
   if [ "$name" = kube-apiserver ]; then
     rm -f -- "${saved%/*}/kubelet-refuses" "${saved%/*}/etcd-unseen" "${saved%/*}/api-unready" "${saved%/*}/no-etcd"
   fi
   for marker in "${saved%/*}/$name".stopping.*; do
     if [ -e "$marker" ]; then rm -f -- "$marker"; fi
   done
-  if [ -n "$lift" ] && [ ! -e "$from/$name.yaml" ] && [ ! -s "$saved/$name.yaml" ]; then
+  if [ -n "$lift" ] && [ ! -e "$from/$manifest_name" ] && [ ! -s "$saved/$name.yaml" ]; then
     echo "the saved manifest $saved/$name.yaml is empty or missing: put its text there, then type runbook resume" >&2
     exit 1
   fi
-  if [ -n "$lift" ] && [ -e "$from/.$name.yaml.fenced" ]; then rm -f -- "$from/.$name.yaml.fenced"; fi
-  if [ ! -e "$from/$name.yaml" ]; then
+  if [ -n "$lift" ] && [ -e "$from/.$manifest_name.fenced" ]; then rm -f -- "$from/.$manifest_name.fenced"; fi
+  if [ ! -e "$from/$manifest_name" ]; then
     new=$from/.$name.yaml.$run
     if [ -L "$saved/.$name.yaml.link" ]; then
       cp -aT -- "$saved/.$name.yaml.link" "$new"
       cmp -- "$new" "$saved/$name.yaml" > /dev/null 2>&1 || rm -f -- "$new"
     fi
     if [ ! -L "$new" ]; then cp -p --remove-destination -- "$saved/$name.yaml" "$new"; fi
-    to=$from/$name.yaml
-    if [ -z "$lift" ] && [ -e "$saved/.$name.yaml.fenced" ]; then to=$from/.$name.yaml.fenced; fi
+    to=$from/$manifest_name
+    if [ -z "$lift" ] && [ -e "$saved/.$name.yaml.fenced" ]; then to=$from/.$manifest_name.fenced; fi
     commit_file "$new" "$to"
   fi
 done

@@ -10,6 +10,7 @@
 # ``NAME.stopping.BOOT`` exists from before the removal until the proof. A reboot restarts the kubelet too, so the marker
 # counts only during one boot. A run of 0.3.0 has ``etcd-unseen`` instead, or a time in ``kubelet-refuses``.
 # shellcheck disable=SC2086 # the names of components are single words
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -eu
 umask 077
@@ -32,7 +33,8 @@ for word in "$@"; do
   name=${word%/*}
   names="$names $name"
   if [ -e "$place/$name.stopping.$boot" ]; then restart=yes; fi
-  [ -e "$from/$name.yaml" ] || continue
+  find_manifest "$from" "$name.yaml" "$saved"
+  [ -e "$from/$manifest_name" ] || continue
   if [ -e "$place/kubelet-refuses" ]; then restart=yes; fi
   [ -z "$restart" ] || continue
   case $name in

@@ -1,5 +1,6 @@
 # Arguments: manifest directory, saved copies, components. Read-only. If the manifests are parked, prints the runtime's
 # lists of containers and pods.
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -u
 from=$1
@@ -7,7 +8,8 @@ saved=$2
 shift 2
 boot=$(cat -- /proc/sys/kernel/random/boot_id) || exit 3
 for name in "$@"; do
-  [ ! -e "$from/$name.yaml" ] || { echo "$from/$name.yaml is still there"; exit 1; }
+  find_manifest "$from" "$name.yaml" "$saved"
+  [ ! -e "$from/$manifest_name" ] || { echo "$from/$manifest_name is still there"; exit 1; }
   [ -e "$saved/$name.yaml" ] || { echo "$saved/$name.yaml is missing"; exit 1; }
   [ ! -e "${saved%/*}/$name.stopping.$boot" ] || { echo "the kubelet may still start $name"; exit 1; }
 done

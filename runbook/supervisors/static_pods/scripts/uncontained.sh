@@ -5,6 +5,7 @@
 # and their manifest has their port and credentials. A controller's address is often edited, so only the API server's counts.
 # If the manifest cannot be parsed, the process counts as ours.
 # shellcheck disable=SC3013 # dash, bash and BusyBox have -ef
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -u
 manifests=$1 data=$2
@@ -14,12 +15,13 @@ is_ours() {
     for open in "$process"/fd/*; do [ ! "$open" -ef "$data/member/snap/db" ] || return 0; done
     return 1
   fi
-  [ "$process/ns/net" -ef /proc/self/ns/net ] && [ -f "$manifests/$name.yaml" ] || return 1
+  find_manifest "$manifests" "$name.yaml" ""
+  [ "$process/ns/net" -ef /proc/self/ns/net ] && [ -f "$manifests/$manifest_name" ] || return 1
   telling='kubeconfig|config|tls-cert-file|secure-port'
   [ "$name" != kube-apiserver ] || telling="$telling|bind-address"
   flags=$(grep -zsE "^--($telling)=" "$process/cmdline" | must tr '\0' '\n')
   [ -n "$flags" ] || return 1
-  words=$(in_yaml "$manifests/$name.yaml" '{{range .spec.containers}}{{.command}} {{.args}} {{end}}') || return 0
+  words=$(in_yaml "$manifests/$manifest_name" '{{range .spec.containers}}{{.command}} {{.args}} {{end}}') || return 0
   for flag in $flags; do case $words in *"$flag"[!A-Za-z0-9]*) ;; *) return 1 ;; esac; done
 }
 # Only proof counts: each container names its first process, and this one descends from none, nor shares its cgroup.

@@ -1,12 +1,14 @@
 # Arguments: manifest directory, saved copies, files. A saved copy is removed only if the manifest itself is in place.
+# shellcheck disable=SC2154 # find_manifest.sh sets `manifest_name`
 
 set -eu
 from=$1
 saved=$2
 shift 2
 for f in "$@"; do
+  find_manifest "$from" "$f" "$saved"
   rm -f -- "$saved/.$f"
-  if [ -e "$from/$f" ] || [ -e "$from/.$f.fenced" ]; then
+  if [ -e "$from/$manifest_name" ] || [ -e "$from/.$manifest_name.fenced" ]; then
     rm -f -- "$saved/$f" "$saved/.$f.link"
   fi
 done

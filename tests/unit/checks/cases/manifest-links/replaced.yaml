@@ -1,7 +1,7 @@
 hosts:
   m2:
     answers:
-      manifest_links.REPLACED: etcd.yaml /srv/manifests/etcd.yaml
+      manifest_links.REPLACED: etcd.yaml//srv/manifests/etcd.yaml
 finds:
 - host: m2
   severity: warns

@@ -1,0 +1,36 @@
+# Defines `find_manifest DIRECTORY FILE SAVED`. FILE is kubeadm's name for a manifest, such as etcd.yaml, and the function
+# sets ``manifest_name`` to the name that it has in DIRECTORY. Nothing else decides that. Read-only.
+#
+# SAVED is a run's directory of copies, or "". A copy is always called FILE. If the manifest had another name,
+# ``.FILE.name`` has that; see note_manifest_name.sh. Without a copy, FILE counts if it exists. Otherwise it is the first
+# file whose pod is named after the program and starts it, also behind a fence or after a removal. So a second scheduler,
+# or an etcd for events, is never taken. If there is none, the name stays FILE.
+#
+# A host may have no parser for YAML, so sed reduces YAML and JSON to their words. The checks parse every file, and
+# refuse a wrong choice and a second manifest.
+# shellcheck disable=SC2034,SC2016 # the script that follows reads the name; `$` is sed's
+
+find_manifest() {
+  manifest_name=$2
+  if [ -n "$3" ] && [ -s "$3/.$2.name" ]; then
+    manifest_name=$(cat -- "$3/.$2.name") || exit 70
+  elif [ -n "$3" ] && [ -e "$3/$2" ]; then
+    :
+  elif [ -d "$1" ] && [ ! -e "$1/$2" ] && [ ! -e "$1/.$2.fenced" ]; then
+    for candidate in "$1"/* "$1"/.*.fenced "$1"/.*.removed; do
+      [ -f "$candidate" ] || continue
+      pod_program=$(sed -nE "$own_program" -- "$candidate" 2> /dev/null) || continue
+      [ "$pod_program.yaml" = "$2" ] || continue
+      manifest_name=${candidate##*/}
+      case $manifest_name in
+        .*.fenced) manifest_name=${candidate##*/.}; manifest_name=${manifest_name%.fenced} ;;
+        .*.removed) manifest_name=${candidate##*/.}; manifest_name=${manifest_name%.removed} ;;
+      esac
+      break
+    done
+  fi
+}
+own_program='5000q; s/^\s*#.*|\s#[^"]*$//; H; $!d; x
+  s/["\\]|\x27|\xef\xbb\xbf|&\S+//g; s/[][{},[:space:]]+|$/ /g; s/ ?: ?/: /g; h
+  s/ metadata: /\n/; s/^[^\n]*\n?/ /; s/ spec: .*/ /; G
+  s/.* name: (\S+) .*\n.* (command|args): (- )?(\S*\/)?\1 .*/\1/p'

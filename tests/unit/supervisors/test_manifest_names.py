@@ -1,0 +1,165 @@
+"""Manifests with other names than kubeadm's, in a real shell."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+from pathlib import Path
+
+import pytest
+import yaml
+
+from runbook.model.bundle import File
+from runbook.model.step import Result
+from runbook.operate.nodes.changed_manifests import parse_manifests
+from runbook.supervisors import fence
+from runbook.supervisors.kubeadm import capture
+from runbook.supervisors.kubeadm.reverting import exchange
+from runbook.supervisors.static_pods import host_config, manifest_files, repair_scripts, scripts
+
+ETCD = """\
+apiVersion: v1
+kind: Pod
+metadata:
+  labels:
+    component: etcd
+  name: etcd
+  namespace: kube-system
+spec:
+  containers:
+  - command:
+    - etcd
+    - --name=m1
+    image: registry.k8s.io/etcd:3.5.16-0
+    name: etcd
+"""
+POD = yaml.safe_load(ETCD)
+FORMS = {
+    "json": json.dumps(POD, indent="\t"),
+    "one-line": json.dumps(POD, separators=(",", ":")),
+    "flow": yaml.dump(POD, default_flow_style=True),
+    "quoted": yaml.dump(POD, default_style="'"),
+    "spec-first": yaml.dump(dict(reversed(POD.items())), sort_keys=False),
+    "windows": ETCD.replace("\n", "\r\n"),
+    "comments": ETCD.replace("command:\n", 'command: # the server\n    # - "sh"\n'),
+    "path": ETCD.replace("- etcd", "- /usr/local/bin/etcd"),
+    "args": ETCD.replace("command", "args"),
+}
+OTHER_PODS = {
+    "events": ETCD.replace("\n  name: etcd", "\n  name: etcd-events"),
+    "backup": ETCD.replace("- etcd", "- etcdctl"),
+    "commented-out": "".join(f"# {line}\n" for line in ETCD.splitlines()),
+}
+NAMES = ["etcd-external.yaml", "etcd.yml", "etcd.json", "etcd.manifest", "etcd", "-my store's *.yaml"]
+
+
+class Host:
+    def __init__(self, root: Path, files: dict[str, str]) -> None:
+        self.live, self.saved = root / "live", root / "run/manifests"
+        self.live.mkdir()
+        self.saved.parent.mkdir()
+        for name, text in files.items():
+            (self.live / name).write_text(text)
+
+    def run(self, script: str, *words: object) -> str:
+        return sh(script, self.live, self.saved, *words)
+
+    def files(self) -> dict[str, str]:
+        return {file.name: file.read_text() for file in self.live.iterdir()}
+
+    def read(self) -> dict[str, manifest_files.File]:
+        return dict(manifest_files.files(self.run(manifest_files.READ)))
+
+
+def sh(script: str, *words: object) -> str:
+    return subprocess.check_output(["sh", "-c", script, "runbook", *map(str, words)], text=True)
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_the_manifest_is_found_in_any_form_among_similar_pods(tmp_path: Path, form: str) -> None:
+    member = host_config.of_files(Host(tmp_path, {**OTHER_PODS, "store": FORMS[form]}).read(), "/live").member
+    assert member
+    assert (member.name, member.origin) == ("m1", "/live/store")
+
+
+def test_a_similar_pod_does_not_stand_in_for_a_missing_manifest(tmp_path: Path) -> None:
+    assert manifest_files.manifest_of(Host(tmp_path, OTHER_PODS).read(), "etcd") is None
+
+
+@pytest.mark.parametrize(("first", "second"), [("etcd.yaml", "a.yaml"), ("etcd.yml", "etcd.yml.bak")])
+def test_a_second_manifest_is_a_copy(tmp_path: Path, first: str, second: str) -> None:
+    files = Host(tmp_path, {first: ETCD, second: ETCD}).read()
+    assert manifest_files.copies(files, manifest_files.programs_by_name(files)) == {second: "etcd"}
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_it_is_parked_and_returns_under_its_name(tmp_path: Path, name: str) -> None:
+    host = Host(tmp_path, {name: ETCD})
+    host.run(scripts.SAVE, "etcd.yaml")
+    host.run(scripts.PARK, "", "etcd")
+    assert host.files() == {}
+    host.run(scripts.UNSAVE, "etcd.yaml")
+    host.run(scripts.START, "run", "", "", "etcd")
+    assert host.files() == {name: ETCD}
+    host.run(scripts.IN_PLACE, "etcd.yaml")
+    host.run(scripts.UNSAVE, "etcd.yaml")
+    host.run(scripts.MANIFESTS_PRESENT, "etcd.yaml")
+    assert not (host.saved / "etcd.yaml").exists()
+
+
+def test_a_copy_that_a_release_has_parked_returns_under_kubeadms_name(tmp_path: Path) -> None:
+    host = Host(tmp_path, {})
+    host.saved.mkdir()
+    (host.saved / "etcd.yaml").write_text(ETCD)
+    host.run(scripts.START, "run", "", "", "etcd")
+    assert host.files() == {"etcd.yaml": ETCD}
+
+
+def test_an_edit_and_a_new_name_during_a_run_are_noticed(tmp_path: Path) -> None:
+    host = Host(tmp_path, {"my etcd": ETCD})
+    host.run(scripts.SAVE, "etcd.yaml")
+    assert not host.run(scripts.UNCHANGED, "etcd.yaml")
+    (host.live / "my etcd").write_text(FORMS["path"])
+    (manifest,) = parse_manifests("m1", Result(0, host.run(scripts.READ_WITH_COPIES, "etcd.yaml")))
+    assert (manifest.is_changed, manifest.shown_name) == (True, "my etcd")
+    (host.live / "my etcd").rename(host.live / "etcd.yml")
+    assert "etcd.yml" in host.run(scripts.UNCHANGED, "etcd.yaml")
+
+
+def test_a_fence_and_its_undo_keep_the_name(tmp_path: Path) -> None:
+    host = Host(tmp_path, {"store": ETCD})
+    host.run(repair_scripts.HIDE, tmp_path / "no-holders", "etcd.yaml")
+    host.run(scripts.PARK, "", "etcd")
+    assert host.files() == {".store.fenced": ETCD}
+    assert host_config.of_files(host.read(), "/live").fenced
+    sh(fence.LIFT, host.live, tmp_path, host.saved, tmp_path)
+    assert host.files() == {"store": ETCD}
+
+
+def test_a_removed_member_is_added_again_under_its_name(tmp_path: Path) -> None:
+    host = Host(tmp_path, {"store": ETCD})
+    host.run(repair_scripts.KEEP, "", "etcd.yaml")
+    host.run(scripts.PARK, "", "etcd")
+    host.run(repair_scripts.RETIRE)
+    assert host.files() == {".store.removed": ETCD}
+    host.saved = tmp_path / "later/manifests"
+    host.run(repair_scripts.KEEP, "", "etcd.yaml")
+    host.run(scripts.START, "later", "", "lift", "etcd")
+    sh(repair_scripts.FORGET_RETIRED, host.live, "etcd.yaml")
+    assert host.files() == {"store": ETCD}
+
+
+def test_a_former_manifest_gets_the_name_of_the_one_that_it_replaces(tmp_path: Path) -> None:
+    host = Host(tmp_path, {"store": ETCD})
+    (tmp_path / "etcd.yml").write_text(FORMS["path"])
+    sh(exchange.STAGE, host.live, host.saved.parent, "stacked", tmp_path, "etcd")
+    sh(exchange.IF_RESTARTS, scripts.SAVE, host.live, host.saved, "etcd", "true")
+    host.run(scripts.PARK, "", "etcd")
+    sh(scripts.START, host.live, host.saved.parent / exchange.FORMER, "run", "", "", "etcd")
+    assert host.files() == {"store": FORMS["path"]}
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_a_bundle_has_it_under_kubeadms_name(name: str) -> None:
+    (file,) = capture.originals([File(f"/live/{name}", ETCD.encode())], [])
+    assert file.path == "/live/etcd.yaml"
