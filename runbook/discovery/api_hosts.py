@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from runbook.base.errors import NextStep, Refused
 from runbook.base.text import listed
-from runbook.discovery.draft import Draft, StoredNodes, kube_nodes, members_of
+from runbook.discovery.draft import Draft, StoredNodes, etcd_file, kube_nodes, members_of
 from runbook.discovery.output_file import NO_PLAN
 from runbook.model.network_address import host_of, normalize_host
 from runbook.model.plan import ApiServer, Node
@@ -78,7 +78,7 @@ def refuse_half(seen: Sequence[HostFacts], stored: StoredNodes, again: Again, *,
     servers = "; ".join(f"{s.name}: kube-apiserver has --etcd-servers={','.join(s.setup.etcd_servers)}" for s in apis)
     said = f"etcd is external, not a static pod on the control planes: {servers}"
     both = [s for s in members if s.setup.api]
-    if stacked := [f"{s.name} ({s.setup.config.moved_to or s.setup.etcd_file})" for s in both if not s.setup.unit]:
+    if stacked := [f"{s.name} ({s.setup.config.moved_to or etcd_file(s)})" for s in both if not s.setup.unit]:
         means = f"etcd and the API server share a host on {listed(stacked)}; runbook cannot restore a mix of both"
         step = NextStep(
             "etcdutl snapshot restore --help", "restore etcd on its own hosts, with all API servers stopped"

@@ -188,7 +188,7 @@ def _remembered(seen: Sequence[HostFacts], source: Source) -> Iterator[Known]:
     for w in source.members:
         yield Known(w.name, w.peer_urls, w.client_urls, "known from the snapshot")
     for s in seen:
-        file = s.setup.etcd_file
+        file = etcd_file(s)
         for name, urls in s.setup.initial_cluster.items():
             yield Known(
                 name, urls, (), f"known from {s.setup.name}'s {file}, as of the time when {s.setup.name} joined"
@@ -344,6 +344,12 @@ def add_workers(
             strange = "" if known.get(host) else "; add its SSH host key to known_hosts"
             draft.workers.append(Worker(host, draft.ssh))
             draft.note(f"worker {host}", f"{node.name}, {node.internal or 'no InternalIP'}{by}{strange}")
+
+
+def etcd_file(host: HostFacts) -> str:
+    """Return the name of etcd's unit or manifest."""
+    member = host.setup.member
+    return (member.unit or member.file_name) if member else "etcd.yaml"
 
 
 def no_control_plane(s: HostFacts) -> str:

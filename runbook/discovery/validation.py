@@ -16,7 +16,7 @@ from runbook.checks import k3s_restore
 from runbook.cluster import distributions, k3s_server
 from runbook.discovery import api_hosts, failed_logins, settings
 from runbook.discovery import draft as drafting
-from runbook.discovery.draft import UNLISTED, Draft, StoredNodes, no_control_plane
+from runbook.discovery.draft import UNLISTED, Draft, StoredNodes, etcd_file, no_control_plane
 from runbook.discovery.failed_logins import NEW_MACHINES
 from runbook.discovery.output_file import NO_PLAN, NOTHING
 from runbook.guidance.foreign_lock import LOCKED_MEANING
@@ -132,7 +132,7 @@ def _refuse(seen: Sequence[HostFacts], again: api_hosts.Again) -> None:
     for s in heard:
         if s.setup.member and (other := names.setdefault(s.setup.name, s.name)) != s.name:
             raise Refused(
-                f"{other} and {s.name} are two machines, but both {_file(s)} files have --name={s.setup.name}",
+                f"{other} and {s.name} are two machines, but both {etcd_file(s)} files have --name={s.setup.name}",
                 reference="member-name-twice",
                 true=NO_PLAN,
                 means="one machine may be a copy or a replacement of the other; only one of them can be this member",
@@ -154,7 +154,7 @@ def _unreadable(heard: Sequence[HostFacts]) -> None:
         elif s.setup.not_etcd:
             unclear.append((s, s.setup.not_etcd))
     if unclear:
-        edit, name = _edit(unclear[0][0]), _file(unclear[0][0])
+        edit, name = _edit(unclear[0][0]), etcd_file(unclear[0][0])
         raise Refused(
             f"{name} is ambiguous: " + "; ".join(f"{s.name}: {why}" for s, why in unclear),
             reference="etcd-manifest-unreadable",
@@ -185,11 +185,7 @@ def _unusable_units(heard: Sequence[HostFacts]) -> None:
 def _edit(s: HostFacts) -> str:
     if s.setup.member and s.setup.member.unit:
         return ssh_command(s.node, "systemctl", "cat", s.setup.member.unit)
-    return ssh_command(s.node, "vi", f"{s.setup.paths.manifests}/{_file(s)}")
-
-
-def _file(s: HostFacts) -> str:
-    return s.setup.etcd_file
+    return ssh_command(s.node, "vi", f"{s.setup.paths.manifests}/{etcd_file(s)}")
 
 
 def _unreachable(members: Sequence[HostFacts]) -> None:
@@ -321,7 +317,7 @@ def _lists(made: Draft, seen: Sequence[HostFacts]) -> None:
         members |= {*made.missing, *(host_of(url) for node in made.nodes for url in node.client_urls)}
     for s in asked:
         for text in s.setup.member.dangers if s.setup.member else ():
-            made.warn(f"node {s.setup.name}", f"{_file(s)}: {text}; `run` refuses that", s.setup.name)
+            made.warn(f"node {s.setup.name}", f"{etcd_file(s)}: {text}; `run` refuses that", s.setup.name)
     if not any(s.roster.members for s in asked):
         reasons = grouped((s.setup.name, s.roster.said or (s.member and s.member.said) or "not asked") for s in asked)
         why = "; ".join(f"{listed(names)}: {reason}" for names, reason in reasons)
@@ -348,7 +344,7 @@ def _lists(made: Draft, seen: Sequence[HostFacts]) -> None:
             made.warn(f"node {s.setup.name}", UNLISTED, s.setup.name)
         if s.setup.name in listed_ and listed_[s.setup.name] != set(s.setup.peer_urls):
             other = listed(sorted(listed_[s.setup.name]))
-            text = f"peer URLs: the cluster has {other}, but {_file(s)} has {listed(s.setup.peer_urls)}"
+            text = f"peer URLs: the cluster has {other}, but {etcd_file(s)} has {listed(s.setup.peer_urls)}"
             made.warn(f"node {s.setup.name}", text, s.setup.name)
 
 

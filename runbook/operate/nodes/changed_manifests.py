@@ -263,7 +263,8 @@ def _accept_changes(
         if not result.ok:
             error_fields = active_run.describe_situation()
             raise Halted(
-                f"{target.name}: the accepted {manifest.shown_name} could not be saved: {describe_command_failure(result)}",
+                f"{target.name}: the accepted {manifest.shown_name} could not be saved: "
+                f"{describe_command_failure(result)}",
                 reference="manifest-not-accepted",
                 **error_fields,
             )

@@ -129,11 +129,6 @@ class HostSetup:
         return self.member.initial_cluster if self.member else {}
 
     @property
-    def etcd_file(self) -> str:
-        """The name of etcd's unit or manifest."""
-        return self.unit or (self.member.file_name if self.member else "etcd.yaml")
-
-    @property
     def etcd_servers(self) -> tuple[str, ...]:
         """The etcd servers of its API server."""
         return self.api.urls("etcd-servers") if self.api else ()
