@@ -59,7 +59,7 @@ more-tools: setup tools kube-apiserver ## install the programs that test-more ne
 	$(BIN)/python -m tests.lab.systems
 
 lab-tools: more-tools etcd-3.6 etcd-3.7 ## install the programs of the gate's labs
-	@sh tools/packages.sh strace:strace
+	@sh tools/packages.sh strace:strace jq:jq
 
 real-tools: more-tools ## build the newest Kubernetes for the real cluster
 	$(BIN)/python -m tests.real build
@@ -79,7 +79,7 @@ lint-code: setup ## the same without the rules that are tests
 	$(BIN)/lint-imports --no-cache > $(VENV)/imports.txt || { cat $(VENV)/imports.txt; exit 1; }
 
 shellcheck: ## check the shell scripts
-	shellcheck .ci/* $$(find runbook tests tools -name '*.sh')
+	shellcheck .ci/* $$(find plans runbook tests tools -name '*.sh')
 
 test-unit: setup ## the fast unit tests; the same as pytest -n auto
 	$(BIN)/pytest -q -n auto

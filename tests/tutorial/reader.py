@@ -92,7 +92,7 @@ class Reader:
         print(f"$ {typed}", *lines, sep="\n", flush=True)  # pytest shows the whole story after a failure
         if move.answer:
             return lines[1:]  # without the echo
-        if shown and not move.command.startswith("runbook "):
+        if shown and not move.command.startswith(("runbook ", "./")):
             # The API server's own answers show what runbook did. Recording never changes them.
             assert lines == move.shown.splitlines(), f"{move.command}: {lines}"
         return lines

@@ -38,6 +38,11 @@ def deleted_shop(reader):
     reader.type("kubectl delete namespace shop")
 
 
+def deleted_shop_and_plan(reader):
+    deleted_shop(reader)
+    reader.type("runbook init --host cp1 --snapshot etcd.db -o plan.yaml")
+
+
 def damaged_member(reader):
     _ruin(reader, "m2")
 
@@ -62,10 +67,8 @@ def interrupted_restore(reader):
 
 
 def another_machine(reader):
-    """It has the SSH key, and nothing of the run."""
+    """It has the SSH key and the plan, and nothing of the run."""
     shutil.rmtree(reader.home / ".local/state")
-    (reader.home / "plan.yaml").unlink()
-    (reader.home / "etcd.db").unlink()
 
 
 def lost_hosts(reader):

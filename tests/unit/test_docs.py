@@ -37,6 +37,7 @@ MANUAL = (
     "resume",
     "repairs",
     "backups",
+    "team",
     "other-clusters",
     "security",
 )

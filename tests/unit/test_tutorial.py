@@ -1,10 +1,16 @@
 """How the tutorial is read, compared and recorded. tests/demo/test_tutorial.py types it."""
 
+import re
+import subprocess
 from xml.dom import minidom
 
 import pytest
 
+from runbook.demo.hosts import OWN_PORTS, SSH, PlainHost
+from runbook.demo.story import plan_text
 from tests.tutorial import page, picture, wording
+from tests.tutorial.shell import COLUMNS, LINES
+from tools.docs import FOLDER
 
 PAGE = """\
 ```console
@@ -79,3 +85,14 @@ def test_the_picture_has_the_last_complete_frame_as_text():
     assert minidom.parseString(drawn).getElementsByTagName("b") == []  # noqa: S318 - our own text
     assert picture.text(drawn).split() == ["<b>&", "second"]
     assert picture.COLOURS["red"] in drawn
+
+
+def test_the_plan_fits_a_screen_as_the_tutorial_shows_it(tmp_path):
+    ports = dict.fromkeys((SSH, *OWN_PORTS), 20001)
+    hosts = [PlainHost(f"m{number}", f"127.100.100.1{number}", tmp_path, ports) for number in (1, 2, 3)]
+    (tmp_path / "plan.yaml").write_text(plan_text(hosts))
+    (command,) = re.findall(r"```sh\n(.*)\n```", (FOLDER / "tutorial.md").read_text(encoding="utf-8"))
+    shown = subprocess.check_output(["sh", "-c", command], cwd=tmp_path, text=True)
+    assert shown.count("peerURLs") == len(hosts)
+    assert len(shown.splitlines()) < LINES
+    assert max(map(len, shown.splitlines())) <= COLUMNS

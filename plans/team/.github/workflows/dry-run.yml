@@ -1,0 +1,30 @@
+# The runner has runbook, jq, the store, the age key, and an SSH login with root or sudo on the control planes.
+# So let only the protected branch use it, and never a pull request.
+name: dry run
+
+on:
+  push:
+    branches: [main]
+  schedule:
+    - cron: "17 6 * * *"
+
+permissions:
+  contents: read
+
+jobs:
+  dry-run:
+    runs-on: self-hosted
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: ./dry-run.sh prod
+        env:
+          RUNBOOK_AGE_IDENTITY: /etc/runbook/backup.key
+          SLACK_WEBHOOK: ${{ secrets.SLACK_WEBHOOK }}
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: dry-run
+          path: dry-run.json
