@@ -16,6 +16,7 @@ _CODE = re.compile(r"`([^`]*)`")
 _CODE_OR_QUOTED = re.compile(r"""(`[^`]*`|(?<![\w'])'[^']*'(?:"'"'[^']*')*|"[^"]*")""")
 _SET_ASIDE = "\0"
 _ASIDE = re.compile(r"(?<= )\(([^()]+)\)(?=[ ,.:]|$)")
+_REFERENCE = re.compile(r"(?<= )\[([a-z][a-z0-9-]*)\](?=[ ,.:]|$)")
 _ACTIVE_IN_DOUBLE_QUOTES = re.compile(r'["$`\\!]')
 _INERT = re.compile(r"""(?:(?! [=~])[^;&|<>()\[\]{}*?^#"'$`\\!]|'[^']*'|"[^"$`\\!]*")*""")
 
@@ -44,6 +45,7 @@ def softened(text: str) -> str:
     words = re.sub(r"(?<=\w)'", _APOSTROPHE, words)
     words = words.replace("; ", ", ")
     words = _ASIDE.sub(_between_dashes, words)
+    words = _REFERENCE.sub(_between_dashes, words)
     return re.sub(_SET_ASIDE, lambda _: next(quoted), words)
 
 

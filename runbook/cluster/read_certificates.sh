@@ -62,4 +62,7 @@ done
 [ $# != 0 ] || exit 0
 all_read=yes
 show_pems "$@"
-must grep -l 'PRIVATE KEY' -- "$@" | while IFS= read -r f; do show_pems "$f" && show_key "$f"; done
+must grep -l 'PRIVATE KEY' -- "$@" | while IFS= read -r f; do
+  show_pems "$f" && show_key "$f"
+  case $f in */kubelet-client-current.pem) [ -L "$f" ] || echo no-link ;; esac
+done

@@ -146,7 +146,8 @@ def install_kubernetes(host: PlainHost, everyone: Sequence[PlainHost], pki: Clus
     write(host.path("/etc/hosts"), hosts_file(in_lab))
     files = pki.control_plane(host.as_in_lab)
     files["kubelet.conf"], pem = pki.kubelet(host.as_in_lab, [f"https://{host.ip}:{API}"])
-    write(host.path("/var/lib/kubelet/pki/kubelet-client-current.pem"), pem)
+    write(host.path("/var/lib/kubelet/pki/kubelet-client-first.pem"), pem)
+    host.path("/var/lib/kubelet/pki/kubelet-client-current.pem").symlink_to("kubelet-client-first.pem")
     for name, content in files.items():
         write(host.path(f"/etc/kubernetes/{name}"), _moved(content.decode(), host))
     for name, text in manifests(host.as_in_lab, in_lab, etcd=etcd_version).items():

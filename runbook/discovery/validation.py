@@ -14,6 +14,7 @@ from runbook.base.pasting import Prose
 from runbook.base.text import listed
 from runbook.checks import k3s_restore
 from runbook.cluster import distributions, k3s_server
+from runbook.cluster.etcd_config import FORCE
 from runbook.discovery import api_hosts, failed_logins, settings
 from runbook.discovery import draft as drafting
 from runbook.discovery.draft import UNLISTED, Draft, StoredNodes, etcd_file, no_control_plane
@@ -316,8 +317,11 @@ def _lists(made: Draft, seen: Sequence[HostFacts]) -> None:
     if made.runs_as.etcd_unit:
         members |= {*made.missing, *(host_of(url) for node in made.nodes for url in node.client_urls)}
     for s in asked:
-        for text in s.setup.member.dangers if s.setup.member else ():
-            made.warn(f"node {s.setup.name}", f"{etcd_file(s)}: {text}; `run` refuses that", s.setup.name)
+        member, file = s.setup.member, etcd_file(s)
+        if member and member.unit and member.forces_new_cluster:
+            file = listed(member.place_of(FORCE).files)
+        for text in member.dangers if member else ():
+            made.warn(f"node {s.setup.name}", f"{file}: {text}; `run` refuses that", s.setup.name)
     if not any(s.roster.members for s in asked):
         reasons = grouped((s.setup.name, s.roster.said or (s.member and s.member.said) or "not asked") for s in asked)
         why = "; ".join(f"{listed(names)}: {reason}" for names, reason in reasons)

@@ -243,7 +243,8 @@ class HostDisk:
         if self.host.api:
             servers = [h for h in control if h.api] if self.host.worker else [self.host]
             files["kubelet.conf"], pem = pki.kubelet(self.host, [h.url(6443) for h in servers])
-            self.write("/var/lib/kubelet/pki/kubelet-client-current.pem", pem, 0o600)
+            self.write("/var/lib/kubelet/pki/kubelet-client-first.pem", pem, 0o600)
+            (self.upper / "var/lib/kubelet/pki/kubelet-client-current.pem").symlink_to("kubelet-client-first.pem")
         else:
             self.write(STANDALONE, "[Service]\n")
         if self.host.worker:

@@ -61,7 +61,7 @@ class Process:
     config_file: str = ""
     """The configuration file of a static pod. With one, the flags in the manifest have no effect."""
     settings_file: str = "etcd's settings"
-    """What stands for a setting's place in the facts of an older release."""
+    """What has them as a whole, for a message."""
     setting_places: tuple[SettingPlace, ...] = ()
     forces_new_cluster: bool = False
     unconfigured: tuple[str, ...] = ()

@@ -31,7 +31,7 @@ FORMS: Forms = {
         "place machine disks kubelet services logged certificates member api routes requests nodes usage former",
         left_out="setup roster registered kubeadm data named_file secrets backups inventory unseen",
     ),
-    certificates.Certificates: Form("now files not_renewable"),
+    certificates.Certificates: Form("now files not_renewable", when_set="not_links"),
     certificates.Credential: Form(
         "role path kind service needed renew key ca hosts lost unreadable not_before not_after names subject "
         "fingerprint for_clients public_keys own_key key_sum key_fits signed trusts_server server"
@@ -81,7 +81,8 @@ FORMS: Forms = {
     kubelet.Daemon: Form("unit load state at_boot age restarts failure last_words frozen"),
     kubelet.Complaint: Form("line service ago"),
     machine.Machine: Form(
-        "hostname addresses clock memory memory_available swap_on swap_at_boot kernel_log keepalived_ips"
+        "hostname addresses clock memory memory_available swap_on swap_at_boot kernel_log keepalived_ips",
+        when_set="kube_vip_addresses",
     ),
     machine.Disks: Form("disks database former"),
     machine.Disk: Form("use directory mount size free inodes free_inodes read_only error device number"),

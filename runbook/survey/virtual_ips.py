@@ -71,6 +71,15 @@ def of_login(node: Node, config: HostConfig, machine: Machine, resolved: str) ->
     return VirtualLogin(node.host, address, holder, is_pod, _own_address(config, machine, holders))
 
 
+def is_in_doubt(node: Node, config: HostConfig, machine: Machine) -> bool:
+    """Return True if a static pod of kube-vip shows no address, and the login goes to a further address of the host."""
+    has_pod = any(KUBE_VIP in service for service in config.services)
+    if not has_pod or node.ssh.is_local or KUBE_VIP in _holders(config, machine).values():
+        return False
+    further_addresses = set(machine.own_addresses) - {_own_address(config, machine, {})}
+    return bool(further_addresses & _destinations(node))
+
+
 def _own_address(config: HostConfig, machine: Machine, virtual: Mapping[str, str]) -> str:
     """Return an address that the host has itself, if possible the one that its services advertise."""
     for address in (*_peer_hosts(config), config.api.flag("advertise-address") if config.api else ""):
@@ -87,7 +96,8 @@ def _peer_hosts(config: HostConfig) -> list[str]:
 def _holders(config: HostConfig, machine: Machine) -> dict[str, str]:
     """Return the program that holds each virtual IP. kube-vip may be given a DNS name for its address."""
     holders = {normalize_host(address): KEEPALIVED for address in machine.keepalived_ips}
-    return holders | {normalize_host(address): KUBE_VIP for address in config.virtual_ips if address}
+    of_kube_vip = (*config.virtual_ips, *machine.kube_vip_addresses)
+    return holders | {normalize_host(address): KUBE_VIP for address in of_kube_vip if address}
 
 
 def _destinations(node: Node) -> set[str]:

@@ -25,7 +25,7 @@ Json = dict[str, Any]
 ROUNDS = 12
 REFUSED, LOCKED = 3, 6
 PREPARES = (
-    ("remove force-new-cluster from etcd.service on {}, and type `systemctl daemon-reload`", "force-no-cluster"),
+    ("remove ETCD_FORCE_NEW_CLUSTER from /etc/etcd.env on {}, and type `systemctl daemon-reload`", "force-no-cluster"),
     ("start the kubelet on {} with `systemctl start kubelet`", "start-kubelet"),
 )
 STOP_FIRST = "stop etcd on {}: with new certificates"

@@ -143,7 +143,11 @@ class Encryption(OfContent, id="Encryption"):
         """A dead cluster has nothing to lose, and its plugin may only be waiting for the kubelet or for the API."""
         saw = f"{failure}; the API server does not become ready without its plugin"
         if serves:
-            return self.blocks(node.name, saw, "get the plugin to work, then check again; a restore does not mend it")
+            do = (
+                "get the plugin to work, then check again; if it runs from an object that was deleted, such as a "
+                "DaemonSet, apply that again, or ignore this check so that the restore brings it back"
+            )
+            return self.blocks(node.name, saw, do)
         return self.warns(node.name, saw, "start the plugin first, unless it starts together with the control plane")
 
     def _one(self, node: Node, api: ApiServerConfig, content: Content, found: Mapping[str, Names]) -> Finding:

@@ -48,7 +48,14 @@ class LoginAddress(Surveyed, id="LoginAddress"):
         stops_services = any(concerns.stopped(plan, node) for node in plan.nodes)
         for node, config in CONFIG.of(answers).items():
             resolved = "".join(result.out for result in answers.get(node.name, ()))
-            login = virtual_ips.of_login(node, config, MACHINE.of(answers).get(node, Machine()), resolved)
+            machine = MACHINE.of(answers).get(node, Machine())
+            login = virtual_ips.of_login(node, config, machine, resolved)
+            if not login and virtual_ips.is_in_doubt(node, config, machine):
+                saw = f"{node.host} may be a virtual IP: the host has kube-vip, whose address could not be read"
+                yield self.warns(
+                    node.name, saw, f"if it is, set spec.{plan.key_of(node)}.host to the host's own address"
+                )
+                continue
             if not login:
                 yield self.ok(node.name, f"{node.host} is no address of kube-vip or keepalived")
                 continue

@@ -70,18 +70,19 @@ class Quota(DiskSpace, id="Quota"):
             yield self.warns("", saw, f"once {name} has caught up, type there: {defragment}", ADVICE_FOR_LATER)
 
     def _fits(self, plan: Plan, node: Node, member: MemberConfig, octets: int, *, is_defragmented: bool) -> Finding:
-        edit = ssh_command(node, "vi", member.origin)
+        place = member.place_of("quota-backend-bytes")
+        edit = ssh_command(node, "vi", *place.files)
         given = member.quota_setting
         if given is None:
             setting = member.settings.get("quota-backend-bytes")
             saw = f"--quota-backend-bytes is {setting.value if setting else ''}, which is not a number"
-            return self.warns(node.name, saw, f"correct the flag in {member.file_name}: {edit}")
+            return self.warns(node.name, saw, f"correct {place}: {edit}")
         if given < 0:
             return self.ok(node.name, "etcd's quota is disabled")
         quota = given or DEFAULT_QUOTA
         what = "without its history, the snapshot is about" if is_defragmented else "the snapshot is"
         saw = f"{what} {size(octets)}, etcd's quota (--quota-backend-bytes) is {size(quota)}"
-        do = f"raise --quota-backend-bytes in {member.file_name} (8 GiB at most): {edit}"
+        do = f"raise {place} (8 GiB at most): {edit}"
         if octets <= quota * 9 // 10:
             return self.ok(node.name, saw)
         if plan.fresh_hosts:  # nobody can edit the bundle's manifest beforehand

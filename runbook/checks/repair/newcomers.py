@@ -70,7 +70,7 @@ class NewcomerFits(Surveyed, id="NewcomerFits"):
                 saw = (
                     f"etcd's quota is {size(quota)} here, and the database has {size(database)}: all writes would fail"
                 )
-                yield self.blocks(name, saw, f"raise --quota-backend-bytes in {member.origin}")
+                yield self.blocks(name, saw, f"raise {member.place_of('quota-backend-bytes')}")
             else:
                 yield self.ok(name, "nothing in etcd's version and quota keeps it from joining")
 

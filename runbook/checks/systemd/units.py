@@ -109,7 +109,8 @@ class EtcdUnit(OnUnits, id="EtcdUnit"):
                 continue
             files = f"to see the unit's files: {ssh_command(node, 'systemctl', 'cat', member.unit)}"
             if member.dangers:
-                yield self.blocks(node.name, "; ".join(member.dangers), f"remove this setting; {files}")
+                place = member.place_of(etcd_config.FORCE if member.forces_new_cluster else "proxy")
+                yield self.blocks(node.name, "; ".join(member.dangers), f"{place.advise_removal()}; {files}")
             if member.unclear:
                 do = f"give every setting once, with a plain value, and as the running etcd has it; {files}"
                 yield self.blocks(node.name, f"{member.unit}: {'; '.join(member.unclear)}", do)

@@ -3,19 +3,23 @@
 from __future__ import annotations
 
 import posixpath
+import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from runbook.base.errors import NextStep
 from runbook.base.text import listed
 from runbook.cluster.identity import BY_KUBEADM
+from runbook.hosts.commands import ssh_command
 from runbook.model.network_address import parse_ip_address
 from runbook.model.plan import Node
 from runbook.model.services import API_SERVER, CONTROLLERS, ETCD
 from runbook.survey import reissuing
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import Cause, Cure, Need, Problem, Severity
+from runbook.survey.cause import COMMAND, Cause, Cure, Need, Problem, Severity
 from runbook.survey.causes import certificates as causes
 from runbook.survey.causes.certificates import EXPIRES_SOON, KUBECONFIG_STALE
+from runbook.survey.causes.kubelet import CANNOT_ROTATE
 from runbook.survey.certificate_flaws import OF_DATES, SHARED, Flaw, flaws, remedy, shared, stops_kubelet, strangers
 from runbook.survey.facts import Facts, HostFacts, NotChecked
 from runbook.survey.facts import certificates as roles
@@ -244,3 +248,20 @@ def _stale(host: HostFacts, found: Certificates, file: Credential, admin: Creden
         failed = (one for one in host.routes.direct if one.path == file.path and one.error)
         said += [f"names the server {one.server} ({one.error})" for one in failed]
     return next(iter(said), "")
+
+
+@Analyzer
+def kubelet_rotation(facts: Facts) -> Iterator[Problem]:
+    """The kubelet reads such a file, but refuses to replace it (``updateSymlink`` in client-go's certificate store)."""
+    for host in facts.hosts:
+        for path in host.certificates.not_links if host.certificates else ():
+            directory, name = map(shlex.quote, posixpath.split(path))
+            script = f"cd {directory} && cp -p {name} kept.pem && ln -sf kept.pem {name}"
+            command = ssh_command(host.place, "sh", "-c", script)
+            yield CANNOT_ROTATE.seen(
+                host.name,
+                f"{name} on {host.name} is a plain file, so the kubelet cannot rotate it",
+                remedy=f"make it a symbolic link again: {command}",
+                steps=(NextStep(command),),
+                details={COMMAND: command},
+            )

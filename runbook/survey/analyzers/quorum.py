@@ -142,8 +142,10 @@ def destructive_settings(facts: Facts) -> Iterator[Problem]:
                 severity=Severity.FAULT if m.serves and not m.broken else Severity.RISK,
             )
         for danger in dangers:
-            remedy = f"{process.place_of('proxy').advise_removal()} on {m.name}"
-            yield causes.FLAG_DESTROYS_DATA.seen(m.name, f"on {m.name}, {danger}", remedy=remedy)
+            # Only a pod has further dangers, such as its mounts.
+            files = listed(process.place_of("proxy").files) if process.unit else process.settings_file
+            where = f"{files} on {m.name}"
+            yield causes.FLAG_DESTROYS_DATA.seen(m.name, f"{where}: {danger}", remedy=f"correct {where}")
 
 
 @Analyzer

@@ -61,7 +61,8 @@ def read(files: Sequence[Credential], answer: Result) -> Certificates:
 def _parsed(files: tuple[Credential, ...], text: str) -> Certificates:
     there = seen(text)
     found = Certificates(int(there.now.timestamp()), tuple(_filled(one, there) for one in _in_use(files, there)))
-    return replace(found, files=tuple(_with_serving_ca(one, found, there) for one in found.files))
+    not_links = tuple(printable(path) for path in there.texts if there.value(path, "no-link") is not None)
+    return replace(found, files=tuple(_with_serving_ca(one, found, there) for one in found.files), not_links=not_links)
 
 
 def _with_serving_ca(file: Credential, found: Certificates, there: HostCertificates) -> Credential:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 
 from runbook.base.redaction import redact
-from runbook.base.shell import load
+from runbook.base.shell import Script, load
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, shown, whole
 from runbook.hosts.commands import read_only_script
@@ -14,7 +14,7 @@ from runbook.supervisors.observing import rows
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.facts.machine import Machine, clock_offset
 
-LOOK = load(__file__, "machine", "survey.MACHINE")
+LOOK = Script("survey.MACHINE", load(__file__, "virtual_ips") + load(__file__, "machine"))
 
 
 def _collect(_visit: Visit) -> Collecting[Machine]:
@@ -37,6 +37,7 @@ def _collect(_visit: Visit) -> Collecting[Machine]:
         swap_at_boot=() if "swap-masked" in found else found.get("fstab", ()),
         kernel_log=None if "unread" in found else tuple(map(redact, found.get("kernel", ()))),
         keepalived_ips=tuple(word for word in found.get("keepalived", ()) if parse_ip_address(word)),
+        kube_vip_addresses=tuple(" ".join(found.get("kube-vip", ())).replace(",", " ").split()),
     )
 
 

@@ -1,15 +1,13 @@
 # Read-only. Prints the host's time, name, addresses, memory and swap, and the kernel's warnings of the last ten minutes.
-# Of keepalived's configuration, which has a password, it prints only the virtual IPs.
+# It follows virtual_ips.sh.
 
 export LC_ALL=C PATH="$PATH:/usr/sbin:/sbin"
 echo "now $(date +%s.%N)"
 echo "hostname $(uname -n)"
 ! command -v ip > /dev/null || must ip -o addr show |
   must sed -n -e '/ kube-ipvs0 /d' -e '/ scope link /d' -e 's/.* inet6* \([^ /]*\).*/address \1/p'
-# shellcheck disable=SC2016 # awk has its own $1
-[ ! -r /etc/keepalived/keepalived.conf ] || must awk '{ sub(/[#!].*/, "") }
-  sub(/.*virtual_ipaddress[a-z_]*/, "") { inside = 1 }
-  inside { inside = !sub(/[}].*/, ""); gsub("[{/]", " "); if (NF) print "keepalived", $1 }' /etc/keepalived/keepalived.conf
+[ ! -r /etc/keepalived/keepalived.conf ] || keepalived_ips /etc/keepalived/keepalived.conf
+kube_vip_addresses /proc
 for file in /proc/swaps /etc/fstab; do [ ! -r "$file" ] || set -- "$@" "$file"; done
 awk '/^Mem(Total|Available):/ { print $1, $2 } FILENAME ~ /swaps$/ && FNR > 1 { print "swap", $1 }
   $1 !~ /^#/ && $3 == "swap" && $4 !~ /(^|,)noauto(,|$)/ { print "fstab", $1, $2, $3 }' /proc/meminfo "$@" || no_answer awk

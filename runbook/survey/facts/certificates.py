@@ -84,6 +84,8 @@ class Certificates:
     files: tuple[Credential, ...] = ()
     not_renewable: tuple[str, ...] = ()
     """Why a repair cannot renew the expired ones on this host."""
+    not_links: tuple[str, ...] = ()
+    """The plain files in a place where the kubelet needs a symbolic link."""
 
     def of(self, role: str) -> Credential | None:
         """Return the file that has this role."""

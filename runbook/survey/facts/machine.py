@@ -136,6 +136,8 @@ class Machine:
     """The warnings and errors of the last ten minutes; None if the log cannot be read."""
     keepalived_ips: tuple[str, ...] = ()
     """The virtual IPs in keepalived's configuration, whichever host has them now."""
+    kube_vip_addresses: tuple[str, ...] = ()
+    """The addresses or DNS names of a kube-vip that runs on the host, in whatever kind of pod."""
 
     @property
     def own_addresses(self) -> tuple[str, ...]:

@@ -283,7 +283,7 @@ class Tracker:
         if code is None:
             return [f"  ? {host}: result unknown{said} ({action})"]
         if entry.optional:
-            return [f"  ! {host}: a command that the step does not need failed{said} ({action})"]
+            return [f"  ! {host}: a command that the step does not need failed{said or f': exit code {code}'}"]
         if code != 0:
             return [f"  ✗ {host}: exit code {code}{said} ({action})"]
         took = between(begun.time, entry.time) if begun else 0.0

@@ -49,6 +49,10 @@ def test_a_command_in_a_note_stays_whole(command):
     assert shlex.split(comment(f"the host's turn; type `{command}`"))[-1] == command
 
 
+def test_a_reference_in_a_note_needs_no_quotes():
+    assert '"' not in comment("BY HAND: on m1, etcdutl was not found [etcd-tools]: install it")
+
+
 def test_a_row_that_needs_quotes_still_fits():
     rows = Screen(40).comment("a > b " * 40, "  ")
     assert max(map(len, rows)) <= 40

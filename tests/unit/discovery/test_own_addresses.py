@@ -69,3 +69,43 @@ def test_only_the_virtual_ips_of_keepalived_are_read(tmp_path):
     script = machine.LOOK.replace("/etc/keepalived/keepalived.conf", str(config))
     lines = subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=False).stdout.splitlines()
     assert [line.split()[1] for line in lines if line.startswith("keepalived")] == [VIP, "fd00::9"]
+
+
+def addresses_of(holder, script):
+    lines = subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout.splitlines()
+    return [line.split()[1].rstrip(",") for line in lines if line.startswith(f"{holder} ")]
+
+
+@pytest.mark.parametrize(
+    "line", ["include conf.d/*.conf # all", 'includer "HERE/conf.d/a.conf"', "\tinclude */{a,b}.conf"]
+)
+def test_the_includes_of_keepalived_are_followed(tmp_path, line):
+    (tmp_path / "conf.d").mkdir()
+    (tmp_path / "main").write_text(line.replace("HERE", str(tmp_path)))
+    (tmp_path / "conf.d/a.conf").write_text("virtual_ipaddress {\n  include list\n}\ninclude a.conf\ninclude gone\n")
+    (tmp_path / "conf.d/list").write_text(f"{VIP}/24 dev eth0")
+    script = machine.LOOK.replace("/etc/keepalived/keepalived.conf", str(tmp_path / "main"))
+    assert set(addresses_of("keepalived", script)) == {VIP}
+
+
+@pytest.mark.parametrize(
+    ("flags", "variables", "config"),
+    [
+        ("", f"bgp_peeraddress=192.0.2.1 address={VIP}", ""),
+        (f"--vip {VIP}", "", ""),
+        (
+            "",
+            "config_file=/config",
+            f'bgp:\n  address: 192.0.2.1\npeer: {{address: 192.0.2.2}}\naddress: "{VIP}" # API\n',
+        ),
+        ("--config-file /config", "config_file=/other", f'{{"bgp": {{"address": "192.0.2.1"}}, "address": "{VIP}"}}'),
+        ("--config-file=/config", "", f'{{\n  "vip": "{VIP}",\n  "port": 6443\n}}'),
+    ],
+)
+def test_a_running_kube_vip_shows_its_address(tmp_path, flags, variables, config):
+    (tmp_path / "7/root").mkdir(parents=True)
+    (tmp_path / "7/root/config").write_text(config)
+    for name, text in {"comm": "kube-vip\n", "cmdline": f"/kube-vip manager {flags} ", "environ": variables}.items():
+        (tmp_path / "7" / name).write_text(text.replace(" ", "\0"))
+    script = machine.LOOK.replace("kube_vip_addresses /proc", f"kube_vip_addresses {tmp_path}")
+    assert addresses_of("kube-vip", script) == [VIP]

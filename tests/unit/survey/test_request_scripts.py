@@ -145,3 +145,14 @@ def test_a_kubelet_prefers_its_stored_certificate_to_a_new_kubeconfig(tmp_path, 
     ]
     found = certificates.read(files, run(*certificates.question(files).unmasked_argv()))
     assert [flaw.file.role for flaw in flaws(found)] == wrong
+
+
+def test_a_kubelets_current_certificate_must_be_a_link(tmp_path):
+    current = tmp_path / "kubelet-client-current.pem"
+    current.write_bytes(CERTIFICATE + KEY)
+    files = [Credential(role=KUBELET_CLIENT, path=str(current))]
+    question = certificates.question(files).unmasked_argv()
+    plain = certificates.read(files, run(*question))
+    current.symlink_to(current.rename(tmp_path / "dated.pem"))
+    linked = certificates.read(files, run(*question))
+    assert (plain.not_links, linked.not_links, plain.files) == ((str(current),), (), linked.files)
