@@ -33,14 +33,20 @@ read_image() {
 # In place of ``read_image``, which starts kubectl: every etcdctl since 3.5 can ask every member.
 any_image() { if [ -n "$manifests" ]; then image='' series=3 searched=''; else read_image; fi; }
 in_layers() { while read -r layer; do printf '%s\n' "$layer/usr/local/bin" "$layer/opt/bitnami/etcd/bin"; done; }
+etcd_containers() {
+  filter='labels."io.kubernetes.pod.namespace"==kube-system,labels."io.kubernetes.container.name"==etcd'
+  containerd containers list "$filter"',labels."io.kubernetes.pod.uid"~="^[0-9a-f]{32}$"' | tail -n +2
+}
+layers_of() {
+  lower=$(containerd snapshots mounts / "$1" | sed -n 's/.*lowerdir=\([^, ]*\).*/\1/p')
+  [ -n "$lower" ] && printf '%s\n' "$lower" | tr : '\n' | in_layers
+}
 of_containerd() {
   may_be containerd || return 0
-  filter='labels."io.kubernetes.pod.namespace"==kube-system,labels."io.kubernetes.container.name"==etcd'
-  rows=$(containerd containers list "$filter"',labels."io.kubernetes.pod.uid"~="^[0-9a-f]{32}$"' | tail -n +2)
+  rows=$(etcd_containers)
   # The manifest's image first: a container from before an upgrade may still exist.
   for id in $({ printf '%s\n' "$rows" | grep -F " $image "; printf '%s\n' "$rows"; } | cut -d ' ' -f 1); do
-    lower=$(containerd snapshots mounts / "$id" | sed -n 's/.*lowerdir=\([^, ]*\).*/\1/p')
-    [ -z "$lower" ] || { printf '%s\n' "$lower" | tr : '\n' | in_layers; return; }
+    layers_of "$id" && return
   done
 }
 is_static() {
@@ -48,11 +54,14 @@ is_static() {
   printf '%s\n' "$described" | grep -Eq '^ *"io.kubernetes.pod.uid": *"[0-9a-f]+-'
   [ $? = 1 ]
 }
+beside_process() {
+  pid=$(crictl inspect -o go-template --template '{{.info.pid}}' "$1" 2> /dev/null)
+  exe=$(readlink "/proc/$pid/exe") && printf '%s\n' "/proc/$pid/root${exe%/*}"
+}
 of_running() {
   for id in $(crictl ps -q --state Running $labels 2> /dev/null); do
     is_static "$id" || continue
-    pid=$(crictl inspect -o go-template --template '{{.info.pid}}' "$id" 2> /dev/null)
-    exe=$(readlink "/proc/$pid/exe") && printf '%s\n' "/proc/$pid/root${exe%/*}"
+    beside_process "$id"
   done
 }
 # Argument: a layer of CRI-O. Its file ``lower`` lists those below it, relative to the directory of all layers.

@@ -138,6 +138,12 @@ class MemberConfig(ServiceConfig):
     forces_new_cluster: bool = False
     dangers: tuple[str, ...] = ()
     """Settings that discard or hide data at every start."""
+    command_line: tuple[Setting, ...] = ()
+    """Its flags in their order, also those that do not count."""
+    refusals: tuple[str, ...] = ()
+    """Those of ``unclear`` that only keep it from starting."""
+    has_started_so: bool = field(default=False, compare=False)
+    """Whether its unit's process is known to have this very program and this command line."""
     find_files: Callable[[str], tuple[str, ...]] = field(default=lambda _: (), compare=False)
     """Returns the files that have a flag or a variable, if the service has more files than ``origin``."""
 

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from urllib.parse import unquote
 
 from runbook.base.shell import load
 from runbook.base.text import printable
 from runbook.base.untrusted import whole
-from runbook.cluster.host_config import Account, MemberConfig, ServiceConfig
+from runbook.cluster.host_config import Account, MemberConfig, ServiceConfig, is_true
 from runbook.hosts.commands import read_only_script
 from runbook.model.host_paths import is_within
 from runbook.model.step import Command, Result
@@ -20,6 +22,8 @@ ANY_QUESTION = read_only_script(ACCESS, "$USER", "$FILES")
 """For a preview, which does not know the services' settings."""
 _STREAMS = ("default", "stdout", "stderr", "systemd/journal", "-")
 """The values of ``--log-outputs`` and ``--audit-log-path`` that are no files."""
+_FILE_URL = re.compile(r"(?i:file):(?://(?:localhost)?)?(?P<path>/.*)")
+"""etcd's logger also takes a file as a URL."""
 
 
 @dataclass(frozen=True)
@@ -35,7 +39,7 @@ def _places(config: ServiceConfig) -> list[_Place]:
 def _opened(config: ServiceConfig) -> Iterator[_Place]:
     """Even root needs its working directory, and etcd does not create the directory of its messages."""
     yield _Place(Purpose.HOME, config.working_dir)
-    if config.flag("enable-log-rotation") != "true":
+    if not is_true(config.flag("enable-log-rotation", "false")):
         yield from _outputs(config, "log-outputs")
     if not config.account.is_limited:
         return
@@ -50,7 +54,9 @@ def _opened(config: ServiceConfig) -> Iterator[_Place]:
 
 
 def _outputs(config: ServiceConfig, flag: str) -> Iterator[_Place]:
-    for path in config.urls(flag):
+    for output in config.urls(flag):
+        url = _FILE_URL.fullmatch(output)
+        path = unquote(url["path"]) if url else output
         if path not in _STREAMS and not path.startswith("/dev/") and not config.settings[flag].filled:
             yield _Place(Purpose.OUTPUT, config.on_host(path) or "")
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from runbook.cluster.host_config import Setting, is_true
-from runbook.supervisors.flags import ETCD_BOOLEANS, ETCD_VALUES
 
 PLANNED = (
     "name",
@@ -50,9 +49,7 @@ def destroys(settings: Mapping[str, Setting]) -> Iterator[str]:
 
 
 def weakens(settings: Mapping[str, Setting]) -> Iterator[str]:
-    """Yield settings that make data loss more likely but do not cause it alone, and flags that may be mistyped."""
+    """Yield settings that make data loss more likely but do not cause it alone."""
     for name, it in settings.items():
         if "unsafe" in name and is_true(it.value):
             yield f"{it.by} is set: after a power failure, etcd's data may be lost or damaged"
-        elif it.by.startswith("-") and name not in ETCD_BOOLEANS | ETCD_VALUES:
-            yield f"runbook does not know the flag {it.by}; if etcd does not know it either, etcd will not start"

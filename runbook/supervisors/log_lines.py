@@ -22,6 +22,7 @@ _WORST = re.compile(r'"level":"(?:fatal|d?panic)"|^panic: |^fatal error: |^F\d{4
 _BAD = re.compile(
     r'"level":"error"|^E\d{4} |^(?i:error)[: ]'
     r"|^flag provided but not defined|^invalid (?:boolean )?value |^unknown flag"
+    r"|^flag needs an argument|^bad flag syntax"
 )
 LOGRUS = re.compile(r'^time="[^"]*" level=(?P<level>\w+) msg="(?P<said>.*)"')
 """A message of containerd, or of crictl among a container's lines: without /etc/crictl.yaml, it warns each time."""

@@ -184,6 +184,10 @@ class Service:
     """Where etcd listens for clients, or where an API server expects it."""
     missing: tuple[MissingFile, ...] = ()
     access: Access | None = None
+    flag_error: str | None = None
+    """What the etcd of the next start has answered, if it refuses its command line."""
+    flag_doubts: tuple[str, ...] = ()
+    """What speaks against flags that this etcd could not be asked about."""
     probes: tuple[HealthProbe, ...] = ()
     at_boot: str = ""
     """A unit's state in `systemctl is-enabled`."""

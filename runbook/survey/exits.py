@@ -49,6 +49,13 @@ def failure(service: Service, works: bool | None) -> Match | None:
     return found if service.age <= 2 * ended.lasted + 3 else None
 
 
+def is_unchanged(service: Service) -> bool:
+    """Return True if the service's manifest is known to be that of the start that has last ended."""
+    if not service.exit or service.exit.ago is None or service.changed_ago is None or service.copies:
+        return False
+    return not is_corrected(service)
+
+
 def is_corrected(service: Service) -> bool:
     """Return True if the service's manifest has changed since the start that has last ended."""
     ended = service.exit

@@ -15,7 +15,7 @@ from runbook.supervisors.observation import HealthProbe, MissingFile
 from runbook.survey import logs, service_access
 from runbook.survey.cause import Cure, Log, Need, Problem, Severity
 from runbook.survey.causes import services as causes
-from runbook.survey.causes.exits import FILE_MISSING
+from runbook.survey.causes.exits import FILE_MISSING, FLAG_INVALID
 from runbook.survey.causes.machine import ADDRESS_MISSING
 from runbook.survey.moved_hosts import moved_hosts
 from runbook.survey.service_view import ServiceView
@@ -27,7 +27,7 @@ _KINDS = {"none": "is missing", "empty": "is an empty file", "directory": "is a 
 
 def problems(view: ServiceView) -> Iterator[Problem]:
     """Yield them all."""
-    for look in (_manifest, _copies, _files, service_access.problems, _addresses, _network, _probes):
+    for look in (_manifest, _copies, refused_flags, _files, service_access.problems, _addresses, _network, _probes):
         yield from look(view)
 
 
@@ -89,6 +89,18 @@ def _copies(view: ServiceView) -> Iterator[Problem]:
             remedy=f"move {path} on {host} {'out of that directory' if own.configured else f'to {own.origin}'}",
             severity=Severity.FAULT if view.is_down else Severity.RISK,
         )
+
+
+def refused_flags(view: ServiceView) -> Iterator[Problem]:
+    """Yield a problem if etcd has been asked about its command line, and refuses it."""
+    service, host = view.service, view.host.name
+    if error := service.flag_error:
+        evidence = f"etcd on {host} refuses a flag of {service.origin}: {error}"
+        remedy = f"correct or remove that flag in {service.origin} on {host}"
+        if service.is_unit:
+            remedy += ", and run `systemctl daemon-reload` there"
+        report = view.fault if view.is_down else view.at_next_start
+        yield replace(report(FLAG_INVALID, evidence, remedy).quoting(error), details={"line": error})
 
 
 def _files(view: ServiceView) -> Iterator[Problem]:

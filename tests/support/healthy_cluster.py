@@ -76,7 +76,7 @@ from runbook.model.transport import CommandRecorder
 from runbook.operate.consent import host_state
 from runbook.sources.copies.search import SEARCH
 from runbook.sources.opening.on_node import Fetched, There
-from runbook.supervisors import access, observing
+from runbook.supervisors import access, flag_trial, observing
 from runbook.supervisors.static_pods import manifest_files, observer
 from runbook.supervisors.static_pods.blank_host import IS_BLANK
 from runbook.supervisors.static_pods.observer import probes
@@ -366,6 +366,8 @@ def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
     )
     if text in silent:
         return ""
+    if text in (flag_trial.FLAGS_OF_PROGRAM, observer.FLAGS_OF_IMAGE):
+        return "accepted\n"
     for_each_path = {
         access.ACCESS: "ids\t0\t0\n",
         observing.FILE_KINDS: "file\n",

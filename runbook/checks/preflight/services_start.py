@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Any
 
 from runbook.checks import concerns
@@ -12,14 +13,16 @@ from runbook.checks.surveyed import Surveyed
 from runbook.model.check import Answers
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan, Worker
-from runbook.model.services import API_SERVER
+from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import RunInputs
-from runbook.survey import fitness
+from runbook.survey import fitness, service_settings
 from runbook.survey.cause import COMMAND, TO_RUN_API, TO_RUN_ETCD, Need, Problem, Severity
+from runbook.survey.causes.exits import FLAG_INVALID
 from runbook.survey.causes.kubelet import KUBELET_CREDENTIALS, KUBELET_FAILS
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.kubelet import KUBELET
 from runbook.survey.moved_hosts import OF_OLD_ADDRESS
+from runbook.survey.service_view import ServiceView
 
 
 def _needs(plan: Plan, node: Node) -> frozenset[Need]:
@@ -50,6 +53,20 @@ def _is_settled(plan: Plan, host: HostFacts, problem: Problem) -> bool:
 def _may_block(problem: Problem, inputs: RunInputs) -> bool:
     """A rollback is the last way out, so only what a printed command corrects may hold it up."""
     return not inputs.generation.is_rollback or COMMAND in problem.details
+
+
+def _further_flag_problems(facts: Facts, host: HostFacts, known: list[Problem]) -> Iterator[Problem]:
+    """Yield what triage leaves out: mere doubts about etcd's flags, and a refusal on a host that is fenced."""
+    if not host.services or not (etcd := host.services.of(ETCD)):
+        return
+    if any(problem.cause is FLAG_INVALID and problem.service == ETCD for problem in known):
+        return
+    view = ServiceView(facts, host, host.services, etcd)
+    yield from service_settings.refused_flags(view)
+    if etcd.flag_doubts:
+        evidence = f"etcd may not start, and could not be asked about its flags: {'; '.join(etcd.flag_doubts)}"
+        remedy = f"correct {etcd.origin} on {host.name}, unless you know that its etcd takes these flags"
+        yield replace(view.fault(FLAG_INVALID, evidence, remedy), prevents=frozenset())
 
 
 class ServicesStart(Surveyed, id="ServicesStart"):
@@ -83,6 +100,7 @@ class ServicesStart(Surveyed, id="ServicesStart"):
             if not _needs(plan, plan.node(host.name)):
                 yield from self._of_kubelet(host.name, own)
                 continue
+            own += list(_further_flag_problems(facts, host, own))
             for one in own:
                 if one.may_be_over:
                     yield self.warns(host.name, one.evidence, f"unless that is done: {one.remedy}")

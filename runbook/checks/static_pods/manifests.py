@@ -208,7 +208,8 @@ class EtcdFlags(OnManifests, id="EtcdFlags"):
             yield self.blocks(node.name, "; ".join(destroys), f"remove this setting from {place}: {edit}")
         if unknown:
             do = f"in {place}, give every setting once, with a plain value: {edit}"
-            yield self.blocks(node.name, f"{file.name}: {'; '.join(unknown)}", do)
+            report = self.predicts if set(unknown) <= set(file.pod.main.settings.refusals) else self.blocks
+            yield report(node.name, f"{file.name}: {'; '.join(unknown)}", do)
         if weakens:
             yield self.warns(
                 node.name, "; ".join(weakens), f"remove this setting from {place} unless you need it: {edit}"

@@ -12,7 +12,7 @@ from runbook.cluster import etcd_config
 from runbook.cluster.etcd_config import FORCE, to_join
 from runbook.cluster.host_config import FALSE
 from runbook.model.network_address import parse_ip_address
-from runbook.supervisors.flags import ETCD_BOOLEANS
+from runbook.supervisors.flag_table import ETCD_BOOLEANS
 from runbook.supervisors.static_pods import pod_manifest
 
 _OWN_ADDRESS = re.compile(r"advertise-|listen-|bind-address")

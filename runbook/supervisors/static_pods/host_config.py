@@ -44,6 +44,8 @@ def member(pod: StaticPod, directory: str, file_name: str | None = None) -> Memb
     return MemberConfig(
         **shared,
         config_file=pod.config_file or "",
+        command_line=pod.main.settings.command_line,
+        refusals=pod.main.settings.refusals,
         user=pod.user,
         group=pod.group,
         forces_new_cluster=bool(etcd_pod.forces_new_cluster(pod)),

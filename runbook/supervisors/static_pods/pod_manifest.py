@@ -94,12 +94,18 @@ class Container:
         """The shell that it runs, as written; "" if it runs none."""
         return self.words[0].text if self.program in SHELLS else ""
 
+    @property
+    def version(self) -> str:
+        """The image's tag without a leading v, such as ``3.5.16-0``; "" if the image has none."""
+        base = posixpath.basename(self.image).partition("@")[0]
+        return base.partition(":")[2].removeprefix("v")
+
     @cached_property
     def settings(self) -> Settings:
         """The program's settings, from the command line and, for etcd, from the environment."""
         words = self.words[1:] if self.program else self.words
         if self.runs("etcd"):
-            return etcd_settings(words, self.variables, self.elsewhere.config)
+            return etcd_settings(words, self.variables, self.elsewhere.config, self.version)
         return kubernetes_settings(words, self.program or self.name)
 
     def runs(self, program: str) -> bool:
@@ -270,9 +276,8 @@ class StaticPod:
 
     @property
     def version(self) -> str:
-        """The image's tag without a leading v, such as ``3.5.16-0``; "" if the image has none."""
-        base = posixpath.basename(self.image).partition("@")[0]
-        return base.partition(":")[2].removeprefix("v")
+        """The main container's version."""
+        return self.main.version
 
 
 @lru_cache(maxsize=64)

@@ -62,6 +62,9 @@ def member(unit: Unit) -> MemberConfig:
     return MemberConfig(
         **_shared(unit, ETCD, settings),
         config_file=config.value if config else "",
+        command_line=read.command_line,
+        refusals=read.refusals,
+        has_started_so=unit.has_started_so,
         user=unit.owner("user"),
         group=unit.owner("group"),
         forces_new_cluster=bool(dangers.forces_new_cluster(settings)),
@@ -72,9 +75,9 @@ def member(unit: Unit) -> MemberConfig:
 
 
 def _etcd(unit: Unit, start: Start) -> Settings:
-    first = etcd_settings(start.arguments, start.variables)
+    first = etcd_settings(start.arguments, start.variables, version=unit.version)
     text = unit.of_kind("config").get(config.value) if (config := first.found.get("config-file")) else None
-    return first if text is None else etcd_settings(start.arguments, start.variables, text)
+    return first if text is None else etcd_settings(start.arguments, start.variables, text, unit.version)
 
 
 def _completed(found: Mapping[str, Setting]) -> dict[str, Setting]:

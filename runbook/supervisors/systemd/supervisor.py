@@ -16,7 +16,7 @@ from runbook.cluster.file_edits import edit_and_check
 from runbook.cluster.host_config import HostConfig
 from runbook.model.services import API_AND_CONTROLLERS, API_SERVER, COMPONENTS, ETCD
 from runbook.model.step import EMPTY_PROBE, Action, Command, Probe, Result, probe
-from runbook.supervisors import access, observing
+from runbook.supervisors import access, flag_trial, log_lines, observing
 from runbook.supervisors.base import Editor
 from runbook.supervisors.observation import Observation, Observing, Service
 from runbook.supervisors.systemd import host_config, scripts, state, unit
@@ -68,6 +68,9 @@ class Units(Editor):
         for name in units:
             if question := access.question(settings.get(name)):
                 asked[f"{name} access"] = question
+        member = config.member if ETCD in units else None
+        if member and member.readable and member.command_line and not member.has_started_so:
+            asked[f"{ETCD} flags"] = flag_trial.question(member.program, member)
         answers = yield asked | {f"{name} files": observing.files_question(files[name]) for name in units}
         services = []
         for name, own in units.items():
@@ -92,12 +95,14 @@ class Units(Editor):
                 exit=seen.exit,
                 log=seen.log,
             )
+            if member and (trial := answers.get(f"{name} flags")):
+                service = flag_trial.with_answer(service, member, trial)
             services.append(observing.with_settings(service, settings.get(name)))
         return Observation(tuple(services))
 
     def may_observe(self) -> Sequence[Command]:
-        """Only the settings show whether a unit has its own user."""
-        return [access.ANY_QUESTION]
+        """Only the settings show whether a unit has its own user, or flags that etcd has yet to accept."""
+        return [access.ANY_QUESTION, flag_trial.ANY_QUESTION]
 
     def show_log(self, name: str) -> tuple[str, ...]:
         """The unit's journal."""
@@ -183,13 +188,20 @@ class Units(Editor):
         return self._script(scripts.RUNNING_LOG, *self._units([name]), str(lines), changes=False)
 
     def log_tail(self, name: str) -> Probe:
-        """Report the end of the unit's journal, if it has no process."""
-        (own,) = self._units([name])
+        """Report why the unit's last process has ended, if it has none now."""
+        (unit_name,) = self._units([name])
 
         def judge(result: Result) -> str:
-            return f"the log of {own} ends with: {result.tail(raw=True)}" if result.ok and result.out.strip() else ""
+            try:
+                ended = state.answered(unit_name, result).exit
+            except ParseError:
+                return ""
+            if not ended or not (lines := ended.fatal or ended.telling):
+                return ""
+            quotes = map(log_lines.short, lines[-log_lines.LINES :])
+            return f"{unit_name} has ended: {' / '.join(quotes)}"
 
-        return probe(f"the end of {name}'s log", self._script(scripts.LAST_WORDS, own), judge)
+        return probe(f"the end of {name}'s log", state.question(unit_name), judge)
 
     def keep_etcd_server(self, destination: str, series: str) -> Command:
         """Copy the plan's server, or the unit's."""

@@ -93,7 +93,8 @@ class Unit:
             for key, value in self.facts.items()
             if key not in ("ActiveState", "MainPID")
         ]
-        files = [" ".join(part) for part in self.parts if part[0] not in ("begin", "environment", "arguments")]
+        of_process = ("begin", "environment", "arguments", "same-program")
+        files = [" ".join(part) for part in self.parts if part[0] not in of_process]
         return [*properties, *files]
 
     @property
@@ -227,6 +228,12 @@ class Unit:
             return None
         variables = {name: Word(value) for name, value in self._lines("environment", "=").items()}
         return Start(tuple(map(Word, arguments)), variables)
+
+    @property
+    def has_started_so(self) -> bool:
+        """Whether its process has the program and the arguments of the next start."""
+        process = self.process
+        return bool(process and self.of_kind("same-program") and process.arguments == self.start.arguments)
 
 
 @lru_cache(maxsize=16)

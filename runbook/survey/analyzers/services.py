@@ -213,9 +213,12 @@ def _failed(view: ServiceView, failure: Match) -> Problem:
     if _is_over(view, failure):
         says = f"{own.name} on {host} ended for a reason that may be gone: {failure.line}"
         return replace(startable, evidence=says, quote=failure.line, remedy=f"start {own.name} on {host} again")
+    is_of_first_start = re.search(of_exits.OF_FIRST_START, failure.line)
+    if is_in_manifest and not is_of_first_start and exits.is_unchanged(own):
+        return found
     if cause is of_machine.NO_SPACE or (view.is_left_alone and not own.is_unit):
         return replace(startable, is_only_retried=True)
-    if re.search(of_exits.OF_FIRST_START, failure.line):  # with data, it starts as it is
+    if is_of_first_start:  # with data, it starts as it is
         return replace(found, prevents=frozenset())
     if view.is_left_alone:
         start = "the systemd service is stopped, so start it once that is corrected, and run triage again"

@@ -11,9 +11,8 @@ import pytest
 import yaml
 
 from runbook.base.untrusted import from_yaml
+from runbook.supervisors.flag_table import ETCD_BOOLEANS, ETCD_VALUES
 from runbook.supervisors.flags import (
-    ETCD_BOOLEANS,
-    ETCD_VALUES,
     Word,
     etcd_settings,
     kubernetes_settings,
@@ -291,8 +290,8 @@ def flag(document: Pod, *words: str) -> Pod:
         (flag(joined(), "--", "--name=x"), ["'--name=x'"]),
         (flag(joined(), "---name=x"), ["'---name=x'"]),
         (flag(joined(), "--name"), ["--name"]),
-        (flag(joined(), "--force-new-cluster=maybe"), ["--force-new-cluster", "maybe"]),
-        (flag(joined(), "--brand-new", "--name=x"), ["--brand-new"]),
+        (with_env(joined(), {"name": "ETCD_PRE_VOTE", "value": "maybe"}), ["ETCD_PRE_VOTE", "maybe"]),
+        (flag(joined(), "--version"), ["--version"]),
     ],
 )
 def test_what_cannot_be_known_is_named(document: Pod, named: list[str]) -> None:
@@ -307,7 +306,7 @@ def test_every_flag_of_a_real_etcd_is_known() -> None:
     assert {name for name, kind in rows if kind == "boolean"} <= ETCD_BOOLEANS
     assert {name for name, kind in rows if kind == "value"} <= ETCD_VALUES
     assert not ETCD_BOOLEANS & ETCD_VALUES
-    bare = flag(joined(), *(f"--{name}" for name, kind in rows if kind == "boolean"), "--snapshot-count=1")
+    bare = flag(joined(), *(f"--{name}" for name, kind in rows if kind == "boolean"), "--version=false")
     assert not pod_manifest.manifest(yaml.safe_dump(bare)).main.settings.faults
 
 

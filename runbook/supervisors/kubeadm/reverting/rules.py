@@ -10,6 +10,7 @@ from runbook.cluster.tested_versions import Series, series
 from runbook.hosts.commands import runtime_command
 from runbook.model.network_address import host_and_port
 from runbook.model.services import API_AND_CONTROLLERS, API_SERVER, CONTROLLERS, ETCD, KUBE_SYSTEM
+from runbook.supervisors import flag_table
 from runbook.supervisors.kubeadm.reverting.change import Change, Manifest, Objection
 from runbook.supervisors.kubeadm.reverting.host import Host
 from runbook.supervisors.static_pods import etcd_pod, host_config
@@ -109,6 +110,8 @@ def of_one(host: Host, change: Change) -> list[Objection]:
         return [Objection(OTHER_HOST, f"{change} is of another host: {why}", "use a copy of this host's own manifest")]
     if change.name == ETCD:
         found += [Objection(UNUSABLE, f"{change}: {why}", _ANOTHER) for why in etcd_pod.unknown(pod)]
+        for doubt in flag_table.doubts(pod.main.settings.command_line, pod.version):
+            found.append(Objection(UNUSABLE, f"{change} may not start: {doubt}", _ANOTHER, blocks=False))
         found += [
             *_has_data(host, str(change), pod),
             *_etcd_version(host, change, pod),

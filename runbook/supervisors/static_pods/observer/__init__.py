@@ -12,12 +12,13 @@ from datetime import datetime
 from runbook.base.shell import Script, load
 from runbook.base.text import printable
 from runbook.base.untrusted import ParseError, whole
-from runbook.cluster.host_config import HostConfig
+from runbook.cluster import tools
+from runbook.cluster.host_config import HostConfig, MemberConfig
 from runbook.hosts import container_runtime
 from runbook.hosts.commands import read_only_command, read_only_script
 from runbook.model.services import ETCD, KUBE_SYSTEM
 from runbook.model.step import Command, Result, Target
-from runbook.supervisors import access, log_lines, observing
+from runbook.supervisors import access, flag_trial, log_lines, observing
 from runbook.supervisors.observation import Exit, MissingFile, Observation, Observing, Service
 from runbook.supervisors.static_pods import blank_host, container_logs, crictl, host_config, manifest_files, scripts
 from runbook.supervisors.static_pods.observer import manifests, probes
@@ -26,6 +27,7 @@ SURROUNDINGS = load(__file__, "surroundings", "observe.SURROUNDINGS")
 CONTAINERS = load(__file__, "containers", "observe.CONTAINERS")
 LAST_EXIT = Script("observe.LAST_EXIT", observing.TELLING + load(__file__, "last_exit"))
 ERRORS = Script("observe.ERRORS", observing.TELLING + load(__file__, "errors"))
+FLAGS_OF_IMAGE = Script("observe.FLAGS_OF_IMAGE", tools.FIND + flag_trial.TRY_FLAGS + load(__file__, "flags_of_image"))
 _NOT_INSTALLED, _NO_DIRECTORY = 127, 3
 _RECENT = 600
 """Seconds for which a container must run before the kubelet, too, forgets the exit before it."""
@@ -51,6 +53,8 @@ def further_questions(target: Target) -> list[Command]:
         read_only_script(LAST_EXIT, "$CONTAINER"),
         read_only_script(probes.PROBE, "$ADDRESS", "$URL"),
         image_question("$IMAGE"),
+        read_only_script(FLAGS_OF_IMAGE, "$IMAGE", "$ETCD", "$FLAGS"),
+        flag_trial.ANY_QUESTION,
         uncontained(target, target.node.paths.manifests, "$COMPONENT"),
         *_is_blank(target).values(),
         _PAUSE,
@@ -203,10 +207,31 @@ class _Pod:
         age = max(0, host.now - newest.created) if self._running else None
         return replace(service, age=age, restarts=newest.attempt)
 
+    @property
+    def _has_started_so(self) -> bool:
+        """Whether a container has started from the present manifest, and has got past its flags."""
+        seen = self._seen
+        if seen.age is None or seen.changed_ago is None or seen.copies:
+            return False
+        return _SETTLES <= seen.age < seen.changed_ago
+
+    def _flags_question(self) -> Command | None:
+        member = self._settings
+        if not isinstance(member, MemberConfig) or not member.readable or self._has_started_so:
+            return None
+        program = printable(self._pod.command[0]) if self._pod else ETCD
+        if program.startswith("/") and (mounted_program := member.on_host(program)):
+            return flag_trial.question(mounted_program, member)
+        if not member.image[:1].isalnum():
+            return None
+        return read_only_script(FLAGS_OF_IMAGE, printable(member.image), program, *flag_trial.arguments(member))
+
     def questions(self, fails: bool) -> Iterator[tuple[str, Command]]:
         seen = self._seen
         if question := access.question(self._settings):
             yield "access", question
+        if question := self._flags_question():
+            yield "flags", question
         if self._ended and (not self._running or (seen.restarts and (seen.age or 0) < _RECENT)):
             yield "exit", read_only_script(LAST_EXIT, self._ended.id)
         if self._running and fails:
@@ -219,6 +244,8 @@ class _Pod:
     def service(self, answers: Mapping[str, Result], kinds: Mapping[str, str], statuses: Mapping[str, int]) -> Service:
         seen = replace(self._seen, missing=tuple(observing.missing(self.files, kinds)))
         seen = replace(seen, access=access.answered(self._settings, answers.get(f"{self.name} access")))
+        if isinstance(self._settings, MemberConfig) and (trial := answers.get(f"{self.name} flags")):
+            seen = flag_trial.with_answer(seen, self._settings, trial)
         if (said := answers.get(f"{self.name} exit")) and self._ended:
             seen = replace(seen, exit=exit_of(said.out, self._host.now, self._ended.created))
         if self.probes:

@@ -39,6 +39,8 @@ read_unit() {
   pid=$(process)
   if [ "${pid:-0}" != 0 ]; then
     { tr '\0' '\n' < "/proc/$pid/environ"; } 2> /dev/null | must grep '^ETCD_' | say environment ''
+    # shellcheck disable=SC3013 # dash, bash and BusyBox have -ef
+    [ ! "/proc/$pid/exe" -ef "$path" ] || echo unit-same-program
     # Last: a process that has ended meanwhile has no arguments, and so does not count.
     { tr '\0' '\n' < "/proc/$pid/cmdline"; } 2> /dev/null | say arguments ''
   fi

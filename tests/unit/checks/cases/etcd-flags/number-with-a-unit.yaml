@@ -3,7 +3,7 @@ hosts:
     manifests:
       etcd.yaml:
         replace:
-          '    - --name=': "    - --max-request-bytes=10k\n    - --name="
+          '    image: ': "    env: [{name: ETCD_MAX_REQUEST_BYTES, value: 10k}]\n    image: "
 finds:
 - host: m2
   severity: blocks

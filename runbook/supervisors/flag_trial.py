@@ -1,0 +1,44 @@
+"""Let the etcd of a service's next start judge its own command line, without starting it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from runbook.base.redaction import redact
+from runbook.base.shell import Script, load
+from runbook.base.text import printable
+from runbook.cluster.host_config import MemberConfig, Setting
+from runbook.hosts.commands import read_only_script
+from runbook.model.step import Command, Result
+from runbook.supervisors import flag_table, log_lines
+from runbook.supervisors.observation import Service
+
+TRY_FLAGS = load(__file__, "try_flags")
+FLAGS_OF_PROGRAM = Script("observe.FLAGS_OF_PROGRAM", TRY_FLAGS + load(__file__, "flags_of_program"))
+ANY_QUESTION = read_only_script(FLAGS_OF_PROGRAM, "$ETCD", "$FLAGS")
+"""For a preview, which does not know etcd's settings."""
+
+
+def _can_be_tried(flag: Setting) -> bool:
+    """A value that only the supervisor can fill in would be refused as it is written."""
+    return not flag.filled and "\0" not in flag.by + flag.value
+
+
+def arguments(member: MemberConfig) -> list[str]:
+    """Return the flags for a question, each as one word with its value."""
+    return [f"{flag.by}={flag.value}" for flag in member.command_line if _can_be_tried(flag)]
+
+
+def question(program: str, member: MemberConfig) -> Command:
+    """Return the question for an etcd that is installed on the host."""
+    return read_only_script(FLAGS_OF_PROGRAM, program, *arguments(member))
+
+
+def with_answer(service: Service, member: MemberConfig, answer: Result) -> Service:
+    """Add etcd's refusal, or the table's doubts about the flags that etcd has not judged."""
+    verdict, _, error = answer.out.strip().partition("\n")
+    if verdict == "refused" and error:
+        return replace(service, flag_error=log_lines.short(redact(error).splitlines()[-1]))
+    untried_flags = [flag for flag in member.command_line if verdict != "accepted" or not _can_be_tried(flag)]
+    doubts = flag_table.doubts(untried_flags, member.version)
+    return replace(service, flag_doubts=tuple(printable(redact(doubt)) for doubt in doubts))
