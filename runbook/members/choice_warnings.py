@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 
 from runbook.base import formats
 from runbook.base.text import plural
-from runbook.cluster.identity import described
+from runbook.cluster.identity import EMPTY, NOT_KUBERNETES, described
 from runbook.members.followed import segment
 from runbook.members.followed.restoring import LATER, Base, continues_by_metadata, not_continuing, not_good, not_read
 from runbook.members.recovery.moment import rfc3339
@@ -85,4 +85,5 @@ def passed_over(suspects: Sequence[Sidecar]) -> ChoiceWarning:
     newest = suspects[0]
     saw = f"?latest ignores {plural(len(suspects), 'newer suspect snapshot')}: {newest.name} is of "
     do = "if the cluster was replaced on purpose, take a snapshot with --new-cluster"
-    return ChoiceWarning("newer-suspect", saw + described(newest.suspect), do)
+    are_empty = all(sidecar.suspect in (EMPTY, NOT_KUBERNETES) for sidecar in suspects)
+    return ChoiceWarning("newer-suspect", saw + described(newest.suspect), do, is_about_empty_data=are_empty)

@@ -236,6 +236,7 @@ class ChoiceWarning:
     id: str
     saw: str
     do: str
+    is_about_empty_data: bool = False
 
     def __str__(self) -> str:
         return f"{self.saw}; {self.do}"

@@ -113,7 +113,11 @@ class DataDirectory(Check, id="DataDirectory"):
         if left:
             do = "; ".join(f"runbook finish {run}" for run in left)
             saw = f"{node.paths.data_dir} contains data of earlier runs: {listed(left)}"
-            yield self.warns(node.name, saw, f"when you no longer need this data, remove it: {do}")
+            yield self.warns(
+                node.name,
+                saw,
+                f"when you no longer need this data, remove it (after this restore, with --accept): {do}",
+            )
         if not left and not missing and "member" in seen[0].facts:
             yield self.ok(node.name, "; ".join(map(_kind, seen)))
 

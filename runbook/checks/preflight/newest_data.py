@@ -43,7 +43,7 @@ class SnapshotChoice(Check, id="SnapshotChoice"):
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Report what was found when the snapshot was selected, so that it stands before the question."""
         for warning in plan.restore.snapshot.warnings:
-            yield self.warns("", warning.saw, warning.do, {"id": warning.id})
+            yield self.warns("", warning.saw, warning.do, {"id": warning.id, "empty": warning.is_about_empty_data})
         if plan.restore.snapshot.is_fetched and not plan.restore.snapshot.warnings:
             yield self.ok("", plan.restore.snapshot.by_date or plan.restore.snapshot.display_name)
 

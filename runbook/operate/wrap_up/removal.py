@@ -15,7 +15,7 @@ from runbook.guidance.before_the_run import had_no_data
 from runbook.model.events import Event
 from runbook.model.plan import Node
 from runbook.model.run_status import RunStatus
-from runbook.model.states import NOT_BEGUN, HostAnswer, describe_command_failure, describe_objections
+from runbook.model.states import NOT_BEGUN, HostAnswer, ProbeVerdict, describe_command_failure, describe_objections
 from runbook.model.step import Effect, Result, Scope, Target
 from runbook.model.trouble import Cause
 from runbook.operate.nodes import changed_manifests, workers
@@ -165,12 +165,33 @@ def _require_serving(
     is_accepted = not is_refused and bool(accepted_earlier or not_serving)
     active_run.journal.append(Event.SERVING, {"saw": accepted_earlier | observations, "accepted": is_accepted})
     if is_refused:
+        _require_data_of_this_run(active_run, nodes)
         error = _not_serving_error(
             active_run.history, active_run.inputs.run, not_serving, is_old_cluster=is_old_cluster
         )
         failed_targets = [target for target in nodes if target.name in not_serving]
         error.by_hand = tuple(_manifest_restore_commands(active_run, failed_targets))
         raise error
+
+
+def _require_data_of_this_run(active_run: RunHandle, nodes: Sequence[Target]) -> None:
+    """Raises Halted if no member has this run's data. Neither a repair nor this run's rollback changes that."""
+    members = [target for target in nodes if target.node.is_member]
+    probes = {target.name: active_run.procedure.probe_data_is_from_this_run(target) for target in members}
+    answers = ask_once(active_run.hosts, probes)
+    if {answer.verdict for answer in answers.values()} != {ProbeVerdict.NO}:
+        return
+    accept = f"runbook finish {active_run.inputs.run} --accept"
+    raise Halted(
+        f"this run's data on {listed(answers)} was replaced by a later restore, or removed",
+        reference="cluster-not-serving",
+        true="nothing was removed",
+        means="unless a later restore has succeeded, this run may keep the last good copy of the cluster's data",
+        next=(
+            NextStep("runbook runs", "shows whether there is a later run"),
+            NextStep(accept, "only if a later restore has succeeded: removes what this run has kept"),
+        ),
+    )
 
 
 def _targets_to_probe(active_run: RunHandle, history: RunHistory, targets: Mapping[str, Target]) -> Sequence[Target]:

@@ -117,6 +117,8 @@ def _newer(found: Finding) -> str:
         return f"in {newer_copies.places(found.data['newer_copies'])}"
     if "beside" in found.data:
         return f"in the running etcd on {found.data['beside']}"
+    if found.data.get("empty"):
+        return ""
     return NEWER.get(found.data.get("id") or found.data.get("note", ""), "")
 
 

@@ -18,15 +18,18 @@ from click.testing import CliRunner
 
 from runbook.backup import metrics, pruning
 from runbook.backup.suspicion import Baseline
+from runbook.checks.preflight.newest_data import SnapshotChoice
 from runbook.cli.snapshot.list import list_
 from runbook.cli.snapshot.push import push
 from runbook.cli.snapshot.verify import verify
 from runbook.cluster.identity import EMPTY, NOT_KUBERNETES, OTHER, UNIDENTIFIED, Identity
 from runbook.etcd_files.format.content import read
+from runbook.members.choice_warnings import passed_over
 from runbook.members.followed import restoring
 from runbook.model.plan_digest import plan_digest
 from runbook.model.retention import RetentionCounts
 from runbook.model.snapshot_url import parse_reference
+from runbook.model.step import RunInputs
 from runbook.operate.snapshots.snapshot_supply import select_snapshot
 from runbook.sources import selection
 from runbook.stores import catalogue
@@ -34,6 +37,7 @@ from runbook.stores.base import StoreTrouble
 from runbook.stores.files import Files
 from runbook.stores.sidecar import SIGNED, Sidecar, is_signed, signed_payload
 from runbook.stores.upload import Facts
+from runbook.view.preview.restore import _newer
 from tests.support.backup_plan import backup
 from tests.support.cluster_data import (
     CONFIG,
@@ -271,3 +275,12 @@ def test_only_a_newer_good_push_moves_the_restorable_time(backups: Backups) -> N
     assert restorable() == first.taken.timestamp()
     second = backups.push(real(), revision=2000)
     assert restorable() == second.taken.timestamp()
+
+
+@pytest.mark.parametrize(("suspect", "is_newer"), [(EMPTY, False), (OTHER, True)])
+def test_an_empty_snapshot_is_no_newer_data(backups: Backups, suspect: str, is_newer: bool) -> None:
+    warning = passed_over([replace(backups.push(empty()), suspect=suspect)])
+    plan = restore(**{"from": f"{backups.shelf.url}?latest"})
+    plan = replace(plan, snapshot=replace(plan.snapshot, warnings=(warning,)))
+    (finding,) = SnapshotChoice().judge(plan, RunInputs(run="run"), {})
+    assert bool(_newer(finding)) == is_newer

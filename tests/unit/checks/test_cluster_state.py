@@ -90,7 +90,7 @@ def test_a_warning_of_the_selection_stands_before_the_question() -> None:
         PLAN.snapshot, store=StoreLocation("s3://bucket"), warnings=(ChoiceWarning("newer-log", "a", "b"),)
     )
     (found,) = of("SnapshotChoice", replace(PLAN, snapshot=source))
-    assert (found.severity, found.data) == (Severity.WARNS, {"id": "newer-log"})
+    assert (found.severity, found.data) == (Severity.WARNS, {"id": "newer-log", "empty": False})
 
 
 @pytest.mark.slow

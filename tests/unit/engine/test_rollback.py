@@ -261,6 +261,14 @@ def test_a_rollback_that_died_before_its_locks_leaves_a_later_runs_data(life: Li
     assert life.state == "complete"
 
 
+def test_finish_after_a_later_restore_advises_neither_repair_nor_rollback(life: Life) -> None:
+    assert life.session("forward") == "complete"
+    another_run_restores(life)
+    assert life.session("finish").startswith("Halted")
+    commands = [step.command for step in life.error.next]
+    assert [command.split()[-1] for command in commands] == ["runs", "--accept"]
+
+
 def test_a_rollback_whose_locks_were_removed_leaves_a_later_runs_data(life: Life) -> None:
     assert life.session("forward") == "complete"
     killed_at(life, "backward", step="RestoreAside", to="DONE")
