@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import sys
+
 import click
 
+from runbook.base.layout import Screen
 from runbook.base.text import visible
 from runbook.cli.options import RUN
 from runbook.cli.result import show
 from runbook.guidance import approved_plan, run_selection
 from runbook.procedures.replay import replay
 from runbook.view.report import document as report_view
-from runbook.view.report import html
+from runbook.view.report import terminal
 
 
 @click.command(epilog="Example: runbook report --output html > report.html")
@@ -20,7 +23,7 @@ from runbook.view.report import html
     type=click.Choice(["text", "json", "html"]),
     default="text",
     show_default=True,
-    help="Output format: Markdown, JSON, or one self-contained page.",
+    help="Output format: Markdown (plain text on a terminal), JSON, or one self-contained page.",
 )
 def report(run: str | None, output: str) -> None:
     """Print the timeline of a run and its result, as Markdown, JSON or HTML."""
@@ -38,6 +41,10 @@ def report(run: str | None, output: str) -> None:
     if output == "json":
         show(report_view.document(lines, history, plan), "", output)
     elif output == "html":
+        from runbook.view.report import html
+
         click.echo(html.page(report_view.contents(lines, history, plan)), nl=False)
+    elif sys.stdout.isatty():
+        click.echo(visible(terminal.text(report_view.contents(lines, history, plan), Screen.current())))
     else:
         click.echo(visible(report_view.markdown(lines, history, plan)))

@@ -53,7 +53,8 @@ def _show_status(run: Run, *, was_named: bool, output: str, follow: bool) -> int
         )
         current: object
         if follow and output == "json":
-            current = {**document, "outage_seconds": 0, "means": ""}  # these two change with the clock alone
+            # These change with the clock alone.
+            current = {**document, "outage_seconds": 0, "controllers_stopped_seconds": 0, "means": ""}
             if current != last_shown:
                 click.echo(as_json(document))
         else:

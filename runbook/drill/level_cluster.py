@@ -53,7 +53,8 @@ def prove(box: Sandbox, drill: Drill, programs: Path, snapshot: Opened, record: 
         _kill_and_resume(box, plan)
     record.run = {"nodes": nodes, **_figures(next(box.directory.glob("state/runs/*/journal.jsonl")))}
     outage = duration(record.run["outage_seconds"])
-    record.note("procedure", "passed", f"the restore was killed and resumed on a {nodes}-node lab; outage {outage}")
+    times = f"outage {outage}; controllers stopped {duration(record.run['controllers_stopped_seconds'])}"
+    record.note("procedure", "passed", f"the restore was killed and resumed on a {nodes}-node lab; {times}")
     lab.in_operator(lambda: _compare(lab, snapshot, record))
 
 
@@ -137,6 +138,7 @@ def _figures(file: Path) -> Json:
     return {
         "id": history.run_id,
         "outage_seconds": round(sum(between(down, up) for down, up in history.outages if up), 3),
+        "controllers_stopped_seconds": history.controllers_stopped_seconds(),
         "steps": {entry.step: round(between(began[entry.step], entry.time), 3) for entry in changes},
         "journal_head": journal.head_sha256(history.lines),
     }

@@ -72,10 +72,10 @@ class HostFact:
     @property
     def description(self) -> str:
         """The host's state, as far as known."""
-        begun = ""
+        confirmed = "; ".join(part for part in (self.state_text, self.kept_text) if part)
         if self.unconfirmed_action:
-            begun = f"after that, {self.unconfirmed_action}, but the result is not confirmed"
-        return "; ".join(part for part in (self.state_text, self.kept_text, begun) if part)
+            return f"{self.unconfirmed_action}, and the result is not confirmed; before that: {confirmed}"
+        return confirmed
 
     def __str__(self) -> str:
         return f"{self.description}; {self.problem}" if self.problem else self.description
@@ -196,18 +196,18 @@ class _FactCollector:
                 )
                 fact.unconfirmed_action = ""
             reason = detail or ("no answer" if fact.is_silent else "not done")
-            fact.problem = f"{step_id}: {reason}" if verdict in ("no", "unknown") else ""
+            fact.problem = f"{self.procedure.name_of_step(step_id)}: {reason}" if verdict in ("no", "unknown") else ""
 
     def _apply_command(self, entry: HostCommand, fact: HostFact) -> None:
         step_id = entry.step
+        step_name = self.procedure.name_of_step(step_id)
         if entry.event in (Event.BEGIN, Event.BEGUN):
             acting_step = self.procedure.find_step(step_id)
             text = ""
             if acting_step:
                 text = acting_step.undoing_text if self.is_undoing else acting_step.doing_text
             fact.unconfirmed_action = fill_in_data_labels(text, self.generation) or fact.unconfirmed_action
-            when = f" at {entry.at}" if entry.event == Event.BEGIN else ""  # the host did not record the time
-            fact.problem = f"{step_id}: a command was started{when}, and its result is unknown"
+            fact.problem = "" if text else f"{step_name}: a command was started, and its result is unknown"
             return
         fact.is_silent = entry.code is None
         fact.answered_at = fact.answered_at if fact.is_silent else entry.at
@@ -217,7 +217,7 @@ class _FactCollector:
         detail = entry.cause or entry.said
         detail_suffix = f": {detail}" if detail else ""
         failure = "it is unknown whether the last command succeeded" if fact.is_silent else "a command failed"
-        fact.problem = f"{step_id}: {failure}{detail_suffix}"
+        fact.problem = f"{step_name}: {failure}{detail_suffix}"
 
 
 def _revert_fact(earlier: HostFact, latest: HostFact) -> HostFact:

@@ -2,12 +2,23 @@
 
 from __future__ import annotations
 
+from datetime import datetime
+
 from runbook.base.clock import between
 from runbook.base.text import duration, stamp
 from runbook.model.run_status import RunStatus
 from runbook.model.states import FINISHED, ProbeVerdict, StepState
 from runbook.model.step import Effect
 from runbook.runs.run_history import RunHistory
+
+_POSITIONS = {
+    RunStatus.PLANNED: "before the first step",
+    RunStatus.PREPARING: "while preparing",
+    RunStatus.OUTAGE: "during the outage",
+    RunStatus.REPAIRING: "while repairing",
+    RunStatus.VERIFYING: "while verifying",
+    RunStatus.ROLLING_BACK: "while rolling back",
+}
 
 
 def has_stopped(history: RunHistory, step_id: str) -> bool:
@@ -26,16 +37,36 @@ def is_api_down(history: RunHistory) -> bool:
 
 
 def describe_outage(history: RunHistory) -> str:
-    """Describe how long this run stopped the control plane, which may have been down before; "" if never."""
+    """Describe how long this run stopped the API, which may have been down before, and the controllers."""
     if not history.outages:
         return ""
+    controllers_text = describe_controller_stop(history)
     if history.in_outage and not history.is_outdated:
         ready_hosts = _partly_ready_hosts(history)
         status_text = f"was last seen ready on {', '.join(ready_hosts)} only" if ready_hosts else "is down"
-        return f"the control plane {status_text}; outage so far {format_outage_so_far(history)}"
-    caveat = ", as far as this machine knows" if history.in_outage else ""
+        return f"the control plane {status_text}; outage so far {format_outage_so_far(history)}; {controllers_text}"
     times_text = f" {len(history.outages)} times," if len(history.outages) > 1 else ""
-    return f"this run stopped the control plane{times_text} for {format_total_outage(history)}{caveat}"
+    return f"this run stopped the API{times_text} for {format_total_outage(history)}; {controllers_text}"
+
+
+def describe_controller_stop(history: RunHistory, now: datetime | None = None) -> str:
+    """Say how long nothing was scheduled, as the end of a sentence that gives the outage."""
+    text = f"controllers stopped {duration(history.controllers_stopped_seconds(now))}"
+    if len(history.controller_stops) > 1:
+        text += " in all"
+    if not history.are_controllers_stopped:
+        return text
+    return f"{text}, as far as this machine knows" if history.is_outdated else f"{text} so far"
+
+
+def describe_position(history: RunHistory) -> str | None:
+    """Say where a run has stopped, by what clients notice: the phase ``outage`` goes on after the API is back."""
+    phase = history.halted_from if history.status == RunStatus.HALTED else history.status
+    if phase == RunStatus.OUTAGE and history.outages and not history.in_outage:
+        return "after the API came back"
+    if phase == RunStatus.OUTAGE and not (history.outages or history.is_on_fresh_hosts):
+        return "before the outage"
+    return _POSITIONS.get(phase) if phase else None
 
 
 def format_total_outage(history: RunHistory) -> str:
@@ -69,10 +100,8 @@ def describe_service(history: RunHistory) -> str:
     if is_api_down(history):
         ready_hosts = _partly_ready_hosts(history)
         status_text = f"was last seen ready on {', '.join(ready_hosts)} only" if ready_hosts else "is down"
-        return (
-            f"the Kubernetes API {status_text} (outage so far {format_outage_so_far(history)}): "
-            "running workloads continue, but nothing is scheduled or repaired"
-        )
+        times_text = f"outage so far {format_outage_so_far(history)}; {describe_controller_stop(history)}"
+        return f"the Kubernetes API {status_text} ({times_text}): workloads run, but nothing is scheduled or repaired"
     last_seen_text = describe_last_seen(history)
     if history.steps.get(history.step_with_effect(Effect.STARTS_CONTROLLERS)) in FINISHED:
         if history.status == RunStatus.UNVERIFIED and history.current_step not in history.own_steps:

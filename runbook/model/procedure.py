@@ -88,6 +88,13 @@ class Procedure:
         """The step that takes and releases the hosts' locks."""
         return self.step(self.effects[Effect.LOCKS])
 
+    def name_of_step(self, step_id: str) -> str:
+        """Return what screens call a step. One that only another release has keeps its ID."""
+        step = self.find_step(step_id)
+        if step is None:
+            return step_id
+        return step.title() if step.is_own else step.name()
+
     def find_step(self, step_id: str) -> Step | None:
         """Return a step by its id, or None."""
         return next((candidate for candidate in (*self.steps, *self.rollback_steps) if candidate.id() == step_id), None)

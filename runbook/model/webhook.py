@@ -16,7 +16,7 @@ from runbook.model.plan_keys import key
 from runbook.model.reason import CauseAndRemedy
 
 EVENTS = ("outage", "halted", "complete", "unverified", "rolled-back")
-"""The events that a webhook can get."""
+"""The events that a webhook gets by default. It may also list ``paused``."""
 SECRET_KEYS = ("urlFrom", "headersFrom", "routingKeyFrom")
 """The plan's keys that say where a secret is."""
 

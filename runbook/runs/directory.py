@@ -270,7 +270,7 @@ def _has_journal(path: Path) -> bool:
 def _parse_start_time(run_id: str) -> datetime | None:
     """Return the start time in a run ID, or None. Raises ValueError for a time that does not exist."""
     match = re.search(r"-(\d{8}t\d{6})z-", run_id)
-    return datetime.strptime(match[1], "%Y%m%dt%H%M%S").replace(tzinfo=UTC) if match else None
+    return datetime.fromisoformat(match[1]).replace(tzinfo=UTC) if match else None
 
 
 def _start_timestamp(run: Run) -> float:

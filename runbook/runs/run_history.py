@@ -325,8 +325,15 @@ class RunHistory:
 
     @property
     def display_status(self) -> str:
-        """The state, for display."""
-        return format_run_status(self.status, self.was_refused, self.never_began, self.is_outdated, self.closed)
+        """The state, for display. A refused run is not called rolled back, and a paused one is not called halted."""
+        if self.was_refused:
+            return "refused"
+        if self.never_began:
+            return "never began"
+        status = "paused" if self.pause else str(self.status)
+        if self.is_outdated:
+            return f"{status} (then {'ended' if self.closed else 'taken over'} by another machine)"
+        return f"{status}, closed" if self.closed else status
 
     @property
     def was_refused(self) -> bool:
@@ -431,14 +438,3 @@ class RunHistory:
 def line_time(line: Line) -> datetime:
     """Return the time of a line."""
     return datetime.fromisoformat(line["at"])
-
-
-def format_run_status(status: str, refused: bool, never_began: bool, outdated: bool, closed: bool) -> str:
-    """Return a run's state for display. A run that a check refused is not called rolled back."""
-    if refused:
-        return "refused"
-    if never_began:
-        return "never began"
-    if outdated:
-        return f"{status} (then {'ended' if closed else 'taken over'} by another machine)"
-    return f"{status}{', closed' if closed else ''}"

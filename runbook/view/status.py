@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
 from runbook.base import invocation
 from runbook.base.clock import between
-from runbook.base.errors import Halted, NextStep, last_screen
+from runbook.base.errors import Halted, NextStep, closing, last_screen
 from runbook.base.layout import LABEL, Screen
 from runbook.base.pasting import without_backticks
-from runbook.base.text import columns, duration, printable, stamp, visible
+from runbook.base.text import duration, printable, stamp, visible
 from runbook.guidance import explanation, host_facts, own_steps, run_commands
-from runbook.guidance.outage import format_outage_so_far, format_total_outage
-from runbook.guidance.run_selection import describe_unreadable
+from runbook.guidance.outage import (
+    describe_controller_stop,
+    describe_position,
+    format_outage_so_far,
+    format_total_outage,
+)
 from runbook.model.events import Event
 from runbook.model.plan import Plan
 from runbook.model.run_status import UNDER_WAY, RunStatus
@@ -24,7 +27,8 @@ from runbook.procedures.registry import procedure_of_run
 from runbook.runs.directory import EngineProcess
 from runbook.runs.entries import HostCommand
 from runbook.runs.journal import Line
-from runbook.runs.run_history import STORE_SNAPSHOT_URL_FIELD, RunHistory, format_run_status
+from runbook.runs.run_history import STORE_SNAPSHOT_URL_FIELD, RunHistory
+from runbook.view.notify.undelivered import describe_undelivered, list_undelivered
 from runbook.view.preview.follow_up import sentence
 from runbook.view.progress import sentences
 from runbook.view.report import aftercare, data_loss
@@ -32,6 +36,8 @@ from runbook.view.report import aftercare, data_loss
 DAY = 86400
 LONGEST_LABEL = 10
 """A longer list of hosts goes into the text, because a wide column of labels makes every row wrap."""
+DISPENSABLE_ROWS = ("snapshot", "plan", "own steps")
+"""The labels of the rows that give way, in this order, if the status then fits the terminal."""
 STEP_WORDS = {
     StepState.PENDING: "not started",
     StepState.SKIPPED: "skipped",
@@ -74,6 +80,7 @@ def document(
         "refused": history.was_refused,
         "never_began": history.never_began,
         "halted_from": (history.halted_from or "") if history.status == RunStatus.HALTED else "",
+        "paused": history.pause.document() if history.pause else None,
         "why": history.why,
         "step": history.current_step,
         "step_state": history.steps.get(history.current_step, ""),
@@ -81,6 +88,9 @@ def document(
         "own_steps": own_steps.build_document(history),
         "outage_seconds": history.outage_seconds(),
         "outage_running": history.in_outage,
+        "controllers_stopped_seconds": history.controllers_stopped_seconds(),
+        "controllers_stopped": history.are_controllers_stopped,
+        "undelivered": list_undelivered(history),
         "superseded": history.is_outdated,
         "hosts": {host: str(fact) for host, fact in known.items()},
         "seen": {host: fact.answered_at for host, fact in known.items()},
@@ -124,48 +134,85 @@ def exit_code(history: RunHistory, engine: EngineProcess | None) -> int:
     return 7 if history.status == RunStatus.UNVERIFIED else 4
 
 
-def text(document: Mapping[str, Any], history: RunHistory) -> str:
-    """Return the status for people."""
-    rows: list[tuple[str, str]] = [
-        ("run", document["run"]),
-        ("plan", document["plan"] + (f", ticket {document['ticket']}" if document["ticket"] else "")),
-        *_labelled("snapshot", [document["snapshot"]] if document["snapshot"] else []),
-        ("state", _state(document, history)),
+def text(document: Mapping[str, Any], history: RunHistory, *, who_runs: str | None = None) -> str:
+    """Return the status for people. It begins with the state, and with whether anybody is running the run.
+
+    ``who_runs``: the sentence on that, for a journal that was read from the hosts.
+    """
+    is_local = who_runs is None
+    state = _state(history, is_unattended=is_local and not document["engine"])
+    head = f"{printable(document['run'])}: {printable(state)}\n"
+    head += printable(who_runs or _who_runs(document["engine"]))
+    if history.pause:
+        head += f"\nThe pause says: {printable(history.pause.message)}"
+    elif history.why:
+        head += f"\nReason: {printable(history.why)}"
+
+    screen = Screen.current()
+    advice = _advice(document, history)
+    rows = _rows(document, history, is_local=is_local)
+    for count in range(len(DISPENSABLE_ROWS) + 1):
+        details = _format_details(document, _without(rows, DISPENSABLE_ROWS[:count]), screen)
+        lines = [*screen.wrapped(head), *details, *closing("", "", advice, screen)]
+        if not screen.columns or screen.rows(lines) <= screen.room:
+            return visible("\n".join(lines))
+
+    # The first lines will scroll away, so the last screen repeats them.
+    details = [*screen.wrapped(head), *_format_details(document, rows, screen)]
+    return visible("\n".join(last_screen(head, details, (), advice, screen, headed=False)))
+
+
+def _without(rows: Sequence[tuple[str, str]], labels: Sequence[str]) -> list[tuple[str, str]]:
+    """Leave out the rows with these labels, and the unlabelled ones that continue them."""
+    kept = []
+    current_label = ""
+    for label, description in rows:
+        current_label = label or current_label
+        if current_label not in labels:
+            kept.append((label, description))
+    return kept
+
+
+def _rows(document: Mapping[str, Any], history: RunHistory, *, is_local: bool) -> list[tuple[str, str]]:
+    """Return the labels and texts below the first lines."""
+    caveats = _may_be_outdated(document, history) if is_local else []
+    return [
         *_labelled("waiting", silent_hosts(document["engine"], history)),
         ("step", _step(document, history)),
+        ("plan", document["plan"] + (f", ticket {document['ticket']}" if document["ticket"] else "")),
+        *_labelled("snapshot", [document["snapshot"]] if document["snapshot"] else []),
         *_labelled("own steps", own_steps.format_overview(history)),
         *_labelled("repair", [str(repair) for repair in history.repairs]),
-        *_labelled("outage", [] if history.repairs or history.is_on_fresh_hosts else [_outage(document, history)]),
+        *_labelled("outage", [] if history.repairs or history.is_on_fresh_hosts else [_outage(history)]),
         *_host_rows(history),
         *_labelled("absent", explanation.absent_node_notes(history)),
         *_labelled("accepted", [_accepted(m) for m in document["accepted_manifests"]]),
-        *_labelled("means", [*explanation.list_statements(history), *_may_be_outdated(document, history)]),
+        *_labelled("means", [*explanation.list_statements(history), *caveats]),
+        *_labelled("webhooks", describe_undelivered(document["undelivered"])),
         *_labelled("other runs", [f"{o['run']} ({o['state']}): runbook status {o['run']}" for o in document["others"]]),
         *_labelled("note", [*explanation.describe_builds(history), *_none_open(document["all_closed"])]),
+        *_labelled("lost", [aftercare.loss(data_loss.lost(history))] if aftercare.restored(history) else []),
     ]
-    shown = [(label, printable(said)) for label, said in rows]
-    lost = _labelled(
-        "lost", [printable(aftercare.loss(data_loss.lost(history)))] if aftercare.restored(history) else []
-    )
+
+
+def _format_details(document: Mapping[str, Any], rows: Sequence[tuple[str, str]], screen: Screen) -> list[str]:
+    """Return the lines of the rows, the work by hand and the warnings."""
+    shown = [(label, printable(description)) for label, description in rows]
     warnings = _labelled("warnings", [printable(aftercare.warning(one)) for one in document["open_warnings"]])
-    screen, width = Screen.current(), 2 + min(LABEL, max(len(label) for label, _ in [*shown, *warnings]))
-    lines = [line for label, said in [*shown, *lost] for line in screen.labelled(f"{label} ", said, width)]
+    width = 2 + min(LABEL, max(len(label) for label, _ in [*shown, *warnings]))
+    lines = [line for label, said in shown for line in screen.labelled(f"{label} ", said, width)]
     for number, todo in enumerate(document["follow_up"], 1):
         task = screen.labelled("to do" if number == 1 else "", f"{number}. {sentence(todo)}", width)
         lines += map(without_backticks, task)
         lines += screen.commands([NextStep(todo["command"])], " " * (width + 3))
     lines += [line for label, said in warnings for line in screen.labelled(label, said, width)]
     card = ["By hand:", *(f"  {line}" for line in document["by_hand"])] if document["by_hand"] else []
-    verdict = printable(f"{document['run']}: {_state(document, history)}")
-    running = screen.wrapped(printable(_who_runs(document["engine"])))
-    above = replace(screen, lines=screen.lines - screen.rows(running))
-    lines = last_screen(verdict, [*lines, *card], (), _advice(document, history), above, headed=False)
-    return visible("\n".join([*lines, *running]))
+    return [*lines, *card]
 
 
 def position(document: Mapping[str, Any], history: RunHistory) -> str:
     """Return where the run stands, in one line that does not change with the clock."""
-    parts = [_state(document, history), _step(document, history)]
+    parts = [_state(history, is_unattended=False), _step(document, history)]
     silent = (document["engine"] or {}).get("silent", {})
     if awaited := [host for host in silent if host not in history.absent]:
         parts.append(f"no answer from {', '.join(awaited)}")
@@ -176,7 +223,7 @@ def _may_be_outdated(document: Mapping[str, Any], history: RunHistory) -> list[s
     """Another machine may have adopted a run that has stopped, and only the hosts know that."""
     if document["engine"] or exit_code(history, None) != Halted.code:
         return []
-    return ["status asks no host: if another machine took the run over, look there"]
+    return ["status asks no host: another machine may have taken the run over"]
 
 
 def _none_open(all_closed: int) -> list[str]:
@@ -188,12 +235,19 @@ def _labelled(label: str, lines: Sequence[str]) -> list[tuple[str, str]]:
     return [(label if i == 0 else "", line) for i, line in enumerate(lines)]
 
 
-def _state(document: Mapping[str, Any], history: RunHistory) -> str:
-    halted = f" (phase: {document['halted_from']})" if document["halted_from"] else ""
-    why = f": {document['why']}" if document["why"] else ""
-    if document["refused"]:
-        return f"refused, nothing was changed{why}"
-    return f"{history.display_status}{halted}{why}"
+def _state(history: RunHistory, *, is_unattended: bool) -> str:
+    """Return the state, and where the run has stopped. ``is_unattended``: no process works on it."""
+    if history.was_refused:
+        return "refused, nothing was changed"
+    if history.pause:
+        return f"{history.display_status} at `{history.pause.name}`"
+    if is_unattended and needs_a_process(history):
+        return f"interrupted {describe_position(history)}"
+    if history.display_status == RunStatus.HALTED and (where := describe_position(history)):
+        return f"halted {where}"
+    if history.display_status == RunStatus.OUTAGE and history.outages and not history.in_outage:
+        return "in progress; the API is back"
+    return history.display_status
 
 
 def _who_runs(engine: Mapping[str, Any] | None) -> str:
@@ -214,19 +268,13 @@ def silent_hosts(engine: Mapping[str, Any] | None, history: RunHistory) -> list[
     return [said] if said else []
 
 
-def _outage(document: Mapping[str, Any], history: RunHistory) -> str:
-    outage = document["outage_seconds"]
-    if not outage:
+def _outage(history: RunHistory) -> str:
+    if not history.outages:
         return "none"
-    if document["superseded"]:
-        return (
-            f"{format_total_outage(history)}, as far as this machine knows"
-            if document["outage_running"]
-            else format_total_outage(history)
-        )
-    return (
-        f"{format_outage_so_far(history)}, not over yet" if document["outage_running"] else format_total_outage(history)
-    )
+    api_text = format_total_outage(history)
+    if history.in_outage and not history.is_outdated:
+        api_text = f"{format_outage_so_far(history)}, not over yet"
+    return f"API down {api_text}; {describe_controller_stop(history)}"
 
 
 def _step(document: Mapping[str, Any], history: RunHistory) -> str:
@@ -238,6 +286,8 @@ def _step(document: Mapping[str, Any], history: RunHistory) -> str:
     place = f" ({numbers.index(step.id()) + 1} of {len(numbers)})" if step.id() in numbers else ""
     if record := history.own_steps.get(step.id()):
         return f"{step.name()}{place}: {own_steps.outcome_of(record).replace('-', ' ')}"
+    if document["step_state"] == StepState.ACTING and not document["engine"]:
+        return f"{step.name()}{place}: begun"
     return f"{step.short_title or step.name()}{place}: {STEP_WORDS.get(document['step_state'], document['step_state'])}"
 
 
@@ -268,7 +318,8 @@ def _ago(at: str) -> str:
 def _seen(fact: host_facts.HostFact, history: RunHistory) -> str:
     """Return the last known state of the host, without text that the run's reason already contains."""
     said = str(fact)
-    if fact.problem and fact.problem.removeprefix(f"{history.current_step}: ") in history.why:
+    step_name = procedure_of_run(history.header).name_of_step(history.current_step)
+    if fact.problem and fact.problem.removeprefix(f"{step_name}: ") in history.why:
         said = f"{fact.description}; did not answer when last asked" if fact.is_silent else fact.description
     return said
 
@@ -284,24 +335,8 @@ def _advice(document: Mapping[str, Any], history: RunHistory) -> Sequence[NextSt
     return run_commands.advice_for_run(history, document["run"])
 
 
-def _is_abandoned(document: Mapping[str, Any]) -> bool:
-    """Return True if a run without a process has a state that would otherwise read as progress."""
-    if document["unreadable"] or document["closed"] or document["superseded"] or document["never_began"]:
+def needs_a_process(history: RunHistory) -> bool:
+    """Return True if the run's state reads as progress, which is only true while a process works on it."""
+    if history.closed or history.is_outdated or not history.lines:
         return False
-    return document["state"] in (*UNDER_WAY, RunStatus.ROLLING_BACK)
-
-
-def runs_table(documents: Sequence[Mapping[str, Any]]) -> str:
-    """Return a table with one line per run, in the given order."""
-    rows = [("RUN", "STATE", "STEP", "OUTAGE IN ALL", "LAST ACTIVITY")]
-    for d in documents:
-        outage = duration(d["outage_seconds"]) if d["outage_seconds"] else "-"
-        state = format_run_status(d["state"], d["refused"], d["never_began"], d["superseded"], d["closed"])
-        state = describe_unreadable(d["unreadable"]) if d["unreadable"] else state
-        state += ", unsigned (0.1.0)" if d["unsigned"] else ""
-        if d["engine"]:
-            state += ", running now"
-        elif _is_abandoned(d):
-            state += ", nobody is running it"
-        rows.append((d["run"], state, d["step"] or "-", outage, stamp(d["updated"]) or d["why"] or "-"))
-    return "\n".join(columns([tuple(printable(cell) for cell in row) for row in rows]))
+    return history.status in (*UNDER_WAY, RunStatus.ROLLING_BACK)

@@ -7,7 +7,7 @@ import re
 from runbook.runs.directory import user_at_machine
 from tests.support.golden import golden
 
-CLOCKS = re.compile(r"^\+[\d:]+ (?:\[API down [\d:]+\] )?", re.MULTILINE)
+CLOCKS = re.compile(r"^\+[\d:]+ (?:\[(?:API down|no controllers) [\d:]+\] )?", re.MULTILINE)
 DURATION = re.compile(r"\b\d[\d.]* (?:s|min|h|d)\b(?: \d+ (?:s|min|h)\b){0,2}")
 PADDING = re.compile(r"(?<=\S) {3,}")
 

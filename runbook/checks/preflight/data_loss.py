@@ -252,8 +252,8 @@ class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
             content.members and now.member not in {m.id for m in content.members}
         ):
             why = (
-                f"changes that etcd on {node.name} does not have: it was restored or started empty, or is another "
-                "cluster"
+                f"what the snapshot's own cluster wrote later: etcd on {node.name} has another history, because it "
+                "was restored, started empty, or belongs to another cluster"
             )
         source = replace(source, compared_with=node.name)
         yield from self._counted(

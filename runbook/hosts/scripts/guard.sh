@@ -84,7 +84,7 @@ raise_epoch() {
   read_epoch
   case $held in '' | *[!0-9]* | ????????????????*) held=0 by= ;; esac
   [ "$held" -le "$epoch" ] ||
-    refuse 97 "a newer runbook process controls this run$(whose): its epoch is $held, this process has $epoch"
+    refuse 97 "a newer runbook process controls this run$(whose), so this older one may change nothing"
   if [ -n "$by" ] && [ "$by" != "$owner" ]; then
     [ "$held" -lt "$epoch" ] || forgotten elsewhere
     case " $known " in

@@ -1,4 +1,4 @@
-"""Find the events for webhooks in a run's journal: every halt, and each other event at most once for an outage.
+"""Find the events for webhooks in a run's journal: every halt and pause, and each other event once for an outage.
 
 A notification contains only names, times and our own sentences: no text from a host, and none from the plan.
 """
@@ -6,22 +6,26 @@ A notification contains only names, times and our own sentences: no text from a 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from datetime import datetime
 from typing import Any
 
 from runbook.base.text import duration
-from runbook.model.reason import PAUSED
+from runbook.guidance.outage import describe_controller_stop
 from runbook.model.run_status import RunStatus
 from runbook.model.step import Effect
+from runbook.model.webhook import Webhook
 from runbook.runs.entries import Entry, StateChange, entry_of
 from runbook.runs.journal import Line
 from runbook.runs.replay import apply_line
-from runbook.runs.run_history import RunHistory
+from runbook.runs.run_history import Pause, RunHistory
 
 FORMAT = "runbook/notification/v1"
 """The format of a notification. Existing keys never change their type."""
 OUTAGE = "outage"
+PAUSED = "paused"
+PAUSE_ENDED = "pause-ended"
+"""No plan lists this event. It only resolves PagerDuty's alert for a pause."""
 BY_STATE = {
     RunStatus.HALTED: "halted",
     RunStatus.STUCK: "halted",
@@ -32,6 +36,8 @@ BY_STATE = {
 """The event for each state of the run that has one."""
 MEANS = {
     OUTAGE: "the outage begins: the control plane is being stopped for a restore",
+    PAUSED: "the run has paused as planned, until somebody resumes it",
+    PAUSE_ENDED: "the pause is over",
     "halted": "the run has halted and needs a decision",
     "complete": "the cluster is restored and verified",
     "unverified": "the cluster is restored, but a check failed",
@@ -56,17 +62,32 @@ class Notification:
     at: str
     outage_seconds: float
     message: str
+    controllers_stopped_seconds: float = 0.0
+    paused: bool = False
+    pause_id: str | None = None
+    """The ID of the pause that begins or ends."""
+
+    def adapt_to(self, webhook: Webhook) -> Notification | None:
+        """Return the notification as this webhook gets it; None if it does not."""
+        if self.event in webhook.on:
+            return self
+        if self.event == PAUSED and "halted" in webhook.on:
+            return replace(self, event="halted")
+        has_pause_alert = webhook.form == "pagerduty" and (PAUSED in webhook.on or "halted" in webhook.on)
+        return self if self.event == PAUSE_ENDED and has_pause_alert else None
 
     def document(self, form: str, routing_key: str = "") -> dict[str, Any]:
         """Return the JSON document of a post, in one of the formats of ``spec.notify[].as``."""
         fields = {"format": FORMAT, **asdict(self)}
+        del fields["pause_id"]
         if form != "pagerduty":
             return {"text": self.message} if form == "slack" else fields
-        alert = {"summary": self.message, "source": self.plan, "severity": "critical", "timestamp": self.at}
+        severity = "info" if self.pause_id else "critical"
+        alert = {"summary": self.message, "source": self.plan, "severity": severity, "timestamp": self.at}
         return {
             "routing_key": routing_key,
-            "event_action": "resolve" if self.event in ("complete", "rolled-back") else "trigger",
-            "dedup_key": self.run,
+            "event_action": "resolve" if self.event in ("complete", "rolled-back", PAUSE_ENDED) else "trigger",
+            "dedup_key": f"{self.run}/{self.pause_id}" if self.pause_id else self.run,
             "payload": {**alert, "custom_details": fields},
         }
 
@@ -84,9 +105,13 @@ class Events:
 
     def take(self, line: Line) -> Notification | None:
         """Add one line of the journal. Return the notification for a new event."""
+        earlier_pause = self._past.pause
         self._lines.append(line)
         apply_line(self._past, line)
         entry = entry_of(line)
+        pause = self._past.pause
+        if pause != earlier_pause:
+            return self._notification(PAUSED if pause else PAUSE_ENDED, entry, pause or earlier_pause)
         event = self._event(entry)
         key = (event, len(self._past.outages), self._past.outage_start)
         if not event or (key in self._seen and event != "halted"):  # each halt needs a new decision
@@ -100,23 +125,42 @@ class Events:
             return "" if history.was_refused else BY_STATE.get(history.status, "")
         return OUTAGE if history.in_outage else ""
 
-    def _notification(self, event: str, entry: Entry) -> Notification:
-        seconds = self._past.outage_seconds(entry.time)
-        down = f"; API outage {'so far ' if self._past.in_outage else ''}{duration(seconds)}" if seconds else ""
-        means = MEANS | OF_REPAIR if self._past.repairs else MEANS
-        means = (
-            means | {"rolled-back": "the new machines were emptied again"} if self._past.is_on_fresh_hosts else means
+    def _notification(self, event: str, entry: Entry, pause: Pause | None = None) -> Notification:
+        history = self._past
+        seconds = history.outage_seconds(entry.time)
+        summary = _describe_event(event, history)
+        if seconds:
+            summary += f"; API outage {'so far ' if history.in_outage else ''}{duration(seconds)}"
+            summary += f"; {describe_controller_stop(history, entry.time)}"
+        details = f"runbook status {self._run} (on another machine, name the plan's file instead)"
+        return Notification(
+            event=event,
+            plan=self._plan,
+            run=self._run,
+            at=entry.at,
+            outage_seconds=seconds,
+            message=f"{self._plan}: {summary}. Details: {details}",
+            controllers_stopped_seconds=history.controllers_stopped_seconds(entry.time),
+            paused=event == PAUSED,
+            pause_id=pause.step_id if pause else None,
         )
-        means = means | _with_own_steps(self._past, means)
-        message = f"{self._plan}: {means[event]}{down}. Details: runbook status {self._run}"
-        return Notification(event, self._plan, self._run, entry.at, seconds, message)
+
+
+def _describe_event(event: str, history: RunHistory) -> str:
+    messages = dict(MEANS)
+    if history.repairs:
+        messages |= OF_REPAIR
+    if history.is_on_fresh_hosts:
+        messages["rolled-back"] = "the new machines were emptied again"
+    if history.status == RunStatus.ROLLING_BACK:
+        messages[OUTAGE] = "the outage begins: the control plane is being stopped for a rollback"
+    messages |= _with_own_steps(history, messages)
+    return messages[event]
 
 
 def _with_own_steps(history: RunHistory, usual: Mapping[str, str]) -> dict[str, str]:
     """Return the messages that differ because of a plan's own steps. They have no name and no output of a step."""
     messages = {}
-    if history.reason == PAUSED:
-        messages["halted"] = "the run has paused as planned, until somebody resumes it"
     if history.current_step in history.own_steps:
         messages["unverified"] = "the cluster is restored and verified, but one of the plan's own steps failed"
     if any(record.undo_failures for record in history.own_steps.values()):

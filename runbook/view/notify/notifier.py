@@ -60,9 +60,10 @@ class Mailbox:
 
     def put(self, notification: Notification) -> None:
         """Deliver the notification in the background, if the webhook gets this event."""
-        if notification.event not in self.webhook.on:
+        adapted = notification.adapt_to(self.webhook)
+        if adapted is None:
             return
-        delivery = Delivery(notification)
+        delivery = Delivery(adapted)
         self.deliveries.append(delivery)
         self._waiting.put(delivery)
         if self._thread is None:

@@ -5,14 +5,16 @@ An exception of the libraries may contain the URL or a header, which are credent
 
 from __future__ import annotations
 
+import socket
 import ssl
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from email.utils import parsedate_to_datetime
 from queue import Empty, SimpleQueue
 from typing import NamedTuple
 from urllib.error import HTTPError, URLError
+from urllib.parse import urlsplit
 from urllib.request import (
     HTTPDefaultErrorHandler,
     HTTPErrorProcessor,
@@ -22,6 +24,7 @@ from urllib.request import (
     ProxyHandler,
     Request,
     getproxies,
+    proxy_bypass,
 )
 
 from runbook import __version__
@@ -46,14 +49,39 @@ class Answer(NamedTuple):
 
 
 def post(url: str, body: bytes, headers: Mapping[str, str] | None = None) -> Answer:
-    """Post the body; ``headers`` replace ours. Return after ``WAITS.post`` at the latest.
+    """Post the body; ``headers`` replace ours. Return after ``WAITS.post`` at the latest."""
+    sent = {"Content-Type": "application/json", "User-Agent": f"runbook/{__version__}", **(headers or {})}
+    return _answer_in_time(lambda: _posted(url, body, sent))
+
+
+def try_connection(url: str) -> Answer:
+    """Connect to the webhook's port, or to its proxy's, and hang up without sending a byte."""
+    return _answer_in_time(lambda: _connect(url))
+
+
+def _connect(url: str) -> Answer:
+    try:
+        address = urlsplit(url)
+        proxy = getproxies().get("https") if address.scheme == "https" else None
+        default_port = 443 if address.scheme == "https" else 80
+        if proxy and not proxy_bypass(address.netloc):
+            address = urlsplit(proxy if "://" in proxy else f"//{proxy}")
+        with socket.create_connection((address.hostname, address.port or default_port), WAITS.post):
+            return Answer(None)
+    except TimeoutError:
+        return Answer(Fault.SILENT)
+    except (OSError, ValueError):
+        return Answer(Fault.UNREACHABLE)
+
+
+def _answer_in_time(ask: Callable[[], Answer]) -> Answer:
+    """Return the answer, or silence after ``WAITS.post``.
 
     A timeout of the socket alone is not enough: it does not cover name resolution, and begins again with each byte. So
-    the post has its own thread, which is left behind if it takes too long.
+    the request has its own thread, which is left behind if it takes too long.
     """
     answers: SimpleQueue[Answer] = SimpleQueue()
-    sent = {"Content-Type": "application/json", "User-Agent": f"runbook/{__version__}", **(headers or {})}
-    threading.Thread(target=lambda: answers.put(_posted(url, body, sent)), name="webhook post", daemon=True).start()
+    threading.Thread(target=lambda: answers.put(ask()), name="webhook post", daemon=True).start()
     try:
         return answers.get(timeout=WAITS.post)
     except Empty:

@@ -41,6 +41,7 @@ class Measured:
     snapshot_bytes: int
     prepare_seconds: float
     outage_seconds: float
+    controllers_stopped_seconds: float | None = None
 
     def seconds_for(self, octets: int | None) -> float | None:
         """Return the time to prepare a snapshot of this size; None if the size is unknown or too different."""
@@ -79,7 +80,9 @@ def _figures(history: RunHistory) -> Measured | None:
     down, up = history.outages[0] if history.outages and served else (None, None)
     if not (began and ended and down and up and began < ended and isinstance(octets, int) and 0 < octets < 2**63):
         return None
-    return Measured(history.run_id, octets, between(began, ended), between(down, up))
+    controllers_back = times.get((history.step_with_effect(Effect.STARTS_CONTROLLERS), StepState.DONE))
+    controllers_stopped = between(down, controllers_back) if controllers_back else None
+    return Measured(history.run_id, octets, between(began, ended), between(down, up), controllers_stopped)
 
 
 def packed_rate(plan: Plan, findings: Sequence[Finding], line: float | None) -> float | None:
@@ -99,6 +102,8 @@ def words(earlier: Measured | None, octets: int | None, rate_now: float | None =
     if not earlier:
         return UNKNOWN
     outage = f"its outage took {duration(earlier.outage_seconds)}"
+    if earlier.controllers_stopped_seconds is not None:
+        outage += f" (controllers stopped {duration(earlier.controllers_stopped_seconds)})"
     if (seconds := earlier.seconds_for(octets)) is None:
         took = f"{size(earlier.snapshot_bytes)} in {duration(earlier.prepare_seconds)}"
         return f"{'no estimate for this size: ' if octets else ''}an earlier run copied and restored {took}; {outage}"

@@ -77,14 +77,16 @@ def stakes(plan: Plan, inputs: RunInputs, findings: Sequence[Finding], screen: S
     newer = [f for f in warnings if _newer(f)]
     rest = [f for f in warnings if f not in newer]
     advice = figures.do if figures else ""
-    unknown = "unknown: not all changes could be counted" if data.get("at_least") else NONE_KNOWN
+    is_counted = at_stake.loss is not None
     beside = listed([*data.get("foreign", ()), *(f.data["beside"] for f in newer if "beside" in f.data)])
     table = list(_table(screen, data, kinds)) if "kinds" in data else []
     objects = [
         *([OBJECTS_HEADING, *table] if table else []),
         *labelled(screen, _named(lost, counted="kinds" in data and not data.get("at_least")), LABEL),
         *labelled(screen, [Row("Not counted", _uncounted(data))], LABEL),
-        *labelled(screen, [Row("Do first", text) for text in _do_first(lost, advice if newer else "")], LABEL),
+        *labelled(
+            screen, [Row("Do first", text) for text in _do_first(lost, advice if newer or is_counted else "")], LABEL
+        ),
         *(_listing(screen, plan, lost) if any(data.get(verb) for verb in VERBS) else []),
     ]
     loss = _loss(at_stake.loss, data)
@@ -95,12 +97,25 @@ def stakes(plan: Plan, inputs: RunInputs, findings: Sequence[Finding], screen: S
         Row("Source", plan.restore.snapshot.display_name),
         Row("Age", _age(data, _revision(lost))),
         Row("You lose", f"the writes on {beside}; apart from those, {loss}" if beside else loss),
-        newer_data(newer, map(_newer, newer)) if newer else Row("Newer data", advice or unknown),
+        newer_data(newer, map(_newer, newer))
+        if newer
+        else Row("Newer data", _newer_in_cluster(at_stake.loss, data, advice)),
         Row("Rollback", _rollback(plan, at_stake)),
     ]
     return Summary(
         [f for f in rest if f.check not in OF_DATA], [f for f in rest if f.check in OF_DATA], summary, objects
     )
+
+
+def _newer_in_cluster(loss: Loss | None, data: Mapping[str, Any], advice: str) -> str:
+    """Say whether there is newer data than the source's, if no warning names a newer copy."""
+    if loss is None and advice:
+        return f"unknown; {advice}"
+    if loss is not None and loss != Loss():
+        return "in the cluster: the changes that you lose"
+    if data.get("at_least"):
+        return "unknown: not all changes could be counted"
+    return NONE_KNOWN
 
 
 def _uncounted(data: Mapping[str, Any]) -> str:

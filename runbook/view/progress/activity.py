@@ -55,6 +55,8 @@ def phase(board: Tracker) -> str:
         return "finishing"
     if over and history.absent:
         return f"waiting for {', '.join(history.absent)}"
+    if over and board.is_starting:
+        return PHASES[RunStatus.PLANNED]
     if board.command == "rollback" and not over:
         return PHASES[RunStatus.ROLLING_BACK]
     return PHASES.get(history.status, history.status)

@@ -71,6 +71,8 @@ class Json:
                 "state": history.status,
                 "step": history.current_step,
                 "outage_seconds": history.outage_seconds(),
+                "controllers_stopped_seconds": history.controllers_stopped_seconds(),
+                "paused": history.pause.document() if history.pause else None,
                 "closed": history.closed,
                 "message": error.message if error else history.display_status,
                 **after,

@@ -20,6 +20,7 @@ from runbook.base.errors import RunbookError
 from runbook.base.layout import Screen
 from runbook.base.terminal import ASKING, VIEW_PAUSERS, WARNERS
 from runbook.base.text import duration, printable, utc, visible
+from runbook.guidance.outage import describe_controller_stop
 from runbook.model.step import Command, Result
 from runbook.runs.journal import Line
 from runbook.runs.run_history import RunHistory
@@ -169,7 +170,7 @@ class Live:
         down = not self.end and board.history.in_outage and not board.history.is_outdated
         clock = _wrapped(self._clock(board), width, CLOCK, style="bold red" if down else "bold")
         below = self._below(board, width, height - len(clock) - LEAST - 1)
-        if board.command == "finish":  # the run's steps would look like another outage
+        if board.command == "finish" or board.is_starting:  # the steps would be those of an earlier command
             return Group(*clock, *below)
         room = height - len(clock) - len(below) - 1  # one line for the heading
         rows = fold(list(board.rows.values()), max(LEAST - 1, room - min(LOG, room // 3)), over=bool(self.end))
@@ -190,11 +191,12 @@ class Live:
                 f"OUTAGE {duration(round(this))}{known}",
                 *([what] if what != "restoring" else []),
             ]
+            if history.controller_stops[-1].start < history.outages[-1].start:  # else one clock counts for both
+                said.append(describe_controller_stop(history, now))
         elif history.outages:
-            said.append(
-                "the API was down for "
-                f"{duration(history.outage_seconds(now))}{' in all' if history.outages[1:] else ''}"
-            )
+            in_all = " in all" if history.outages[1:] else ""
+            said.append(f"the API was down for {duration(history.outage_seconds(now))}{in_all}")
+            said.append(describe_controller_stop(history, now))
         return " · ".join([*said, *([doing] if (doing := printable(activity(board, now))) else [])])
 
     def _below(self, board: Tracker, width: int, room: int) -> list[Text]:

@@ -151,8 +151,11 @@ class Plain:
     def _say(self, text: str) -> None:
         now = self.time.now()
         history, down = self.board.history if self.board else None, ""
-        if history and history.in_outage and history.outage_start and self._heard and not history.is_outdated:
-            down = f" [API down {timer(between(history.outage_start, now))}]"
+        if history and self._heard and not history.is_outdated:
+            if history.in_outage:
+                down = f" [API down {timer(between(history.outages[-1].start, now))}]"
+            elif history.are_controllers_stopped:
+                down = f" [no controllers {timer(between(history.controller_stops[-1].start, now))}]"
         self.spoke = now
         with contextlib.suppress(OSError, ValueError):
             lines = Screen.current().wrapped(text, f"+{timer(between(self.began, now))}{down} ", " " * 9)

@@ -128,6 +128,12 @@ def of_findings(found: Sequence[Finding], others: Sequence[Finding] = (), *, bri
     ]
 
 
+def of_controllers_back(history: RunHistory) -> str:
+    """Return the message for the end of a time without controllers."""
+    stop = history.controller_stops[-1]
+    return f"▲▲▲ the controllers were started again after {duration(between(stop.start, stop.end or stop.start))}"
+
+
 def of_outage(history: RunHistory, outages: int, *, down: bool) -> list[str]:
     """Return the messages if an outage has just begun or ended; before, there were ``outages``, one of them on."""
     if len(history.outages) > outages and history.in_outage:

@@ -18,10 +18,9 @@ from runbook.model.generation import FIRST_GENERATION, Generation
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.reason import PREPARING_FAILED
-from runbook.model.run_status import UNDER_WAY
+from runbook.model.run_status import UNDER_WAY, RunStatus
 from runbook.model.states import FINISHED, ProbeVerdict, StepState, judge_answer, parse_journalled_answer
 from runbook.model.step import Command, Effect, Result, RunInputs, Target
-from runbook.model.webhook import MEANINGS
 from runbook.model.workers import MAX_PARALLEL_WORKERS
 from runbook.runs.entries import (
     Absence,
@@ -38,8 +37,9 @@ from runbook.runs.journal import Line
 from runbook.runs.replay import apply_line
 from runbook.runs.run_history import RunHistory
 from runbook.runs.signing import INTEGRITY_FIELDS
+from runbook.view.notify.undelivered import describe_undelivered
 from runbook.view.progress.rows import EVERYWHERE, SAW, Mark, Row, waits
-from runbook.view.progress.sentences import of_findings, of_outage, of_own_step, of_step, patience
+from runbook.view.progress.sentences import of_controllers_back, of_findings, of_outage, of_own_step, of_step, patience
 
 _SLOW = 10.0
 """Seconds from which on a single command gets a message."""
@@ -94,11 +94,20 @@ class Tracker:
         """The absent node that catches up on its pending steps."""
         self.command = ""
         """The command that works on the run, such as ``resume``."""
+        self.has_moved = False
+        """True once that command has changed the state of the run, or of a step."""
         self.found: list[Finding] = []
         """Findings to be reported with the next line, so that equal ones are merged."""
         self.history = RunHistory(procedure.effects, lines=self.lines)
         for line in earlier_lines:
             self.take(line)
+        self._earlier_line_count = len(self.lines)
+
+    @property
+    def is_starting(self) -> bool:
+        """True while the journal shows only the work of earlier commands."""
+        is_rollback_pending = self.command == "rollback" and not self.has_moved
+        return is_rollback_pending or 0 < len(self.lines) == self._earlier_line_count
 
     def _rows(self, generation: Generation) -> dict[str, Row]:
         """Return a row for each step of a generation, with the hosts of the step."""
@@ -131,11 +140,16 @@ class Tracker:
         """Add one line. Return the messages about it, without control characters."""
         self.lines.append(line)
         outages, down = len(self.history.outages), self.history.in_outage
+        were_controllers_stopped = self.history.are_controllers_stopped
         apply_line(self.history, line)
         entry = entry_of(line)
+        self.has_moved |= isinstance(entry, StateChange | StepChange)
         findings = [] if isinstance(entry, CheckResult) else self._findings()
         words = getattr(self, f"_{entry.event}", self._other)(entry)
-        return [_indented(w) for w in [*findings, *words, *of_outage(self.history, outages, down=down)]]
+        messages = [*findings, *words, *of_outage(self.history, outages, down=down)]
+        if were_controllers_stopped and not self.history.are_controllers_stopped:
+            messages.append(of_controllers_back(self.history))
+        return [_indented(message) for message in messages]
 
     def current(self) -> Row | None:
         """Return the step that is being done or undone."""
@@ -200,6 +214,7 @@ class Tracker:
 
     def _engine(self, entry: EngineStart) -> list[str]:
         self.open, self.lost, self.command = {}, {}, entry.command
+        self.has_moved = False
         who = f", started by {entry.holder}" if entry.holder else ""
         return [f"`runbook {entry.command}`{who}" if entry.command else f"a runbook process{who}"]
 
@@ -250,6 +265,10 @@ class Tracker:
             return [] if self.brief else ["── refused: nothing was changed ──"]
         if entry.reason == PREPARING_FAILED and not self.history.has_effect_begun(Effect.LOCKS) and self.brief:
             return []  # only checks ran, so there is nothing to undo
+        if self.history.pause:
+            return ["── paused ──"]
+        if entry.to == RunStatus.OUTAGE and self.history.outages and not self.history.in_outage:
+            return ["── the restore goes on ──"]
         why = entry.why
         if entry.reason:  # a step's own message was printed before
             why = "undoing the preparation" if entry.reason == PREPARING_FAILED else ""
@@ -295,7 +314,7 @@ class Tracker:
         if record and row is None:  # a generation has no rows for the undos
             return of_own_step(record, entry, "")
         if row is None:
-            return [f"{entry.step}: {entry.from_} → {entry.to}"]
+            return [f"{self.procedure.name_of_step(entry.step)}: {entry.from_} → {entry.to}"]
         row.state, self.lacking, self.met, self.joining = entry.to, {}, set(), entry.joining
         self._mark(row, entry.saw, entry.joining)
         if row.state in (StepState.ACTING, StepState.UNDOING):
@@ -398,14 +417,11 @@ class Tracker:
     _discarded = _loss
 
     def _evidence(self, entry: Entry) -> list[str]:
-        step, hosts = entry.step, ", ".join(entry.line["hosts"])
-        return [f"  ! {hosts}: {step} may have been started there; no other host confirms it"]
+        step, hosts = self.procedure.name_of_step(entry.step), ", ".join(entry.line["hosts"])
+        return [f"  ! {hosts}: the step `{step}` may have been started there; no other host confirms it"]
 
     def _undelivered(self, entry: Entry) -> list[str]:
-        reason, status = str(entry.line.get("reason", "")), entry.line.get("status")
-        explanation = MEANINGS[reason].explanation if reason in MEANINGS else reason
-        means = f"{explanation}{f' HTTP status: {status}.' if status else ''}"
-        return [f"  ! {entry.line.get('webhook')} did not get the event {entry.line.get('about')}. {means}"]
+        return [f"  ! {sentence}" for sentence in describe_undelivered([entry.line])]
 
     def _other(self, entry: Entry) -> list[str]:
         if (sentence := SENTENCES.get(entry.event)) is not None:

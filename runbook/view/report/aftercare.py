@@ -42,7 +42,7 @@ from runbook.runs.directory import Run
 from runbook.runs.run_history import RunHistory
 from runbook.undelete.note_ids import MEANWHILE, OTHER_CLUSTER, TWICE
 from runbook.view.preview.follow_up import Found, follow_up, sentence
-from runbook.view.report import data_loss, other_ca
+from runbook.view.report import attempts, data_loss, other_ca
 from runbook.view.report.data_loss import NOTHING, OPEN, REPAIR, SINCE_RESTORE, SINCE_SNAPSHOT, Lost, writes_in
 
 LASTING = {reference_of_check(check) for check in (check_ids.MEMBERS, check_ids.PEERS)}
@@ -326,11 +326,21 @@ def _kept(history: RunHistory, plan: Plan | None) -> str:
     if not (plan and history.discarded_data_host):
         return kept
     run_dir = f"{plan.node(history.discarded_data_host).paths.workspace}/{history.run_id}"
-    file = (
-        f"{history.generation.host_dir(run_dir) if history.generation.base_number else run_dir}/discarded.db "
-        f"on {history.discarded_data_host}"
-    )
-    return f"{kept}; runbook also tried to save a snapshot of that data as {file}"
+    file = f"{history.generation.host_dir(run_dir) if history.generation.base_number else run_dir}/discarded.db"
+    if _was_saved(history, file):
+        return f"{kept}; {history.discarded_data_host} also has it as the snapshot {file}"
+    return f"{kept}; do not rely on the snapshot {file} on {history.discarded_data_host}: etcd has not confirmed it"
+
+
+def _was_saved(history: RunHistory, file: str) -> bool:
+    """Return True if the newest rollback has saved this snapshot. If etcd was down, its command succeeds in silence."""
+    work = attempts.read(history.lines)
+    for command in work.commands:
+        attempt = None if command.attempt is None else work.attempts[command.attempt]
+        is_newest = attempt is not None and attempt.generation == history.generation.number
+        if is_newest and file in command.action and command.code == 0 and command.said:
+            return True
+    return False
 
 
 def headline(lost: Lost) -> str:
@@ -369,7 +379,7 @@ def loss(lost: Lost) -> str:
     if lost.what in (NOTHING, OPEN):
         return "nothing: the old data is complete"
     if lost.what == SINCE_RESTORE:
-        return f"all changes to the restored cluster{discarded_objects(lost)}"
+        return f"everything written since the restore{discarded_objects(lost)}"
     if lost.discarded:
         return f"{_since_the_snapshot(lost)}; also all changes while the old data was back{discarded_objects(lost)}"
     return _since_the_snapshot(lost)
@@ -381,7 +391,9 @@ def discarded_objects(lost: Lost) -> str:
         return ""
     counts = lost.discarded.loss
     why = lost.discarded.why_incomplete
-    objects = f": {counts}" if counts != Loss() else " (runbook found none, apart from Leases and events)"
+    objects = f", including {counts}"
+    if counts == Loss():
+        objects = " (runbook found no change, apart from Leases and events)"
     return f"{objects}; not counted: {why}" if why else objects
 
 

@@ -44,6 +44,11 @@ class Row:
     data: Mapping[str, Any]
     until: datetime | None = None
 
+    @property
+    def is_failure(self) -> bool:
+        """True for a step that went wrong."""
+        return self.data.get("result") in FAILED and not self.data.get("paused")
+
 
 class Box(NamedTuple):
     """A rectangle. ``kind``: the class in the style sheet."""
@@ -96,7 +101,7 @@ def chart(report: Mapping[str, Any]) -> Chart | None:
     hosts = list(report["hosts"])
     rows = sorted(_rows(report), key=lambda row: (row.at, ORDER.index(row.kind)))
     scale = Scale(report, len(rows) * ROW)
-    classes = [f"{row.kind}{' bad' if row.data.get('result') in FAILED else ''}" for row in rows]
+    classes = [f"{row.kind}{' bad' if row.is_failure else ''}" for row in rows]
     links = [
         Link(scale(row.at), scale(row.until or row.at), number * ROW, (number + 1) * ROW, kind)
         for number, (row, kind) in enumerate(zip(rows, classes, strict=True))

@@ -11,11 +11,13 @@ from runbook.base.clock import between
 from runbook.guidance import explanation, host_facts, own_steps, repairs, run_commands, stakes
 from runbook.guidance.before_the_run import had_no_data, was_salvaged
 from runbook.guidance.host_facts import NOT_FOUND
+from runbook.guidance.outage import describe_position
 from runbook.model import data_directories
 from runbook.model.events import Event
 from runbook.model.generation import generation_tag
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.procedure import Procedure
+from runbook.model.reason import PAUSED
 from runbook.model.run_status import RunStatus
 from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, RunInputs, Target
@@ -23,7 +25,7 @@ from runbook.procedures.registry import procedure_of_run
 from runbook.runs import program_source
 from runbook.runs.entries import CheckResult, EngineStart, Entry, StateChange, StepChange, entry_of
 from runbook.runs.journal import Line, head_sha256
-from runbook.runs.run_history import RunHistory
+from runbook.runs.run_history import Outage, RunHistory
 from runbook.runs.signing import INTEGRITY_FIELDS, PUBLIC_KEY_FIELD
 from runbook.view.preview.never_restored import never_restored
 from runbook.view.progress.tracker import Tracker
@@ -55,6 +57,7 @@ def for_programs(report: dict[str, Any]) -> dict[str, Any]:
 def contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = None) -> dict[str, Any]:
     """Return what every form of the report shows. ``lost`` is a :class:`runbook.view.report.data_loss.Lost`."""
     work = read(lines)
+    procedure = procedure_of_run(history.header)
     return {
         "run": history.run_id,
         "header": {
@@ -67,6 +70,8 @@ def contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = Non
             "why": history.why,
             "refused": history.was_refused,
             "halted_from": (history.halted_from or "") if history.status == RunStatus.HALTED else "",
+            "position": describe_position(history),
+            "paused": history.pause.document() if history.pause else None,
             "closed": history.closed,
             "accepted": history.failures_accepted,
             "superseded": history.is_outdated,
@@ -78,18 +83,13 @@ def contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = Non
         "began": lines[0]["at"] if lines else "",
         "ended": lines[-1]["at"] if lines else "",
         "outage_seconds": history.outage_seconds(),
-        "outages": [
-            {
-                "from": start.isoformat(),
-                "to": end.isoformat() if end else None,
-                "seconds": round(between(start, end or history.known_until), 3),
-            }
-            for start, end in history.outages
-        ],
+        "outages": [_period(outage, history) for outage in history.outages],
+        "controllers_stopped_seconds": history.controllers_stopped_seconds(),
+        "controller_stops": [_period(stop, history) for stop in history.controller_stops],
         "engines": engines(history),
         "other_steps": bool(history.build_with_other_steps),
-        "states": [_pick(entry, "at", "epoch", "from", "to", "why") for entry in history.entries(StateChange)],
-        "steps": [_plain(a, procedure_of_run(history.header)) for a in work.attempts],
+        "states": [_state_change(entry) for entry in history.entries(StateChange)],
+        "steps": [_plain(attempt, procedure, history) for attempt in work.attempts],
         "own_steps": own_steps.build_document(history),
         "commands": [_command(c) for c in work.commands],
         "hosts": _hosts(history, work.commands),
@@ -113,6 +113,18 @@ def contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = Non
         ],
         "journal": {"lines": len(lines), "head": head_sha256(lines), "unsigned": history.is_unsigned},
     }
+
+
+def _period(outage: Outage, history: RunHistory) -> dict[str, Any]:
+    return {
+        "from": outage.start.isoformat(),
+        "to": outage.end.isoformat() if outage.end else None,
+        "seconds": round(between(outage.start, outage.end or history.known_until), 3),
+    }
+
+
+def _state_change(entry: StateChange) -> dict[str, Any]:
+    return _pick(entry, "at", "epoch", "from", "to", "why") | {"paused": entry.reason == PAUSED}
 
 
 def markdown(lines: Sequence[Line], history: RunHistory, plan: Plan | None = None) -> str:
@@ -257,11 +269,12 @@ def _hosts(history: RunHistory, commands: Sequence[Ran]) -> dict[str, dict[str, 
     return {host: {"true": fact, "commands": ended[host], "failed": failed[host]} for host, fact in facts.items()}
 
 
-def _plain(a: Attempt, procedure: Procedure) -> dict[str, Any]:
-    step = procedure.find_step(a.step)
+def _plain(a: Attempt, procedure: Procedure, history: RunHistory) -> dict[str, Any]:
+    record = history.own_steps.get(a.step)
     return {
         "id": a.step,
-        "name": step.name() if step else a.step,
+        "name": procedure.name_of_step(a.step),
+        "paused": bool(record and record.step.is_pause and a.result == StepState.BLOCKED),
         "joining": a.joining,
         "generation": a.generation,
         "what": a.what,

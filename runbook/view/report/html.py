@@ -141,6 +141,10 @@ def title(report: Mapping[str, Any]) -> str:
         return "Refused: no host was changed"
     if outcome["superseded"]:
         return "Continued on another machine"
+    if outcome["paused"]:
+        return "Paused as planned"
+    if outcome["state"] == RunStatus.OUTAGE and report["outages"] and report["outages"][-1]["to"]:
+        return "In progress: the API is back"
     if outcome["state"] == RunStatus.HALTED and report["outages"] and not report["outages"][-1]["to"]:
         return "Halted: the Kubernetes API is down"
     return (TITLES | REPAIR_TITLES if "repair" in report["header"] else TITLES)[outcome["state"]]
@@ -149,6 +153,6 @@ def title(report: Mapping[str, Any]) -> str:
 def mood(report: Mapping[str, Any]) -> str:
     """Return the class for the result: good, open or bad."""
     outcome = report["outcome"]
-    if outcome["refused"] or outcome["superseded"] or outcome["state"] in OPEN:
+    if outcome["refused"] or outcome["superseded"] or outcome["paused"] or outcome["state"] in OPEN:
         return "open"
     return "good" if outcome["state"] in GOOD else "bad"

@@ -40,8 +40,8 @@ def table(heading: Sequence[str], rows: Iterable[Sequence[object]]) -> list[str]
     return [f"| {' | '.join(heading)} |", f"|{'---|' * len(heading)}", *body, ""] if body else []
 
 
-def text(report: Mapping[str, Any]) -> str:
-    """Return the whole report."""
+def text(report: Mapping[str, Any], *, with_record: bool = True) -> str:
+    """Return the report. The record is its long end: checksums, processes, and every message."""
     lines = [
         f"# {'Repair' if 'repair' in report['header'] else 'Restore'} {escaped(report['run'])}",
         "",
@@ -62,11 +62,12 @@ def text(report: Mapping[str, Any]) -> str:
     )
     lines += _objections(report)
     lines += [] if stops_services(report["header"]) else _proof(report)
-    lines += _section("Details", table(("", ""), facts(report)))
-    lines += _section(
-        "Runbook processes", table(("number", "command", "who", "version", "from", "until"), _engines(report))
-    )
-    lines += _section("Timeline", table(("time (UTC)", "process", "event"), _timeline(report)))
+    if with_record:
+        lines += _section("Details", table(("", ""), facts(report)))
+        lines += _section(
+            "Runbook processes", table(("number", "command", "who", "version", "from", "until"), _engines(report))
+        )
+        lines += _section("Timeline", table(("time (UTC)", "process", "event"), _timeline(report)))
     return "\n".join(lines).rstrip() + "\n"
 
 
@@ -77,25 +78,30 @@ def _section(title: str, lines: Sequence[str]) -> list[str]:
 def _outcome(report: Mapping[str, Any]) -> list[str]:
     outcome = report["outcome"]
     marks = [w for w, on in (("accepted", outcome["accepted"]), ("closed", outcome["closed"])) if on]
-    halted = f" (phase: {escaped(outcome['halted_from'])})" if outcome["halted_from"] else ""
-    why = f": {escaped(outcome['why'])}" if outcome["why"] else ""
     called = "refused" if outcome["refused"] else outcome["state"]
-    state = f"**{escaped(called)}**{halted}{''.join(f', {m}' for m in marks)}{why}"
+    where = f" {outcome['position']}" if outcome["halted_from"] and outcome["position"] else ""
+    why = f": {escaped(outcome['why'])}" if outcome["why"] else ""
+    if pause := outcome["paused"]:
+        called = "paused"
+        where = f" at {code(pause['step'])}"
+        why = f": {escaped(pause['message'])}"
+    state = f"**{escaped(called)}**{where}{''.join(f', {m}' for m in marks)}{why}"
     down = [] if report["outages"] else ["This run never stopped the Kubernetes API."]
     down = [NOT_MEASURED] if stops_services(report["header"]) else down
-    down += [_down(outage, superseded=outcome["superseded"]) for outage in report["outages"]]
+    for key, services in (("outages", "the API servers"), ("controller_stops", "the controllers")):
+        down += [_down(services, period, superseded=outcome["superseded"]) for period in report[key]]
     notes = [line for note in outcome["notes"] for line in (f"Note: {escaped(note)}.", "")]
     purpose = [line for said in outcome["purpose"] for line in (escaped(said), "")]
     return [state, "", *purpose, f"{escaped(outcome['means'])}.", "", *down, "", *notes]
 
 
-def _down(outage: Mapping[str, Any], *, superseded: bool) -> str:
+def _down(services: str, outage: Mapping[str, Any], *, superseded: bool) -> str:
     took = f"**{duration(outage['seconds'])}**"
     if outage["to"]:
-        return f"This run stopped the control plane from {_time(outage['from'])} until {_time(outage['to'])}: {took}."
+        return f"This run stopped {services} from {_time(outage['from'])} until {_time(outage['to'])}: {took}."
     if superseded:
-        return f"This run stopped the control plane at {_time(outage['from'])}: {took}, as far as this machine knows."
-    return f"This run stopped the control plane at {_time(outage['from'])}, and it is still stopped: {took}."
+        return f"This run stopped {services} at {_time(outage['from'])}: {took}, as far as this machine knows."
+    return f"This run stopped {services} at {_time(outage['from'])}, and they are still stopped: {took}."
 
 
 def facts(report: Mapping[str, Any]) -> list[tuple[str, str]]:
@@ -128,8 +134,11 @@ def _steps(report: Mapping[str, Any]) -> list[Sequence[object]]:
     for s in report["steps"]:
         took = (duration(s["seconds"]), duration(s["waited"])) if s["ended"] and s["what"] != "look" else ("", "")
         what = {"do": "", "undo": "undone", "look": "only checked"}[s["what"]]
-        step = f"{s['id']} on {s['joining']}" if s["joining"] else s["id"]
-        rows.append((step, what, s["result"], _clock(s["began"], report), *took, s["commands"]))
+        step = f"{s['name']} on {s['joining']}" if s["joining"] else s["name"]
+        result = s["result"]
+        if s["paused"]:
+            what, result = "", "paused"
+        rows.append((step, what, result, _clock(s["began"], report), *took, s["commands"]))
     return rows
 
 
@@ -143,10 +152,13 @@ def _findings(report: Mapping[str, Any]) -> list[Sequence[object]]:
 
 
 def _failures(report: Mapping[str, Any]) -> list[Sequence[object]]:
-    return [
-        (_time(f["at"]), f["step"], f["host"], "unknown" if f["code"] is None else f["code"], f["said"], f["action"])
-        for f in report["failures"]
-    ]
+    step_names = {step["id"]: step["name"] for step in report["steps"]}
+    rows: list[Sequence[object]] = []
+    for failure in report["failures"]:
+        step = step_names.get(failure["step"], failure["step"])
+        exit_code = "unknown" if failure["code"] is None else failure["code"]
+        rows.append((_time(failure["at"]), step, failure["host"], exit_code, failure["said"], failure["action"]))
+    return rows
 
 
 def _accepted(report: Mapping[str, Any]) -> list[Sequence[object]]:
@@ -156,10 +168,10 @@ def _accepted(report: Mapping[str, Any]) -> list[Sequence[object]]:
 
 def _objections(report: Mapping[str, Any]) -> list[str]:
     rows = [
-        (s["id"], s["result"], host or "this machine", saw)
+        (s["name"], s["result"], host or "this machine", saw)
         for s in report["steps"]
         for host, saw in s["saw"].items()
-        if saw not in ("yes", "ready")
+        if saw not in ("yes", "ready") and not s["paused"]
     ]
     return _section("Steps that hosts did not confirm", table(("step", "result", "host", "answer"), rows))
 

@@ -15,15 +15,17 @@ from runbook.base.text import duration, listed, printable, stamp
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.guidance import approved_plan, run_commands
 from runbook.guidance.findings import group_problems, problems_to_read
+from runbook.guidance.outage import describe_controller_stop
 from runbook.guidance.repairs import NOT_MEASURED, stops_services
 from runbook.guidance.run_selection import ENDED_STATES
 from runbook.model.plan import Plan
 from runbook.model.run_status import UNFINISHED_ROLLBACK
-from runbook.model.states import StepState
+from runbook.model.states import FINISHED, StepState
 from runbook.model.step import Effect, RunInputs
 from runbook.procedures.registry import procedure_of_run
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import EngineProcess, Run
+from runbook.runs.own_steps import OwnStepRecord
 from runbook.runs.run_history import RunHistory
 from runbook.view.preview.follow_up import sentence
 from runbook.view.progress.rows import Mark, Row
@@ -111,11 +113,12 @@ def content(
         "note": OVER if over else f"As of {datetime.now(UTC):%H:%M:%S} UTC",
         "outage": outage,
         "outage-times": outage_times,
+        "controllers": describe_controller_stop(history) if history.outages else "",
         "now": now,
         "now-for": now_for,
         "lost": lost,
         "lost-since": lost_since,
-        "steps": [_step(row) for row in tracker.rows.values()],
+        "steps": [_step(row, history.own_steps.get(step_id)) for step_id, row in tracker.rows.items()],
         "means": [("", _prose(said)) for said in report["outcome"]["statements"]],
         "next": list(_next(history, engine, report)),
         "findings": _findings(history),
@@ -163,7 +166,9 @@ def _now(tracker: Tracker, history: RunHistory, engine: EngineProcess | None, *,
     """Return the current step, and what it waits for; without a process, when the last one worked on the run."""
     if engine is None:
         last = f"last activity at {stamp(history.lines[-1]['at'])}" if history.lines else ""
-        return "Ended" if over else "Stopped", last
+        if over:
+            return "Ended", last
+        return "Paused" if history.pause else "Stopped", last
     row = tracker.current() or tracker.upcoming()
     silent = silent_hosts(engine.document(), history)
     if row is None:
@@ -181,13 +186,24 @@ def _called(row: Row) -> str:
     )
 
 
-def _step(row: Row) -> Item:
+def _step(row: Row, record: OwnStepRecord | None) -> Item:
     """Return a step: its mark, name and duration, and its hosts if they differ or if there is trouble."""
     kind, mark = SIGNS[row.state]
+    if record and row.state == StepState.SKIPPED and record.was_skipped:
+        note = "skipped on request; it began, but did not succeed" if record.has_begun else "skipped on request"
+        return "open", str(mark), _called(row), "", note
+    if record and row.state == StepState.BLOCKED and record.step.is_pause:
+        return "open", str(Mark.WAITING), _called(row), "", "paused"
+    if record and row.state in FINISHED and record.failures:
+        return "open", str(Mark.NO), _called(row), "", f"{listed(record.failures)}: failed; the plan lets the run go on"
+    if record and row.state in FINISHED and record.not_run_on_absent_nodes:
+        note = f"{listed(record.not_run_on_absent_nodes)}: absent, so the step is work by hand"
+        return "open", str(Mark.ABSENT), _called(row), "", note
     took = between(row.began, row.ended) if row.began and row.ended else 0.0
     by_mark: dict[Mark, list[str]] = {}
     for host, state in row.marks.items():
-        by_mark.setdefault(state, []).append(host)
+        if state is not Mark.NONE:
+            by_mark.setdefault(state, []).append(host)
     shown = len(by_mark) > 1 or kind == "bad"
     hosts = "; ".join(f"{', '.join(hosts)}: {WORDS[mark]}" for mark, hosts in by_mark.items()) if shown else ""
     if row.state == StepState.SKIPPED:

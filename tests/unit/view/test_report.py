@@ -11,6 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from runbook.procedures.registry import RESTORE
 from runbook.procedures.replay import replay
 from runbook.runs.journal import Line
 from runbook.view.preview.never_restored import NEVER_RESTORED
@@ -95,7 +96,7 @@ def test_an_undisturbed_run() -> None:
     for told in ("ops@laptop", "0.2.0", "ab" * 32, "cd" * 32, "ef" * 32, r"INC-4711 \| x", "plans/fake.yaml"):
         assert told in text
     steps = rows_of(text, "Steps")
-    assert [row[0] for row in steps] == list(history.steps)
+    assert [row[0] for row in steps] == list(map(RESTORE.name_of_step, history.steps))
     assert all(len(row) == 7 for row in steps)
     assert {row[2] for row in steps} == {"DONE", "SKIPPED"}
     steady_golden(lines_with(text, "UTC: **", " m1, m2, m3, ", f".{RUN}.old"))
@@ -118,9 +119,9 @@ def test_a_halted_resumed_and_rolled_back_run() -> None:
         if life.session("forward", Fuse(at, "silent")).startswith("Halted") and replay(life.lines).in_outage:
             break
     halted = report.markdown(life.lines, replay(life.lines), life.plan)
-    assert "**halted** (phase: outage)" in halted
+    assert "**halted** during the outage" in halted
     steady_golden(outage_in(halted), lines_with(halted, "## "))
-    assert re.search(r"^\| \w+ \| \w+ \| m\d \| unknown: ", halted, re.MULTILINE)
+    assert re.search(r"^\| [\w ]+ \| \w+ \| m\d \| unknown: ", halted, re.MULTILINE)
     assert f"`runbook resume {RUN}`" in halted
     assert "kube-proxy" not in halted, "there is no work by hand yet"
     life.session("forward")
@@ -197,7 +198,7 @@ def test_what_a_host_that_came_back_was_given_names_it() -> None:
     ]
     history = replay(lines)
     steps = rows_of(report.markdown(lines, history), "Steps")
-    assert [row[0] for row in steps] == ["SwapData", "SwapData on m3", "StartEtcd on m3"]
+    assert [row[0] for row in steps] == ["Swap the data", "Swap the data on m3", "Start etcd on m3"]
     assert [s["joining"] for s in report.document(lines, history)["steps"]] == ["", "m3", "m3"]
 
 

@@ -7,6 +7,8 @@ from typing import Any
 
 import pytest
 
+from runbook.base.errors import Halted
+from runbook.base.layout import UNLIMITED
 from runbook.base.text import group_hosts_by_message
 from runbook.guidance import host_facts
 from runbook.model.generation import FIRST_GENERATION, OLD_DATA, Generation
@@ -18,7 +20,7 @@ from runbook.procedures.etcd.procedure import PROCEDURE
 from runbook.procedures.replay import replay
 from runbook.runs.directory import EngineProcess
 from runbook.runs.journal import Line
-from runbook.view import status
+from runbook.view import run_list, status
 from tests.fake.hosts import Fuse
 from tests.fake.sessions import RUN, Life, after, plan
 from tests.support.golden import golden
@@ -42,6 +44,10 @@ def line(event: str, **more: Any) -> Line:
 
 def step(name: str, to: str, saw: dict[str, str]) -> Line:
     return line("step", step=name, to=to, trigger="proceed", saw=saw, **{"from": "PENDING"})
+
+
+def listed(lines: list[Line], *, is_running: bool = False) -> str:
+    return run_list.format_runs([run_list.build_row(replay(lines), is_running=is_running)], UNLIMITED)
 
 
 def worded(name: str, *, undoing: bool = False) -> str:
@@ -89,7 +95,7 @@ def test_every_moment_of_every_fate_has_a_status() -> None:
             life = begun()
             life.session("forward", Fuse(at, kind))
             text = shown(life.lines)
-            assert text.splitlines()[0].split() == ["run", RUN]
+            assert text.startswith(f"{RUN}: ")
             assert "next" in text
             assert all(c.isprintable() or c == "\n" for c in text)
 
@@ -107,7 +113,7 @@ def test_a_halted_run_says_from_where_and_on_which_host() -> None:
     (silent,) = made["silent"]
     golden(made["hosts"][silent].replace(silent, "<HOST>"))
     text = shown(life.lines, made)
-    assert "halted (phase: outage): " in text
+    assert "halted during the outage" in text
     assert f"runbook resume {RUN}" in text
     steady_golden(lines_with(text, "outage  "), made["means"].replace(silent, "<HOST>"))
 
@@ -135,9 +141,9 @@ def test_what_is_true_follows_step_by_step() -> None:
     golden(document(lines)["hosts"]["m3"])
     lines.append(step("SwapData", "FAILED", {"m1": "yes", "m2": "no: full", "m3": "yes"}))
     said = document(lines)["hosts"]
-    assert said["m2"].startswith(f"{host_facts.UNTOUCHED}; ")
-    assert worded("SwapData") in said["m2"]
-    assert said["m2"].endswith("; SwapData: full")
+    assert host_facts.UNTOUCHED in said["m2"]
+    assert said["m2"].startswith(worded("SwapData"))
+    assert said["m2"].endswith("; Swap the data: full")
     assert said["m3"] == after("SwapData")
     lines.append(step("SwapData", "UNDONE", {"m1": "yes", "m2": "yes", "m3": "yes"}))
     assert document(lines)["hosts"]["m1"] == after("StopEtcd")
@@ -174,7 +180,7 @@ def test_hostile_words_stay_words() -> None:
         {**line("state", to="halted", why=nasty), "from": "outage"},
     ]
     text = shown(lines)
-    table = status.runs_table([document(lines)])
+    table = listed(lines)
     assert all(c.isprintable() or c == "\n" for c in text + table)
     assert len(table.splitlines()) == 2
 
@@ -182,16 +188,17 @@ def test_hostile_words_stay_words() -> None:
 def test_the_table_of_runs() -> None:
     life = begun()
     life.session("forward")
-    broken = {**status.document([], replay([])), "run": "other-1", "why": "journal.jsonl:3: damaged"}
-    closed = document([line("run", **HEADER), line("closed")])
-    rows = status.runs_table([document(life.lines), broken, closed]).splitlines()
+    complete = run_list.build_row(replay(life.lines), is_running=False)
+    broken = run_list.build_unreadable_row("other-1", Halted("journal.jsonl:3: damaged", reference="journal-damaged"))
+    closed = run_list.build_row(replay([line("run", **HEADER), line("closed")]), is_running=False)
+    rows = run_list.format_runs([complete, broken, closed], UNLIMITED).splitlines()
     assert rows[0].split()[:4] == ["RUN", "STATE", "STEP", "OUTAGE"]
-    assert rows[1].split()[:3] == [RUN, "complete", "VerifyCluster"]
+    assert rows[1].split()[:5] == [RUN, "complete", "Verify", "the", "cluster"]
     assert "journal.jsonl:3: damaged" in rows[2]
     assert "planned, closed" in rows[3]
     assert "running now" not in "".join(rows)
     assert len({row.index(word) for row, word in zip(rows[:2], ("STATE", "complete"), strict=True)}) == 1
-    assert status.runs_table([]).startswith("RUN")
+    assert run_list.format_runs([], UNLIMITED).startswith("RUN")
 
 
 # Last seen, and by whom it is worked on.
@@ -217,7 +224,7 @@ def test_what_was_last_seen_has_its_time() -> None:
     assert made["silent"] == ["m2"]
     text = shown(lines)
     assert " 2026-04-09 14:04:00 UTC: " + after("SwapData") in text
-    assert f" 2026-04-09 14:01:00 UTC: {after('StopEtcd')}; SwapData: no answer" in text
+    assert f" 2026-04-09 14:01:00 UTC: {after('StopEtcd')}; Swap the data: no answer" in text
     assert re.search(f"^on w1 +{host_facts.UNTOUCHED}$", text, re.MULTILINE)
 
 
@@ -244,10 +251,10 @@ def test_who_is_at_work_on_it() -> None:
     assert busy["engine"] == {"pid": 4711, "holder": "eve@laptop", "since": "2026-04-09T14:02:00.000000Z", "silent": {}}
     assert busy["next"] == [f"runbook status {RUN}"], "every other command would be refused"
     text = shown(life.lines, busy)
-    assert re.search(r" 4711 .* eve@laptop .* 2026-04-09 14:02:00 UTC", text.splitlines()[-1])
-    assert "running now" in status.runs_table([busy])
+    assert re.search(r" 4711 .* eve@laptop .* 2026-04-09 14:02:00 UTC", text.splitlines()[1])
+    assert "running now" in listed(life.lines, is_running=True)
     nameless = status.document(life.lines, history, engine=EngineProcess())
-    steady_golden(*(shown(life.lines, made).splitlines()[-1] for made in (idle, busy, nameless)))
+    steady_golden(*(shown(life.lines, made).splitlines()[1] for made in (idle, busy, nameless)))
 
 
 @pytest.mark.parametrize("killed_in", range(1, len(PROCEDURE.steps)))
@@ -263,13 +270,12 @@ def test_five_equal_hosts_fit_a_small_screen(monkeypatch: pytest.MonkeyPatch, ki
     current = PROCEDURE.steps[killed_in].id()
     lines.append(step(current, "ACTING", dict.fromkeys(hosts, "ready")))
     for second, host in enumerate(hosts):
-        lines.append(line("begin", step=current, host=host, key="k"))
-        lines.append(line("end", step=current, host=host, key="k", code=0, at=f"2026-04-09T14:00:0{second}.000000Z"))
+        lines.append(line("begin", step=current, host=host, key="k", at=f"2026-04-09T14:00:0{second}.000000Z"))
     text = shown(lines)
-    assert len(text.splitlines()) <= 24, text
+    assert len(text.splitlines()) < 24, text
     assert "m1, m2, m3, m4, m5: " in text
-    assert text.splitlines()[-1].startswith("Nobody")
-    assert "nobody" in status.runs_table([document(lines)])
+    assert text.splitlines()[1].startswith("Nobody")
+    assert "nobody" in listed(lines)
 
 
 def test_a_host_that_does_not_answer_the_command_is_shown() -> None:
@@ -318,10 +324,10 @@ def test_what_was_begun_and_not_proven_is_told_with_what_is_known() -> None:
     ]
     facts_ = document(lines)["hosts"]
     swapped = after("SwapData")
-    assert facts_["m1"].startswith(f"{swapped}; ")
-    assert worded("StartEtcd") in facts_["m1"]
+    assert swapped in facts_["m1"]
+    assert facts_["m1"].startswith(worded("StartEtcd"))
     golden(facts_["m1"])
-    assert facts_["m2"] == f"{swapped}; StartEtcd: no quorum"
+    assert facts_["m2"] == f"{swapped}; Start etcd: no quorum"
     lines += [step("StartEtcd", "UNDOING", {}), line("begin", step="StartEtcd", host="m1", key="u")]
     assert worded("StartEtcd", undoing=True) in document(lines)["hosts"]["m1"]
     lines.append(step("StartEtcd", "UNDONE", everywhere))

@@ -1,0 +1,33 @@
+"""The dry run tries the port of each webhook. A run does not, because a webhook never delays it."""
+
+from __future__ import annotations
+
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+
+from runbook.checks.preflight.webhooks import Webhooks
+from runbook.model.finding import Finding
+from runbook.model.plan import Plan
+from runbook.model.webhook import MEANINGS, Fault, Webhook
+from runbook.planfile.webhooks import UnusableSecret, read_webhook_url
+from runbook.view.notify.posting import try_connection
+
+
+def find_unreachable_webhooks(plan: Plan) -> list[Finding]:
+    """Return a warning for each webhook that takes no connection. Nothing is posted."""
+    with ThreadPoolExecutor() as pool:
+        faults = list(pool.map(_find_fault, plan.notify))
+    warnings = []
+    for index, fault in enumerate(faults):
+        if fault:
+            problem = f"spec.notify[{index}]: this machine cannot connect to the webhook"
+            remedy = f"{MEANINGS[fault].advice.removesuffix('.')}; the restore works without it"
+            warnings.append(replace(Webhooks().warns("", problem, remedy), code=str(fault)))
+    return warnings
+
+
+def _find_fault(webhook: Webhook) -> Fault | None:
+    try:
+        return try_connection(read_webhook_url(webhook.url_from)).fault
+    except UnusableSecret:  # the check Webhooks has warned of that
+        return None

@@ -1,0 +1,74 @@
+"""The list of `runbook runs`: a table, or a short paragraph for each run if the terminal is too narrow for that."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from runbook.base.errors import RunbookError
+from runbook.base.layout import Screen
+from runbook.base.text import columns, duration, printable, stamp
+from runbook.guidance.run_selection import describe_unreadable
+from runbook.procedures.registry import procedure_of_run
+from runbook.runs.run_history import RunHistory
+from runbook.view.status import needs_a_process
+
+EMPTY_CELL = "-"
+
+
+class RunRow(NamedTuple):
+    """The cells of one run."""
+
+    run: str
+    state: str
+    step: str = EMPTY_CELL
+    outage: str = EMPTY_CELL
+    controllers_stopped: str = EMPTY_CELL
+    last_activity: str = EMPTY_CELL
+
+
+HEADING = RunRow("RUN", "STATE", "STEP", "OUTAGE IN ALL", "CONTROLLERS STOPPED", "LAST ACTIVITY")
+
+
+def build_row(history: RunHistory, *, is_running: bool) -> RunRow:
+    """Return the row of a run. ``is_running``: a process on this machine works on it."""
+    state = history.display_status
+    if history.is_unsigned:
+        state += ", unsigned (0.1.0)"
+    if is_running:
+        state += ", running now"
+    elif needs_a_process(history):
+        state += ", nobody is running it"
+    return RunRow(
+        run=history.run_id,
+        state=state,
+        step=procedure_of_run(history.header).name_of_step(history.current_step) or EMPTY_CELL,
+        outage=duration(history.outage_seconds()) if history.outages else EMPTY_CELL,
+        controllers_stopped=duration(history.controllers_stopped_seconds()) if history.outages else EMPTY_CELL,
+        last_activity=stamp(history.lines[-1]["at"]) if history.lines else EMPTY_CELL,
+    )
+
+
+def build_unreadable_row(run_id: str, error: RunbookError) -> RunRow:
+    """Return the row of a run whose journal cannot be read."""
+    return RunRow(run_id, describe_unreadable(error.reference), last_activity=error.message)
+
+
+def format_runs(rows: Sequence[RunRow], screen: Screen) -> str:
+    """Return the list, in the given order."""
+    rows = [RunRow(*map(printable, row)) for row in rows]
+    table = columns([HEADING, *rows])
+    if screen.rows(table) == len(table):
+        return "\n".join(table)
+    return "\n".join(line for row in rows for line in _format_paragraph(row, screen))
+
+
+def _format_paragraph(row: RunRow, screen: Screen) -> list[str]:
+    lines = screen.wrapped(f"{row.run}: {row.state}", rest="  ")
+    if row.step != EMPTY_CELL:
+        lines += screen.wrapped(f"last step, at {row.last_activity}: {row.step}", "  ")
+    elif row.last_activity != EMPTY_CELL:
+        lines += screen.wrapped(row.last_activity, "  ")
+    if row.outage != EMPTY_CELL:
+        lines += screen.wrapped(f"API down {row.outage}; controllers stopped {row.controllers_stopped}", "  ")
+    return lines
