@@ -10,7 +10,7 @@ own=$1 before=$2 seconds=$3 rev=$4 skipped=$5
 shift 5
 command -v -- "$1" > /dev/null || { echo "none $1 is not installed on the host"; exit 0; }
 if open=$(ss -Hltn sport = ":${own##*:}" 2> /dev/null) && [ -z "$open" ]; then echo closed; exit 0; fi
-figure() { printf '%s\n' "$1" | awk -v name="\"$2\"" '$1 == name { print $3; exit }'; }
+figure() { case $1 in *"\"$2\" : "*) rest=${1#*"\"$2\" : "} && echo "${rest%%[[:space:]]*}" ;; esac; }
 namespace() { "$@" get /registry/namespaces/kube-system --consistency=s --print-value-only --hex 2> /dev/null; }
 ours=$("$@" --endpoints="$own" endpoint status -w fields 2> /dev/null)
 size=$(figure "$ours" DBSize) leader=$(figure "$ours" Leader) reached=$(figure "$ours" Revision)

@@ -2,11 +2,12 @@
 # ``late`` if the file could not be read to the end or has more than 200.
 #
 # For a cluster that can no longer list its members. The file is only read, and its free pages are searched too.
+# With -z, grep skips the empty pages. It would otherwise read them into memory as one line, which takes far longer.
 
 export LC_ALL=C
-{ timeout "${2:-4}" grep -a -o -E \
+{ timeout "${2:-4}" grep -z -a -o -E \
   '\{"id":[0-9]+,"peerURLs":\[("[^"{}]*"(,"[^"{}]*")*)?\](,"isLearner":(true|false))?(,"name":"[^"{}]*")?'\
 '(,"clientURLs":\[("[^"{}]*"(,"[^"{}]*")*)?\])?\}' \
   -- "$1"
   [ "$?" -le 1 ] || [ ! -e "$1" ] || echo late
-} | must sort -u | awk 'NR <= 200 { print } NR == 201 { print "late" }'
+} | must tr '\0' '\n' | must sort -u | awk 'NR <= 200 { print } NR == 201 { print "late" }'

@@ -12,12 +12,19 @@ shift
 sockets=$(ss -Hltnp) || { echo "ss failed" >&2; exit 3; }
 sockets=$(printf '%s\n' "$sockets" | must grep -E ":($ports) ")
 printf '%s\n' "$sockets" | must sed -n 's/^./listen &/p'
+set_parent() {
+  parent=
+  while read -r field value; do
+    [ "$field" != PPid: ] || { parent=$value; break; }
+  done 2> /dev/null < "/proc/$1/status"
+}
 processes=$(
   for pid in $(printf '%s\n' "$sockets" | must grep -o 'pid=[0-9]*' | must sed 's/pid=//' | must sort -un); do
     line= p=$pid
     while [ -n "$p" ] && [ "$p" -gt 1 ] 2> /dev/null; do
       line="$line,$p"
-      p=$(sed -n 's/^PPid:[^0-9]*//p' "/proc/$p/status" 2> /dev/null)
+      set_parent "$p"
+      p=$parent
     done
     printf 'process %s %s %s\n' "$pid" "$line" "$(tr '\n' ' ' < "/proc/$pid/cgroup" 2> /dev/null)"
   done
