@@ -16,6 +16,7 @@ from runbook.base import formats, process
 from runbook.base.errors import Interrupted, NextStep, RunbookError, UsageError
 from runbook.base.layout import Screen
 from runbook.base.redaction import redact
+from runbook.base.suggestions import may_contradict
 from runbook.base.text import as_json, visible
 from runbook.base.waits import WAITS
 from runbook.cli.colour import colourise
@@ -83,6 +84,9 @@ def exit_with_usage(error: click.UsageError, argv: Sequence[str]) -> NoReturn:
     """Print click's message about a wrong command line, with the usage of the command, and exit."""
     if isinstance(error, NO_ARGS_HELP_ERROR):
         raise error
+    if isinstance(error, click.NoSuchOption) and error.possibilities:
+        # click would answer --keep-writes with --discard-writes.
+        error.possibilities = [name for name in error.possibilities if not may_contradict(error.option_name, name)]
     command_path = error.ctx.command_path if error.ctx else "runbook"
     usage_error = UsageError(
         error.format_message(),

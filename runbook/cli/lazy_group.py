@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import difflib
 import importlib
 import pkgutil
 from collections.abc import Mapping, Sequence
@@ -10,6 +9,8 @@ from pathlib import Path
 from typing import ClassVar
 
 import click
+
+from runbook.base.suggestions import closest_word
 
 HELPER_MODULES = {
     "colour",
@@ -66,13 +67,18 @@ class LazyGroup(click.Group):
         typed_verb = args[0]
         known_verbs = self.list_commands(ctx)
         if typed_verb not in known_verbs and not typed_verb.startswith("-"):
-            if typed_verb in self.suggestions:
-                close_matches = [self.suggestions[typed_verb]]
-            else:
-                close_matches = difflib.get_close_matches(typed_verb, known_verbs, 1)
-            hint = f" Did you mean `{ctx.command_path} {close_matches[0]}`?" if close_matches else ""
+            meant_verb = self._guess_verb(typed_verb.lower(), known_verbs)
+            hint = f" Did you mean `{ctx.command_path} {meant_verb}`?" if meant_verb else ""
             ctx.fail(f"No such command: {typed_verb}.{hint}")
         return super().resolve_command(ctx, args)
+
+    def _guess_verb(self, typed_verb: str, known_verbs: Sequence[str]) -> str | None:
+        """A typo of another program's verb is nearer to that verb than to one of ours that happens to look alike."""
+        meanings = {verb: verb for verb in known_verbs} | {"help": "--help", **self.suggestions}
+        completions = [verb for verb in known_verbs if verb.startswith(typed_verb)]
+        if len(completions) == 1:
+            return completions[0]
+        return meanings.get(closest_word(typed_verb, meanings))
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Print the list in `--help` without importing any verb."""

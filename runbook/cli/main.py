@@ -56,7 +56,15 @@ class _RootGroup(LazyGroup):
         "dry-run": "preview",
         "dryrun": "preview",
         "logs": "report",
-        "undo": "rollback",
+        **dict.fromkeys(("undo", "abort", "cancel", "revert", "reset", "stop"), "rollback"),
+        **dict.fromkeys(("continue", "retry", "unpause", "proceed"), "resume"),
+        **dict.fromkeys(("recover", "rescue", "restart"), "triage"),
+        **dict.fromkeys(("close", "cleanup"), "finish"),
+        "start": "run",
+        "takeover": "adopt",
+        "list": "runs",
+        "backup": "snapshot save",
+        "version": "--version",
     }
 
     @_exit_on_ctrl_c()

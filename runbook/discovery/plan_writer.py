@@ -14,8 +14,8 @@ from runbook.model.plan import ApiServer, Cluster, FreshHosts, NewerCopy, Node, 
 from runbook.model.plan_keys import values_by_key
 from runbook.model.snapshot_url import is_store_reference
 from runbook.planfile.formats import check_line
-from runbook.planfile.schema import RESTORE, path_of
-from runbook.planfile.writer import MODELINE, Commented, format_document, one_line
+from runbook.planfile.schema import RESTORE, editor_comments
+from runbook.planfile.writer import Commented, format_document, one_line
 from runbook.survey.facts import HostFacts
 from runbook.survey.facts.snapshot import Source
 from runbook.survey.requests import NO_TOOL
@@ -161,7 +161,7 @@ def paths(draft: Draft) -> dict[str, Any]:
 
 def origin(kind: str, does: str, seen: Sequence[HostFacts], version: str, at: datetime) -> Iterator[str]:
     """Yield the first comments of a plan: its schema for editors, what it does, and the hosts that it is made from."""
-    yield f"{MODELINE}{path_of(kind).as_uri()}"
+    yield from editor_comments(kind)
     yield f"{does}. Written by `runbook init` {version}, {at:%Y-%m-%d %H:%M} UTC, from these hosts:"
     for s in seen:
         yield f"- {s.place.ssh.user}@{s.name}: {_said(s)}"

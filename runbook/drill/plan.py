@@ -15,7 +15,7 @@ from runbook.model.snapshot_url import PACKED_SUFFIXES, SEALED_SUFFIXES, parse_r
 from runbook.planfile.drill import NO_HOSTS
 from runbook.planfile.load import load_drill
 from runbook.planfile.locations import check_store_url
-from runbook.planfile.schema import DRILL, path_of
+from runbook.planfile.schema import DRILL, editor_comments
 from runbook.planfile.sources import route_through_store
 from runbook.planfile.writer import format_scalar
 from runbook.stores import catalogue, cluster_names
@@ -93,7 +93,6 @@ def written(source: str, out: Path | None, etcd: Path | None, name: str = "") ->
     values = {
         "endpoint": place.endpoint or None,
         "region": place.region or None,
-        "schema": path_of(DRILL).as_uri(),
         "file": out or "drill.yaml",
         "name": name or (cluster_of(last) if one else _cluster_in(url)) or "my-cluster",
         "store": parent if one else url,
@@ -101,4 +100,5 @@ def written(source: str, out: Path | None, etcd: Path | None, name: str = "") ->
         "choose": None if one and not cluster_of(last) else "latest-verified",
         "etcd": str(etcd or ""),
     }
-    return fill(__package__, "plan.yaml", values, lambda value, _: format_scalar(value))
+    head = "".join(f"# {comment}\n" for comment in editor_comments(DRILL))
+    return head + fill(__package__, "plan.yaml", values, lambda value, _: format_scalar(value))

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 
 from runbook.base import age_keys
 from runbook.base.redaction.typed import holds_identity
+from runbook.base.suggestions import closest_word
 from runbook.model.cron import check_cron
 from runbook.model.durations import parse_age, parse_duration
 from runbook.model.network_address import parse_ip_address
@@ -36,7 +37,6 @@ from runbook.planfile.locations import (
     check_snapshot_url,
     check_store_url,
 )
-from runbook.planfile.problems import closest_word
 
 
 @dataclass(frozen=True)

@@ -90,38 +90,3 @@ def _escape(char: str) -> str:
     if code < 0x100:
         return f"\\x{code:02x}"
     return f"\\u{code:04x}" if code < 0x10000 else f"\\U{code:08x}"
-
-
-def closest_word(word: str, candidates: Iterable[str]) -> str:
-    """Return the known word that a typo most likely meant, "" if none is close enough.
-
-    The distance counts insertions, deletions, changes and swaps of adjacent letters, and ignores case. The limit is a
-    third of the longer word, but at least 1.
-    """
-    best = ""
-    best_distance = len(word) + 1
-    for candidate in candidates:
-        max_distance = max(1, max(len(word), len(candidate)) // 3)
-        if abs(len(word) - len(candidate)) > max_distance or len(word) > 64:
-            continue
-        distance = _edit_distance(word.lower(), candidate.lower())
-        if distance <= max_distance and distance < best_distance:
-            best = candidate
-            best_distance = distance
-    return best
-
-
-def _edit_distance(first: str, second: str) -> int:
-    """Return the optimal string alignment distance of two short words."""
-    previous_row: list[int] = []
-    row = list(range(len(second) + 1))
-    for i, first_char in enumerate(first, 1):
-        row_before_previous = previous_row
-        previous_row = row
-        row = [i]
-        for j, second_char in enumerate(second, 1):
-            cost = min(previous_row[j] + 1, row[j - 1] + 1, previous_row[j - 1] + (first_char != second_char))
-            if i > 1 and j > 1 and first_char == second[j - 2] and first[i - 2] == second_char:
-                cost = min(cost, row_before_previous[j - 2] + 1)
-            row.append(cost)
-    return row[-1]

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable, Iterator
 from itertools import combinations, product
 from typing import Any, NamedTuple
 
+from runbook.base.suggestions import closest_word
 from runbook.model.durations import parse_duration
 from runbook.model.host_paths import is_within, separate_wal_dir
 from runbook.model.network_address import is_loopback, normalize_host, share_one_machine
@@ -21,7 +22,7 @@ from runbook.model.transport import HOST_LOCK_PATH
 from runbook.model.webhook import SECRET_KEYS
 from runbook.planfile.locations import parse_endpoint
 from runbook.planfile.placeholders import describe_misread_source
-from runbook.planfile.problems import KeyPath, closest_word, format_key_path, quote_value
+from runbook.planfile.problems import KeyPath, format_key_path, quote_value
 from runbook.planfile.schema import resolve_ref, schema
 
 PathAndMessage = tuple[KeyPath, str]

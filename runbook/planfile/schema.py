@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from runbook.base.redaction.typed import masked
+from runbook.base.suggestions import closest_word
 from runbook.planfile.formats import FORMATS
-from runbook.planfile.problems import KeyPath, closest_word, quote_value
+from runbook.planfile.problems import KeyPath, quote_value
+from runbook.planfile.writer import MODELINE
 from runbook.planfile.yaml_tree import Fault, Scalar, Sequence, Tree, find_position, look_up
 
 if TYPE_CHECKING:
@@ -35,6 +37,22 @@ KINDS = {
     FLEET: "fleet.schema.json",
 }
 """The kinds of plans, each with its schema file."""
+_OTHER_WORDS = {
+    "run": ("command", "commands", "cmd", "script", "shell", "exec", "do"),
+    "undo": ("rollback", "revert", "cleanup"),
+    "on": ("host", "hosts", "node", "nodes", "where"),
+    "at": ("when", "phase", "stage"),
+    "pause": ("message", "prompt", "confirm"),
+    "onFailure": ("onError", "ignoreErrors", "continueOnError"),
+    "within": ("timeout",),
+    "timeout": ("within",),
+    "steps": ("hooks",),
+    "before-outage": ("before-restore",),
+    "before-controllers": ("after-outage", "after-restore"),
+    "halt": ("fail", "stop", "abort"),
+    "warn": ("ignore", "continue"),
+}
+"""For a key or value, what other tools and other parts of a plan call it."""
 
 
 def path_of(kind: str) -> Path:
@@ -42,6 +60,12 @@ def path_of(kind: str) -> Path:
     package = Path(__file__).parents[1]
     installed = package / "schemas"  # a checkout has the schemas next to the package
     return (installed if installed.is_dir() else package.with_name("schemas")) / KINDS[kind]
+
+
+def editor_comments(kind: str) -> list[str]:
+    """Return the comments that lead an editor to the schema. Plans go into Git, so they name no local path."""
+    export_command = f"runbook schema {kind.removeprefix('Etcd').lower()} > {KINDS[kind]}"
+    return [f"{MODELINE}./{KINDS[kind]}", f"For your editor, write that file beside this one: {export_command}"]
 
 
 def read_schema_text(kind: str) -> str:
@@ -176,7 +200,7 @@ def _describe_value_error(error: ValidationError, part: Schema, node: Tree | Non
     if error.validator in ("const", "enum"):
         choices = [part["const"]] if "const" in part else [choice or '""' for choice in part["enum"]]
         choices = list(KINDS) if choices[0] in KINDS else choices
-        suggestion = closest_word(error.instance, choices) if isinstance(error.instance, str) else ""
+        suggestion = _suggest_word(error.instance, choices) if isinstance(error.instance, str) else ""
         hint = f"; did you mean {suggestion}?" if suggestion and len(choices) > 1 else ""
         return f"{found_text}; allowed: {', '.join(choices)}{hint}"
     return f"{found_text}; allowed: {_describe_allowed(part)}{_suggest_fix(node, part)}"
@@ -236,9 +260,17 @@ def _suggest_fix(node: Tree | None, part: Schema) -> str:
     return ""
 
 
+def _suggest_word(word: str, allowed: Collection[str]) -> str:
+    """Return the allowed word with the same meaning, or else with nearly the same spelling; "" if there is none."""
+    for known_word in allowed:
+        if word in _OTHER_WORDS.get(known_word, ()):
+            return known_word
+    return closest_word(word, allowed)
+
+
 def _describe_unknown_key(key: str, properties: Schema, kind: str) -> str:
     """Describe an unknown key, with the closest known one, or the places that allow the key."""
-    suggestion = closest_word(key, properties)
+    suggestion = _suggest_word(key, properties)
     parents = _parents_by_key(kind).get(key, [])
     if suggestion:
         hint = f"did you mean {suggestion}?"

@@ -1,4 +1,3 @@
-# yaml-language-server: $schema=${schema}
 # Restores a snapshot into a throwaway etcd and writes signed evidence: runbook drill ${file}
 apiVersion: runbook/v1
 kind: EtcdDrill

@@ -118,9 +118,11 @@ def test_the_plan_is_printed_and_nothing_else(desk: Desk) -> None:
 
 def test_an_editor_finds_the_schema(desk: Desk) -> None:
     text = desk.init(*ALL, "--snapshot", "etcd.db").stdout
-    (line,) = [line for line in text.splitlines() if "yaml-language-server" in line]
-    schema = Path(line.partition("$schema=file://")[2])
-    assert json.loads(schema.read_text())["properties"]["kind"]["const"] == "EtcdRestore"
+    modeline, advice = text.splitlines()[:2]
+    command, _, file = advice.partition(": runbook ")[2].partition(" > ")
+    assert modeline == f"# yaml-language-server: $schema=./{file}"
+    schema = CliRunner().invoke(cli, command.split()).stdout
+    assert json.loads(schema)["properties"]["kind"]["const"] == "EtcdRestore"
 
 
 def test_a_backup_plan(desk: Desk) -> None:

@@ -14,6 +14,7 @@ import yaml
 from hypothesis import assume, example, given, settings
 from hypothesis import strategies as st
 
+from runbook.base.suggestions import closest_word
 from runbook.model.durations import format_duration, parse_duration
 from runbook.model.object_name import rbac_path, secret_path
 from runbook.model.plan import (
@@ -38,7 +39,7 @@ from runbook.model.plan_keys import values_by_key
 from runbook.model.webhook import EVENTS, SecretFrom, Webhook
 from runbook.planfile.formats import FORMATS
 from runbook.planfile.load import PlanErrors, Problem, pinned_differences, read
-from runbook.planfile.problems import closest_word, quote_value
+from runbook.planfile.problems import quote_value
 from runbook.planfile.schema import schema
 from tests.examples import examples
 from tests.support.golden import golden

@@ -1,0 +1,87 @@
+"""A suggestion mends a typo, or translates another tool's word. It never points the opposite way."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from runbook.base.suggestions import closest_word
+from runbook.cli.main import cli
+from runbook.planfile import load as planfile
+from tests.fake.desk import PLAN
+
+
+@pytest.mark.parametrize(
+    ("typed", "known"),
+    [
+        ("after-outage", "before-outage"),
+        ("after-controllers", "before-controllers"),
+        ("aftercontrollers", "before-controllers"),
+        ("before-verify", "after-verify"),
+        ("stopKubelet", "startKubelet"),
+        ("verified", "unverified"),
+        ("unfence", "fence"),
+        ("decrypt", "encrypt"),
+        ("resume Argo CD", "pause Argo CD"),
+    ],
+)
+def test_an_opposite_is_no_typo(typed: str, known: str) -> None:
+    assert not closest_word(typed, [known])
+    assert not closest_word(known, [typed])
+
+
+@pytest.mark.parametrize(
+    ("typed", "known"),
+    [
+        ("befor-outage", "before-outage"),
+        ("peerUrls", "peerURLs"),
+        ("on_failure", "onFailure"),
+        ("knownHosts", "knownHostsFile"),
+    ],
+)
+def test_a_typo_is_mended(typed: str, known: str) -> None:
+    assert closest_word(typed, ["other", known]) == known
+
+
+@pytest.mark.parametrize(
+    ("typed", "meant"),
+    [
+        ("abort", ["rollback"]),
+        ("abrot", ["rollback"]),
+        ("revert", ["rollback"]),
+        ("continue", ["resume"]),
+        ("stauts", ["status"]),
+        ("roll", ["rollback"]),
+        ("help", ["--help"]),
+        ("version", ["--version"]),
+        ("delete", []),
+        ("remove", ["triage"]),
+        ("pause", []),
+    ],
+)
+def test_commands(typed: str, meant: list[str]) -> None:
+    result = CliRunner().invoke(cli, [typed], prog_name="runbook")
+    assert (result.exit_code, re.findall("`runbook (.*)`", result.stderr)) == (2, meant)
+
+
+@pytest.mark.parametrize("typed", ["--keep-writes", "--no-discard-writes", "--discard-write", "--discard"])
+def test_options(typed: str) -> None:
+    result = CliRunner().invoke(cli, ["rollback", typed], prog_name="runbook")
+    assert ("--discard-writes" in result.stderr) == typed.startswith("--discard")
+
+
+@pytest.mark.parametrize(
+    ("keys", "meant"),
+    [
+        ("at: after-outage, run: x", "before-controllers"),
+        ("at: after-verify, command: x", "run"),
+        ("at: after-verify, run: x, host: m1", "on"),
+    ],
+)
+def test_words_of_a_step(tmp_path: Path, keys: str, meant: str) -> None:
+    file = tmp_path / "plan.yaml"
+    file.write_text(f"{PLAN}  steps: [{{name: a, {keys}}}]\n")
+    assert any(problem.message.endswith(f" {meant}?") for problem in planfile.validate(file))
