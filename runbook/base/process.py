@@ -98,7 +98,7 @@ def outlive_terminal() -> None:
     that the signal is ignored. It is also blocked, because Linux then keeps it pending for :func:`terminal_lost`.
     """
     hurry()
-    if isinstance(getattr(sys.stderr, "buffer", None), _Raw):  # otherwise the process belongs to another program
+    if _owns_process():
         signal.signal(signal.SIGHUP, signal.SIG_IGN)
         signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGHUP})
 
@@ -133,12 +133,16 @@ def at_exit(act: Callable[[], object]) -> None:
     _AT_EXIT.append(act)
 
 
-def leave(said: object) -> NoReturn:
-    """Exit at once with the code of a :class:`SystemExit`; 2 instead of 0 if the last output could not be written."""
-    code = said if isinstance(said, int) else int(said is not None)
+def _run_exit_hooks() -> None:
     for act in reversed(_AT_EXIT):
         with contextlib.suppress(Exception):
             act()
+
+
+def leave(said: object) -> NoReturn:
+    """Exit at once with the code of a :class:`SystemExit`; 2 instead of 0 if the last output could not be written."""
+    code = said if isinstance(said, int) else int(said is not None)
+    _run_exit_hooks()
     try:
         for stream in (sys.stdout, sys.stderr):
             stream.flush()
@@ -241,20 +245,63 @@ class _Raw(io.RawIOBase):
 
 
 USUAL = (signal.SIGTERM, signal.SIGINT)
+_USABLE_TERMINAL = "\x1b[0m\x1b[?25h"
+"""Resets the colours, and shows the cursor."""
+_parting_line: str | None = None
+_is_interrupted = False
+
+
+def set_parting_line(text: str) -> None:
+    """Say what a second Ctrl-C shall print from now on, because the command may end with work half done."""
+    global _parting_line
+    if _owns_process():
+        _parting_line = text
+
+
+def _owns_process() -> bool:
+    """Return False if the process belongs to another program."""
+    return isinstance(getattr(sys.stderr, "buffer", None), _Raw)
 
 
 @contextlib.contextmanager
 def interrupt_on_signals(numbers: tuple[signal.Signals, ...] = USUAL) -> Iterator[None]:
     """Raise KeyboardInterrupt on the first of these signals; a second one ends the process at once."""
 
-    def once(*_: object) -> NoReturn:
+    def interrupt(*_: object) -> NoReturn:
+        global _is_interrupted
+        _is_interrupted = True
         for number in numbers:
-            signal.signal(number, signal.SIG_DFL)
+            signal.signal(number, _end_at_once if _owns_process() else signal.SIG_DFL)
         raise KeyboardInterrupt
 
-    before = {number: signal.signal(number, once) for number in numbers}
+    before = {number: signal.signal(number, interrupt) for number in numbers}
     try:
         yield
     finally:
+        # Another KeyboardInterrupt would replace the account of the run with "nothing was changed".
+        is_ending_a_run = _is_interrupted and _parting_line
         for number, handler in before.items():
-            signal.signal(number, handler)
+            signal.signal(number, _end_at_once if is_ending_a_run else handler)
+
+
+def _end_at_once(*_: object) -> NoReturn:
+    """Exit within a second, even if nobody reads the output."""
+    try:
+        for number in USUAL:  # the key may be held down
+            signal.signal(number, signal.SIG_IGN)
+        writer = threading.Thread(target=_hand_back_terminal, daemon=True)
+        writer.start()
+        writer.join(1.0)
+    finally:
+        os._exit(128 + signal.SIGINT)
+
+
+def _hand_back_terminal() -> None:
+    for stream in (sys.stdout, sys.stderr):
+        if isinstance(raw := getattr(stream, "buffer", None), _Raw):
+            raw.reader_left = True  # so that the live view does not draw over the last line
+    _run_exit_hooks()
+    reset = _USABLE_TERMINAL if os.isatty(2) and not os.environ.get("NO_COLOR") else ""
+    line = _parting_line or "Interrupted twice, and ended at once."
+    with contextlib.suppress(OSError):
+        os.write(2, f"{reset}\n{line}\n".encode(errors="replace"))

@@ -10,10 +10,10 @@ from functools import partial
 from pathlib import Path
 
 from runbook import __version__
-from runbook.base import debug_log
+from runbook.base import debug_log, invocation
 from runbook.base.clock import RealClock
 from runbook.base.errors import Halted, Interrupted, RunbookError, Unverified
-from runbook.base.process import interrupt_on_signals
+from runbook.base.process import interrupt_on_signals, set_parting_line
 from runbook.base.redaction import redact
 from runbook.engine.context import RunContext
 from runbook.engine.engine import Engine
@@ -118,6 +118,7 @@ def _report_session(session: Session, procedure: Procedure, progress: Progress) 
         notifier(line)
 
     failure: RunbookError | None = None
+    set_parting_line(_format_parting_line(session))
     with interrupt_on_signals():
         journal.epoch += 1
         journal.listener = publish
@@ -194,6 +195,15 @@ def _record_changed_steps(run: Run, journal: Journal, procedure: Procedure) -> N
     this_build = describe_this_build(approved_plan, procedure)
     if this_build["steps_digest"] != history.build["steps_digest"]:
         journal.append(Event.BUILD, {"previewed": history.build, "running": this_build})
+
+
+def _format_parting_line(session: Session) -> str:
+    """The line must hold at any moment. After a rollback that has not begun, `resume` would go forward."""
+    if session.command in ("run", "resume"):
+        advice = f"the cluster may be down. To go on, type: runbook resume {session.run.id}"
+    else:
+        advice = f"the {session.command} may be half done. To see what is left, type: runbook status {session.run.id}"
+    return invocation.in_prose(f"Interrupted twice; {advice}")
 
 
 def _interrupted_error(run: Run, journal: Journal) -> Interrupted:
