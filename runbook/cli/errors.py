@@ -86,7 +86,8 @@ def exit_with_usage(error: click.UsageError, argv: Sequence[str]) -> NoReturn:
         raise error
     if isinstance(error, click.NoSuchOption) and error.possibilities:
         # click would answer --keep-writes with --discard-writes.
-        error.possibilities = [name for name in error.possibilities if not may_contradict(error.option_name, name)]
+        safe_names = [name for name in error.possibilities if not may_contradict(error.option_name, name)]
+        error = click.NoSuchOption(error.option_name, possibilities=safe_names, ctx=error.ctx)
     command_path = error.ctx.command_path if error.ctx else "runbook"
     usage_error = UsageError(
         error.format_message(),

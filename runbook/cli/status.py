@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import sys
 import time
+from collections.abc import Generator, Iterator
 from datetime import UTC, datetime
 
 import click
@@ -13,10 +15,12 @@ from runbook.base.text import as_json
 from runbook.cli.options import OUTPUT, RUN
 from runbook.cli.result import show
 from runbook.guidance import run_selection
-from runbook.guidance.approved_plan import try_load_plan
+from runbook.guidance.approved_plan import load_plan_and_inputs
+from runbook.model.plan import Plan
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import Run
 from runbook.view import status as status_view
+from runbook.view.status_reading import StatusReading, read_local_status
 
 POLL_INTERVAL = 1.0
 """Seconds between two looks of ``--follow``."""
@@ -26,31 +30,55 @@ POLL_INTERVAL = 1.0
 @RUN
 @click.option("--follow", is_flag=True, help="Print each change, and the whole status when the run stops.")
 @click.option("--exit-code", "coded", is_flag=True, help="Exit with 0, 4, 5 or 7, according to the state.")
+@click.option("--from-hosts", is_flag=True, help="Ask the hosts, even if this machine has the run.")
+@click.option("--run", "run_id", default="", help="With PLAN: which run, if its hosts have several.")
 @OUTPUT
-def status(run: str | None, follow: bool, coded: bool, output: str) -> None:
+def status(run: str | None, follow: bool, coded: bool, from_hosts: bool, run_id: str, output: str) -> None:
     """Show the state of a run, the last known state of each host, and the next command.
 
+    PLAN means that plan's open run. If this machine has none, the hosts are asked. Nothing is changed or taken over.
     Exit codes with --exit-code: 0 complete or rolled back, 4 halted, 5 in progress, 7 done but not verified.
     """
-    selected_run = run_selection.select_run(run, "status")
-    code = _show_status(selected_run, was_named=bool(run), output=output, follow=follow)
+    with contextlib.closing(_watch(run, run_id, from_hosts=from_hosts)) as readings:
+        code = _show_status(readings, output=output, follow=follow)
     if coded:
         sys.exit(code)
 
 
-def _show_status(run: Run, *, was_named: bool, output: str, follow: bool) -> int:
+def _watch(name: str | None, run_id: str, *, from_hosts: bool) -> Generator[StatusReading, None, None]:
+    """Choose between this machine's journal and the hosts."""
+    if plan := run_selection.load_named_plan(name):
+        local_runs = [] if from_hosts or run_id else run_selection.list_runs_of_plan(plan)
+        if open_run := run_selection.pick_open_run(plan, local_runs, "status"):
+            return _watch_journal(open_run, was_named=True)
+        return _watch_hosts(plan, run_id)
+    if run_id:
+        raise click.UsageError("--run goes with a plan's file; for a run of this machine, type: runbook status RUN")
+    run = run_selection.select_run(name, "status")
+    if not from_hosts:
+        return _watch_journal(run, was_named=bool(name))
+    run_plan, _ = load_plan_and_inputs(run, replay_run(run), f"runbook status {run.id} --from-hosts")
+    return _watch_hosts(run_plan, run.id)
+
+
+def _watch_journal(run: Run, *, was_named: bool) -> Generator[StatusReading, None, None]:
+    while True:
+        yield read_local_status(run, was_named=was_named)
+        time.sleep(POLL_INTERVAL)
+
+
+def _watch_hosts(plan: Plan, run_id: str) -> Generator[StatusReading, None, None]:
+    from runbook.operate.adopt import status_from_hosts  # noqa: PLC0415 # SSH is slow to import
+
+    return status_from_hosts.watch(plan, run_id)
+
+
+def _show_status(readings: Iterator[StatusReading], *, output: str, follow: bool) -> int:
     """Print the status, and with ``follow`` each change until no engine works on the run. Return the exit code."""
     last_shown: object = None
     while True:
-        engine = run.find_engine_process()  # first: an engine that has ended by now has written its last line
-        history = replay_run(run)
-        engine = engine or run.find_engine_process()  # one may have started meanwhile
-        other_runs = [] if was_named else run_selection.list_other_open_runs(run)
-        plan = try_load_plan(run, history)
-        closed_count = 0 if was_named or other_runs else run_selection.count_if_all_closed()
-        document = status_view.document(
-            history.lines, history, engine=engine, others=other_runs, all_closed=closed_count, plan=plan
-        )
+        reading = next(readings)
+        document = reading.document
         current: object
         if follow and output == "json":
             # These change with the clock alone.
@@ -58,12 +86,11 @@ def _show_status(run: Run, *, was_named: bool, output: str, follow: bool) -> int
             if current != last_shown:
                 click.echo(as_json(document))
         else:
-            current = status_view.position(document, history)
-            if last_shown is None or engine is None:
-                show(document, "" if output == "json" else status_view.text(document, history), output)
+            current = status_view.position(document, reading.history)
+            if last_shown is None or not reading.is_in_progress:
+                show(document, "" if output == "json" else reading.format_text(), output)
             elif current != last_shown:
                 click.echo(f"{datetime.now(UTC):%H:%M:%S} UTC  {current}")
         last_shown = current
-        if not follow or engine is None or process.reader_left():
-            return status_view.exit_code(history, engine)
-        time.sleep(POLL_INTERVAL)
+        if not (follow and reading.is_in_progress) or process.reader_left():
+            return reading.exit_code

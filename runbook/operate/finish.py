@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable
 
+from runbook.base.errors import UsageError
 from runbook.guidance import own_steps, preconditions, unaccepted_loss
 from runbook.guidance.approved_plan import load_plan_and_inputs
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back
@@ -16,6 +17,7 @@ from runbook.operate.operation import ResponderChoices
 from runbook.operate.outcome import Finished, NothingToDo, Outcome
 from runbook.operate.session import Session, open_engine
 from runbook.operate.undelete import deleted_copies
+from runbook.operate.wrap_up.ended_elsewhere import close_if_ended_elsewhere
 from runbook.procedures.replay import replay
 from runbook.runs import directory as runs
 from runbook.runs.journal import Journal
@@ -38,7 +40,12 @@ def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress
         no_work = preconditions.why_nothing_to_finish(history)
         if no_work is not None:
             return NothingToDo(history, no_work)
-        preconditions.require_finishable(history, run.id, accept=accept)
+        try:
+            preconditions.require_finishable(history, run.id, accept=accept)
+        except UsageError as refusal:
+            if refusal.reference == "other-version" or not close_if_ended_elsewhere(run, journal, history):
+                raise
+            return NothingToDo(replay(journal.lines), preconditions.NoWork.ENDED_ELSEWHERE)
         plan, _ = load_plan_and_inputs(run, history, command)
 
     # The warnings are not part of the question, because --yes skips that.

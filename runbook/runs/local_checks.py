@@ -66,18 +66,18 @@ def digest_still_unapproved(new_plan: Plan, history: RunHistory) -> str:
     """
     if not history.unapproved_digest or vouches_for(new_plan, history.unapproved_digest):
         return ""
-    if steps_on_this_machine(new_plan) or _is_kept_by_a_run(new_plan):
+    if steps_on_this_machine(new_plan) or is_kept_by_a_run(new_plan):
         return approval_digest(new_plan)
     return ""
 
 
 def vouches_for(file_plan: Plan, digest: str) -> bool:
     """Return True if the responder's own file has the commands with this digest."""
-    return approval_digest(file_plan) == digest and not _is_kept_by_a_run(file_plan)
+    return approval_digest(file_plan) == digest and not is_kept_by_a_run(file_plan)
 
 
-def _is_kept_by_a_run(plan: Plan) -> bool:
-    """A file in a run's directory may have come from a host."""
+def is_kept_by_a_run(plan: Plan) -> bool:
+    """Return True for a file in a run's directory, which may have come from a host."""
     return plan.file.resolve().is_relative_to((state_path() / "runs").resolve())
 
 

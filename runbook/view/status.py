@@ -69,7 +69,6 @@ def document(
     the commands to type by hand after a restore.
     """
     known = host_facts.gather_facts(lines, history)
-    next_ = _next(history, engine)
     return {
         "run": history.run_id,
         "plan": history.header.get("plan", ""),
@@ -99,8 +98,7 @@ def document(
         "absent": sorted(history.absent),
         "accepted_manifests": [dict(accepted) for accepted in history.manifest_changes],
         "means": explanation.describe_meaning(history),
-        "next": [invocation.typed(step.command) for step in next_],
-        "next_notes": [step.note for step in next_],
+        **next_fields(_next(history, engine)),
         "by_hand": list(history.manual_instructions),
         **aftercare.document(history, plan),
         "closed": history.closed,
@@ -110,6 +108,14 @@ def document(
         "updated": lines[-1]["at"] if lines else "",
         "others": [dict(other) for other in others],
         "all_closed": all_closed,
+    }
+
+
+def next_fields(advice: Sequence[NextStep]) -> dict[str, list[str]]:
+    """Return the next commands for programs."""
+    return {
+        "next": [invocation.typed(step.command) for step in advice],
+        "next_notes": [step.note for step in advice],
     }
 
 
@@ -134,10 +140,13 @@ def exit_code(history: RunHistory, engine: EngineProcess | None) -> int:
     return 7 if history.status == RunStatus.UNVERIFIED else 4
 
 
-def text(document: Mapping[str, Any], history: RunHistory, *, who_runs: str | None = None) -> str:
+def text(
+    document: Mapping[str, Any], history: RunHistory, *, who_runs: str | None = None, advice: Sequence[NextStep] = ()
+) -> str:
     """Return the status for people. It begins with the state, and with whether anybody is running the run.
 
-    ``who_runs``: the sentence on that, for a journal that was read from the hosts.
+    ``who_runs``: the sentence on that, for a journal that was read from the hosts. ``advice`` then replaces the
+    commands of the run's owner.
     """
     is_local = who_runs is None
     state = _state(history, is_unattended=is_local and not document["engine"])
@@ -149,7 +158,7 @@ def text(document: Mapping[str, Any], history: RunHistory, *, who_runs: str | No
         head += f"\nReason: {printable(history.why)}"
 
     screen = Screen.current()
-    advice = _advice(document, history)
+    advice = advice or _advice(document, history)
     rows = _rows(document, history, is_local=is_local)
     for count in range(len(DISPENSABLE_ROWS) + 1):
         details = _format_details(document, _without(rows, DISPENSABLE_ROWS[:count]), screen)
@@ -223,7 +232,7 @@ def _may_be_outdated(document: Mapping[str, Any], history: RunHistory) -> list[s
     """Another machine may have adopted a run that has stopped, and only the hosts know that."""
     if document["engine"] or exit_code(history, None) != Halted.code:
         return []
-    return ["status asks no host: another machine may have taken the run over"]
+    return ["no host was asked; --from-hosts shows whether a colleague took over"]
 
 
 def _none_open(all_closed: int) -> list[str]:

@@ -5,29 +5,42 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from runbook.base.errors import closing
+from runbook.base.errors import NextStep, closing
+from runbook.base.layout import Screen
+from runbook.base.text import printable
 from runbook.guidance import explanation, run_commands
 from runbook.hosts.connecting import enter_lab
 from runbook.hosts.parallel import connect
 from runbook.model.login_options import LoginOptions
+from runbook.model.plan import Plan
 from runbook.model.step import Target
 from runbook.model.transport import Claim, RunHosts
 from runbook.operate.adopt import takeover
 from runbook.operate.adopt.host_copies import AdoptRequest
 from runbook.operate.adopt.takeover import Takeover
+from runbook.runs.local_checks import local_plan_files, step_directory
+from runbook.runs.run_history import RunHistory
 from runbook.view import status
 
 
 def adopt(hosts: Sequence[str], login: LoginOptions, workspace: str, run_id: str) -> tuple[dict[str, Any], str]:
     """Take over a run on this machine. Return the result as a document and as text."""
+    request = AdoptRequest(tuple(hosts), login.as_plan_values(), workspace, run_id)
+    return _report(takeover.take_over(request, login.to_ssh(), connect_to_hosts))
 
-    def connect_to_hosts(targets: Sequence[Target], claim: Claim) -> RunHosts:
-        enter_lab(targets[0].plan)
-        return connect(targets, claim)
 
-    adopted = takeover.take_over(
-        AdoptRequest(tuple(hosts), login.as_plan_values(), workspace, run_id), login.to_ssh(), connect_to_hosts
-    )
+def adopt_by_plan(plan: Plan, login: LoginOptions, run_id: str) -> tuple[dict[str, Any], str]:
+    """The same for the open run of the responder's own plan."""
+    return _report(takeover.take_over_by_plan(plan, login.as_plan_values(), run_id, connect_to_hosts))
+
+
+def connect_to_hosts(targets: Sequence[Target], claim: Claim) -> RunHosts:
+    """Connect to these hosts of one plan."""
+    enter_lab(targets[0].plan)
+    return connect(targets, claim)
+
+
+def _report(adopted: Takeover) -> tuple[dict[str, Any], str]:
     takeover.require_any_host_informed(adopted)
     document = status.document(adopted.run.read_lines(), adopted.history)
     document |= {"from": adopted.choice.source, "differs": list(adopted.choice.differences)}
@@ -42,17 +55,47 @@ def adopt(hosts: Sequence[str], login: LoginOptions, workspace: str, run_id: str
     lines += [f"not confirmed: {text}" for text in adopted.choice.unconfirmed]
     lines += [f"copies differ: {text}" for text in adopted.choice.differences]
     lines += _describe_withheld_commands(adopted)
+    lines += _describe_step_directory(adopted)
     lines += [f"not informed of the takeover: {name} ({reason})" for name, reason in adopted.uninformed_reasons.items()]
     lines += takeover.describe_lockout(adopted)
-    lines += closing(
-        "", explanation.describe_meaning(adopted.history), run_commands.advice_for_run(adopted.history, adopted.run.id)
-    )
-    return document, "\n".join(lines)
+    if pause := adopted.history.pause:
+        lines += Screen.current().wrapped(printable(f"paused at `{pause.name}`: {pause.message}"))
+    elif adopted.history.why:
+        lines += Screen.current().wrapped(printable(f"{adopted.history.display_status}: {adopted.history.why}"))
+    advice = _advise_each_direction(adopted.history)
+    lines += closing("", explanation.describe_meaning(adopted.history), advice)
+    return document | status.next_fields(advice), "\n".join(lines)
+
+
+def _advise_each_direction(history: RunHistory) -> list[NextStep]:
+    """Return the likeliest command of each verb, but one that lets the local commands run. `status` has the others."""
+    steps_by_verb: dict[str, NextStep] = {}
+    for step in run_commands.advice_for_run(history, history.run_id):
+        verb = step.verb or step.command
+        if verb not in steps_by_verb or (_approves_local(step) and not _approves_local(steps_by_verb[verb])):
+            steps_by_verb[verb] = step
+    return list(steps_by_verb.values())
+
+
+def _approves_local(step: NextStep) -> bool:
+    return "--approve-local" in step.command.split()
+
+
+def _describe_step_directory(adopted: Takeover) -> list[str]:
+    if not adopted.local_steps:
+        return []
+    directory = step_directory(adopted.history)
+    if directory.is_absolute():
+        return [f"local steps start in {directory}"]
+    return [
+        "local steps start where you type the next command: change to the plan's directory first",
+        "if you have the plan's file, `runbook adopt PLAN` needs neither that nor --approve-local",
+    ]
 
 
 def _describe_withheld_commands(adopted: Takeover) -> list[str]:
     """List the withheld local commands in full: the responder must read them before they run."""
-    if not (adopted.withheld_checks or adopted.local_steps):
+    if not adopted.history.unapproved_digest:
         return []
     lines = [f"  {check.name}: {check.run}" for check in adopted.withheld_checks]
     for step in adopted.local_steps:
@@ -60,7 +103,8 @@ def _describe_withheld_commands(adopted: Takeover) -> list[str]:
         if step.undo:
             lines.append(f"  undo of {step.name}: {step.undo}")
     noun = "commands" if adopted.local_steps else "checks"
+    origin = "differ from those in your file" if local_plan_files(adopted.history) else "came from a host"
     return [
-        f"not approved: these {noun} of the plan would run on this machine, but came from a host; read them first:",
+        f"not approved: these {noun} of the plan would run on this machine, but {origin}; read them first:",
         *lines,
     ]

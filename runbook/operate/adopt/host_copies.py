@@ -223,14 +223,31 @@ def build_copy(
     )
 
 
+def run_dirs_by_host(known_runs: Mapping[str, KnownRuns | HostFailure], run_id: str) -> dict[str, str]:
+    """Return the run's directory on each host that has one."""
+    dirs_by_host = {host: answer.run_dirs for host, answer in known_runs.items() if isinstance(answer, KnownRuns)}
+    return {
+        host: run_dir for host, dirs in dirs_by_host.items() for run_dir in dirs if run_dir.rsplit("/", 1)[-1] == run_id
+    }
+
+
+def started_commands(copies: Mapping[str, HostCopy | str]) -> dict[str, tuple[str, ...]]:
+    """Return the keys of the commands that each host has started."""
+    return {name: copy.command_keys for name, copy in copies.items() if isinstance(copy, HostCopy)}
+
+
+def require_any_answer(answers: Mapping[str, KnownRuns | HostFailure], request: AdoptRequest) -> None:
+    """Raise Halted if no host could be asked."""
+    troubles = {host: answer for host, answer in answers.items() if isinstance(answer, HostFailure)}
+    if len(troubles) == len(answers):
+        raise _no_host_answers_error(troubles, request)
+
+
 def select_run(answers: Mapping[str, KnownRuns | HostFailure], request: AdoptRequest) -> str:
     """Return the run to take over. Raises UsageError if no single run fits, Halted if no host could be asked."""
     requested_id = request.run_id
     known_runs = [answer for answer in answers.values() if isinstance(answer, KnownRuns)]
-    if not known_runs:
-        raise _no_host_answers_error(
-            {host: trouble for host, trouble in answers.items() if isinstance(trouble, HostFailure)}, request
-        )
+    require_any_answer(answers, request)
     locked_ids = sorted({answer.locked_run_id for answer in known_runs if answer.locked_run_id})
     existing_ids = sorted({run_dir.rsplit("/", 1)[-1] for answer in known_runs for run_dir in answer.run_dirs})
     if requested_id:

@@ -1,29 +1,28 @@
-"""``runbook adopt``: from the hosts on the command line to a run's directory on this machine."""
+"""``runbook adopt``: from a plan, or the hosts on the command line, to a run's directory on this machine."""
 
 from __future__ import annotations
 
 import contextlib
-import hashlib
 import secrets
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from runbook import __version__
-from runbook.base.errors import Halted, NextStep
+from runbook.base.errors import Halted, NextStep, command
 from runbook.base.files import contents, replace_file
 from runbook.hosts.host_argument import parse_targets
 from runbook.model.command_lines import adopt_command
 from runbook.model.events import Event
+from runbook.model.login_options import as_options
 from runbook.model.own_step import OwnStep
 from runbook.model.plan import OwnCheck, Plan, Ssh
 from runbook.model.run_status import RunStatus, Trigger
 from runbook.model.states import StepState, describe_command_failure
 from runbook.model.step import Phase, Result, RunInputs, Step, Target
 from runbook.model.transport import ANY_OWNER, NO_DIRECTORY, READ_ONLY_CLAIM, SUPERSEDED, Claim, RunHosts
-from runbook.model.trouble import HostFailure
-from runbook.operate.adopt import host_copies, journal_choice, local_node
-from runbook.operate.adopt.host_copies import PLAN_FILE, SETTINGS_FILE, AdoptRequest, HostCopy, KnownRuns
+from runbook.operate.adopt import file_logins, host_copies, journal_choice, local_node, plan_runs
+from runbook.operate.adopt.host_copies import PLAN_FILE, SETTINGS_FILE, AdoptRequest, HostCopy
 from runbook.operate.adopt.journal_choice import JournalChoice
 from runbook.planfile import load as planfile
 from runbook.planfile import writer
@@ -47,8 +46,8 @@ class Takeover:
     """Result of a takeover: the run, its state, the chosen journal, and the hosts that know the new epoch.
 
     ``uninformed_reasons``: the other hosts, with reasons. ``retry_command``: the command that informs them too.
-    ``withheld_checks``: the plan's local checks, which do not run here until the responder approves them; nor do its
-    ``local_steps``.
+    ``withheld_checks``: the plan's local checks, which do not run here until the responder approves them.
+    ``local_steps``: its steps for this machine, approved or not.
     """
 
     run: runs.Run
@@ -70,22 +69,42 @@ def take_over(request: AdoptRequest, ssh: Ssh, connect: Connect) -> Takeover:
     with contextlib.closing(connect(named_targets, READ_ONLY_CLAIM)) as hosts:
         known_runs = host_copies.list_runs(hosts, named_targets, (request.workspace,))
         run_id = host_copies.select_run(known_runs, request)
-        copies = host_copies.fetch_copies(hosts, _run_dirs_by_host(known_runs, run_id))
+        copies = host_copies.fetch_copies(hosts, host_copies.run_dirs_by_host(known_runs, run_id))
     run = runs.Run(runs.state_dir() / "runs" / run_id)
     local_copy = _read_local_copy(run)
     run_targets = _find_all_run_hosts(run, copies | local_copy, request)
     with contextlib.closing(connect(run_targets, READ_ONLY_CLAIM)) as hosts:
         copies = host_copies.fetch_copies(hosts, {target.name: target.run_dir for target in run_targets})
     choice = journal_choice.choose_journal(copies | local_copy, run_id, request)
-    plan, settings = _load_chosen_plan(run, choice, request)
-    run_targets = [
-        target
-        for target in _node_targets(run, plan)
-        if target.name not in choice.history.header.get(EXCLUDED_NODES_FIELD, ())
-    ]
-    commands = {
-        name: copy.command_keys for name, copy in copies.items() if isinstance(copy, HostCopy) and not copy.is_local
-    }
+    plan = _load_chosen_plan(run, choice, request)
+    return _claim_run(_DiscoveredRun(run, choice, plan), copies, connect)
+
+
+def take_over_by_plan(file_plan: Plan, ssh_settings: Mapping[str, str], run_id: str, connect: Connect) -> Takeover:
+    """Take over the open run of the responder's own plan, as :func:`take_over` does. ``ssh_settings`` override it."""
+    text = apply_ssh_settings(file_plan.text, ssh_settings)
+    file_plan, _ = planfile.read(text, file_plan.file, base=file_plan.directory)
+    with contextlib.closing(connect(plan_runs.node_targets(file_plan), READ_ONLY_CLAIM)) as hosts:
+        on_hosts = plan_runs.find_run(hosts, file_plan, "adopt", run_id)
+    run = runs.Run(runs.state_dir() / "runs" / on_hosts.id)
+    choice = on_hosts.choice
+    if local_copy := _read_local_copy(run):
+        choice = journal_choice.choose_journal(
+            {**on_hosts.copies, **local_copy}, run.id, plan_runs.request_for(file_plan)
+        )
+    text = file_logins.text_with_logins(plan_runs.parse_run_plan(choice, file_plan), file_plan, run.id)
+    plan, _ = planfile.read(text, file_plan.file, base=file_plan.directory)
+    takeover = _claim_run(_DiscoveredRun(run, choice, plan, file_plan), on_hosts.copies, connect)
+    retry_command = command(("runbook", "adopt", str(file_plan.file), "--run", run.id), as_options(ssh_settings))
+    return replace(takeover, retry_command=retry_command)
+
+
+def _claim_run(discovered: _DiscoveredRun, copies: Mapping[str, HostCopy | str], connect: Connect) -> Takeover:
+    """Add to the journal what only the hosts know, and make this machine the run's owner."""
+    run = discovered.run
+    choice = discovered.choice
+    run_targets = discovered.hosts
+    commands = host_copies.started_commands(copies)
     steps = procedure_of_run(choice.history.header).steps_of(choice.history.generation)
     unjournalled = host_records.gather_evidence(commands, choice.history, steps)
     extra_lines = [
@@ -93,9 +112,7 @@ def take_over(request: AdoptRequest, ssh: Ssh, connect: Connect) -> Takeover:
         *_reverification_lines(choice, steps),
     ]
     choice = replace(choice, differences=(*choice.differences, *unjournalled.messages()))
-    history, claim_results = _record_takeover(
-        _DiscoveredRun(run, choice, plan, settings, run_targets), extra_lines, commands, connect
-    )
+    history, claim_results = _record_takeover(replace(discovered, choice=choice), extra_lines, commands, connect)
     informed_hosts = tuple(name for name, result in claim_results.items() if result.ok)
     uninformed_reasons = {
         target.name: _describe_claim_failure(claim_results.get(target.name))
@@ -105,16 +122,16 @@ def take_over(request: AdoptRequest, ssh: Ssh, connect: Connect) -> Takeover:
     answering_target = next(
         (target for target in run_targets if isinstance(copies.get(target.name), HostCopy)), run_targets[0]
     )
-    withheld_checks = tuple(local_checks.checks_on_this_machine(plan)) if history.unapproved_digest else ()
+    withheld_checks = tuple(local_checks.checks_on_this_machine(discovered.plan)) if history.unapproved_digest else ()
     return Takeover(
         run,
         history,
         choice,
         informed_hosts,
         uninformed_reasons,
-        adopt_command(answering_target.host, run_id),
+        adopt_command(answering_target.host, run.id),
         withheld_checks,
-        local_checks.steps_on_this_machine(plan),
+        local_checks.steps_on_this_machine(discovered.plan),
     )
 
 
@@ -125,7 +142,7 @@ def _find_all_run_hosts(run: runs.Run, copies: Mapping[str, HostCopy | str], req
     copies name the same hosts in the same way. A plan forged by one host could name that host several times.
     """
     try:
-        plan, _ = _load_chosen_plan(run, journal_choice.choose_journal(copies, run.id, request), request)
+        plan = _load_chosen_plan(run, journal_choice.choose_journal(copies, run.id, request), request)
     except journal_choice.HostsContradict:
         plans = []
         for text in journal_choice.find_valid_plans(copies, run.id):
@@ -149,11 +166,9 @@ def _node_targets(run: runs.Run, plan: Plan) -> list[Target]:
     return [Target(plan, RunInputs(run=run.id, holder=runs.user_at_machine()), node) for node in plan.nodes]
 
 
-def _load_chosen_plan(run: runs.Run, choice: JournalChoice, request: AdoptRequest) -> tuple[Plan, bytes]:
-    """Return the plan to continue with, and the text of its settings (b"" if the approved plan is used)."""
-    text = choice.settings or choice.plan
-    plan = _parse_plan(run, text, Path(_plan_base_dir(choice)), request)
-    return plan, b"" if plan.text == choice.plan else plan.text
+def _load_chosen_plan(run: runs.Run, choice: JournalChoice, request: AdoptRequest) -> Plan:
+    """Return the plan to continue with."""
+    return _parse_plan(run, choice.settings or choice.plan, Path(_plan_base_dir(choice)), request)
 
 
 def _parse_plan(run: runs.Run, text: bytes, base_dir: Path, request: AdoptRequest) -> Plan:
@@ -236,13 +251,6 @@ def _describe_claim_failure(result: Result | None) -> str:
     return describe_command_failure(result)
 
 
-def _run_dirs_by_host(known_runs: Mapping[str, KnownRuns | HostFailure], run_id: str) -> dict[str, str]:
-    dirs_by_host = {host: answer.run_dirs for host, answer in known_runs.items() if isinstance(answer, KnownRuns)}
-    return {
-        host: run_dir for host, dirs in dirs_by_host.items() for run_dir in dirs if run_dir.rsplit("/", 1)[-1] == run_id
-    }
-
-
 def _read_local_copy(run: runs.Run) -> dict[str, HostCopy]:
     """Return this machine's own copy of the run, if any: its journal may be the best."""
     files = {}
@@ -278,13 +286,17 @@ def apply_ssh_settings(text: bytes, ssh_settings: Mapping[str, str]) -> bytes:
 
 @dataclass(frozen=True)
 class _DiscoveredRun:
-    """A run as its hosts have it. ``settings``: the plan's text if it is not the approved one, else b""."""
+    """A run as its hosts have it. ``plan``: the one to continue with. ``file_plan``: that of ``adopt PLAN``."""
 
     run: runs.Run
     choice: JournalChoice
     plan: Plan
-    settings: bytes
-    hosts: Sequence[Target]
+    file_plan: Plan | None = None
+
+    @property
+    def hosts(self) -> list[Target]:
+        excluded_nodes = self.choice.history.header.get(EXCLUDED_NODES_FIELD, ())
+        return [target for target in _node_targets(self.run, self.plan) if target.name not in excluded_nodes]
 
 
 def _record_takeover(
@@ -314,19 +326,14 @@ def _record_takeover(
             "installed": program_source.origin(),
             "owner": owner,
         }
+        if discovered.file_plan:
+            fields["plan_file"] = str(discovered.file_plan.file.absolute())
         journal.append(Event.ADOPTED, fields)
         for line in lines:
             journal.append(line.event, line.fields, step=line.step)
         for line in host_records.missing_command_lines(commands, replay_run(run)):
             journal.append(line.event, line.fields, step=line.step, host=line.host)
-        if discovered.settings or choice.history.settings_base:
-            text = discovered.settings or choice.plan
-            replace_file(run.settings_path, text)
-            sha256 = hashlib.sha256(text).hexdigest()
-            journal.append(
-                Event.SETTINGS,
-                {"file": "adopt", "base": _plan_base_dir(choice), "sha256": sha256, "withheld": withheld_digest},
-            )
+        _record_settings(journal, discovered, withheld_digest)
         claim = Claim(journal.epoch, owner, (ANY_OWNER,), journal.public_key)
         host_names = [target.name for target in discovered.hosts]
         with contextlib.closing(connect(discovered.hosts, claim)) as hosts:
@@ -343,6 +350,22 @@ def _record_takeover(
             next=(adopt_command(discovered.hosts[0].host, run.id),),
         )
     return history, claim_results
+
+
+def _record_settings(journal: Journal, discovered: _DiscoveredRun, withheld_digest: str) -> None:
+    """Keep the plan to continue with. Its local commands and webhooks are trusted if the responder's file has them."""
+    plan = discovered.plan
+    file_plan = discovered.file_plan
+    if not (file_plan or plan.text != discovered.choice.plan or discovered.choice.history.settings_base):
+        return
+    origin = local_checks.FROM_HOSTS
+    if file_plan and file_plan.notify == plan.notify and not local_checks.is_kept_by_a_run(file_plan):
+        origin = str(file_plan.file.absolute())
+    replace_file(discovered.run.settings_path, plan.text)
+    fields = {"file": origin, "base": str(plan.directory), "sha256": plan.text_sha256, "withheld": withheld_digest}
+    journal.append(Event.SETTINGS, fields)
+    if withheld_digest and file_plan and local_checks.vouches_for(file_plan, withheld_digest):
+        local_checks.record_approval(journal, withheld_digest)
 
 
 def _unconfirmed_final_state(choice: JournalChoice) -> str:

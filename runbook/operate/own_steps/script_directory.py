@@ -7,7 +7,7 @@ from pathlib import Path
 
 from runbook.base import terminal
 from runbook.base.text import listed, printable
-from runbook.checks.local_scripts import scripts_in
+from runbook.checks.shell_text import scripts_in
 from runbook.model.plan import Plan
 from runbook.runs.local_checks import step_directory, steps_on_this_machine
 from runbook.runs.run_history import RunHistory

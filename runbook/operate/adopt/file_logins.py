@@ -1,0 +1,54 @@
+"""``adopt PLAN``: the run keeps its own plan, but reaches its hosts as the responder's file says."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from runbook.base.errors import NextStep, UsageError
+from runbook.base.text import listed
+from runbook.model.command_lines import adopt_command
+from runbook.model.plan import Plan
+from runbook.planfile import writer
+from runbook.planfile.destinations import parse_for_editing
+from runbook.planfile.yaml_tree import text_at
+
+
+def text_with_logins(run_plan: Plan, file_plan: Plan, run_id: str) -> bytes:
+    """Return the text of the run's plan with the file's addresses and logins. Raises UsageError if it lacks a host."""
+    if (run_plan.nodes, run_plan.workers) == (file_plan.nodes, file_plan.workers):
+        return run_plan.text
+    run_data = parse_for_editing(run_plan.text)
+    file_spec = parse_for_editing(file_plan.text)["spec"]
+    run_entries = _index_hosts(run_data["spec"])
+    file_entries = _index_hosts(file_spec)
+    if missing_hosts := sorted(run_entries.keys() - file_entries.keys()):
+        raise UsageError(
+            f"{file_plan.file} lacks these hosts of {run_id}: {listed(missing_hosts)}",
+            reference="plan-pinned",
+            true="nothing was changed",
+            means="the run began with another version of the plan; check that version out, or name a host",
+            next=(NextStep(adopt_command(file_plan.nodes[0], run_id), "uses the hosts' copy of the plan"),),
+        )
+    _copy_login(file_spec, run_data["spec"])
+    for label, entry in run_entries.items():
+        entry["host"] = file_entries[label]["host"]
+        _copy_login(file_entries[label], entry)
+    return writer.format_document(run_data).encode()
+
+
+def _index_hosts(spec: dict[str, Any]) -> dict[str, dict[str, Any]]:
+    """Return the hosts' entries, by role and name. A worker in the short form becomes a mapping, in ``spec`` too."""
+    workers = spec.get("workers", [])
+    workers[:] = [worker if isinstance(worker, dict) else {"host": worker} for worker in workers]
+    api_hosts = spec.get("controlPlane", {}).get("hosts", [])
+    return {
+        **{f"node {text_at(entry, 'name')}": entry for entry in spec["nodes"]},
+        **{f"control plane {text_at(entry, 'name')}": entry for entry in api_hosts},
+        **{f"worker {text_at(entry, 'host')}": entry for entry in workers},
+    }
+
+
+def _copy_login(source: dict[str, Any], destination: dict[str, Any]) -> None:
+    destination.pop("ssh", None)
+    if "ssh" in source:
+        destination["ssh"] = source["ssh"]

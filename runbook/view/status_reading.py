@@ -1,0 +1,49 @@
+"""One look at a run, for `status`: from this machine's journal, or from the hosts."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from runbook.base.errors import NextStep
+from runbook.guidance import run_selection
+from runbook.guidance.approved_plan import try_load_plan
+from runbook.procedures.replay import replay_run
+from runbook.runs.directory import EngineProcess, Run
+from runbook.runs.run_history import RunHistory
+from runbook.view import status
+
+
+@dataclass(frozen=True)
+class StatusReading:
+    """``who_runs`` and ``advice`` replace what the journal alone would say, if the hosts were asked."""
+
+    document: dict[str, Any]
+    history: RunHistory
+    is_in_progress: bool
+    who_runs: str | None = None
+    advice: Sequence[NextStep] = ()
+
+    @property
+    def exit_code(self) -> int:
+        """The code for ``--exit-code``."""
+        return status.exit_code(self.history, EngineProcess() if self.is_in_progress else None)
+
+    def format_text(self) -> str:
+        """Return the status for people."""
+        return status.text(self.document, self.history, who_runs=self.who_runs, advice=self.advice)
+
+
+def read_local_status(run: Run, *, was_named: bool = True) -> StatusReading:
+    """Read the run's journal. Unless the responder has named the run, the status mentions the others."""
+    engine = run.find_engine_process()  # first: an engine that has ended by now has written its last line
+    history = replay_run(run)
+    engine = engine or run.find_engine_process()  # one may have started meanwhile
+    other_runs = [] if was_named else run_selection.list_other_open_runs(run)
+    plan = try_load_plan(run, history)
+    closed_count = 0 if was_named or other_runs else run_selection.count_if_all_closed()
+    document = status.document(
+        history.lines, history, engine=engine, others=other_runs, all_closed=closed_count, plan=plan
+    )
+    return StatusReading(document, history, is_in_progress=engine is not None)

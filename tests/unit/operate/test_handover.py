@@ -1,0 +1,199 @@
+"""A plan's file as the handle of its run, on the fake hosts: on the first machine, and in a colleague's checkout."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from runbook.base import terminal
+from runbook.guidance.approved_plan import try_load_plan
+from runbook.model.finding import Finding, Severity
+from runbook.procedures.replay import replay_run
+from runbook.runs.directory import all_runs
+from tests.fake.takeover import reachable_by_address
+from tests.unit.operate.test_own_steps import POINTS, SNAPSHOT, Team, pause, step
+
+pytestmark = pytest.mark.slow
+FILE = "prod/plan.yaml"
+
+
+class Colleagues(Team):
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        reachable_by_address(self.world)
+        self.patch.setattr("runbook.operate.adopt.command.connect", self.connect_to)
+        self.warnings: list[str] = []
+        self.patch.setattr(terminal, "WARNERS", [self.warnings.append])
+
+    def check_out(self, old: str = "", new: str = "") -> Path:
+        """Change to a checkout with the plan, edited like this, and return the plan's directory."""
+        directory = self.home / "checkout" / "prod"
+        directory.mkdir(parents=True, exist_ok=True)
+        (directory / "plan.yaml").write_text(self.plan_path.read_text().replace(old, new))
+        for name in ("key", "known"):
+            (directory / name).touch()
+        self.patch.chdir(directory.parent)
+        return directory
+
+    def use_machine(self, name: str) -> None:
+        self.patch.setenv("RUNBOOK_STATE_DIR", str(self.home / name))
+
+    def document(self, *words: str, code: int = 0) -> dict[str, Any]:
+        return json.loads(self.type(*words, "--output", "json", code=code).out)
+
+
+@pytest.fixture
+def team(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Colleagues:
+    team = Colleagues(tmp_path, monkeypatch)
+    team.write(step("a"), pause("before-outage"), step("b", run="touch here"))
+    return team
+
+
+@pytest.mark.parametrize("source", ["  snapshot: {from: other.db}\n", ""])
+def test_a_colleague_sees_takes_over_and_ends_a_run_with_another_snapshot(team: Colleagues, source: str) -> None:
+    team.plan_path.write_text(team.plan_path.read_text().replace('  snapshot: {from: "file:///s.db"}\n', source))
+    run = team.restore("--snapshot", "file:///s.db", code=4)
+    directory = team.check_out()
+    team.use_machine("colleague")
+    seen = team.document("status", FILE, "--exit-code", code=4)
+    assert (seen["run"], seen["paused"]["message"], seen["next"]) == (
+        run.id,
+        "Ask the {team}.",
+        [f"runbook adopt {FILE}"],
+    )
+    assert team.ends("resume", FILE, code=2) == "no-run-known"
+    assert not (team.home / "colleague").exists()
+
+    adopted = team.type("adopt", FILE)
+    assert "Ask the {team}." in adopted.out
+    assert "--approve-local" not in adopted.out
+    team.type("resume", FILE)
+    assert (list(team.home.rglob("here")), team.data, team.warnings) == ([directory / "here"], {SNAPSHOT}, [])
+    team.type("finish", FILE, "--yes")
+    assert team.document("report", FILE)["run"] == run.id
+    assert team.ends("status", FILE, code=2) == "no-run-known"
+
+
+def test_the_first_machine_learns_of_the_takeover_and_of_the_end(team: Colleagues) -> None:
+    run = team.restore(code=4)
+    team.check_out()
+    assert team.document("status", FILE, "--from-hosts")["next"][0] == f"runbook resume {run.id}"
+    team.use_machine("colleague")
+    team.type("adopt", FILE)
+    team.use_machine("state")
+    assert team.document("status", "--from-hosts")["next"][0].startswith("runbook adopt --host")
+    assert team.ends("finish", FILE, "--yes", code=2) == "run-not-finished"
+    team.use_machine("colleague")
+    team.type("rollback", FILE)
+    assert team.ran == ["a", "undo a"]
+
+    team.use_machine("state")
+    team.silent = {"m3"}
+    assert team.ends("finish", FILE, "--yes", code=2) == "run-not-finished"
+    team.silent = set()
+    advice = team.document("status", FILE, "--from-hosts", code=2)["next"][0]
+    team.type(*shlex.split(advice)[1:], "--yes")
+    assert replay_run(run).ended_elsewhere
+
+
+def test_refused_runs_do_not_count_and_several_are_listed(team: Colleagues) -> None:
+    team.write()
+    first = team.restore()
+    team.findings["preflight"] = [Finding("DiskSpace", "m1", Severity.BLOCKS, "full")]
+    team.restore(code=3)
+    team.findings["preflight"] = []
+    team.check_out()
+    assert team.document("status", FILE)["run"] == first.id
+    second = team.restore("--pause-at", "before-outage", code=4)
+    for machine, verbs in (("state", "status resume rollback report finish serve"), ("colleague", "adopt status")):
+        team.use_machine(machine)
+        for verb in verbs.split():
+            refused = team.type(verb, FILE, code=2)
+            assert all(text in refused.err for text in (first.id, second.id, "run-ambiguous"))
+    (advice,) = team.document("status", FILE, "--run", second.id)["next"]
+    assert team.document(*shlex.split(advice)[1:])["run"] == second.id
+
+
+@pytest.mark.parametrize(("old", "new"), [("https://10.0.1.", "https://10.0.2."), ("ssh: {", "ssh: {jump: staging, ")])
+def test_another_cluster_with_the_same_name_has_other_runs(team: Colleagues, old: str, new: str) -> None:
+    team.stops()
+    team.check_out(old, new)
+    assert team.ends("rollback", FILE, code=2) == "no-run-known"
+
+
+def test_the_file_gives_the_logins_but_approves_no_other_commands(team: Colleagues) -> None:
+    team.stops()
+    team.write(step("a"), pause("before-outage"), step("b", run="true"))
+    directory = team.check_out("host: 10.0.1.11", "host: ops@10.0.1.11")
+    team.use_machine("colleague")
+    digest = team.document("adopt", FILE)["local_checks_digest"]
+    (run,) = all_runs()
+    plan = try_load_plan(run, replay_run(run))
+    assert plan
+    assert (plan.nodes[1].ssh.user, plan.nodes[1].ssh.identity_file) == ("ops", directory / "key")
+    assert team.ends("resume", FILE, code=4) == "local-not-approved"
+    assert "spec.steps" in team.warnings[0]
+    team.type("resume", FILE, "--approve-local", digest)
+    assert (directory / "here").exists()
+
+
+def test_a_host_that_the_file_lacks_is_never_contacted(team: Colleagues) -> None:
+    team.stops()
+    team.check_out("    - {name: m3", "    # {name: m3")
+    team.use_machine("colleague")
+    assert team.ends("adopt", FILE, code=2) == "plan-pinned"
+    assert all_runs() == []
+
+
+def test_status_never_advises_a_takeover_for_hosts_that_are_silent(team: Colleagues) -> None:
+    team.check_out()
+    for host in team.world.hosts.values():
+        host.reachable = False
+    assert team.document("status", FILE, code=4)["next"] == [f"runbook status {FILE} --output json"]
+
+
+def test_after_adopt_by_host_the_same_plan_approves_and_sets_the_directory(team: Colleagues) -> None:
+    run = team.restore(code=4)
+    adopted = team.adopt()
+    approval = f"{run.id} --approve-local {adopted['local_checks_digest']}"
+    assert adopted["next"] == [f"runbook resume {approval}", f"runbook rollback {approval}"]
+    directory = team.check_out()
+    team.type("resume", "--plan", FILE)
+    assert list(team.home.rglob("here")) == [directory / "here"]
+
+
+def test_an_approval_warns_of_scripts_that_are_not_here(team: Colleagues) -> None:
+    team.write(step("a", undo="./argo.sh continue"), pause("before-outage"))
+    team.stops()
+    team.type("rollback", "--approve-local", team.adopt()["local_checks_digest"], code=7)
+    assert "./argo.sh" in team.warnings[0]
+
+
+def test_a_copy_of_the_plan_without_its_scripts_leaves_the_steps_where_they_are(team: Colleagues) -> None:
+    (team.home / "argo.sh").write_text("touch here")
+    team.write(pause("before-outage"), step("b", run="sh argo.sh"))
+    team.stops()
+    team.check_out()
+    team.type("resume", "--plan", FILE)
+    assert list(team.home.rglob("here")) == [team.home / "here"]
+
+
+def test_resume_adds_pauses_that_lie_ahead(team: Colleagues) -> None:
+    team.write(pause(POINTS[0]), *(step(point, point) for point in POINTS))
+    team.stops()
+    assert team.ends("resume", "--pause-at", POINTS[0], code=2) == "step-option"
+    assert team.ends("resume", "--pause-at", POINTS[2], "--pause-at", POINTS[1], code=4) == "paused"
+    assert team.ran == [POINTS[0]]
+    assert team.ends("resume", "--pause-at", POINTS[1], code=2) == "step-option"
+    team.check_out()
+    team.use_machine("colleague")
+    team.type("adopt", FILE)
+    assert team.ends("resume", code=4) == "paused"
+    assert team.ran == list(POINTS[:2])
+    team.type("resume")
+    assert (team.ran, team.status["other_steps"]) == (list(POINTS), False)
+    team.type("report")
