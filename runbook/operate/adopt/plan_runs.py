@@ -140,7 +140,7 @@ def _no_run_error(plan: Plan, run_id: str, known_runs: Mapping[str, KnownRuns]) 
     subject = f"{run_id} is not" if run_id else f"no run of {plan.file} is"
     return NoRunOnHosts(
         f"{subject} open on {listed(list(known_runs))}",
-        reference="run-unknown" if run_id else "no-run-known",
+        reference="no-run-known",
         true="nothing was changed",
         means="\n".join(remarks),
         next=(NextStep("runbook runs", "lists the runs on this machine, also the closed ones"),),
