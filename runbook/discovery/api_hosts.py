@@ -22,7 +22,11 @@ def among(seen: Sequence[HostFacts]) -> list[HostFacts]:
     """Return the hosts whose API server uses an external etcd.
 
     An API server may list other control planes. That is no external etcd, even if its own host has lost its etcd.yaml.
+    If all members have hosts of their own, one that names its own host reaches them through a load balancer there.
     """
+    members = [s for s in seen if s.setup.member]
+    if members and all(s.setup.etcd_only for s in members):
+        return [s for s in seen if s.setup.etcd_servers]
     ours = {name for s in seen if s.setup.api and not s.setup.unit for name in s.called}
     return [s for s in seen if s.api_only and not ours & {host_of(url) for url in s.foreign}]
 
@@ -143,12 +147,23 @@ def add(
     return rest
 
 
+def balancers(seen: Sequence[HostFacts]) -> set[str]:
+    """Return the hosts in ``--etcd-servers`` that seem to be load balancers: that list has none of the members."""
+    members = members_of([s for s in seen if s.setup.member], Source())
+    member_hosts = {host_of(url) for member in members for url in (*member.peer_urls, *member.client_urls)}
+    member_hosts |= {name for s in seen if s.setup.member for name in s.called}
+    server_lists = [set(map(host_of, s.foreign)) for s in seen if s.foreign == s.setup.etcd_servers]
+    return {host for hosts in server_lists if member_hosts and not hosts & member_hosts for host in hosts}
+
+
 def name_other_members(draft: Draft, seen: Sequence[HostFacts]) -> None:
     """Warn of etcd servers that only an API server names."""
     named = {host_of(url) for node in draft.nodes for url in node.client_urls} | set(draft.missing)
     named |= {name for s in seen for name in s.called}
     for host in dict.fromkeys(host_of(url) for s in among(seen) for url in s.foreign):
-        if host not in named:
+        if host in balancers(seen) - named:
+            draft.note("nodes", f"--etcd-servers names {host}: check that this is a load balancer for these members")
+        elif host not in named:
             draft.missing.append(host)
             add = f"run init again with --host {host} too, unless it is gone for good"
             draft.warn("nodes", f"--etcd-servers names {host}, which is not given with --host: {add}")

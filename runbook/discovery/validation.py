@@ -337,7 +337,7 @@ def _lists(made: Draft, seen: Sequence[HostFacts]) -> None:
             else:
                 made.warn(
                     f"node {s.setup.name}",
-                    f"{text}; `runbook run` accepts only etcd servers of this cluster",
+                    f"{text}; `runbook run` accepts only this cluster's members, or their load balancer",
                     s.setup.name,
                 )
         if (

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from runbook.base.errors import UsageError
 from runbook.base.text import columns, listed, printable
 from runbook.discovery import worker_logins
+from runbook.discovery.api_hosts import balancers
 from runbook.discovery.init import Request, ask_hosts
 from runbook.hosts import this_machine
 from runbook.hosts.host_argument import login_addresses, with_ssh_config
@@ -52,7 +53,8 @@ def leads(seen: Sequence[HostFacts], snapshot: Source) -> Iterator[Lead]:
         yield from (
             Lead(n, _hosts(*urls), f"etcd's settings on {s.name}", True) for n, urls in s.setup.initial_cluster.items()
         )
-        yield from (Lead("", _hosts(url), f"--etcd-servers on {s.name}", True) for url in s.foreign)
+        servers = [url for url in s.foreign if host_of(url) not in balancers(seen)]
+        yield from (Lead("", _hosts(url), f"--etcd-servers on {s.name}", True) for url in servers)
     for s in seen:
         for node in (node for node in s.registered.nodes if node.control_plane):
             yield Lead(node.name, (node.internal, *node.addresses), f"the Nodes on {s.name}")

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import json
+import time
 from dataclasses import replace
 
 import pytest
 
+from runbook.model.services import COMPONENTS
 from tests.faults.kit import begins
 from tests.real import external_etcd, members, repairs, workloads
 from tests.real.api import namespace, unique
@@ -82,3 +84,29 @@ def test_replaced_external_member(desk: RealDesk) -> None:
 @pytest.mark.external_etcd
 def test_external_taken_over(desk: RealDesk) -> None:
     taken_over(desk)
+
+
+def test_renamed_manifests(desk: RealDesk) -> None:
+    """A restore and its rollback, on hosts whose manifests have an installer's names."""
+
+    def rename(old: str, new: str) -> None:
+        for host in desk.lab.nodes:
+            moves = f"cd /etc/kubernetes/manifests; for name in {' '.join(COMPONENTS)}; do mv {old} {new}; done"
+            sh(desk.lab, host, moves)
+            time.sleep(60)  # a pod's UID depends on its file, so the kubelet replaces all four
+            desk.lab.wait_healthy(300)
+
+    def names() -> list[str]:
+        return [sh(desk.lab, host, "ls -A /etc/kubernetes/manifests") for host in desk.lab.nodes]
+
+    rename("$name.yaml", "$name-$(uname -n).manifest")
+    before = names()
+    desk.snapshot_between_writers()
+    desk.runbook("init", *desk.hosts(), "--snapshot", desk.snapshot, "-o", desk.plan, "--force")
+    for words, era in ((("run", desk.plan, "--yes"), "kept"), (("rollback", "--discard-writes"), "lost")):
+        with desk.outage(words[0]):
+            desk.runbook(*words)
+        desk.judge(words[0])
+        assert (desk.era(), names()) == (era, before)
+    desk.runbook("finish", "--yes")
+    rename("$name-$(uname -n).manifest", "$name.yaml")

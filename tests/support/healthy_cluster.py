@@ -54,6 +54,7 @@ from runbook.cluster import (
     certificate_files,
     data_location,
     identity,
+    member_behind,
     member_database,
     outside_members,
     tools,
@@ -411,6 +412,8 @@ def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
         return certificates_text(target.node)
     if text == distribution.LOOK:
         return "pod etcd\npod kube-apiserver\n"
+    if text == member_behind.ASK:
+        return ""  # as on a host without curl
     if text == REACH:
         everyone = [urlsplit(o.peer_urls[0]) for o in target.plan.nodes]
         return "".join(f"0 {url.hostname} {url.port} \n" for url in everyone)

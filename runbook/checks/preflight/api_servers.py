@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain
 
 from runbook.base.text import listed
 from runbook.checks.facts.cluster import STATUS
@@ -16,14 +17,15 @@ from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.node_names import api_places, is_at
 from runbook.checks.preflight.snapshot_content import Unread
 from runbook.checks.surveyed import Surveyed
-from runbook.cluster import api_leases
-from runbook.cluster.host_config import ApiServerConfig, MemberConfig
+from runbook.cluster import api_leases, member_behind
+from runbook.cluster.host_config import ApiServerConfig, HostConfig, MemberConfig
+from runbook.cluster.outside_members import addresses_of
 from runbook.cluster.ports import CONNECT_TIMEOUT, REACH, tried_ports
 from runbook.etcd_files.format.content import Content
 from runbook.hosts.commands import is_api_host, is_member, is_node, read_only_command, read_only_script, ssh_command
 from runbook.model.check import Answers, hosts_that_answered
 from runbook.model.finding import Finding
-from runbook.model.network_address import Address, host_and_port, normalize_host, parse_ip_address
+from runbook.model.network_address import Address, host_and_port, host_of, normalize_host, parse_ip_address
 from runbook.model.plan import ApiServer, Node, Plan
 from runbook.model.services import API_SERVER
 from runbook.model.step import Command, Result, RunInputs, Target
@@ -31,6 +33,7 @@ from runbook.survey.virtual_ips import RESOLVE
 
 CLIENT_PORT = 2379
 LOCAL = ("127.0.0.1", "localhost", "::1")
+NOT_FOR_CLIENTS = ("listen-peer-urls", "listen-metrics-urls")
 
 ADD = "add its host to spec.controlPlane.hosts"
 STOP = "move its kube-apiserver.yaml out of the manifests directory until this rollback has ended"
@@ -46,13 +49,27 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
     def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
         """Resolve the names in ``--etcd-servers``: the plan may know these members by address.
 
-        Unless etcd is stacked, also try their ports: such an API server lists all members.
+        Unless etcd is stacked, also try their ports: such an API server lists all members. Another address may be a
+        load balancer's, so ask which member answers there, and ask each planned member who it is.
         """
-        api = CONFIG.of(answers)[target.node].api
-        at = [host_and_port(url, CLIENT_PORT) for url in api.urls("etcd-servers")] if api and api.readable else []
-        names = dict.fromkeys(a[0] for a in at if a and a[0] not in LOCAL and not parse_ip_address(a[0]))
-        knocks = [] if _stacked(target.plan, target.node) else [word for a in at if a for word in (a[0], str(a[1]))]
-        return [*([read_only_script(RESOLVE, *names)] if names else []), *([_knock(*knocks)] if knocks else [])]
+        plan, node, configs = target.plan, target.node, CONFIG.of(answers)
+        api, unplanned = configs[node].api, _unplanned_urls(plan, node, configs[node])
+        urls = api.urls("etcd-servers") if api and api.readable else ()
+        addresses = [address for url in urls if (address := host_and_port(url, CLIENT_PORT))]
+        commands = []
+        if names := dict.fromkeys(host for host, _ in addresses if host not in LOCAL and not parse_ip_address(host)):
+            commands.append(read_only_script(RESOLVE, *names))
+        if api and unplanned:
+            tls_files = map(api.file, ("etcd-cafile", "etcd-certfile", "etcd-keyfile"))
+            commands.append(member_behind.question(unplanned, *tls_files))
+        if node.is_member and any(_unplanned_urls(plan, other, config) for other, config in configs.items()):
+            paths = node.paths
+            commands.append(
+                member_behind.question(node.client_urls[:1], paths.etcd_ca, paths.etcd_cert, paths.etcd_key)
+            )
+        if addresses and (unplanned or not _stacked(plan, node)):
+            commands.append(_knock(*(str(word) for address in addresses for word in address)))
+        return commands
 
     def possible_follow_ups(self, target: Target) -> Sequence[Command]:
         """Return the same commands for names that only the manifest has."""
@@ -60,18 +77,18 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
             return ()
         return [
             read_only_script(RESOLVE, "$NAMES"),
-            *([] if _stacked(target.plan, target.node) else [_knock("$HOST", "$PORT")]),
+            member_behind.question(["$URLS"], "$CA", "$CERTIFICATE", "$KEY"),
+            _knock("$HOST", "$PORT"),
         ]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Block on another port than the plan's, and on an etcd that the plan does not restore."""
         for node, config in CONFIG.of(answers).items():
             if node.is_api_host and config.api and config.api.readable:  # other checks report a service that is missing
-                yield from self._host(plan, node, config.api, config.member, answers.get(node.name, ()))
+                yield from self._host(plan, node, config.api, answers)
 
-    def _host(
-        self, plan: Plan, node: Node, api: ApiServerConfig, etcd: MemberConfig | None, more: Sequence[Result]
-    ) -> Iterator[Finding]:
+    def _host(self, plan: Plan, node: Node, api: ApiServerConfig, answers: Answers) -> Iterator[Finding]:
+        config, more = CONFIG.of(answers)[node], answers.get(node.name, ())
         stacked, correct = _stacked(plan, node), f"correct this setting in {api.file_name} on the host"
         bad = [(saw, correct) for saw in api.unclear] or list(_listening(node, api, correct))
         yield from (self.blocks(node.name, saw, do) for saw, do in bad)
@@ -81,20 +98,12 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
             return
         if api.settings["etcd-servers"].filled:
             return  # already reported
-        own, others = _members(plan, node, etcd)
+        own, others = _members(plan, node, config.member)
         at = {url: _addresses(url, more) for url in servers}
-        foreign = [url for url, addresses in at.items() if not addresses & (own | others)]
+        foreign = _unplanned_urls(plan, node, config, more)
         shared = [url for url, addresses in at.items() if addresses & others and not addresses & own]
         if foreign:
-            saw = f"--etcd-servers names {listed(foreign)}, which is not an etcd member in the plan"
-            do = f"add that member to spec.nodes, or correct --etcd-servers in {api.file_name}"
-            if stacked or len(foreign) == len(servers) or not all(more and _closed(url, more[-1]) for url in foreign):
-                yield self.blocks(node.name, saw, do)
-            else:  # as in a restore on the survivors
-                do = (
-                    "remove it from --etcd-servers before the run: if it starts again, the API server uses two clusters"
-                )
-                yield self.warns(node.name, f"{saw}, and does not answer", do)
+            yield self._judge_unplanned(plan, node, api, foreign, answers)
         elif shared and stacked:
             saw = f"--etcd-servers names etcd members on other hosts: {listed(shared)}"
             do = "no action needed: runbook stops, restores and starts all members together"
@@ -103,6 +112,40 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
         if not (foreign or bad or (shared and stacked)):
             uses = "the etcd on its host" if stacked else "the members in the plan"
             yield self.ok(node.name, f"the API server uses port {node.api_server.secure_port} and {uses}")
+
+    def _judge_unplanned(
+        self, plan: Plan, node: Node, api: ApiServerConfig, urls: Sequence[str], answers: Answers
+    ) -> Finding:
+        """Judge the URLs that no planned member has: those of a load balancer, a member left out, or another etcd."""
+        results = answers.get(node.name, ())
+        reached_ids = member_behind.parse_replies(results).member_ids
+        planned_ids, are_all_known = set(), True
+        for member in plan.members:
+            replies = member_behind.parse_replies(answers.get(member.name, ()))
+            if member_id := replies.member_ids.get(member.client_urls[0]):
+                planned_ids.add(member_id)
+            elif member.client_urls[0] not in replies.refused_urls:
+                are_all_known = False
+        balancers = [url for url in urls if _may_be_balancer(plan, node, url, answers)]
+        unproven = [url for url in urls if url not in balancers or reached_ids.get(url) not in planned_ids]
+        if not unproven:
+            return self.ok(node.name, f"the API server reaches the members in the plan through {listed(urls)}")
+
+        saw = f"--etcd-servers names {listed(unproven)}, which is not an etcd member in the plan"
+        do = f"add that member to spec.nodes, or correct --etcd-servers in {api.file_name}"
+        other_ids = {reached_ids[url] for url in unproven if url in reached_ids} - planned_ids
+        if other_ids and are_all_known:
+            return self.blocks(node.name, f"{saw}: the member {listed(sorted(other_ids))} answers there", do)
+        server_count = len(set(api.urls("etcd-servers")))
+        if len(balancers) == server_count:
+            saw = f"{listed(unproven)} in --etcd-servers may be a load balancer, but runbook cannot see where it leads"
+            return self.warns(node.name, saw, "make sure that it runs, and leads only to the members in the plan")
+        are_closed = all(_is_open(url, results) is False for url in unproven)
+        if _stacked(plan, node) or len(unproven) == server_count or not are_closed:
+            return self.blocks(node.name, saw, do)
+        # As in a restore on the survivors.
+        do = "remove it from --etcd-servers before the run: if it starts again, the API server uses two clusters"
+        return self.warns(node.name, f"{saw}, and does not answer", do)
 
     def _elsewhere(self, node: Node, api: ApiServerConfig) -> Iterator[Finding]:
         """Warn about objects outside ``/registry`` or in another etcd, which checks and steps do not see."""
@@ -127,11 +170,39 @@ def _knock(*words: str) -> Command:
     return read_only_script(REACH, str(CONNECT_TIMEOUT), *words)
 
 
-def _closed(url: str, knocked: Result) -> bool:
-    """Return True only if the host has tried that port, without success."""
+def _is_open(url: str, results: Sequence[Result]) -> bool | None:
+    """Return whether the host could connect to that port; None if it has not tried."""
     at = host_and_port(url, CLIENT_PORT)
-    words = tried_ports(knocked).get((at[0], str(at[1]))) if at else None
-    return words is not None and words[0] != "0"
+    words = tried_ports(results[-1]).get((at[0], str(at[1]))) if at and results else None
+    return None if words is None else words[0] == "0"
+
+
+def _unplanned_urls(plan: Plan, node: Node, config: HostConfig, results: Sequence[Result] = ()) -> list[str]:
+    """Return the URLs in the host's ``--etcd-servers`` that are no planned member's."""
+    if not (node.is_api_host and config.api and config.api.readable):
+        return []
+    planned = set().union(*_members(plan, node, config.member))
+    return [url for url in dict.fromkeys(config.api.urls("etcd-servers")) if not _addresses(url, results) & planned]
+
+
+def _may_be_balancer(plan: Plan, node: Node, url: str, answers: Answers) -> bool:
+    """Return False for a member that the plan leaves out, and for what looks like a mistake.
+
+    A balancer without a backend may refuse connections. But on the cluster's own hosts, or with stacked etcd, a closed
+    port is more likely a wrong one.
+    """
+    results = answers.get(node.name, ())
+    addresses = _addresses(url, results)
+    hosts, ports = {host for host, _ in addresses}, {port for _, port in addresses}
+    members = [config.member for config in CONFIG.of(answers).values() if config.member]
+    if hosts & set(LOCAL).union(*map(addresses_of, plan.nodes)):
+        other_urls = [url for member in members for flag in NOT_FOR_CLIENTS for url in member.urls(flag)]
+        other_ports = {address[1] for url in other_urls if (address := host_and_port(url, 0))}
+        return bool(_is_open(url, results)) and not ports & other_ports
+    peer_urls = [url for member in members for url in chain(*member.initial_cluster.values())]
+    if not addresses or hosts.intersection(map(host_of, peer_urls)):
+        return False
+    return bool(_is_open(url, results)) or not _stacked(plan, node)
 
 
 def _addresses(url: str, more: Sequence[Result]) -> set[Address]:

@@ -143,7 +143,8 @@ class Peers(Surveyed, id=check_ids.PEERS):
             do = "if this member is running, add it to spec.nodes; otherwise correct its address in that file"
             yield in_doubt("", saw, take_in(plan, inputs, do))
         elif not has_moved and one.sources - {Source.LISTING, Source.KUBERNETES}:  # the members check has the listed
-            yield self.warns("", f"{who} does not answer and is not in the plan", NEVER_START)
+            do = NEVER_START if one.known.peer_urls else f"unless that is a load balancer, {NEVER_START}"
+            yield self.warns("", f"{who} does not answer and is not in the plan", do)
 
 
 class MovesAlone(Peers, id="MovesAlone"):

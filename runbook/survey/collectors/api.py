@@ -9,8 +9,9 @@ from runbook.base.shell import load
 from runbook.base.text import listed, printable
 from runbook.base.untrusted import ParseError
 from runbook.cluster import clients, kubernetes
+from runbook.cluster.outside_members import addresses_of
 from runbook.hosts.commands import is_api_host, read_only_script
-from runbook.model.network_address import host_and_port
+from runbook.model.network_address import host_and_port, host_of, is_self_url
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.step import Command, Result, Target
 from runbook.model.timeouts import has_timed_out
@@ -106,13 +107,16 @@ def _etcd_urls(visit: Visit) -> list[str]:
 
 
 def _names_other_ports(visit: Visit) -> bool:
-    """Return True if no member would listen on any port in --etcd-servers."""
+    """Return True if no member would listen on any port in --etcd-servers. Another host may be a load balancer."""
     own = visit.config.member
     if visit.target.node.is_member and not (own and own.readable and not own.unclear):
         return False
     urls = [url for node in visit.target.plan.members for url in node.client_urls]
     if own:
         urls += own.urls("listen-client-urls")
+    member_hosts = {host for node in visit.target.plan.members for host in (node.name, *addresses_of(node))}
+    if not all(is_self_url(url) or host_of(url) in member_hosts for url in _etcd_urls(visit)):
+        return False
     theirs, named = ({at[1] for url in some if (at := host_and_port(url, 2379))} for some in (urls, _etcd_urls(visit)))
     return bool(theirs and named) and theirs.isdisjoint(named)
 

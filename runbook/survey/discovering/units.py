@@ -48,11 +48,9 @@ def _of_cluster(found: list[MemberConfig], api: ApiServerConfig | None) -> list[
 
 
 def _is_meant(one: MemberConfig, api: ApiServerConfig) -> bool:
-    """Return True if --etcd-servers only has a wrong port or scheme: it names this host, and the CA is the same."""
+    """Return True if --etcd-servers has a wrong port or scheme, or a load balancer's: the CA is the same."""
     own = {at[0] for url in one.client_urls if (at := host_and_port(url, USUAL_PORT)) and at[1] == USUAL_PORT}
-    urls = api.urls("etcd-servers")
-    is_named = any(is_self_url(url) or at[0] in own for url in urls if (at := host_and_port(url, USUAL_PORT)))
-    return bool(own) and is_named and api.file("etcd-cafile") == one.file("trusted-ca-file") != ""
+    return bool(own) and api.file("etcd-cafile") == one.file("trusted-ca-file") != ""
 
 
 def has_unusable_member(found: Mapping[str, Unit], api: ApiServerConfig | None) -> bool:

@@ -1,0 +1,140 @@
+"""What other installers set up: manifests with their own names, and a load balancer in front of etcd."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+import yaml
+
+from runbook.lab import Lab
+from tests.faults.kit import begins
+from tests.lab.conftest import NAME, eventually
+from tests.lab.repairkit import on
+from tests.lab.test_layouts import Operator
+
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(1800)]
+MANIFESTS = "/etc/kubernetes/manifests"
+NAMES = {
+    "m1": ("etcd-external.yaml", "api.json", "kube-controller-manager.manifest", "scheduler"),
+    "m2": ("10 store", "kube-apiserver.yml", "kube-controller-manager.yaml", "kube-scheduler.manifest"),
+}
+PROGRAMS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
+DAMAGE = """
+kill -STOP $(pidof etcd); dd if=/dev/zero of=/var/lib/etcd/member/snap/db bs=4k count=4 conv=notrunc
+kill -KILL $(pidof etcd)
+"""
+VIRTUAL_IP = """
+cd /etc/kubernetes/pki/etcd; ip addr add 10.0.1.100/32 dev eth0
+printf 'subjectAltName=IP:10.0.1.10,IP:127.0.0.1,IP:10.0.1.100,DNS:m1,DNS:localhost
+extendedKeyUsage=serverAuth,clientAuth' > /root/names
+openssl req -new -key server.key -subj /CN=m1 |
+  openssl x509 -req -days 365 -CA ca.crt -CAkey ca.key -extfile /root/names -out server.crt
+"""
+BALANCER = """
+import select, socket, socketserver, sys
+
+class Forward(socketserver.BaseRequestHandler):
+    def handle(self):
+        with socket.create_connection(("10.0.1.10", 2379)) as member:
+            other = {member: self.request, self.request: member}
+            while data := (source := select.select(list(other), [], [])[0][0]).recv(65536):
+                other[source].sendall(data)
+
+host, port = sys.argv[1].split(":")
+socketserver.ThreadingTCPServer((host, int(port)), Forward).serve_forever()
+"""
+
+
+@contextmanager
+def operator(home: Path, nodes: int, api_hosts: int = 0) -> Iterator[Operator]:
+    try:
+        yield Operator(Lab.up(f"{NAME}-installer", wait=180, nodes=nodes, api_hosts=api_hosts), home)
+    finally:
+        Lab(f"{NAME}-installer").down()
+
+
+def back_up(desk: Operator) -> Path:
+    """Write a backup plan with `init`, save a snapshot, and return its metadata file."""
+    plan, store = desk.home / "backup.yaml", desk.home / "store"
+    desk.runbook("init", "--kind=backup", *desk.logins(), "--store", store, "--key", desk.home / "key", "-o", plan)
+    desk.runbook("snapshot", "save", plan)
+    (sidecar,) = store.rglob("*.json")
+    return sidecar
+
+
+def test_manifests_keep_their_names(tmp_path: Path) -> None:
+    with operator(tmp_path, nodes=2) as desk:
+        for host, names in NAMES.items():
+            for program, name in zip(PROGRAMS, names, strict=True):
+                on(desk, host, f"cd {MANIFESTS}; [ -e '{name}' ] || mv {program}.yaml '{name}'")
+        as_json = json.dumps(yaml.safe_load(on(desk, "m1", f"cat {MANIFESTS}/api.json")))
+        desk.lab.exec("m1", ["sh", "-c", f"cd {MANIFESTS}; cat > .new; mv .new api.json"], as_json, check=True)
+        before = desk.files()
+        desk.take_snapshot()
+        desk.runbook("init", *desk.logins(), "--snapshot", desk.snapshot, "-o", desk.plan)
+        desk.serves("lost")
+        assert json.loads(back_up(desk).read_text())["bundle"]["complete"]
+        assert desk.triage()["recommended"] == "nothing"
+
+        on(desk, "m1", f"cd {MANIFESTS}; cp scheduler scheduler.bak")
+        desk.runbook("run", desk.plan, "--yes", code=3)
+        assert desk.blocker("OtherManifests", "scheduler.bak")
+        on(desk, "m1", f"rm {MANIFESTS}/scheduler.bak")
+
+        desk.forget_runs()
+        desk.kill_at(("run", desk.plan, "--yes"), begins("SwapData"))
+        assert not on(desk, "m2", f"ls {MANIFESTS}").strip()
+        desk.runbook("rollback")
+        desk.serves("lost")
+        if not desk.status()["closed"]:
+            desk.runbook("finish", "--yes")
+        assert desk.files() == before
+
+        desk.forget_runs()
+        desk.kill_at(("run", desk.write_plan(), "--yes"), begins("SwapData"))
+        desk.runbook("resume")
+        desk.serves("kept")
+        desk.runbook("rollback", "--discard-writes")
+        desk.serves("lost")
+        desk.runbook("finish", "--yes")
+        assert desk.files() == before
+
+        on(desk, "m2", "systemctl stop kubelet; crictl pods -q | xargs -r crictl stopp")
+        assert desk.mend() == ["restart"]
+        desk.serves("lost")
+        assert desk.files() == before
+
+
+@pytest.mark.parametrize(("host", "address"), [("m1", "10.0.1.100:12379"), ("a1", "127.0.0.1:2379")])
+def test_etcd_behind_a_load_balancer(tmp_path: Path, host: str, address: str) -> None:
+    with operator(tmp_path, nodes=1, api_hosts=1) as desk:
+        on(desk, "m1", VIRTUAL_IP)
+        start = f"cat > /root/balancer.py; setsid python3 /root/balancer.py {address} > /dev/null 2>&1 &"
+        desk.lab.exec(host, ["sh", "-c", start], BALANCER, check=True)
+        on(desk, "a1", f"sed -i 's|etcd-servers=.*|etcd-servers=https://{address}|' {MANIFESTS}/kube-apiserver.yaml")
+        eventually("the API server uses the balancer", lambda: address in on(desk, "a1", "ss -Htn"), 120)
+        desk.lab.wait_healthy(180)
+        desk.take_snapshot()
+        desk.init(desk.snapshot)
+        back_up(desk)
+        healthy = desk.triage()
+        assert healthy["recommended"] == "nothing"
+        assert "10.0.1.100" not in json.dumps(healthy["warnings"])
+
+        desk.runbook("run", desk.plan, "--yes")
+        assert {line["severity"] for line in desk.lines() if line.get("check") == "ApiServerManifest"} == {"ok"}
+        desk.serves("kept")
+        desk.runbook("rollback", "--discard-writes")
+        desk.serves("lost")
+        desk.runbook("finish", "--yes")
+
+        desk.take_snapshot()
+        on(desk, "m1", DAMAGE)
+        dead = desk.triage("--snapshot", desk.snapshot, "-o", "plans")
+        desk.runbook("run", desk.home / dead["ways"][dead["recommended"]]["plan"], "--yes")
+        desk.lab.wait_healthy(180)
+        assert desk.get("m1", "era") in ("kept", "lost")  # the log may have the later write

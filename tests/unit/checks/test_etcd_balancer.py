@@ -1,0 +1,43 @@
+"""An address in --etcd-servers that no member has: a load balancer passes, and another etcd does not."""
+
+from __future__ import annotations
+
+import pytest
+
+from runbook.cluster import member_behind
+from runbook.cluster.ports import REACH
+from runbook.model.finding import Severity
+from runbook.model.step import Result, Target
+from tests.support.broken_clusters import api_yaml
+from tests.support.healthy_cluster import findings, where
+
+BALANCER = "10.0.1.100:12379"
+ALIVE, DEAD, UNKNOWN = "member {url} {name}", "refused {url} -", ""
+
+
+@pytest.mark.parametrize(
+    ("address", "member_reply", "behind", "severity"),
+    [
+        pytest.param(BALANCER, ALIVE, "m3", Severity.OK, id="leads to a planned member"),
+        pytest.param(BALANCER, DEAD, None, Severity.WARNS, id="no backend"),
+        pytest.param(BALANCER, UNKNOWN, "m3", Severity.WARNS, id="the members cannot be asked"),
+        pytest.param(BALANCER, ALIVE, "other", Severity.BLOCKS, id="another etcd"),
+        pytest.param(BALANCER, DEAD, "other", Severity.BLOCKS, id="an etcd answers while all members are down"),
+        pytest.param("127.0.0.1:2381", ALIVE, "m2", Severity.BLOCKS, id="the port for metrics"),
+    ],
+)
+def test_an_open_port(address: str, member_reply: str, behind: str | None, severity: Severity) -> None:
+    def reply(target: Target, _: Result) -> Result:
+        lines = [member_reply.format(url=target.node.client_urls[0], name=target.name)]
+        if behind:
+            lines.append(f"member https://{address} {behind}")
+        return Result(0, "\n".join(lines))
+
+    all_findings = findings(
+        api_yaml("--etcd-servers=https://127.0.0.1:2379", f"--etcd-servers=https://{address}"),
+        where(REACH, lambda _, result: Result(0, f"{result.out}0 {address.replace(':', ' ')} \n")),
+        where(member_behind.ASK, reply, on=""),
+    )
+    (finding,) = [finding for finding in all_findings if (finding.check, finding.host) == ("ApiServerManifest", "m2")]
+    assert finding.severity is severity
+    assert not [other for other in all_findings if other.severity is Severity.BLOCKS and other is not finding]
