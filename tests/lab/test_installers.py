@@ -34,6 +34,11 @@ extendedKeyUsage=serverAuth,clientAuth' > /root/names
 openssl req -new -key server.key -subj /CN=m1 |
   openssl x509 -req -days 365 -CA ca.crt -CAkey ca.key -extfile /root/names -out server.crt
 """
+OTHER_URL = "http://10.0.1.100:3379"
+OTHER_ETCD = f"""
+setsid /proc/$(pidof etcd)/exe --data-dir /root/other --listen-peer-urls http://127.0.0.1:3380 \\
+  --listen-client-urls {OTHER_URL} --advertise-client-urls {OTHER_URL} > /dev/null 2>&1 &
+"""
 BALANCER = """
 import select, socket, socketserver, sys
 
@@ -126,7 +131,7 @@ def test_etcd_behind_a_load_balancer(tmp_path: Path, host: str, address: str) ->
         assert "10.0.1.100" not in json.dumps(healthy["warnings"])
 
         desk.runbook("run", desk.plan, "--yes")
-        assert {line["severity"] for line in desk.lines() if line.get("check") == "ApiServerManifest"} == {"ok"}
+        assert not [line for line in desk.lines() if line.get("check") == "ApiServerManifest"], "not even a warning"
         desk.serves("kept")
         desk.runbook("rollback", "--discard-writes")
         desk.serves("lost")
@@ -138,3 +143,10 @@ def test_etcd_behind_a_load_balancer(tmp_path: Path, host: str, address: str) ->
         desk.runbook("run", desk.home / dead["ways"][dead["recommended"]]["plan"], "--yes")
         desk.lab.wait_healthy(180)
         assert desk.get("m1", "era") in ("kept", "lost")  # the log may have the later write
+        desk.runbook("finish", "--yes")
+
+        on(desk, "m1", OTHER_ETCD)
+        eventually("the other etcd answers", lambda: on(desk, "a1", f"curl -sf {OTHER_URL}/health"))
+        on(desk, "a1", f"sed -i 's|etcd-servers=.*|etcd-servers={OTHER_URL}|' {MANIFESTS}/kube-apiserver.yaml")
+        desk.runbook("run", desk.plan, "--yes", code=3)
+        assert desk.blocker("ApiServerManifest", OTHER_URL)

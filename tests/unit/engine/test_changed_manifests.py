@@ -95,7 +95,8 @@ def test_it_stops_at_once_and_both_ways_out_are_printed(what: str) -> None:
     assert error.next[1].startswith(f"runbook {verb} {RUN}")
     line = error.by_hand[1]
     assert line.startswith(f"cp -a {SAVED}/etcd.yaml {MANIFESTS}/.etcd.yaml.{RUN} && sync ")
-    assert line.endswith(f"mv -T {MANIFESTS}/.etcd.yaml.{RUN} {MANIFESTS}/etcd.yaml && sync -d {MANIFESTS}")
+    assert f"mv -T {MANIFESTS}/.etcd.yaml.{RUN} {MANIFESTS}/" in line
+    assert line.endswith(f'|| echo etcd.yaml)" && sync -d {MANIFESTS}')
 
 
 @pytest.mark.parametrize("what", ["forward", "backward"])

@@ -4,18 +4,21 @@ from __future__ import annotations
 
 import json
 import subprocess
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 import yaml
 
 from runbook.model.bundle import File
-from runbook.model.step import Result
+from runbook.model.plan import Paths
+from runbook.model.step import Result, RunInputs, Target
 from runbook.operate.nodes.changed_manifests import parse_manifests
 from runbook.supervisors import fence
 from runbook.supervisors.kubeadm import capture
 from runbook.supervisors.kubeadm.reverting import exchange
-from runbook.supervisors.static_pods import host_config, manifest_files, repair_scripts, scripts
+from runbook.supervisors.static_pods import by_hand, host_config, manifest_files, repair_scripts, scripts
+from tests.support.healthy_cluster import PLAN
 
 ETCD = """\
 apiVersion: v1
@@ -124,6 +127,19 @@ def test_an_edit_and_a_new_name_during_a_run_are_noticed(tmp_path: Path) -> None
     assert (manifest.is_changed, manifest.shown_name) == (True, "my etcd")
     (host.live / "my etcd").rename(host.live / "etcd.yml")
     assert "etcd.yml" in host.run(scripts.UNCHANGED, "etcd.yaml")
+
+
+@pytest.mark.parametrize("name", ["etcd.yaml", "my etcd"])
+def test_the_commands_to_paste_keep_the_name(tmp_path: Path, name: str) -> None:
+    host = Host(tmp_path, {name: ETCD})
+    node = replace(PLAN.nodes[0], services=("etcd",), paths=Paths(manifests=str(host.live), workspace=str(tmp_path)))
+    target = Target(PLAN, RunInputs(run="run"), node)
+    host.run(scripts.SAVE, "etcd.yaml")
+    for put_back in (by_hand.start(target), by_hand.give_back(target, ["etcd.yaml"])):
+        sh("\n".join(["crictl() { :; }", *by_hand.stop(target)]))
+        assert host.files() == {}
+        sh("\n".join(put_back))
+        assert host.files() == {name: ETCD}
 
 
 def test_a_fence_and_its_undo_keep_the_name(tmp_path: Path) -> None:
