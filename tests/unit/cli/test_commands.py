@@ -188,7 +188,7 @@ def test_a_refused_run_is_called_so(desk: Desk) -> None:
     assert run.id not in desk.type("runs").out
     assert desk.type("runs", "--all").out.splitlines()[1].split()[:2] == [run.id, "refused"]
     text = desk.type("status", run.id).out
-    golden(lines_with(text, "state  "))
+    golden(text.splitlines()[0])
     assert explanation.UNCHANGED in text
     document = json.loads(desk.type("status", run.id, "--output", "json").out)
     assert (document["state"], document["refused"]) == ("rolled-back", True)
@@ -585,7 +585,7 @@ def test_a_halt_with_a_silent_host(desk: Desk) -> None:
     text = desk.type("status").out
     assert re.search(r"^on m.* \d[\d.]* (s|min) \w+: ", text, re.MULTILINE), "how long ago a host was seen"
     assert f" {lost}" in text
-    steady_golden(text.splitlines()[-1])
+    steady_golden(text.splitlines()[1])
 
 
 def test_a_secret_that_is_mistyped(desk: Desk) -> None:
@@ -738,7 +738,7 @@ def test_status_after_the_only_run_was_finished(desk: Desk) -> None:
     run = desk.restore()
     desk.type("finish", "--yes")
     text = desk.type("status").out
-    assert text.split()[:2] == ["run", run.id]
+    assert text.startswith(f"{run.id}: ")
     assert "complete, closed" in text
     (note,) = re.findall(r"^note +(.*)", text, re.MULTILINE)
     golden(note)
