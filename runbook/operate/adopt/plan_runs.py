@@ -35,10 +35,6 @@ class RunOnHosts:
     """The hosts have other runs with the plan's name, so a command should name this one."""
 
 
-class NoRunOnHosts(UsageError):
-    """The hosts that answer have no such run."""
-
-
 def node_targets(plan: Plan) -> list[Target]:
     """Return the hosts to ask."""
     return [Target(plan, RunInputs(), node) for node in plan.nodes]
@@ -131,14 +127,14 @@ def _advice_to_repeat(command: str) -> Iterator[None]:
         raise
 
 
-def _no_run_error(plan: Plan, run_id: str, known_runs: Mapping[str, KnownRuns]) -> NoRunOnHosts:
+def _no_run_error(plan: Plan, run_id: str, known_runs: Mapping[str, KnownRuns]) -> UsageError:
     remarks = ["a run leaves the hosts once it is finished, or rolled back before its outage"]
     if silent_hosts := [node.name for node in plan.nodes if node.name not in known_runs]:
         remarks.append(f"{listed(silent_hosts)} did not answer, and may have the run")
     if other_ids := _list_run_ids(known_runs):
         remarks.append(f"the hosts have other runs: {', '.join(other_ids)}")
     subject = f"{run_id} is not" if run_id else f"no run of {plan.file} is"
-    return NoRunOnHosts(
+    return UsageError(
         f"{subject} open on {listed(list(known_runs))}",
         reference="no-run-known",
         true="nothing was changed",

@@ -8,7 +8,7 @@ import time
 from collections.abc import Generator, Sequence
 from dataclasses import replace
 
-from runbook.base.errors import NextStep, RunbookError
+from runbook.base.errors import NextStep, RunbookError, UsageError
 from runbook.base.state_directory import state_path
 from runbook.base.text import duration, listed, stamp
 from runbook.guidance import run_selection
@@ -42,8 +42,9 @@ def watch(plan: Plan, run_id: str = "") -> Generator[StatusReading, None, None]:
         while True:
             try:
                 on_hosts = plan_runs.find_run(hosts, plan, "status", run_id)
-            except plan_runs.NoRunOnHosts as error:
-                error.next = (*_advise_to_close(plan, run_id), *error.next)
+            except UsageError as error:
+                if error.reference == "no-run-known":
+                    error.next = (*_advise_to_close(plan, run_id), *error.next)
                 raise
             run_id = on_hosts.id
             reading = _read_if_owned_here(on_hosts) or _read_foreign_run(hosts, plan, on_hosts)
