@@ -14,6 +14,7 @@ from runbook.base.text import duration, listed, stamp
 from runbook.guidance import run_selection
 from runbook.guidance.foreign_lock import read_lock_holders
 from runbook.model.command_lines import adopt_command
+from runbook.model.events import Event
 from runbook.model.plan import Plan
 from runbook.model.step import Target
 from runbook.model.transport import READ_ONLY_CLAIM, Hosts
@@ -78,7 +79,7 @@ def _read_foreign_run(hosts: Hosts, plan: Plan, on_hosts: RunOnHosts) -> StatusR
     holder = _last_holder(history)
     is_in_progress = False
     who_runs = f"Nobody is running this run. {holder} had it last, at {stamp(history.lines[-1]['at'])}."
-    if status.needs_a_process(history):
+    if status.needs_a_process(history) or _is_newly_claimed(on_hosts):
         silence = _seconds_since_sign_of_life(hosts, plan, on_hosts)
         is_in_progress = silence is not None and silence < LONGEST_SILENCE
         last_sign = stamp(history.lines[-1]["at"]) if silence is None else f"{duration(round(silence))} ago"
@@ -92,6 +93,12 @@ def _read_foreign_run(hosts: Hosts, plan: Plan, on_hosts: RunOnHosts) -> StatusR
     document = status.document(history.lines, history) | status.next_fields(advice)
     document |= {"by_hand": [], "follow_up": []}  # commands from a host, and the owner's work
     return StatusReading(document, history, is_in_progress, who_runs, advice)
+
+
+def _is_newly_claimed(on_hosts: RunOnHosts) -> bool:
+    """A `resume` claims the hosts at once, but their copies say "halted" until it sends its first command."""
+    last_line = on_hosts.choice.history.lines[-1]
+    return bool(on_hosts.choice.epoch > last_line["epoch"] or last_line["event"] == Event.ENGINE)
 
 
 def _with_sources(reading: StatusReading, on_hosts: RunOnHosts) -> StatusReading:

@@ -12,6 +12,7 @@ import pytest
 from runbook.base import terminal
 from runbook.guidance.approved_plan import try_load_plan
 from runbook.model.finding import Finding, Severity
+from runbook.model.host_lock import LockHolder
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
 from tests.fake.takeover import reachable_by_address
@@ -98,6 +99,20 @@ def test_the_first_machine_learns_of_the_takeover_and_of_the_end(team: Colleague
     advice = team.document("status", FILE, "--from-hosts", code=2)["next"][0]
     team.type(*shlex.split(advice)[1:], "--yes")
     assert replay_run(run).ended_elsewhere
+
+
+@pytest.mark.parametrize(("silence", "code"), [(3, 5), (3600, 4)])
+def test_a_paused_run_that_a_newer_process_has_claimed_may_be_in_progress(
+    team: Colleagues, silence: int, code: int
+) -> None:
+    run = team.restore(code=4)
+    for host in team.world.hosts.values():
+        host.put(f"/var/lib/etcd-runbook/{run.id}/epoch", "9")
+    locks = {"m1": LockHolder(run.id, "", "", "", silence)}
+    team.patch.setattr("runbook.operate.adopt.status_from_hosts.read_lock_holders", lambda *_: locks)
+    team.check_out()
+    team.use_machine("colleague")
+    team.type("status", FILE, "--exit-code", code=code)
 
 
 def test_refused_runs_do_not_count_and_several_are_listed(team: Colleagues) -> None:
