@@ -9,14 +9,16 @@ from runbook.base import terminal
 from runbook.base.text import listed, printable
 from runbook.checks.shell_text import scripts_in
 from runbook.model.plan import Plan
-from runbook.runs.local_checks import step_directory, steps_on_this_machine
+from runbook.runs.local_checks import digest_still_unapproved, step_directory, steps_on_this_machine
 from runbook.runs.run_history import RunHistory
 
 
 def should_start_beside(file_plan: Plan, history: RunHistory) -> bool:
-    """Return True unless the file of ``resume --plan`` is a copy that has left the scripts behind."""
+    """Return True if local steps move to the file of ``resume --plan``: not if it has left their scripts behind."""
     missing_beside_file = _find_missing_scripts(file_plan, file_plan.directory)
     missing_so_far = _find_missing_scripts(file_plan, step_directory(history))
+    if digest_still_unapproved(file_plan, history):  # it lacks the adopted run's commands, so only scripts speak for it
+        return missing_beside_file < missing_so_far
     return not missing_so_far < missing_beside_file
 
 
