@@ -48,14 +48,34 @@ The result of a check, for each host or for the whole plan:
 
 Every warning and every blocking result shows what was found and what to do. A host that stops answering blocks, and so
 does a check that fails itself. The name in brackets is the check's reference; [errors.md](errors.md) lists all of them.
+
+## Ignoring a check
+
+A check that *predicts* whether something will work can be wrong. Pass it with `--ignore-check ID` on `preview`, `run`,
+`resume` or `rollback`, once for each check. If it is always wrong about a cluster, say so in the restore or repair
+plan, as `spec.ignoreChecks: [{check: ID, reason: TEXT}]`. There is no `all`.
+
+- The check still runs. What would block becomes a warning that begins with `ignored`, at the prompt, in the journal,
+  the result and the report. In JSON, it has `ignored`, and a blocking finding has `ignorable`.
+- It holds for the rest of the run, also after `adopt`. The digest covers the IDs, but not the reasons.
+- The dry run warns of an entry that is no longer needed.
+- A check that *guards* data or exclusive access cannot be ignored. Naming it ends with exit code 2, like an unknown ID.
+  Its way out is under *If not*.
+- Of a check that does both, only the predictions are ignored. A refusal prints the command with `--ignore-check` if
+  that passes all its findings.
+- A check that has crashed can be ignored unless it guards. A silent host and a step's own proof never can.
+- Nor can the verification, which holds nothing up. If it is wrong, close the run with `runbook finish --accept`.
 """
 GROUPS = {
     "preflight": "Before the restore: in `preview --check`, and at the start of every `run`",
     "prepared": "After the preparations, before the outage",
     "verify": "After the restore: repeated until they pass or time out",
+    "fresh-hosts": "Before a restore on new machines",
     "repair": "Before a repair",
     "revert": "Before manifests are reverted",
     "repaired": "After a repair: repeated until they pass or time out",
+    "undelete": "Before an undelete",
+    "undeleted": "After an undelete",
 }
 SAYS = {
     Severity.BLOCKS: "may block",
@@ -68,16 +88,27 @@ PARAGRAPH = "\n\n"
 def page() -> str:
     """The whole text, Markdown."""
     parts = [HEAD]
+    described: set[str] = set()
     for group, title in GROUPS.items():
         parts.append(f"\n## {title}\n")
-        parts += [_section(check) for check in all_checks(group)]
+        if repeated := [f"`{check.reference()}`" for check in all_checks(group) if check.id() in described]:
+            parts.append(f"As above: {', '.join(repeated)}.\n")
+        parts += [_section(check) for check in all_checks(group) if check.id() not in described]
+        described |= {check.id() for check in all_checks(group)}
     return "\n".join(parts)
 
 
 def _section(check: Check) -> str:
     more = " ".join((inspect.getdoc(type(check)) or "").partition(PARAGRAPH)[2].split())
     purpose = f"- **{check.title()}** [`{check.reference()}`]: {SAYS[check.severity]}. {more}"
-    return f"{purpose.rstrip()}\n  *If not:* {check.advice}"
+    lines = [purpose.rstrip(), f"*If not:* {check.advice}"]
+    if check.if_ignored:
+        label = "Its predictions can be ignored" if check.guards else "Predicts, and can be ignored"
+        lines.append(f"*{label}:* If it is right, {check.if_ignored}.")
+    if check.guards:
+        label = "Its guards cannot" if check.if_ignored else "Guards, and cannot be ignored"
+        lines.append(f"*{label}:* Without it, {check.guards}.")
+    return "\n  ".join(lines)
 
 
 ERRORS_HEAD = """\

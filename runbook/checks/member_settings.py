@@ -55,6 +55,15 @@ def differences(
             yield differs(f"the host path of --{flag}", outside, planned)
 
 
+def is_planned_member(node: Node, member: MemberConfig) -> bool:
+    """Return True if etcd has the plan's name, peer URLs and directories. Any other difference endangers no data."""
+    return (
+        member.flag("name") == node.name
+        and sorted(member.urls("initial-advertise-peer-urls")) == sorted(node.peer_urls)
+        and not any(_directories(node, member, str))
+    )
+
+
 def _unheard(member: MemberConfig, flag: str, urls: Sequence[str], *, alone: bool = False) -> Iterator[str]:
     """Yield planned URLs at which etcd does not listen. ``alone``: without peers, only the port must be open."""
     at = [(url, address) for url in member.urls(flag) if (address := host_and_port(url, 0))]

@@ -20,6 +20,7 @@ from runbook.base.clock import Clock
 from runbook.base.text import duration, listed, plural
 from runbook.base.untrusted import brief
 from runbook.checks.asking import Survey
+from runbook.checks.ignoring import apply_ignored_checks
 from runbook.checks.surveyed import Seen, Surveyed
 from runbook.checks.waiting import note_awaited
 from runbook.model.check import Check, CheckList
@@ -84,12 +85,13 @@ def inspect(
             clock.sleep(max(POLL, min(LONGEST_POLL, elapsed / 20), *pauses))
             found |= new_pass(repeats=True).run(again)
             elapsed = clock.monotonic() - start
-        passed = not any(_blocked(own) for own in found.values())
+        passed = not any(_blocked(apply_ignored_checks(own, plan, inputs)) for own in found.values())
         rest = new_pass().run([part for c in asked if passed and (part := c.final_check())])
     finally:
         note_awaited("")
     spare = set() if inputs.workers.required else {worker.name for worker in plan.workers}
-    return [_spared(f) if f.host in spare else f for c in asked for f in (*found[c.id()], *rest.get(c.id(), ()))]
+    findings = [_spared(f) if f.host in spare else f for c in asked for f in (*found[c.id()], *rest.get(c.id(), ()))]
+    return apply_ignored_checks(findings, plan, inputs)
 
 
 def _first(hosts: Sequence[str], most: int = 12) -> str:
@@ -117,7 +119,7 @@ def _spared(found: Finding) -> Finding:
 
 
 def _blocked(findings: Sequence[Finding]) -> bool:
-    return any(f.severity in (Severity.BLOCKS, Severity.LOCKED_BY_OTHER_RUN) for f in findings)
+    return any(finding.is_blocking for finding in findings)
 
 
 @dataclass(frozen=True)
@@ -258,8 +260,11 @@ class _Pass:
         return found
 
     def _silence(self, check: Check, unanswered: Mapping[str, Result], known: Sequence[Finding]) -> list[Finding]:
-        """Return a finding for each host that left this check unanswered, unless a finding already reports the host."""
-        found, told = [], {f.host for f in known}
+        """Return a finding for each host that left this check unanswered, unless a finding already reports the host.
+
+        One that can be ignored does not count: the guards have not seen that host either.
+        """
+        found, told = [], {f.host for f in known if not f.is_ignorable}
         for host, lost in unanswered.items():
             if host not in self.reported and host not in told:
                 saw = f"the host stopped answering: {lost.tail(1) or 'the connection was lost'}"
@@ -282,10 +287,9 @@ def _meanwhile(jobs: Sequence[Callable[[], None]]) -> Iterator[None]:
 
 def _failed(check: Check, error: Exception) -> Finding:
     saw = f"the check itself failed: {type(error).__name__}: {brief(error, 500)}"
-    do = (
-        "this is a bug in runbook; fix any other findings and try again; if it "
-        "still blocks, `runbook preview --scripts PLAN` prints the commands for a restore by hand"
-    )
+    do = "this is a bug in runbook; fix any other findings and try again"
+    if check.guards or not check.if_ignored:
+        do += "; if it still blocks, `runbook preview --scripts PLAN` prints the commands for a restore by hand"
     return check.warns("", saw, do) if check.severity is Severity.WARNS else check.blocks("", saw, do)
 
 

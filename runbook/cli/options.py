@@ -96,6 +96,13 @@ PAUSE_AT = click.option(
 SKIP_STEP = click.option(
     "--skip-step", "skip", multiple=True, metavar="NAME", help="Leave out this step of spec.steps. Repeatable."
 )
+IGNORE_CHECK = click.option(
+    "--ignore-check",
+    "ignored_checks",
+    multiple=True,
+    metavar="ID",
+    help="Let this check warn instead of blocking. Repeatable.",
+)
 APPROVE_LOCAL = click.option(
     "--approve-local", default="", metavar="DIGEST", help="Run local steps and checks that `adopt` took from a host."
 )

@@ -12,7 +12,7 @@ import click
 from runbook.base.text import as_json, visible
 from runbook.cli.colour import colourise
 from runbook.cli.log_options import with_log_options
-from runbook.cli.options import OUTPUT, PLAN, SNAPSHOT, WITHOUT
+from runbook.cli.options import IGNORE_CHECK, OUTPUT, PLAN, SNAPSHOT, WITHOUT
 from runbook.guidance.stakes import stakes_of_plan
 from runbook.operate.planning import approval, preflight
 from runbook.operate.planning.prepare import prepare_preview
@@ -29,6 +29,7 @@ from runbook.view.preview import document as preview_view
 @click.option("--explain", is_flag=True, help="With --check: also show the checks that passed, and each step's undo.")
 @SNAPSHOT
 @WITHOUT
+@IGNORE_CHECK
 @OUTPUT
 @with_log_options
 def preview(
@@ -39,6 +40,7 @@ def preview(
     explain: bool,
     snapshot: str,
     without: tuple[str, ...],
+    ignored_checks: tuple[str, ...],
     output: str,
 ) -> None:
     """Show every step of a plan with its hosts and its undo. Nothing is changed.
@@ -49,7 +51,15 @@ def preview(
     if explain and not check:
         raise click.UsageError("--explain shows the checks that passed, so it needs --check.")
     show_preview(
-        plan, without, output, commands=commands, scripts=scripts, check=check, explain=explain, snapshot=snapshot
+        plan,
+        without,
+        output,
+        commands=commands,
+        scripts=scripts,
+        check=check,
+        explain=explain,
+        snapshot=snapshot,
+        ignored_checks=ignored_checks,
     )
 
 
@@ -63,12 +73,13 @@ def show_preview(
     scripts: bool = False,
     explain: bool = False,
     snapshot: str = "",
+    ignored_checks: tuple[str, ...] = (),
 ) -> None:
     """Load the plan, and print its preview. Raises the error of a check that blocks."""
     loaded_plan, warnings = planfile.load_with_warnings(plan, repairs=True, snapshot=snapshot)
     for warning in warnings:
         click.echo(visible(str(warning)), err=True)
-    prepared = prepare_preview(loaded_plan, without, check=check)
+    prepared = prepare_preview(loaded_plan, without, check=check, ignored_checks=ignored_checks)
     inputs = prepared.inputs
     procedure = prepared.procedure
     verdict = preflight.fetch_and_run_checks(loaded_plan, inputs) if check else None

@@ -10,10 +10,20 @@ import click
 from runbook.base import process
 from runbook.cli.confirm import build_confirmer
 from runbook.cli.log_options import with_log_options
-from runbook.cli.options import ACCEPT_MANIFEST, APPROVE_LOCAL, OUTPUT, PAUSE_AT, RUN, SKIP_STEP, WITHOUT, YES
+from runbook.cli.options import (
+    ACCEPT_MANIFEST,
+    APPROVE_LOCAL,
+    IGNORE_CHECK,
+    OUTPUT,
+    PAUSE_AT,
+    RUN,
+    SKIP_STEP,
+    WITHOUT,
+    YES,
+)
 from runbook.cli.output import listener_for, show_run_result
 from runbook.guidance import run_selection
-from runbook.model.command_lines import repeat_command, step_arguments
+from runbook.model.command_lines import ignore_arguments, repeat_command, step_arguments
 from runbook.operate import resume as use_case
 from runbook.operate.consent.prompt import Consent
 
@@ -30,6 +40,7 @@ from runbook.operate.consent.prompt import Consent
 @PAUSE_AT
 @SKIP_STEP
 @WITHOUT
+@IGNORE_CHECK
 @ACCEPT_MANIFEST
 @YES
 @OUTPUT
@@ -43,6 +54,7 @@ def resume(
     without: tuple[str, ...],
     accepting: tuple[str, ...],
     yes: bool,
+    ignored_checks: tuple[str, ...],
     output: str,
 ) -> None:
     """Continue a run that was interrupted, halted or paused.
@@ -54,11 +66,12 @@ def resume(
     selected_run = run_selection.select_run(run, "resume")
     if not plan_file and (named_plan := run_selection.load_named_plan(run)):
         use_case.warn_of_unused_edits(selected_run, named_plan)
+    arguments = [*step_arguments(pause_at, skip), *ignore_arguments(ignored_checks)]
     ask_to_confirm = (
         None
         if yes or not sys.stdin.isatty()
-        else build_confirmer(False, repeat_command("resume", selected_run.id, without, *step_arguments(pause_at, skip)))
+        else build_confirmer(False, repeat_command("resume", selected_run.id, without, *arguments))
     )
-    options = use_case.ResumeOptions(plan_file, without, accepting, approve_local, skip, pause_at)
+    options = use_case.ResumeOptions(plan_file, without, accepting, approve_local, skip, pause_at, ignored_checks)
     outcome = use_case.resume(selected_run, options, listener_for(output), Consent(ask_to_confirm, yes))
     show_run_result(outcome, output)

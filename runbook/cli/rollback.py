@@ -9,7 +9,7 @@ import click
 from runbook.base import process
 from runbook.cli.confirm import build_confirmer
 from runbook.cli.log_options import with_log_options
-from runbook.cli.options import ACCEPT_MANIFEST, APPROVE_LOCAL, OUTPUT, RUN, WITHOUT, YES
+from runbook.cli.options import ACCEPT_MANIFEST, APPROVE_LOCAL, IGNORE_CHECK, OUTPUT, RUN, WITHOUT, YES
 from runbook.cli.output import listener_for, show_run_result
 from runbook.guidance import run_selection
 from runbook.model.generation import OLD_DATA, RESTORED_DATA, GenerationOptions
@@ -40,6 +40,7 @@ from runbook.operate.consent.prompt import Consent
 @click.option("--give-up", is_flag=True, help="End a repair half-way, although a step without an undo has run.")
 @APPROVE_LOCAL
 @WITHOUT
+@IGNORE_CHECK
 @ACCEPT_MANIFEST
 @YES
 @OUTPUT
@@ -57,6 +58,7 @@ def rollback(
     without: tuple[str, ...],
     accepting: tuple[str, ...],
     yes: bool,
+    ignored_checks: tuple[str, ...],
     output: str,
 ) -> None:
     """Undo a restore or a repair. A restore returns to the old data, from any point until `finish` has begun.
@@ -74,6 +76,7 @@ def rollback(
         data_options,
         give_up,
         approve_local,
+        ignored_checks,
     )
     # Without a terminal, --discard-writes itself is the consent.
     ask_to_confirm = (

@@ -13,7 +13,7 @@ from runbook.base.process import interrupt_on_signals
 from runbook.base.text import visible
 from runbook.cli.confirm import build_confirmer
 from runbook.cli.log_options import with_log_options
-from runbook.cli.options import OUTPUT, PAUSE_AT, PLAN, SKIP_STEP, SNAPSHOT, WITHOUT, YES
+from runbook.cli.options import IGNORE_CHECK, OUTPUT, PAUSE_AT, PLAN, SKIP_STEP, SNAPSHOT, WITHOUT, YES
 from runbook.cli.output import listener_for, show_nothing_to_do, show_run_result
 from runbook.cli.preview import show_preview
 from runbook.operate.outcome import NoRunNeeded
@@ -31,6 +31,7 @@ from runbook.view.preview.own_steps import announcement
 @YES
 @SNAPSHOT
 @WITHOUT
+@IGNORE_CHECK
 @click.option("--approve", metavar="DIGEST", help="Run only if this is the digest that `preview` printed.")
 @click.option("--dry-run", is_flag=True, help="Change nothing: the same as `runbook preview --check`.")
 @PAUSE_AT
@@ -46,6 +47,7 @@ def run(
     pause_at: tuple[str, ...],
     skip: tuple[str, ...],
     without: tuple[str, ...],
+    ignored_checks: tuple[str, ...],
     output: str,
 ) -> None:
     """Carry out a plan: restore a cluster, or repair its members.
@@ -59,7 +61,7 @@ def run(
             " It ignores --pause-at and --skip-step: add them again for the run." if pause_at or skip else ""
         )
         click.echo(f"This dry run is `runbook preview --check`.{ignored_note}", err=True)
-        show_preview(plan, without, output, check=True, snapshot=snapshot)
+        show_preview(plan, without, output, check=True, snapshot=snapshot, ignored_checks=ignored_checks)
         return
     process.outlive_terminal()
     options = StepOptions(pause_at, skip)
@@ -67,7 +69,7 @@ def run(
         interrupt_on_signals(),
         options.added_to_error_advice(),
     ):  # also cancels the download of a snapshot before the run starts
-        run_plan(plan, yes, approve, without, output, snapshot=snapshot, options=options)
+        run_plan(plan, yes, approve, without, output, snapshot=snapshot, options=options, ignored_checks=ignored_checks)
 
 
 def run_plan(
@@ -79,13 +81,14 @@ def run_plan(
     retry_command: str = "",
     snapshot: str = "",
     options: StepOptions = NO_OPTIONS,
+    ignored_checks: tuple[str, ...] = (),
 ) -> None:
     """Load the plan, ask, and carry it out. ``retry_command`` is the command that was typed, if that is not `run`."""
     loaded_plan, warnings = planfile.load_with_warnings(plan, repairs=True, snapshot=snapshot)
     for warning in warnings:
         click.echo(visible(str(warning)), err=True)
     options.require_usable(loaded_plan, has_approved_digest=approve is not None)
-    prepared = prepare_run(loaded_plan, without, unattended=yes and approve is None)
+    prepared = prepare_run(loaded_plan, without, unattended=yes and approve is None, ignored_checks=ignored_checks)
     if approve is not None:
         prepared = approval.require_approved_steps(prepared, approve)
     prepared = replace(prepared, step_options=options)

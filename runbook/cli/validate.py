@@ -17,10 +17,19 @@ from runbook.planfile.problems import Problem
 
 def find_problems(paths: Sequence[Path]) -> tuple[list[Problem], list[Problem]]:
     """Return all errors and all warnings of all plans."""
-    problems = [problem for path in paths for problem in planfile.validate(path, check_secrets=True)]
+    problems: list[Problem] = []
+    for path in paths:
+        problems += planfile.validate(path, check_secrets=True, why_not_ignorable=_why_not_ignorable)
     errors = [problem for problem in problems if not problem.warning]
     warnings = [problem for problem in problems if problem.warning]
     return errors, warnings
+
+
+def _why_not_ignorable(reference: str) -> str | None:
+    """Import the steps and the checks only for a plan that names one."""
+    from runbook.guidance.ignored_checks import why_not_ignorable  # noqa: PLC0415
+
+    return why_not_ignorable(reference)
 
 
 def _problem_as_json(problem: Problem) -> dict[str, Any]:

@@ -64,7 +64,7 @@ def load_plan_and_inputs(
     # determines it.
     sha256 = _require_header_field(run, header, "snapshot_sha256") or ("" if plan.repair else RunInputs.sha256)
     inputs = RunInputs(run.id, sha256, runs.user_at_machine(), absent=tuple(header.get(EXCLUDED_NODES_FIELD, ())))
-    inputs = replace(inputs, records_nodes=header.get("records_nodes") is True)
+    inputs = replace(inputs, records_nodes=header.get("records_nodes") is True).ignoring(history.ignored_checks)
     plan = local_checks.without_secret_posts(_with_journalled_source(plan, history), history)
     return plan, tools.as_journalled(inputs, header)
 

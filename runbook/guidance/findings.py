@@ -324,6 +324,7 @@ def build_document(findings: Sequence[Finding]) -> list[dict[str, Any]]:
             "severity": str(finding.severity),
             "saw": finding.saw,
             "do": finding.do,
+            **finding.ignoring_fields(),
             **({"lines": finding.lines} if finding.lines else {}),
         }
         for finding in findings

@@ -15,6 +15,7 @@ from runbook.guidance import fresh_hosts, host_facts, own_steps, repairs
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.lost_plan import plan_arguments
 from runbook.model import check_ids
+from runbook.model.command_lines import ignore_arguments
 from runbook.model.generation import OLD_DATA, RESTORED_DATA
 from runbook.model.plan import Paths
 from runbook.model.reason import BUMP_TOO_SMALL, LAST_COPY, MORE_AT_STAKE, NEWER_WRITES
@@ -72,9 +73,9 @@ def _advice_by_state(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
     if history.never_began:
         return (NextStep("runbook run PLAN", "starts a new run"),)
     if history.was_refused and (history.closed or not history.has_effect_begun(Effect.LOCKS)):
-        return _new_run_advice(history)
+        return new_run_advice(history)
     if history.closed:
-        steps = (NextStep(f"runbook report {run_id}"),) if _has_changed_cluster(history) else _new_run_advice(history)
+        steps = (NextStep(f"runbook report {run_id}"),) if _has_changed_cluster(history) else new_run_advice(history)
         finish_step = NextStep(
             f"runbook finish {run_id}",
             f"once {format_hosts_answer(list(history.closed_without))}: removes the run's files there",
@@ -178,8 +179,11 @@ def _stuck_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
     return (retry_step,)
 
 
-def _new_run_advice(history: RunHistory) -> tuple[NextStep, ...]:
+def new_run_advice(history: RunHistory) -> tuple[NextStep, ...]:
+    """Return the dry run and the run that start this one anew, with its options."""
     arguments = " ".join([plan_arguments(history), *(f"--without {name}" for name in history.absent)])
+    if history.ignored_checks:
+        arguments += f" {shlex.join(ignore_arguments(history.ignored_checks))}"
     run_command = f"runbook run {arguments} {shlex.join(own_steps.step_options_of(history))}".rstrip()
     return NextStep(f"runbook preview --check {arguments}"), NextStep(run_command)
 
@@ -205,7 +209,7 @@ def _unfinished_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, 
     if history.reason == NEWER_WRITES:  # the snapshot is pinned, so resuming halts again
         new_run_note = "if the cluster is down then: builds a new snapshot, with those writes"
         rollback_step = NextStep(rollback_command(history, run_id), "keeps the old data, with the newer writes")
-        _, new_run_step = _new_run_advice(history)
+        _, new_run_step = new_run_advice(history)
         return rollback_step, NextStep(new_run_step, new_run_note)
     silent_hosts = awaited_hosts(history)
     resume_note = "continues the run"

@@ -40,6 +40,10 @@ class Check(ABC):
     guards: ClassVar[str | None] = None
     """For a check that guards data or exclusive access: the harm that it prevents. It goes on from "Without it, ".
     Nobody can ignore it, so ``advice`` must be a way out. With both, only findings of ``predicts`` can be ignored."""
+    codes: ClassVar[tuple[str, ...]] = ()
+    """The more exact references that its blocking findings can have. People see them, and may type them."""
+    predicting_codes: ClassVar[tuple[str, ...]] = ()
+    """Those of them that can be ignored."""
     round: ClassVar[int] = 2
     """When the check runs. 0: opens the connections; hosts that do not answer are skipped from then on. 1: needs open
     connections because it measures time, or ends the other checks because a host is locked. 2: everything else."""

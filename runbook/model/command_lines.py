@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from runbook.base.errors import NextStep, command
 from runbook.model.login_options import LoginOptions, as_options, effective_login, format_destination
@@ -72,13 +72,18 @@ def _login_options(host: Node | Worker) -> dict[str, str]:
 
 
 def format_plan_arguments(plan: Plan, inputs: RunInputs) -> str:
-    """Return the plan file, its ``--snapshot``, and a ``--without`` for each absent node, as part of a command line."""
+    """Return the plan file, its ``--snapshot``, ``--without`` and ``--ignore-check``, as part of a command line."""
     arguments = [str(plan.file)]
     if plan.snapshot_option:
         arguments += ["--snapshot", plan.snapshot_option]
     for name in inputs.absent:
         arguments += ["--without", name]
-    return shlex.join(arguments)
+    return shlex.join([*arguments, *ignore_arguments(inputs.ignored_checks)])
+
+
+def ignore_arguments(references: Iterable[str]) -> list[str]:
+    """Return the options that ignore these checks."""
+    return [word for reference in references for word in ("--ignore-check", reference)]
 
 
 def step_arguments(pause_at: Sequence[str], skip: Sequence[str]) -> list[str]:

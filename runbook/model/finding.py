@@ -103,11 +103,35 @@ class Finding:
     """The parts of the stakes that this check has seen."""
     if_ignored: str | None = field(default=None, compare=False)
     """What happens if this finding is right, and is ignored. None: it cannot be ignored."""
+    ignored: bool = False
+    """It would block, and only warns because the responder has said so."""
 
     @property
     def reference(self) -> str:
         """The stable reference of the finding."""
         return self.code or reference_of_check(self.check)
+
+    @property
+    def is_blocking(self) -> bool:
+        """True if the run cannot go on."""
+        return self.severity in (Severity.BLOCKS, Severity.LOCKED_BY_OTHER_RUN)
+
+    @property
+    def is_ignorable(self) -> bool:
+        """True if it blocks, and ``--ignore-check`` would pass it. No guard has seen a silent host."""
+        return self.severity is Severity.BLOCKS and bool(self.if_ignored) and not self.silent
+
+    def answers_to(self, reference: str) -> bool:
+        """Return True for its own reference, and for that of its check."""
+        return reference in (self.reference, reference_of_check(self.check))
+
+    def ignoring_fields(self) -> dict[str, object]:
+        """Return what the journal and JSON say about ignoring it."""
+        if self.ignored:
+            return {"reference": self.reference, "ignored": True}
+        if self.is_ignorable:
+            return {"reference": self.reference, "ignorable": True, "if_ignored": self.if_ignored}
+        return {"ignorable": False} if self.is_blocking else {}
 
     def has_mark(self, mark: Mapping[str, Any]) -> bool:
         """Return True if the finding's data has a mark, such as ``ADVICE_FOR_LATER``."""

@@ -428,6 +428,17 @@ class RunsAs:
 
 
 @dataclass(frozen=True)
+class IgnoredCheck:
+    """A check whose predictions only warn. ``check`` is its reference."""
+
+    check: str
+    reason: str = ""
+
+    def __str__(self) -> str:
+        return f"{self.check}: {self.reason}" if self.reason else self.check
+
+
+@dataclass(frozen=True)
 class Plan:
     """A cluster's hosts, and how to work on them. :class:`RestorePlan` and :class:`RepairPlan` add an operation.
 
@@ -444,6 +455,7 @@ class Plan:
     verify: Verify = Verify()
     notify: tuple[Webhook, ...] = ()
     runs_as: RunsAs = RunsAs()
+    ignore_checks: tuple[IgnoredCheck, ...] = ()
     file: Path = field(default=Path("plan.yaml"), compare=False)
     text: bytes = field(default=b"", compare=False, repr=False)
     directory: Path = field(default=Path(), compare=False)

@@ -18,18 +18,20 @@ from runbook.model.webhook import SecretFrom, Webhook
 _COMMON_FIELDS = "name nodes ticket workers tools timeouts verify"
 _FILE_FIELDS = "file text directory snapshot_option"
 FORMS: Forms = {
-    model.Plan: Form(_COMMON_FIELDS, when_set="notify runs_as", left_out=_FILE_FIELDS),
+    model.Plan: Form(_COMMON_FIELDS, when_set="notify runs_as ignore_checks", left_out=_FILE_FIELDS),
     model.RestorePlan: Form(
         f"{_COMMON_FIELDS} snapshot cluster owner",
-        when_set="notify runs_as strategy start_kubelet fresh_hosts readdress endpoint newer_copies steps",
+        when_set="notify runs_as strategy start_kubelet fresh_hosts readdress endpoint newer_copies steps "
+        "ignore_checks",
         left_out=_FILE_FIELDS,
     ),
     model.RepairPlan: Form(
         _COMMON_FIELDS,
-        when_set="notify runs_as endpoint",
+        when_set="notify runs_as ignore_checks endpoint",
         left_out=f"{_FILE_FIELDS} triage_snapshot deleted_objects repair",  # repairs count as the journal has them
     ),
     model.Node: Form("name host peer_urls client_urls ssh paths", when_set="api_server services"),
+    model.IgnoredCheck: Form("check", left_out="reason"),
     model.Worker: Form("host ssh paths"),
     model.Ssh: Form(
         "user port identity_file known_hosts_file jump sudo connect_timeout",

@@ -306,6 +306,12 @@ class RunInputs:
     """Likewise: of the snapshot, or of an undelete's objects, if only a connection has shown it."""
     missing_at_preview: tuple[str, ...] = ()
     """Likewise: what the cluster lacked when `preview --check` saw it; see ``runbook.operate.planning.approval``."""
+    ignored_checks: tuple[str, ...] = ()
+    """What ``--ignore-check`` has named, in this command or an earlier one of the run. The plan may name more."""
+
+    def ignoring(self, references: Sequence[str]) -> RunInputs:
+        """Return the inputs with further ignored checks."""
+        return replace(self, ignored_checks=tuple(sorted({*self.ignored_checks, *references})))
 
     @property
     def is_sha256_known(self) -> bool:

@@ -9,11 +9,12 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from runbook.base import terminal
-from runbook.base.errors import RunbookError
+from runbook.base.errors import NextStep, RunbookError
 from runbook.base.text import listed
 from runbook.guidance import preconditions
 from runbook.guidance.approved_plan import apply_settings_file, load_plan_and_inputs, save_settings, try_load_plan
-from runbook.model.command_lines import repeat_command, step_arguments
+from runbook.guidance.ignored_checks import OPTION, require_ignorable
+from runbook.model.command_lines import ignore_arguments, repeat_command, step_arguments
 from runbook.model.events import Event
 from runbook.model.own_step import SKIPPED_STEPS
 from runbook.model.plan import Plan
@@ -56,10 +57,12 @@ class ResumeOptions:
     """Names of the plan's own steps to leave out."""
     pause_at: Sequence[str] = ()
     """Points at which to add a pause."""
+    ignored_checks: Sequence[str] = ()
 
 
 def resume(run: runs.Run, options: ResumeOptions, progress: Progress, consent: Consent) -> Outcome:
     """Continue a run from its journal."""
+    require_ignorable(options.ignored_checks, OPTION, NextStep(repeat_command("resume", run.id, options.without)))
     with run.locked() as journal:
         _record_approval_and_logins(run, journal, options)
         history = replay(journal.lines)
@@ -69,10 +72,13 @@ def resume(run: runs.Run, options: ResumeOptions, progress: Progress, consent: C
         preconditions.require_resumable(history, run.id)
         preconditions.require_nodes_not_needed(history, run.id, options.without)
 
-        command = repeat_command(
-            "resume", run.id, options.without, *step_arguments(options.pause_at, options.skipped_steps)
-        )
+        arguments = [
+            *step_arguments(options.pause_at, options.skipped_steps),
+            *ignore_arguments(options.ignored_checks),
+        ]
+        command = repeat_command("resume", run.id, options.without, *arguments)
         plan, inputs = _load_plan(run, history, options, command)
+        inputs = inputs.ignoring(options.ignored_checks)
         if options.settings_file:
             command += f" --plan {shlex.quote(str(options.settings_file))}"
         elif options.approve_local:
@@ -88,7 +94,8 @@ def resume(run: runs.Run, options: ResumeOptions, progress: Progress, consent: C
                 journal.append(Event.PAUSES_ADDED, {"points": list(options.pause_at)})
 
             choices = ResponderChoices(consent, options.without, options.accepted_manifests)
-            with open_engine(Session("resume", run, journal, plan, inputs), progress, choices, supply) as engine:
+            session = Session("resume", run, journal, plan, inputs, command)
+            with open_engine(session, progress, choices, supply) as engine:
                 if options.settings_file:
                     _save_settings(run, options.settings_file, journal, engine.plan, engine.history)
                 if skipped_ids:

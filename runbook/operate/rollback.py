@@ -7,14 +7,15 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 
 from runbook.base import terminal
-from runbook.base.errors import UsageError
+from runbook.base.errors import NextStep, UsageError
 from runbook.base.text import listed
 from runbook.base.untrusted import shown
 from runbook.checks.preflight import cluster_api
 from runbook.cluster.cluster_api import clusters_in
 from runbook.guidance import own_steps, preconditions
 from runbook.guidance.approved_plan import load_plan_and_inputs
-from runbook.model.command_lines import repeat_command
+from runbook.guidance.ignored_checks import OPTION, require_ignorable
+from runbook.model.command_lines import ignore_arguments, repeat_command
 from runbook.model.events import Event
 from runbook.model.generation import OLD_DATA, RESTORED_DATA, GenerationOptions
 from runbook.model.plan import Plan
@@ -50,6 +51,7 @@ class RollbackOptions:
     generation_options: GenerationOptions = field(default_factory=GenerationOptions)
     give_up: bool = False
     approve_local: str = ""
+    ignored_checks: Sequence[str] = ()
 
     def format_command(self, run_id: str) -> str:
         """Return the command with these options."""
@@ -62,6 +64,7 @@ class RollbackOptions:
             arguments.append("--give-up")
         if self.approve_local:
             arguments += ["--approve-local", self.approve_local]
+        arguments += ignore_arguments(self.ignored_checks)
         return repeat_command("rollback", run_id, self.without, *arguments, *self.generation_options.as_arguments())
 
 
@@ -70,6 +73,8 @@ def rollback(run: runs.Run, options: RollbackOptions, progress: Progress, consen
 
     The run is not locked while the responder is asked.
     """
+    plain_command = replace(options, ignored_checks=()).format_command(run.id)
+    require_ignorable(options.ignored_checks, OPTION, NextStep(plain_command))
     with run.locked() as journal:
         line_before_prompt = journal.lines[-1:]
         history = replay(journal.lines)
@@ -100,7 +105,8 @@ def rollback(run: runs.Run, options: RollbackOptions, progress: Progress, consen
         changed_manifests.require_known_nodes(plan, options.accepted_manifests, command)
 
         choices = ResponderChoices(consent, options.without, options.accepted_manifests, options.generation_options)
-        with open_engine(Session("rollback", run, journal, plan, inputs), progress, choices) as engine:
+        session = Session("rollback", run, journal, plan, inputs.ignoring(options.ignored_checks), command)
+        with open_engine(session, progress, choices) as engine:
             _record_options(journal, plan, options)
             with shared_copy.meanwhile(engine.plan):
                 source_host = options.generation_options.source_host

@@ -72,7 +72,7 @@ def _check_and_ask(prepared: PreparedRun, plan: Plan, consent: Consent) -> Early
     approval.require_nothing_appeared(prepared, at_stake)
     # A program learns of a blocking check from the run: its events, its ID and its webhooks.
     will_run_refuse = not consent.ask and blocking_groups(verdict.findings)
-    if not will_run_refuse and (refusal := verdict.build_refusal()):
+    if not will_run_refuse and (refusal := verdict.build_refusal(prepared.retry_command)):
         raise refusal
     summary = partial(consent_view.render, plan, inputs, prepared.snapshot_note, verdict.findings, verdict.upload_rate)
     if consent.ask:
@@ -97,7 +97,7 @@ def _start_repair(
     early_checks = None
     if confirm or plan.deleted_objects:
         verdict = run_first_checks(plan, prepared.inputs, before_run=bool(confirm))
-        if refusal := verdict.build_refusal():
+        if refusal := verdict.build_refusal(prepared.retry_command):
             raise refusal
         if any(finding.has_mark(NOTHING_TO_UNDELETE) for finding in verdict.findings):
             explanation = repair_view.describe_nothing_to_undelete(verdict.findings)
@@ -142,7 +142,8 @@ def _create_and_run(
         point_in_time_copy.hold_for_resume(plan, run.id)
         # The nodes that a repair leaves out have no steps to catch up on.
         choices = ResponderChoices(consent, without=() if plan.repair else inputs.absent, early_checks=early_checks)
-        with open_engine(Session("run", run, journal, plan, inputs), progress, choices) as engine:
+        session = Session("run", run, journal, plan, inputs, prepared.retry_command)
+        with open_engine(session, progress, choices) as engine:
             try:
                 engine.run_forward()
             except Refused as refusal:

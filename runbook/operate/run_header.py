@@ -16,6 +16,7 @@ from runbook.operate.planning.prepare import PreparedRun
 from runbook.runs import program_source
 from runbook.runs.run_history import (
     EXCLUDED_NODES_FIELD,
+    IGNORED_CHECKS,
     RECOVERED,
     SNAPSHOT_GIVEN,
     SNAPSHOT_STAMP,
@@ -52,6 +53,8 @@ def build_header(
         **_host_fields(plan),
         **prepared.step_options.header_fields(plan),
     }
+    if inputs.ignored_checks:
+        header[IGNORED_CHECKS] = list(inputs.ignored_checks)
     if accepted:
         header[ACCEPTED_STAKES_KEY] = accepted.to_stored()
     if plan.repair:

@@ -12,7 +12,7 @@ from pathlib import Path
 from runbook import __version__
 from runbook.base import debug_log, invocation
 from runbook.base.clock import RealClock
-from runbook.base.errors import Halted, Interrupted, RunbookError, Unverified
+from runbook.base.errors import Halted, Interrupted, Refused, RunbookError, Unverified
 from runbook.base.process import interrupt_on_signals, set_parting_line
 from runbook.base.redaction import redact
 from runbook.engine.context import RunContext
@@ -20,6 +20,8 @@ from runbook.engine.engine import Engine
 from runbook.engine.interruption import record_interruption
 from runbook.guidance import findings, next_steps
 from runbook.guidance.engine_advice import EngineAdvice
+from runbook.guidance.ignored_checks import advice_to_ignore
+from runbook.guidance.run_commands import new_run_advice
 from runbook.hosts import traffic
 from runbook.hosts.connecting import find_missing_login_files, host_connector
 from runbook.hosts.parallel import SshHosts
@@ -43,9 +45,10 @@ from runbook.procedures.replay import replay
 from runbook.runs import crash_log, program_source, silent_hosts
 from runbook.runs import directory as runs
 from runbook.runs.directory import Run
+from runbook.runs.entries import CheckResult
 from runbook.runs.journal import Journal, Line
 from runbook.runs.replicas import HostCopies
-from runbook.runs.run_history import RunHistory
+from runbook.runs.run_history import IGNORED_CHECKS, RunHistory
 from runbook.view.notify.notifier import Notifier
 from runbook.view.progress.listener import Progress, Start, Watched
 from runbook.view.progress.relay import Relay
@@ -61,6 +64,8 @@ class Session:
     journal: Journal
     plan: Plan
     inputs: RunInputs
+    retry_command: str = ""
+    """The command to which a refusal of the checks adds ``--ignore-check``."""
 
 
 @contextlib.contextmanager
@@ -81,7 +86,7 @@ def open_engine(
         claim = Claim(journal.epoch, owner, replay(journal.lines).owners, journal.public_key)
         connect = host_connector(plan, claim)
         _require_login_files(plan, run, journal)
-        _record_engine_start(session.command, owner, journal)
+        _record_engine_start(session, owner)
         if session.command != "run":
             _record_changed_steps(run, journal, procedure)
         declare_absent(plan, journal, choices.without, is_resume=session.command == "resume")
@@ -145,12 +150,26 @@ def _report_session(session: Session, procedure: Procedure, progress: Progress) 
             deleted_copies.record_run_outcome(plan, history)
         point_in_time_copy.release_if_unneeded(history)
         regrow_plan.write_rejoin_plan(run, history, plan)
+        if isinstance(failure, Refused | Halted):
+            _add_advice_to_ignore(failure, session, history)
         view.stop(failure, history)
     if failure:
         failure.told = True
         with contextlib.suppress(Exception):  # a bug in a text must not change the exit code
             _add_aftercare(failure, history, plan)
         raise failure
+
+
+def _add_advice_to_ignore(failure: RunbookError, session: Session, history: RunHistory) -> None:
+    """If only predictions have stopped this command, add the one that passes them."""
+    results = [result for result in history.entries(CheckResult) if result.epoch == session.journal.epoch]
+    command = session.retry_command
+    if history.was_refused and session.command != "run":
+        command = new_run_advice(history)[-1].command
+    elif session.command == "run" and not history.was_refused:
+        command = f"runbook resume {session.run.id}"
+    if not history.is_undoing_generation:
+        failure.next += advice_to_ignore((result.finding for result in results), command)
 
 
 def _add_aftercare(failure: RunbookError, history: RunHistory, plan: Plan) -> None:
@@ -180,9 +199,17 @@ def _require_login_files(plan: Plan, run: Run, journal: Journal) -> None:
         raise Halted(message, reference="login-files-missing", **next_steps.describe_from_journal(history, run.id))
 
 
-def _record_engine_start(command: str, owner: str, journal: Journal) -> None:
-    fields = {"command": command, "holder": runs.user_at_machine(), "version": __version__, "owner": owner}
-    journal.append(Event.ENGINE, {**fields, "installed": program_source.origin()})
+def _record_engine_start(session: Session, owner: str) -> None:
+    fields: dict[str, object] = {
+        "command": session.command,
+        "holder": runs.user_at_machine(),
+        "version": __version__,
+        "owner": owner,
+        "installed": program_source.origin(),
+    }
+    if session.inputs.ignored_checks:
+        fields[IGNORED_CHECKS] = list(session.inputs.ignored_checks)
+    session.journal.append(Event.ENGINE, fields)
 
 
 def _record_changed_steps(run: Run, journal: Journal, procedure: Procedure) -> None:

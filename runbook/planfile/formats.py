@@ -153,6 +153,11 @@ def check_time(text: str) -> str | None:
     return None
 
 
+def check_reason(text: str) -> str | None:
+    """Check a reason: one line that is not empty."""
+    return check_line(text) if text.strip() else "is empty"
+
+
 def check_title(text: str) -> str | None:
     """Check free text on one line that is not empty."""
     if not text.strip():
@@ -272,6 +277,7 @@ def check_network(text: str) -> str | None:
 FORMATS: dict[str, Format] = {
     "plan-name": Format("at most 40 characters: a-z, 0-9 and -, but no - at the start or end", check_plan_name),
     "line": Format("one line of text, at most 500 characters", check_line),
+    "reason": Format("a reason on one line, at most 500 characters", check_reason),
     "time-or-empty": Format('a time such as 2026-04-09T14:00:00Z; "" for none', or_empty(check_time)),
     "title": Format("one line of text, at most 100 characters", check_title),
     "snapshot-url": Format(

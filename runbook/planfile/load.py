@@ -7,7 +7,7 @@ snapshot exists. Only ``validate(…, check_secrets=True)`` reads more than the 
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -124,10 +124,13 @@ def load_fleet(path: Path) -> tuple[Inventory, tuple[Problem, ...]]:
     return fleet.build(values, path, data), plan_warnings
 
 
-def validate(path: Path, *, check_secrets: bool = False) -> tuple[Problem, ...]:
+def validate(
+    path: Path, *, check_secrets: bool = False, why_not_ignorable: Callable[[str], str | None] = lambda _: None
+) -> tuple[Problem, ...]:
     """Return errors and warnings of a plan file of any kind, in file order. A valid plan has only warnings.
 
     ``check_secrets``: also check whether this machine has the secrets of the plan's webhooks.
+    ``why_not_ignorable`` judges an ID of ``spec.ignoreChecks``: the checks are in a higher layer.
     """
     try:
         data = _read_file(path)
@@ -135,6 +138,11 @@ def validate(path: Path, *, check_secrets: bool = False) -> tuple[Problem, ...]:
     except PlanErrors as error:
         return sort_problems((*error.problems, *error.warnings))
     problems = list(plan_warnings)
+    for index, entry in enumerate(values["spec"].get("ignoreChecks", ())):
+        if refusal := why_not_ignorable(entry["check"]):
+            tree, _ = parse(data)
+            (fault,) = _locate(tree, [(("spec", "ignoreChecks", index, "check"), refusal)])
+            problems.append(_to_problem(path, fault))
     if check_secrets:
         problems += webhooks.find_secret_problems(values, data, path)
     return sort_problems(problems)

@@ -98,12 +98,25 @@ class CheckResult(Entry):
     data: dict[str, Any] = field(default_factory=dict)
     shown: bool = False
     """A prompt has shown this warning."""
+    reference: str = ""
+    if_ignored: str = ""
+    ignored: bool = False
 
     @cached_property
     def finding(self) -> Finding:
         """The finding. Any severity but these two blocks."""
         severity = {"ok": Severity.OK, "warns": Severity.WARNS}.get(self.severity, Severity.BLOCKS)
-        return Finding(self.check, self.host, severity, self.saw, self.do, data=self.data)
+        return Finding(
+            self.check,
+            self.host,
+            severity,
+            self.saw,
+            self.do,
+            code=self.reference,
+            data=self.data,
+            if_ignored=self.if_ignored or None,
+            ignored=self.ignored,
+        )
 
 
 @dataclass

@@ -26,6 +26,8 @@ from runbook.runs.own_steps import OwnStepRecord
 
 EXCLUDED_NODES_FIELD = "left_out"
 """Field of the first line: the nodes that a repair does without. Unlike absent nodes, they have no pending steps."""
+IGNORED_CHECKS = "ignored_checks"
+"""Field of the first line, and of each engine's: what ``--ignore-check`` has named."""
 RECOVERED = "recovered"
 """The field of the first line that says how the snapshot was built from a write-ahead log."""
 SNAPSHOT_GIVEN = "snapshot_given"
@@ -183,6 +185,12 @@ class RunHistory:
     def findings(self) -> list[Finding]:
         """The findings of :attr:`check_results`."""
         return [result.finding for result in self.check_results]
+
+    @property
+    def ignored_checks(self) -> list[str]:
+        """What ``--ignore-check`` has named in any command of the run."""
+        lines = [self.header, *(start.line for start in self.entries(EngineStart))]
+        return sorted({reference for line in lines for reference in line.get(IGNORED_CHECKS, ())})
 
     @property
     def procedure_name(self) -> str:

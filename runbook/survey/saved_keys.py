@@ -99,7 +99,7 @@ FORMS: Forms = {
     nodes.Nodes: Form("nodes leaders watched pods_error"),
     nodes.NodeState: Form("name host control_plane ready since why pressures lease addresses placeholder ignored_pod"),
     nodes.Leader: Form("service lease renewed"),
-    gaps.Blocker: Form("way id host saw do commands"),
+    gaps.Blocker: Form("way id host saw do commands", when_set="if_ignored"),
     services.Services: Form(
         "services runtime_error blank upgrade_backup upgrade_left fenced dangers forces_new_cluster config_file",
         when_set="setting_places listen_peer_urls",

@@ -77,9 +77,7 @@ class PlanChecks:
             findings = drop_follow_on_findings(
                 inspect(checks, plan, inputs, hosts, targets, RealClock(), known=self.facts)
             )
-        blocking = [
-            self._blocker(one) for one in findings if one.severity in (Severity.BLOCKS, Severity.LOCKED_BY_OTHER_RUN)
-        ]
+        blocking = [self._blocker(one) for one in findings if one.is_blocking]
         self.found.extend(blocking)
         return blocking
 
@@ -93,20 +91,38 @@ class PlanChecks:
 
     def _blocker(self, found: Finding) -> Blocker:
         advice = found.for_triage or TriageAdvice(found.do, found.do)
-        return Blocker(self.way, found.reference, found.host, found.saw, advice.instead, advice.commands)
+        risk = found.if_ignored if found.is_ignorable else None
+        return Blocker(self.way, found.reference, found.host, found.saw, advice.instead, advice.commands, risk)
+
+
+def has_guard(blockers: Sequence[Blocker]) -> bool:
+    """Return True if one of them cannot be ignored. Only then is a plan not written."""
+    return any(blocker.if_ignored is None for blocker in blockers)
 
 
 def with_blockers(way: Way, s: Situation, name: str) -> Way:
     """Put the work that the checks ask for before the way's steps, or close it. ``name`` is that of its plan."""
     found = tuple(dict.fromkeys(one for one in s.facts.blockers or () if one.way == name))
-    if doubts := merged((one.host, str(one)) for one in found if not one.do):
+    if doubts := merged((one.host, str(one)) for one in found if not (one.do or one.if_ignored)):
         return Way(way.id, False, f"its checks refuse it: {'; '.join(doubts)}", blocked_by=found)
     return replace(way, steps=(*_work(found), *way.steps), blocked_by=found)
 
 
 def _work(found: Sequence[Blocker]) -> list[NextStep]:
     commands = dict.fromkeys(command for one in found for command in one.commands)
-    return [*map(by_hand, merged((one.host, f"{one}: {one.do}") for one in found)), *map(NextStep, commands)]
+    remedies = merged((one.host, f"{one}: {one.do}" if one.do else str(one)) for one in found)
+    return [*map(by_hand, remedies), *map(NextStep, commands), *_hints_to_ignore(found)]
+
+
+def _hints_to_ignore(blockers: Sequence[Blocker]) -> list[NextStep]:
+    """These are sentences, so that a program which types triage's commands ignores nothing."""
+    if has_guard(blockers):
+        return []
+    risks = {blocker.id: blocker.if_ignored for blocker in blockers}
+    return [
+        by_hand(f"only if that check is wrong, run the plan with `--ignore-check {reference}`; if it is right, {risk}")
+        for reference, risk in risks.items()
+    ]
 
 
 def after_checks(ways: Sequence[Way], s: Situation) -> list[Way]:

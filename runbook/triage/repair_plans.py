@@ -24,7 +24,7 @@ from runbook.survey.causes.nodes import NETWORK_NOT_READY, NODE_NOT_READY
 from runbook.survey.facts.etcd import Cluster, Member
 from runbook.triage.decision import WAYS
 from runbook.triage.deletions import keeper
-from runbook.triage.plan_checks import PlanChecks
+from runbook.triage.plan_checks import PlanChecks, has_guard
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way, Work, by_hand
 
@@ -62,7 +62,7 @@ class Writer:
             file = self.out / f"{name}.yaml" if self.out else own_directory() / f"{name}-{now:%Y%m%dt%H%M%S}z.yaml"
             file = free_name(file)
             text = render(repairs, self.situation.cluster, self.draft, way.why, now, _keeps_nodes_down(self.situation))
-            if self.checks and (found := self.checks.blockers(text, file)):
+            if self.checks and has_guard(found := self.checks.blockers(text, file)):
                 return _refused(replace(way, blocked_by=tuple(found)), text, file)
             write(file, text, False, str)
             approved = self.digest(file)

@@ -113,7 +113,9 @@ def _way_document(way: Way) -> dict[str, Any]:
         at = next(at for at, step in enumerate(way.steps) if step.verb == "run")
         steps[at] = steps[at] | {"command": f"{steps[at]['command']} --approve {way.digest}"}
     public = {key: value for key, value in vars(way).items() if key not in ("rank", "remark")}
-    public["blocked_by"] = [{"id": one.id, "host": one.host, "saw": one.saw} for one in way.blocked_by]
+    public["blocked_by"] = [
+        {"id": one.id, "host": one.host, "saw": one.saw, "ignorable": bool(one.if_ignored)} for one in way.blocked_by
+    ]
     return public | {"steps": steps, "losses": [asdict(loss) for loss in way.losses]}
 
 

@@ -30,6 +30,7 @@ from runbook.survey.facts.snapshot import Source
 from runbook.survey.moved_hosts import MovedHost, moved_hosts
 from runbook.triage.deletions import to_undo
 from runbook.triage.newer_copies import Newer
+from runbook.triage.plan_checks import has_guard
 from runbook.triage.repair_plans import Writer, own_directory, reason
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way, Work, by_hand
@@ -215,7 +216,7 @@ def _write_if_fit(plan: _Plan, writer: Writer, setting: _Setting) -> bool:
     checks = writer.checks
     if checks and setting.preparation != Work():  # the others would only find what is to be prepared
         checks = replace(checks, is_brief=True)
-    if checks and checks.blockers(plan.made.text, plan.file, plan.size):
+    if checks and has_guard(checks.blockers(plan.made.text, plan.file, plan.size)):
         return False
     if not setting.out or restoring.preparation(writer.situation, starts_kubelets=setting.starts_kubelets) != Work():
         return False

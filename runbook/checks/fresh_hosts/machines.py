@@ -45,7 +45,7 @@ class NewMachines(Check, id="NewMachines"):
             ]
             if paths := absent.out.split():
                 saw = f"the manifests need {printable(listed(paths))}, which neither the host nor the bundle has"
-                found.append(self.blocks(node.name, saw, "create them on the host"))
+                found.append(self.predicts(node.name, saw, "create them on the host"))
             yield from found or [self.ok(node.name, "the host has no file and no pod of a cluster")]
 
 

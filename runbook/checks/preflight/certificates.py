@@ -72,11 +72,10 @@ class OnFiles(Surveyed):
         """Only one of the checks reports that."""
         node = plan.node(place.name)
         severity, look = self.if_unread(plan, node), ssh_command(node, "ls", "-laR", pki(node))
-        return (
-            Finding(self.id(), node.name, severity, f"cannot read {why}", f"check the files: {look}")
-            if severity
-            else None
-        )
+        if severity is None:
+            return None
+        say = self.blocks if severity is Severity.BLOCKS else self.warns
+        return say(node.name, f"cannot read {why}", f"check the files: {look}")
 
     def finding(self, node: Node, flaw: Flaw, *, blocks: bool) -> Finding:
         """Return a flaw with its remedy. The plan may be what is wrong."""

@@ -118,7 +118,8 @@ class Reachable(Check, id=check_ids.REACHABLE):
     """Every host is reachable by SSH, as root."""
 
     guards_lock = True
-    advice = "Fix the SSH login, the host key or sudo, as the message says."
+    advice = "Fix the SSH login, the host key or sudo, as the message says. `--without NODE` leaves out a dead host."
+    codes = tuple(map(str, Cause))
     guards = "a host that nobody has looked at could go on serving the old data"
     round = 0
 

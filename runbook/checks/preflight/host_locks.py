@@ -26,7 +26,7 @@ class Locks(Check, id="Locks"):
     """No other run has locked a host."""
 
     guards_lock = True
-    advice = "Ask the holder of the other run to finish it, or adopt that run."
+    advice = "Ask the holder of the other run to finish it, or take that run over with `runbook adopt`."
     guards = "two runs could change the same host, and destroy each other's data"
     severity = Severity.LOCKED_BY_OTHER_RUN
     round = 1

@@ -187,6 +187,7 @@ class ControlPlaneNodes(Surveyed, id="ControlPlaneNodes"):
                 f"add the node to {key}; if its host no longer exists: {delete}",
                 f"bring it back, and name it with --host; if it is gone or was reset: {delete}",
             )
-            yield self.blocks("", f"the control-plane node {who.name} ({ready}) is not in the plan", do)
+            say = self.blocks if who.ready else self.predicts
+            yield say("", f"the control-plane node {who.name} ({ready}) is not in the plan", do)
         if not strangers:
             yield self.ok("", f"{plural(len(control_planes), 'control-plane node')}, all in the plan")

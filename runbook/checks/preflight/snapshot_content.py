@@ -217,7 +217,7 @@ class SnapshotContent(OfContent, id=check_ids.SNAPSHOT_CONTENT):
                 saw = f"the snapshot is from etcd {theirs[0]}.{theirs[1]}, but this host runs {own[0]}.{own[1]}"
                 if etcd_versions.refuses(own, theirs):
                     do = f"give the hosts etcd {theirs[0]}.{theirs[1]}, or use a snapshot from before etcd's upgrade"
-                    yield self.blocks(node.name, f"{saw}, which does not start on that data", do)
+                    yield self.predicts(node.name, f"{saw}, which does not start on that data", do)
                 elif own == (running or configured):
                     do = "restore with the snapshot's minor version of etcd, then upgrade etcd"
                     yield self.warns(node.name, saw, do)

@@ -34,7 +34,9 @@ class FormerManifests(Surveyed, id=check_ids.FORMER_MANIFESTS):
     """The former manifests fit the host, its data and its versions."""
 
     advice = "Correct the copy, or name another one."
-    if_ignored = "the pod does not work with the former manifest, and the repair halts or ends unverified"
+    if_ignored = "the pod does not work with the former manifest, or etcd refuses all writes"
+    codes = tuple(rules.MEANINGS)
+    predicting_codes = (rules.NO_IMAGE, rules.QUOTA, rules.SKEW)
     guards = "etcd could start on the wrong data, or with a version or a setting that damages it"
     collectors = (CONFIG, CLUSTER_VIEW)
 
@@ -59,14 +61,24 @@ class FormerManifests(Surveyed, id=check_ids.FORMER_MANIFESTS):
                 continue
             if any(one.name == ETCD for one in changes):
                 objections += against_restart(views[plan.node(name)], repaired=targets[:at])
-            for one in objections:
-                found.append(replace((self.blocks if one.blocks else self.warns)(name, one.saw, one.do), code=one.id))
+            found += [self._to_finding(name, objection) for objection in objections]
             found += [replace(self.ok(name, f"the plan takes {one}"), lines=tuple(one.difference())) for one in changes]
         return found
+
+    def _to_finding(self, host: str, objection: Objection) -> Finding:
+        say = self.warns
+        if objection.blocks:
+            say = self.blocks if _is_guard(objection) else self.predicts
+        return replace(say(host, objection.saw, objection.do), code=objection.id)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Yield what the rules have found."""
         yield from examined(self.examine, answers)
+
+
+def _is_guard(objection: Objection) -> bool:
+    """Only an objection that cannot be ignored makes the further rules needless."""
+    return objection.blocks and objection.id not in FormerManifests.predicting_codes
 
 
 def _judged(host: Host, others: dict[str, ApiServerConfig]) -> tuple[list[Change], list[Objection]]:
@@ -79,7 +91,7 @@ def _judged(host: Host, others: dict[str, ApiServerConfig]) -> tuple[list[Change
                 continue
             changes.append(change := Change(name, entry.source, host.present[name], host.manifest(name, file.text)))
             found += (own := [*rules.of_one(host, change), *_beside(change, others)])
-            if not any(one.blocks for one in own):
+            if not any(map(_is_guard, own)):
                 found += _as_planned(host, entry, change)
             if file.is_shared:
                 saw = f"others than root can write to {change}, and its pod runs as root"
@@ -87,7 +99,7 @@ def _judged(host: Host, others: dict[str, ApiServerConfig]) -> tuple[list[Change
     if not changes:
         saw = "the former manifests are the same as the present ones, so nothing changes"
         found.append(Objection("", saw, "after two tries of an upgrade, name kubeadm's earlier backup", blocks=False))
-    return changes, found if any(one.blocks for one in found) else [*found, *rules.of_all(host, changes)]
+    return changes, found if any(map(_is_guard, found)) else [*found, *rules.of_all(host, changes)]
 
 
 def _files(host: Host, entry: RevertManifests) -> dict[str, Read]:

@@ -11,7 +11,7 @@ from runbook.base.untrusted import ParseError
 from runbook.checks import concerns
 from runbook.checks.facts.cluster import STATUS
 from runbook.checks.facts.host import CONFIG
-from runbook.checks.member_settings import differences
+from runbook.checks.member_settings import differences, is_planned_member
 from runbook.checks.repair.walk import EDITED_FLAGS, removes_force
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd_config, repair_files
@@ -80,7 +80,7 @@ class UnitsUsable(OnUnits, id="Units"):
             yield self.blocks(node.name, f"systemd may not have read the present files of {name}", do)
         elif (path := next((one for one, said in unit.of_kind("program").items() if not said), "")).endswith("/etcd"):
             do = f"install an etcd for the host's architecture; to try it: {ssh_command(node, path, '--version')}"
-            yield self.blocks(node.name, f"{name} starts {path}, which does not print its version", do)
+            yield self.predicts(node.name, f"{name} starts {path}, which does not print its version", do)
         if facts.get("UnitFileState") == "disabled":
             do = f"enable it after this run: {ssh_command(node, 'systemctl', 'enable', name)}"
             yield self.warns(
@@ -115,7 +115,8 @@ class EtcdUnit(OnUnits, id="EtcdUnit"):
                 do = f"give every setting once, with a plain value, and as the running etcd has it; {files}"
                 yield self.blocks(node.name, f"{member.unit}: {'; '.join(member.unclear)}", do)
             elif differ := list(differences(node, member, plan.members)):
-                yield self.blocks(node.name, "; ".join(differ), f"correct the plan, or the setting; {files}")
+                say = self.predicts if is_planned_member(node, member) else self.blocks
+                yield say(node.name, "; ".join(differ), f"correct the plan, or the setting; {files}")
             elif weakens := list(dangers.weakens(member.settings)):
                 yield self.warns(node.name, "; ".join(weakens), f"remove this setting unless you need it; {files}")
             elif not member.dangers:

@@ -65,6 +65,7 @@ class Undeletable(Check, id=check_ids.UNDELETABLE):
 
     needs_download = True
     advice = "Read each warning before you answer. docs/repairs.md explains them."
+    if_ignored = "the API server refuses those objects, and the run stops before all are back"
     guards = "objects could be created without knowing what the cluster has in their place"
 
     def host_commands(self, target: Target) -> Sequence[Command]:
@@ -119,7 +120,7 @@ class Undeletable(Check, id=check_ids.UNDELETABLE):
             if compared := examined(self.examine, answers):
                 yield from self._existing(seen, compared)
             for saw, do in _impossible(seen, new, versions.out.split()):
-                yield self.warns("", saw, do) if sight.is_partial(plan) else self.blocks("", saw, f"{do}; {_PARTIAL}")
+                yield self.warns("", saw, do) if sight.is_partial(plan) else self.predicts("", saw, f"{do}; {_PARTIAL}")
             rolling = some(item.id for item in new if item.outdated or item.current_revision)
             if rolling and sight.is_partial(plan):
                 saw = f"with --partial, each of these is left out if its old pods or revisions are refused: {rolling}"

@@ -88,7 +88,7 @@ class RunChecks:
             and not (active_run.generation.is_rollback or active_run.plan.repair)
         )
         for f in self.findings:
-            if f.severity in (Severity.BLOCKS, Severity.LOCKED_BY_OTHER_RUN):
+            if f.is_blocking:
                 before = answers.get(f.host, YES).reasons
                 verdict = ProbeVerdict.UNKNOWN if f.silent and waits else ProbeVerdict.NO
                 answers[f.host] = HostAnswer(verdict, (*before, Reason(CHECK_FAILED, f.saw, {"check": f.check})))
@@ -216,7 +216,7 @@ def _select_notable(findings: Sequence[Finding]) -> list[Finding]:
 
 
 def _outcome(findings: Sequence[Finding], check: str) -> list[object]:
-    return [(f.host, f.severity, f.data) for f in sorted(findings, key=lambda f: f.host) if f.check == check]
+    return [(f.host, f.severity, f.ignored, f.data) for f in sorted(findings, key=lambda f: f.host) if f.check == check]
 
 
 def record_findings(
@@ -230,6 +230,7 @@ def record_findings(
             "severity": finding.severity,
             "saw": finding.saw,
             "do": finding.do,
+            **finding.ignoring_fields(),
         }
         if finding.data:
             fields["data"] = finding.data

@@ -21,6 +21,7 @@ from runbook.checks.preflight.snapshot_integrity import snapshot_sha256_from
 from runbook.checks.runner import inspect
 from runbook.guidance import findings as finding_text
 from runbook.guidance.foreign_lock import host_locked_error
+from runbook.guidance.ignored_checks import advice_to_ignore, find_needless_entries
 from runbook.hosts.connecting import find_missing_login_files, host_connector, plan_targets
 from runbook.hosts.parallel import SshHosts
 from runbook.model.command_lines import advise_after_lost_quorum, format_plan_arguments, triage_command
@@ -80,7 +81,7 @@ class PreflightResult:
             else (NextStep(f"runbook run {format_plan_arguments(self.plan, self.inputs)}"),)
         )
 
-    def build_refusal(self) -> RunbookError | None:
+    def build_refusal(self, retry_command: str) -> RunbookError | None:
         """Return the error with all findings that block, for a command that has not shown them."""
         if not isinstance(self.error, Refused):
             return self.error
@@ -89,7 +90,7 @@ class PreflightResult:
             reference="checks-failed",
             true="no host is changed",
             means="the run did not start",
-            next=self.error.next,
+            next=(*self.error.next, *advice_to_ignore(self.findings, retry_command)),
         )
 
     def opening_lines(self, *, include_passed: bool = True) -> list[str]:
@@ -153,7 +154,11 @@ def fetch_and_run_checks(plan: Plan, inputs: RunInputs) -> PreflightResult:
     # before connecting to the hosts: from a lab's network, no store can be reached
     plan = capture_deleted_objects(plan, check_command(plan, inputs), sys.stderr, save_copies=False)
     with snapshot_supply.local_snapshot_for_checks(plan, sys.stderr) as fetched_plan:
-        return run_first_checks(fetched_plan, exclude_silent_hosts(plan, inputs))
+        verdict = run_first_checks(fetched_plan, exclude_silent_hosts(plan, inputs))
+    if verdict.error:
+        verdict.error.next += advice_to_ignore(verdict.findings, check_command(plan, inputs))
+    verdict.findings = [*verdict.findings, *find_needless_entries(plan, inputs, verdict.findings)]
+    return verdict
 
 
 def run_first_checks(

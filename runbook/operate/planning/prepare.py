@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import shlex
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from runbook.model.command_lines import format_plan_arguments
+from runbook.base.errors import NextStep
+from runbook.guidance.ignored_checks import OPTION, PLAN_KEY, require_ignorable
+from runbook.model.command_lines import format_plan_arguments, step_arguments
 from runbook.model.plan import Plan
 from runbook.model.procedure import Procedure
 from runbook.model.step import RunInputs
 from runbook.operate.own_steps.step_options import NO_OPTIONS, StepOptions
 from runbook.operate.planning.run_inputs import (
+    check_command,
     exclude_nodes,
     hash_inputs_in_background,
     inputs_for_checks,
@@ -47,6 +51,16 @@ class PreparedRun:
         return format_plan_arguments(self.plan, self.inputs)
 
     @property
+    def retry_command(self) -> str:
+        """The command that tries again with a further option. No digest has approved that, so it needs a preview."""
+        if self.approved_digest:
+            return f"runbook preview --check {self.arguments}"
+        options = step_arguments(self.step_options.pause_at, self.step_options.skip)
+        if self.unattended:
+            options.append("--yes")
+        return f"runbook run {self.arguments} {shlex.join(options)}".rstrip()
+
+    @property
     def procedure(self) -> Procedure:
         """The steps of the plan's operation."""
         return procedure_for_plan(self.plan, self.inputs.absent)
@@ -57,21 +71,35 @@ class PreparedRun:
         return preview.digest(self.plan, self.inputs, self.procedure)
 
 
-def prepare_run(plan: Plan, without: Sequence[str] = (), *, unattended: bool = False) -> PreparedRun:
+def prepare_run(
+    plan: Plan, without: Sequence[str] = (), *, unattended: bool = False, ignored_checks: Sequence[str] = ()
+) -> PreparedRun:
     """Return the restore that `run` would carry out now. Nothing is changed, and only a store may be asked.
 
     Raises UsageError if too many nodes are left out, and Refused if the snapshot cannot be found, or is damaged.
     """
-    plan = supply.select_snapshot(
-        plan, f"runbook run {format_plan_arguments(plan, RunInputs(absent=tuple(without)))}", sys.stderr
-    )
+    _require_ignorable(plan, without, ignored_checks)
+    arguments = format_plan_arguments(plan, RunInputs(absent=tuple(without)).ignoring(ignored_checks))
+    plan = supply.select_snapshot(plan, f"runbook run {arguments}", sys.stderr)
     with waiting.busy(sys.stderr, HASHING_MESSAGE):
         inputs, snapshot_note = hash_inputs_in_background(plan, unattended=unattended)
+    inputs = inputs.ignoring(ignored_checks)
     return PreparedRun(plan, exclude_nodes(plan, inputs, without) if without else inputs, snapshot_note, unattended)
 
 
-def prepare_preview(plan: Plan, without: Sequence[str] = (), *, check: bool = False) -> PreparedRun:
+def prepare_preview(
+    plan: Plan, without: Sequence[str] = (), *, check: bool = False, ignored_checks: Sequence[str] = ()
+) -> PreparedRun:
     """Return the restore as known without a connection. With ``check``, the checks report a damaged snapshot."""
+    _require_ignorable(plan, without, ignored_checks)
     with waiting.busy(sys.stderr, HASHING_MESSAGE):
         inputs, snapshot_note = inputs_for_checks(plan) if check else offline_inputs(plan)
+    inputs = inputs.ignoring(ignored_checks)
     return PreparedRun(plan, exclude_nodes(plan, inputs, without) if without else inputs, snapshot_note)
+
+
+def _require_ignorable(plan: Plan, without: Sequence[str], ignored_checks: Sequence[str]) -> None:
+    edit_step = NextStep(f"$EDITOR {shlex.quote(str(plan.file))}", "correct or remove that entry")
+    require_ignorable((entry.check for entry in plan.ignore_checks), PLAN_KEY, edit_step)
+    dry_run = NextStep(check_command(plan, RunInputs(absent=tuple(without))), "shows what blocks, and the way out")
+    require_ignorable(ignored_checks, OPTION, dry_run)

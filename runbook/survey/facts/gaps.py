@@ -25,6 +25,8 @@ class Blocker:
     saw: str
     do: str
     commands: tuple[str, ...] = ()
+    if_ignored: str | None = None
+    """What happens if it is right, and is ignored. None for a guard."""
 
     def __str__(self) -> str:
         return f"on {self.host}, {self.saw} [{self.id}]" if self.host else f"{self.saw} [{self.id}]"

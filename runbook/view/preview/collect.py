@@ -156,6 +156,8 @@ def digest(outlook: RunOutline) -> str:
         "bump_may_grow": isinstance(outlook.plan, RestorePlan) and outlook.plan.cluster.bump_may_grow,
         "stored": inputs.stored_sha256,
     }
+    if inputs.ignored_checks:
+        plain["ignored_checks"] = inputs.ignored_checks
     return extend_digest(_sha256(plain | _steps(outlook)), inputs.content_sha256, inputs.missing_at_preview)
 
 

@@ -9,6 +9,7 @@ from dataclasses import asdict
 from typing import Any
 
 from runbook import __version__
+from runbook.checks.ignoring import list_ignored_checks
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.plan_digest import plan_digest
 from runbook.model.procedure import Procedure
@@ -59,6 +60,7 @@ def document(plan: Plan, inputs: RunInputs, procedure: Procedure) -> dict[str, A
         "program": f"runbook {__version__}",
         "plan": _plan(whole),
         "absent": list(whole.inputs.absent),
+        "ignored_checks": [asdict(entry) for entry in list_ignored_checks(plan, inputs)],
         "steps": steps,
         "outage": {
             "from": whole.effects.get(Effect.BEGINS_OUTAGE, ""),

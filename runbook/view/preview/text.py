@@ -11,6 +11,7 @@ from runbook.base.ip_versions import with_port
 from runbook.base.layout import Screen
 from runbook.base.pasting import without_backticks
 from runbook.base.text import columns, duration, plural, printable, visible
+from runbook.checks.ignoring import list_ignored_checks
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.procedure import Procedure
@@ -110,6 +111,7 @@ def head(whole: RunOutline, note: str, checked: Checked | None) -> list[str]:
         *([("ticket", printable(plan.ticket))] if plan.ticket else []),
         *(repair.rows(plan) or _restore_rows(whole, note, checked)),
         *(("webhook", _webhook(webhook)) for webhook in plan.notify),
+        *(("ignores", printable(str(entry))) for entry in list_ignored_checks(plan, whole.inputs)),
         *addresses.rows(plan),
         *addresses.files(plan),
         ("program", f"runbook {__version__}"),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Iterator, Mapping
 from shlex import quote
 from typing import Any
@@ -39,6 +40,7 @@ from runbook.model.stakes import Loss
 from runbook.model.step import Effect, RunInputs
 from runbook.procedures.registry import known_checks
 from runbook.runs.directory import Run
+from runbook.runs.entries import CheckResult
 from runbook.runs.run_history import RunHistory
 from runbook.undelete.note_ids import MEANWHILE, OTHER_CLUSTER, TWICE
 from runbook.view.preview.follow_up import Found, follow_up, sentence
@@ -200,7 +202,7 @@ def restored(history: RunHistory) -> bool:
     )
 
 
-def warnings(history: RunHistory) -> list[dict[str, str]]:
+def warnings(history: RunHistory) -> list[dict[str, Any]]:
     """Return the open warnings: ``reference``, ``on`` (hosts), ``saw``, ``do``, ``seen`` (before or after the restore).
 
     The loss and the work by hand have their own lists. What the run has settled is left out.
@@ -213,13 +215,15 @@ def warnings(history: RunHistory) -> list[dict[str, str]]:
     hosts: dict[tuple[str, str, str], list[Finding]] = {}
     for result in history.check_results if restored(history) else ():
         found = result.finding
-        if found.severity == "warns" and not (
-            found.has_mark(ADVICE_FOR_LATER) or found.has_mark(SETTLED_BY_RESTORE) or found.check in left_out
+        if (
+            found.severity == "warns"
+            and not found.ignored
+            and not (found.has_mark(ADVICE_FOR_LATER) or found.has_mark(SETTLED_BY_RESTORE) or found.check in left_out)
         ):
             seen = "after" if result.step == history.step_with_effect(Effect.VERIFIES) else "before"
             hosts.setdefault((found.check, found.saw, seen), []).append(found)
     of_steps = list(own_steps.failure_warnings(history)) if restored(history) else []
-    return of_steps + [
+    return [*_ignored_warnings(history), *of_steps] + [
         {
             "reference": reference_of_check(check),
             "on": listed(dict.fromkeys(found.host for found in alike if found.host)),
@@ -231,9 +235,34 @@ def warnings(history: RunHistory) -> list[dict[str, str]]:
     ]
 
 
+def _ignored_warnings(history: RunHistory) -> list[dict[str, Any]]:
+    """Return what ignored checks have last found on each host, even if they have passed since."""
+    newest: dict[tuple[str, str], list[CheckResult]] = {}
+    for result in history.entries(CheckResult):
+        if result.ignored:
+            key = (result.reference, result.host)
+            newest[key] = [*(earlier for earlier in newest.get(key, ()) if earlier.epoch == result.epoch), result]
+    by_text: dict[str, list[CheckResult]] = {}
+    for result in itertools.chain(*newest.values()):
+        by_text.setdefault(result.saw, []).append(result)
+    return [
+        {
+            "reference": alike[0].reference,
+            "on": listed(dict.fromkeys(result.host for result in alike if result.host)),
+            "saw": saw,
+            "do": alike[0].do,
+            "seen": "before",
+            "ignored": True,
+        }
+        for saw, alike in by_text.items()
+    ]
+
+
 def warning(found: Mapping[str, str]) -> str:
     """Return one of :func:`warnings` as text, without advice that was for before the restore."""
     said = f"{found['on']}: {found['saw']}" if found["on"] else found["saw"]
+    if found.get("ignored"):
+        return said
     if found["seen"] == "before":
         lasts = f"; do: {found['do']}" if found["reference"] in LASTING else ""
         return f"{said} (seen before the data was replaced){lasts}"

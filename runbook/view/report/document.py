@@ -94,7 +94,8 @@ def contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = Non
         "commands": [_command(c) for c in work.commands],
         "hosts": _hosts(history, work.commands),
         "findings": [
-            _pick(entry, "at", "check", "severity", "host", "saw", "do") for entry in history.entries(CheckResult)
+            _pick(entry, "at", "check", "severity", "host", "saw", "do") | entry.finding.ignoring_fields()
+            for entry in history.entries(CheckResult)
         ],
         "lost": lost(history),
         "stakes": stakes.latest_stakes(history),

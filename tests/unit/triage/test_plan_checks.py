@@ -91,6 +91,18 @@ def test_what_blocks_is_work_by_hand(triage, states, way):
     assert NO_ROOM.saw in made.text()
 
 
+@pytest.mark.parametrize(("states", "way"), [("stopped stopped stopped", "restart"), ("waits wiped wiped", "survivor")])
+def test_a_plan_that_only_a_prediction_blocks_is_written_and_ignores_nothing(triage, states, way):
+    made = triage(states, replace(NO_ROOM, if_ignored="the disk fills up"), snapshot=BACKUP)
+    best = made.ways[0]
+    assert best.id == way
+    assert "ignoreChecks" not in Path(best.plan).read_text()
+    assert NO_ROOM.do in best.steps[0].note
+    assert "--ignore-check disk-space" in made.text()
+    assert not any("--ignore-check" in step.command for step in best.steps)
+    assert [blocker["ignorable"] for blocker in made.document()["ways"][0]["blocked_by"]] == [True]
+
+
 def test_a_check_that_leads_to_triage_closes_the_way_and_promotes_no_restore(triage):
     made = triage("wiped up up", Quorum().blocks("m2", "it is in another cluster", TRIAGE), snapshot=BACKUP)
     assert [way.id for way in made.ways if way.open] == ["investigate", "snapshot"]

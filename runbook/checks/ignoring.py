@@ -1,0 +1,31 @@
+"""What ``--ignore-check`` and ``spec.ignoreChecks`` do to findings."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+
+from runbook.model.finding import Finding, Severity
+from runbook.model.plan import IgnoredCheck, Plan
+from runbook.model.step import RunInputs
+
+
+def list_ignored_checks(plan: Plan, inputs: RunInputs) -> list[IgnoredCheck]:
+    """Return the plan's entries, then those of the command line, which have no reason."""
+    return [*plan.ignore_checks, *map(IgnoredCheck, inputs.ignored_checks)]
+
+
+def apply_ignored_checks(findings: Iterable[Finding], plan: Plan, inputs: RunInputs) -> list[Finding]:
+    """Turn the blocking findings of ignored checks into warnings. A guard's finding blocks, whatever is named."""
+    entries = list_ignored_checks(plan, inputs)
+    return [_ignore_if_named(finding, entries) for finding in findings]
+
+
+def _ignore_if_named(finding: Finding, entries: Iterable[IgnoredCheck]) -> Finding:
+    for entry in entries:
+        if finding.is_ignorable and finding.answers_to(entry.check):
+            reason = f" (reason: {entry.reason})" if entry.reason else ""
+            saw = f"ignored [{finding.reference}]: {finding.saw}{reason}"
+            do = f"if the check is right, {finding.if_ignored}; to prevent that, {finding.do}"
+            return replace(finding, severity=Severity.WARNS, saw=saw, do=do, ignored=True)
+    return finding

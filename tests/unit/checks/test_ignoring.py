@@ -1,0 +1,273 @@
+"""``--ignore-check`` and ``spec.ignoreChecks``: a prediction can be passed, on record, and a guard cannot."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from runbook.checks.runner import inspect
+from runbook.model.check import Check, CheckList
+from runbook.model.finding import Finding, Severity
+from runbook.model.plan import Plan
+from runbook.model.step import Result, RunInputs, Target
+from runbook.procedures.registry import known_checks
+from runbook.runs.directory import all_runs
+from tests.fake.desk import Desk, Typed
+from tests.support.check_cases import read
+from tests.support.check_lists import LISTS
+from tests.support.golden import golden
+from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, FakeHosts, findings
+from tests.support.patching import everywhere
+
+CASES = Path(__file__).parent / "cases"
+CAN_BLOCK = {check.reference(): check for check in known_checks().values() if check.severity is not Severity.WARNS}
+PREDICTIONS = [reference for reference, check in CAN_BLOCK.items() if check.if_ignored]
+GUARDS = [reference for reference, check in CAN_BLOCK.items() if check.guards]
+IGNORE_ROOM = ("--ignore-check", "disk-space")
+
+Fault = Callable[[Plan, RunInputs], list[Finding]]
+"""Runs one check on faulty hosts, and ignores what this plan and these inputs name."""
+
+
+def run_alone(check: Check, plan: Plan, inputs: RunInputs, *changes) -> list[Finding]:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setitem(LISTS, "alone", CheckList("alone", (check,)))
+        return findings(*changes, group="alone", plan=plan, inputs=BOUND.ignoring(inputs.ignored_checks))
+
+
+def fault_of_case(path: Path) -> Fault:
+    case, case_plan = read(path)
+    check = CAN_BLOCK[path.parent.name]
+    return lambda plan, inputs: run_alone(
+        check, replace(case_plan, ignore_checks=plan.ignore_checks), inputs, case.change
+    )
+
+
+def fault_of_verdict(check: Check, verdict: Callable[[], Finding]) -> Fault:
+    """Keep the check's ID and declaration, and replace its judgement."""
+
+    class Judged(Check, id=check.id()):
+        if_ignored = check.if_ignored
+        guards = check.guards
+
+        def judge(self, *_) -> Iterator[Finding]:
+            yield verdict()
+
+    return lambda plan, inputs: run_alone(Judged(), plan, inputs)
+
+
+def find_fault(reference: str, *, ignorable: bool) -> Fault:
+    """Take a case of the check. One that needs another kind of plan has none, and is told to block."""
+    check = CAN_BLOCK[reference]
+    paths = sorted(CASES.glob(f"{reference}/*.yaml"))
+    for fault in map(fault_of_case, paths):
+        if {finding.is_ignorable for finding in fault(PLAN, BOUND) if finding.is_blocking} == {ignorable}:
+            return fault
+    assert not paths, f"no case of {reference} has only findings with ignorable={ignorable}"
+    say = check.predicts if ignorable else check.blocks
+    return fault_of_verdict(check, lambda: say("m2", "something is wrong", check.advice))
+
+
+@pytest.fixture
+def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
+    desk = Desk(tmp_path, monkeypatch)
+    monkeypatch.setattr("tests.support.healthy_cluster.inspect", inspect)
+    return desk
+
+
+def cause(desk: Desk, fault: Fault, *groups: str) -> None:
+    def inspect_with_fault(checks: CheckList, plan: Plan, inputs: RunInputs, *_, **__) -> list[Finding]:
+        return fault(plan, inputs) if checks.name in (groups or ("preflight",)) else []
+
+    everywhere(desk.patch, "runbook.checks.runner.inspect", inspect_with_fault)
+
+
+def fill_disk(desk: Desk, *groups: str) -> None:
+    cause(desk, fault_of_case(CASES / "disk-space/too-small.yaml"), *groups)
+
+
+def follow(desk: Desk, refusal: Typed, code: int = 0) -> Typed:
+    """Type the refusal's last command, which is the one that ignores."""
+    words = shlex.split(refusal.next[-1], comments=True)
+    assert "--ignore-check" in words
+    return desk.type(*words[1:], code=code)
+
+
+def document(desk: Desk, *words: str, code: int = 0):
+    return json.loads(desk.type(*words, "--output", "json", code=code).out)
+
+
+def ignored_in_status(desk: Desk) -> set[str]:
+    warnings = document(desk, "status", all_runs()[0].id)["open_warnings"]
+    return {warning["reference"] for warning in warnings if warning.get("ignored")}
+
+
+def ignore_in_plan(desk: Desk, reference: str, reason: str = "thin volumes") -> None:
+    text = desk.plan_path.read_text().partition("  ignoreChecks")[0]
+    desk.plan_path.write_text(f'{text}  ignoreChecks: [{{check: {reference}, reason: "{reason}"}}]\n')
+
+
+def test_each_check_that_can_block_declares_whether_it_can_be_ignored() -> None:
+    assert {*PREDICTIONS, *GUARDS} == set(CAN_BLOCK)
+    assert not {"locks", "snapshot-whole", "members", "peers", "bump", "quorum", "newer-data"} & {*PREDICTIONS}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("reference", PREDICTIONS)
+def test_the_printed_command_passes_a_prediction(desk: Desk, reference: str) -> None:
+    cause(desk, find_fault(reference, ignorable=True))
+    refusal = desk.type("run", str(desk.plan_path), "--yes", "--pause-at", "before-outage", code=3)
+    assert str(CAN_BLOCK[reference].if_ignored) in refusal.next[-1]
+    assert "Reference: paused" in " ".join(follow(desk, refusal, code=4).err.split())
+    assert ignored_in_status(desk) == {reference}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("reference", GUARDS)
+def test_a_guard_refuses_with_its_way_out(desk: Desk, reference: str) -> None:
+    check = CAN_BLOCK[reference]
+    fault = find_fault(reference, ignorable=False)
+    blocking = [finding for finding in fault(PLAN, BOUND.ignoring(list(CAN_BLOCK))) if finding.is_blocking]
+    assert blocking
+    assert all(finding.do and finding.ignoring_fields() == {"ignorable": False} for finding in blocking)
+    cause(desk, fault)
+    words = ("run", str(desk.plan_path), "--yes", "--ignore-check", reference, "--output", "json")
+    (result,) = desk.results(desk.type(*words, code=3 if check.if_ignored else 2))
+    assert (blocking[0].do if check.if_ignored else check.advice) in result["error"]
+
+
+@pytest.mark.slow
+def test_which_cases_can_be_ignored_if_a_check_does_both() -> None:
+    lines = []
+    for reference in sorted({*PREDICTIONS} & {*GUARDS}):
+        for path in sorted(CASES.glob(f"{reference}/*.yaml")):
+            results = fault_of_case(path)(PLAN, BOUND.ignoring([reference]))
+            if any(finding.ignored for finding in results) and not any(finding.is_blocking for finding in results):
+                lines.append(f"{reference}/{path.stem}")
+    golden(*lines)
+
+
+@pytest.mark.parametrize(("reference", "passes"), [("disk-space", True), ("etcd-flags", False), ("members", False)])
+def test_a_crashed_check_can_be_ignored_unless_it_guards(reference: str, passes: bool) -> None:
+    def crash() -> Finding:
+        raise KeyError("bug")
+
+    (finding,) = fault_of_verdict(CAN_BLOCK[reference], crash)(PLAN, BOUND.ignoring([reference]))
+    assert (finding.ignored, finding.is_blocking) == (passes, not passes)
+
+
+def test_an_ignored_finding_does_not_hide_that_its_host_fell_silent() -> None:
+    class Guess(Check, id="Guess"):
+        if_ignored = "it fails"
+
+        def host_commands(self, target: Target):
+            return CAN_BLOCK["other-jobs"].host_commands(target)
+
+        def judge(self, *_) -> Iterator[Finding]:
+            yield self.blocks("m2", "the others cannot reach it", "open the port")
+
+    hosts = FakeHosts(PLAN, [lambda target, _, healthy: Result(None) if target.name == "m2" else healthy])
+    checks = CheckList("two", (Guess(), CAN_BLOCK["other-jobs"]))
+    targets = [Target(PLAN, BOUND, node) for node in PLAN.nodes]
+    results = inspect(checks, PLAN, BOUND.ignoring(["guess"]), hosts, targets, FakeClock())
+    assert [(finding.host, finding.silent) for finding in results if finding.is_blocking] == [("m2", True)]
+
+
+@pytest.mark.parametrize("reference", ["all", "DiskSpace", "locks", "nodes-ready", "revert-destroys-data"])
+def test_an_id_that_cannot_be_ignored(desk: Desk, reference: str) -> None:
+    plan = str(desk.plan_path)
+    error = document(desk, "preview", plan, "--ignore-check", reference, code=2)
+    assert error["reference"] == "ignore-check"
+    golden(error["error"])
+    ignore_in_plan(desk, reference)
+    (problem,) = document(desk, "validate", plan, code=2)["errors"]
+    assert (problem["path"], problem["line"]) == ("spec.ignoreChecks[0].check", 11)
+    desk.type("run", plan, "--yes", code=2)
+    assert not all_runs()
+
+
+def test_an_entry_needs_a_reason(desk: Desk) -> None:
+    ignore_in_plan(desk, "disk-space", " ")
+    (problem,) = document(desk, "validate", str(desk.plan_path), code=2)["errors"]
+    assert problem["path"] == "spec.ignoreChecks[0].reason"
+
+
+def test_the_digest_covers_the_ids(desk: Desk) -> None:
+    def digest(*options: str) -> str:
+        return str(document(desk, "preview", str(desk.plan_path), *options)["digest"])
+
+    plain = digest()
+    both = digest(*IGNORE_ROOM, "--ignore-check", "quota")
+    desk.type("run", str(desk.plan_path), "--approve", plain, *IGNORE_ROOM, code=2)
+    desk.type("run", str(desk.plan_path), "--approve", both, "--ignore-check", "quota", *IGNORE_ROOM)
+    ignore_in_plan(desk, "disk-space")
+    assert digest() != plain
+
+
+def test_the_dry_run_offers_the_option_and_names_a_needless_entry(desk: Desk) -> None:
+    dry_run = ("preview", "--check", str(desk.plan_path))
+    fill_disk(desk)
+    assert [row["ignorable"] for row in document(desk, *dry_run, code=3)["findings"] if row["do"]] == [True]
+    assert "ignored [disk-space]" in follow(desk, desk.type(*dry_run, code=3)).out
+    ignore_in_plan(desk, "quota")
+    passed = document(desk, *dry_run, *IGNORE_ROOM)
+    warnings = {row["reference"]: row.get("ignored") for row in passed["findings"] if row["severity"] == "warns"}
+    assert warnings == {"disk-space": True, "quota": None}
+    assert passed["next"] == [f"runbook run {desk.quoted} --ignore-check disk-space"]
+
+
+def test_no_command_is_offered_that_a_guard_would_refuse(desk: Desk) -> None:
+    desk.findings["preflight"] = [CAN_BLOCK[name].blocks("m2", "bad", "mend it") for name in ("quota", "members")]
+    assert "--ignore-check" not in desk.type("run", str(desk.plan_path), "--yes", code=3).err
+
+
+def test_the_prompt_the_result_and_the_reports_have_the_entry_and_its_reason(desk: Desk) -> None:
+    texts: list[str] = []
+    desk.patch.setattr("runbook.cli.run.build_confirmer", lambda *_, **__: texts.append)
+    fill_disk(desk)
+    ignore_in_plan(desk, "disk-space")
+    result = desk.type("run", str(desk.plan_path))
+    texts += [
+        result.out.rpartition("Warnings:")[2],
+        desk.type("report").out,
+        desk.type("report", "--output", "html").out,
+    ]
+    assert len(texts) == 4
+    assert all("ignored" in text and "thin volumes" in text for text in texts)
+    assert any(row.get("ignored") for row in document(desk, "report")["findings"])
+
+
+def test_what_resume_ignores_holds_for_the_rollback(desk: Desk) -> None:
+    desk.restore("--pause-at", "before-outage", code=4)
+    fill_disk(desk, "preflight", "return")
+    desk.type("resume", "--ignore-check", "locks", code=2)
+    desk.type("resume", *IGNORE_ROOM, "--output", "json")
+    desk.type("rollback", "--discard-writes")
+    assert ignored_in_status(desk) == {"disk-space"}
+
+
+def test_a_resume_that_was_refused_leads_to_a_new_run(desk: Desk) -> None:
+    desk.restore("--pause-at", "before-outage", "--ignore-check", "quota", code=4)
+    fill_disk(desk)
+    (result,) = desk.results(desk.type("resume", "--output", "json", code=3))
+    options = "--ignore-check quota --pause-at before-outage --ignore-check disk-space"
+    assert result["next"][-1] == f"runbook run {desk.quoted} {options}"
+
+
+def test_the_printed_command_passes_a_check_of_a_late_rollback(desk: Desk) -> None:
+    desk.restore()
+    fill_disk(desk, "return")
+    desk.type("rollback", "--discard-writes", "--ignore-check", "members", code=2)
+    assert "ignored [disk-space]" in follow(desk, desk.type("rollback", "--discard-writes", code=3)).out
+
+
+def test_the_printed_command_passes_a_check_of_a_node_that_catches_up(desk: Desk) -> None:
+    desk.restore("--without", "m2")
+    fill_disk(desk)
+    follow(desk, desk.type("resume", code=4))
+    assert ignored_in_status(desk) == {"disk-space"}
