@@ -242,6 +242,7 @@ def test_the_prompt_the_result_and_the_reports_have_the_entry_and_its_reason(des
     assert any(row.get("ignored") for row in document(desk, "report")["findings"])
 
 
+@pytest.mark.slow
 def test_what_resume_ignores_holds_for_the_rollback(desk: Desk) -> None:
     desk.restore("--pause-at", "before-outage", code=4)
     fill_disk(desk, "preflight", "return")
@@ -251,6 +252,7 @@ def test_what_resume_ignores_holds_for_the_rollback(desk: Desk) -> None:
     assert ignored_in_status(desk) == {"disk-space"}
 
 
+@pytest.mark.slow
 def test_a_resume_that_was_refused_leads_to_a_new_run(desk: Desk) -> None:
     desk.restore("--pause-at", "before-outage", "--ignore-check", "quota", code=4)
     fill_disk(desk)
@@ -259,6 +261,7 @@ def test_a_resume_that_was_refused_leads_to_a_new_run(desk: Desk) -> None:
     assert result["next"][-1] == f"runbook run {desk.quoted} {options}"
 
 
+@pytest.mark.slow
 def test_the_printed_command_passes_a_check_of_a_late_rollback(desk: Desk) -> None:
     desk.restore()
     fill_disk(desk, "return")
@@ -266,6 +269,7 @@ def test_the_printed_command_passes_a_check_of_a_late_rollback(desk: Desk) -> No
     assert "ignored [disk-space]" in follow(desk, desk.type("rollback", "--discard-writes", code=3)).out
 
 
+@pytest.mark.slow
 def test_the_printed_command_passes_a_check_of_a_node_that_catches_up(desk: Desk) -> None:
     desk.restore("--without", "m2")
     fill_disk(desk)

@@ -1,0 +1,38 @@
+"""An ignored check on real etcd. tests/unit/checks/test_ignoring.py has all checks and commands."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from runbook.lab import Lab
+from tests.lab.kit import Desk
+
+pytestmark = pytest.mark.lab
+
+
+def test_it_lasts_through_a_kill_adopt_resume_and_a_rollback(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+    desk = Desk(fresh_lab(nodes=1), tmp_path)
+    revision = desk.take_snapshot()
+    # The check is wrong about the lab, whose API server does not read this file.
+    desk.lab.exec("m1", ["sh", "-c", "echo damaged > /etc/kubernetes/pki/front-proxy-ca.crt"], check=True)
+    refusal = desk.runbook("run", desk.write_plan(), "--yes", "--output", "json", code=3)
+    assert desk.blocker("Certificates", "front-proxy-ca")["ignorable"]
+    _, *printed = shlex.split(json.loads(refusal.stdout.splitlines()[-1])["next"][-1])
+
+    desk.forget_runs()
+    desk.kill_at(tuple(printed), lambda line: line.get("step") == "RestoreAside")
+    desk.forget_runs()
+    login = (f"--identity-file={desk.lab.identity}", f"--known-hosts-file={desk.lab.known_hosts}")
+    desk.runbook("adopt", f"--host={desk.lab.nodes[0].ip}", *login)
+    assert "ignored [certificates]" in desk.runbook("resume").stdout
+    desk.assert_restored(revision)
+
+    desk.runbook("rollback", "--discard-writes")
+    desk.assert_old(revision)
+    assert {line["step"] for line in desk.lines() if line.get("ignored")} == {"CheckEverything", "CheckWayBack"}
+    assert {row["reference"] for row in desk.status()["open_warnings"] if row.get("ignored")} == {"certificates"}
