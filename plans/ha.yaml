@@ -117,6 +117,9 @@ spec:
   steps: []                     # your own commands and pauses, as in gitops.yaml; for example:
   # steps: [{name: hold, at: before-outage, run: ./hold.sh, undo: ./free.sh, timeout: 60s, onFailure: halt, pause: ""}]
 
+  ignoreChecks: []              # checks that are wrong about this cluster, and shall only warn; for example:
+  # ignoreChecks: [{check: disk-space, reason: the volume grows on demand}]
+
   notify:                       # webhooks that get the events of a run; default: none
     - urlFrom: {env: SLACK_WEBHOOK, file: ""}  # where your machine has the URL: a variable or a file, never the plan
       on: [outage, halted, complete, unverified, rolled-back]

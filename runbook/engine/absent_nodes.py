@@ -155,11 +155,9 @@ class CatchUp:
             finding for finding in findings if finding.host in ("", self.name) and finding.severity is not Severity.OK
         ]
         for problem in problems:
-            fields = {"check": problem.check, "severity": problem.severity, "saw": problem.saw, "do": problem.do}
+            fields = problem.journal_fields()
             fields["joining"] = self.name
-            self.run.journal.append(
-                Event.FINDING, {**fields, **problem.ignoring_fields()}, step=self.lock.step.id(), host=problem.host
-            )
+            self.run.journal.append(Event.FINDING, fields, step=self.lock.step.id(), host=problem.host)
         if self.run.advice.describe_blocking_findings(problems):
             self._raise_not_caught_up(self.run.advice.format_refusal(headline, problems), {})
 

@@ -6,13 +6,14 @@ import shlex
 from collections.abc import Iterable, Iterator, Sequence
 
 from runbook.base.errors import NextStep, UsageError
+from runbook.base.suggestions import closest_word
 from runbook.model import check_ids
 from runbook.model.check import UNVERIFIED_RESULT, Check
 from runbook.model.command_lines import ignore_arguments
 from runbook.model.finding import Finding, Severity, reference_of_check
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
-from runbook.planfile.problems import closest_word, quote_value
+from runbook.planfile.problems import quote_value
 from runbook.procedures.registry import known_checks, procedure_for_plan
 
 OPTION = "--ignore-check"

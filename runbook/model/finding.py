@@ -133,6 +133,11 @@ class Finding:
             return {"reference": self.reference, "ignorable": True, "if_ignored": self.if_ignored}
         return {"ignorable": False} if self.is_blocking else {}
 
+    def journal_fields(self) -> dict[str, object]:
+        """Return the fields that its line in the journal always has."""
+        fields: dict[str, object] = {"check": self.check, "severity": self.severity, "saw": self.saw, "do": self.do}
+        return fields | self.ignoring_fields()
+
     def has_mark(self, mark: Mapping[str, Any]) -> bool:
         """Return True if the finding's data has a mark, such as ``ADVICE_FOR_LATER``."""
         return mark.items() <= self.data.items()

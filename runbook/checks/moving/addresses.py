@@ -91,6 +91,10 @@ class NewAddresses(Surveyed, id=check_ids.NEW_ADDRESSES):
             if not plan.find_move(node.name):
                 continue
             target, old, has = Target(plan, inputs, node), _old(plan, node, configs[node]), own.own_addresses
+            if node.address not in has:
+                shown = listed(has[:5]) or "none that `ip` shows"
+                saw = f"the host does not have its new address {node.address}: it has {shown}"
+                yield self.predicts(node.name, saw, "give the host that address, or correct its URLs in spec.nodes")
             if faults := list(_faults(target, configs[node], old, has)):
                 yield from (self.blocks(node.name, saw, do) for saw, do in faults)
             elif (served := _served_at(plan, answers, old)) and old not in (*has, *(one.address for one in plan.nodes)):
@@ -146,9 +150,6 @@ def _served_at(plan: Plan, answers: Answers, address: str) -> list[str]:
 
 def _faults(target: Target, config: HostConfig, old: str, has: Sequence[str]) -> Iterator[tuple[str, str]]:
     new = target.node.address
-    if new not in has:
-        saw = f"the host does not have its new address {new}: it has {listed(has[:5]) or 'none that `ip` shows'}"
-        yield saw, "give the host that address, or correct its URLs in spec.nodes"
     if not (config.member and config.api and old):
         saw = "the settings of etcd and the API server cannot be read, or have no IP address in the peer URL"
         yield saw, "put kubeadm's manifests back; name the address to replace as `oldAddress`"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -66,7 +66,7 @@ class FormerManifests(Surveyed, id=check_ids.FORMER_MANIFESTS):
         return found
 
     def _to_finding(self, host: str, objection: Objection) -> Finding:
-        say = self.warns
+        say: Callable[[str, str, str], Finding] = self.warns
         if objection.blocks:
             say = self.blocks if _is_guard(objection) else self.predicts
         return replace(say(host, objection.saw, objection.do), code=objection.id)

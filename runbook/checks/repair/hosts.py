@@ -84,6 +84,7 @@ class RepairFiles(Check, id="RepairFiles"):
                 if (kind, what) != ("program", "crictl") or "crictl" not in tools.uploaded(plan, inputs):
                     lacks.setdefault(kind, []).append(what)
             found = [self.blocks(node.name, saw, do) for saw, do in _in_the_way(plan, node, lacks)]
+            found += [self.predicts(node.name, saw, do) for saw, do in _predict_failures(plan, node, lacks)]
             if parked := lacks.get("parked"):
                 saw = f"the repair does not put back these other files beside the moved etcd.yaml: {listed(parked)}"
                 do = f"afterwards, move those that were static pods, such as kube-vip, to {node.paths.manifests}"
@@ -100,8 +101,6 @@ def _starts(target: Target, service: str) -> bool:
 
 def _in_the_way(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iterator[tuple[str, str]]:
     joins = node.name in repair_order.newcomers(plan.repair)
-    if programs := lacks.get("program"):
-        yield f"these programs are missing: {listed(programs)}", "install them; spec.tools.upload can bring crictl"
     if files := lacks.get("manifest", []) + ([] if joins else lacks.get("retired", [])):
         do = "put them back; if they were moved together with etcd.yaml, name that file as manifestFrom"
         if concerns.only_leaves(plan, node):
@@ -114,6 +113,12 @@ def _in_the_way(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iterator
         yield saw, f"write `replace: {node.name}` instead"
     if joins and (hidden := lacks.get("hidden")):
         yield f"a new member would delete {listed(hidden)}", "type `runbook finish` for the run that has left them"
+
+
+def _predict_failures(plan: Plan, node: Node, lacks: dict[str, list[str]]) -> Iterator[tuple[str, str]]:
+    joins = node.name in repair_order.newcomers(plan.repair)
+    if programs := lacks.get("program"):
+        yield f"these programs are missing: {listed(programs)}", "install them; spec.tools.upload can bring crictl"
     gets_files = concerns.is_renewed(plan, node) or concerns.is_reissued(plan, node)
     if joins and not gets_files and (files := lacks.get("certificate", [])):
         do = f"if they have expired, put `renewCertificates: {node.name}` first"

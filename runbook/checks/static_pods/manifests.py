@@ -107,7 +107,9 @@ class Manifests(OnManifests, id="Manifests"):
                 do += "; if etcd is external, list the API servers in spec.controlPlane.hosts"
             elif etcd_name in own and etcd_name not in found:
                 do = _unless_moved(do)
-            yield self.blocks(node.name, f"{node.paths.manifests}: {'; '.join(bad.values())}", do)
+            # With only etcd's manifest here, the API servers may run on hosts that the plan does not stop.
+            say = self.blocks if etcd_name in bad or other == [etcd_name] else self.predicts
+            yield say(node.name, f"{node.paths.manifests}: {'; '.join(bad.values())}", do)
         else:
             which = "all four manifests" if len(own) == len(FOUR) else f"the host's manifests, {listed(own)},"
             yield self.ok(node.name, f"{which} are in {node.paths.manifests}")
@@ -160,7 +162,7 @@ class EtcdManifest(OnManifests, id="EtcdManifest"):
     """Each etcd.yaml matches the plan."""
 
     advice = "Correct the plan, or `etcd.yaml` on the host."
-    if_ignored = "the run cannot reach the restored etcd, and halts with the cluster down"
+    if_ignored = "runbook cannot see whether etcd serves, now or later, and the run halts in its outage"
     guards = "the run could replace the data of another member, or in a directory that etcd does not use"
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
@@ -173,7 +175,9 @@ class EtcdManifest(OnManifests, id="EtcdManifest"):
         pod = addresses.etcd_afterwards(plan, node, file.text, file.pod)
         differ = list(differences(node, pod, plan.members, file.name))
         if differ:
-            yield self.blocks(
+            member = host_config.member(pod, node.paths.manifests)
+            say = self.predicts if member_settings.is_planned_member(node, member) else self.blocks
+            yield say(
                 node.name, "; ".join(differ), f"correct the plan, or {file.pod.config_file or file.name} on the host"
             )
         else:
@@ -236,14 +240,17 @@ class PodNames(OnManifests, id="PodNames"):
     def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Require kubeadm's names in the manifests of those pods."""
         differ = []
+        say = self.predicts
         for name, program in programs_by_name(found).items():
             file = found.get(name) if program in concerns.stopped(plan, node) else None
             if file is not None and file.pod is not None and file.pod.main.program == program:
                 odd = list(_odd_names(file.pod, program))
                 differ += [f"{name}: {', '.join(odd)}"] if odd else []
+                if odd and program == ETCD:
+                    say = self.blocks
         if differ:
             edit = ssh_command(node, "vi", f"{node.paths.manifests}/{differ[0].partition(':')[0]}")
-            yield self.blocks(node.name, "; ".join(differ), f"use kubeadm's names in the manifest: {edit}")
+            yield say(node.name, "; ".join(differ), f"use kubeadm's names in the manifest: {edit}")
         else:
             yield self.ok(node.name, "the static pods have kubeadm's names, namespace and labels")
 

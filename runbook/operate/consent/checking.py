@@ -225,13 +225,7 @@ def record_findings(
     """Journal findings of the step. A warning that a prompt has ``shown`` is marked, so that no view repeats it."""
     shown_warnings = {_identify_warning(finding) for finding in shown if finding.severity is Severity.WARNS}
     for finding in findings:
-        fields: dict[str, object] = {
-            "check": finding.check,
-            "severity": finding.severity,
-            "saw": finding.saw,
-            "do": finding.do,
-            **finding.ignoring_fields(),
-        }
+        fields = finding.journal_fields()
         if finding.data:
             fields["data"] = finding.data
         if finding.severity is Severity.WARNS and _identify_warning(finding) in shown_warnings:

@@ -17,11 +17,13 @@ from runbook.base.pasting import as_root_on
 from runbook.base.redaction import redact
 from runbook.base.text import plural, printable
 from runbook.checks.facts.host import of_changed_config
+from runbook.checks.ignoring import apply_ignored_checks
 from runbook.engine.run_handle import RunHandle
 from runbook.guidance import next_steps, run_commands
+from runbook.guidance.ignored_checks import advice_to_ignore
 from runbook.model import data_directories
 from runbook.model.events import Event
-from runbook.model.finding import Severity
+from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.states import HostAnswers, describe_command_failure
 from runbook.model.step import Result, Target
@@ -231,7 +233,9 @@ def _accept_changes(
     is_rollback: bool,
 ) -> None:
     """Journal the changed manifests, then save them as the run's copies. Raises Halted if a check refuses one."""
-    if problems := find_blocking_problems(active_run.plan, target, all_manifests, active_run.hosts):
+    findings = find_blocking_problems(active_run.plan, target, all_manifests, active_run.hosts)
+    findings = apply_ignored_checks(findings, active_run.plan, active_run.inputs)
+    if problems := [finding.saw for finding in findings if finding.is_blocking]:
         history = active_run.history
         run_id = active_run.inputs.run
         names = ", ".join(manifest.shown_name for manifest in changed)
@@ -240,6 +244,7 @@ def _accept_changes(
         error_fields["next"] = (
             NextStep(f"{retry_command} --accept-manifest {target.name}", f"after correcting {names} on {target.name}"),
             NextStep(retry_command, 'after putting the saved copy back: see "By hand"'),
+            *advice_to_ignore(findings, f"{retry_command} --accept-manifest {target.name}"),
         )
         manual_commands = [
             as_root_on(target.name),
@@ -251,6 +256,9 @@ def _accept_changes(
             **error_fields,
             by_hand=manual_commands,
         )
+    step_id = active_run.procedure.lock_step.id()
+    for ignored in findings:
+        active_run.journal.append(Event.FINDING, ignored.journal_fields(), step=step_id, host=ignored.host)
     active_run.executor.claim([target.name], active_run.plan.timeouts.command)
     for manifest in changed:
         saved_sha256 = hashlib.sha256(manifest.saved or b"").hexdigest()
@@ -270,7 +278,7 @@ def _accept_changes(
             )
 
 
-def find_blocking_problems(plan: Plan, target: Target, manifests: Sequence[Manifest], hosts: Hosts) -> list[str]:
+def find_blocking_problems(plan: Plan, target: Target, manifests: Sequence[Manifest], hosts: Hosts) -> list[Finding]:
     """Return what blocks this host's files, as they would be in place, in checks that read nothing else."""
     lines = []
     for manifest in manifests:
@@ -297,4 +305,4 @@ def find_blocking_problems(plan: Plan, target: Target, manifests: Sequence[Manif
         for check in procedure_for_plan(plan).first_checks
         for finding in of_changed_config(check, checked_target, Result(0, unit_output + pod_output))
     ]
-    return [finding.saw for finding in findings if finding.severity is Severity.BLOCKS and finding.host == target.name]
+    return [finding for finding in findings if finding.is_blocking and finding.host == target.name]

@@ -12,6 +12,7 @@ import pytest
 
 from runbook.checks.facts.cluster import CLUSTER_VIEW, view_of
 from runbook.checks.facts.host import CONFIG
+from runbook.checks.ignoring import apply_ignored_checks
 from runbook.checks.repair.former_manifests import FormerManifests
 from runbook.cluster.etcd import statuses
 from runbook.lab.layout import make_hosts
@@ -236,6 +237,15 @@ def test_no_empty_cluster_is_started(machine, name):
     machine.edit("now", name, TYPO)
     (machine.root / "etcd/member/wal/0.wal").unlink()
     assert list(machine.blocking()) == ["revert-destroys-data"]
+
+
+@pytest.mark.parametrize("reference", ["revert-image-missing", "former-manifests"])
+def test_an_ignored_prediction_leaves_the_guard_of_the_data(machine, reference):
+    machine.edit("former", API, ("1.30.14", "1.30.99"))
+    (machine.root / "etcd/member/wal/0.wal").unlink()
+    findings = apply_ignored_checks(machine.findings(), machine.target().plan, RunInputs().ignoring([reference]))
+    assert [finding.reference for finding in findings if finding.ignored] == ["revert-image-missing"]
+    assert [finding.reference for finding in findings if finding.is_blocking] == ["revert-destroys-data"]
 
 
 def test_the_data_shows_the_encryption_of_a_lost_manifest(machine):

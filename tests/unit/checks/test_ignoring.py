@@ -23,6 +23,7 @@ from tests.support.check_lists import LISTS
 from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, FakeHosts, findings
 from tests.support.patching import everywhere
+from tests.unit.engine.test_changed_manifests import edit
 
 CASES = Path(__file__).parent / "cases"
 CAN_BLOCK = {check.reference(): check for check in known_checks().values() if check.severity is not Severity.WARNS}
@@ -122,7 +123,7 @@ def test_each_check_that_can_block_declares_whether_it_can_be_ignored() -> None:
 def test_the_printed_command_passes_a_prediction(desk: Desk, reference: str) -> None:
     cause(desk, find_fault(reference, ignorable=True))
     refusal = desk.type("run", str(desk.plan_path), "--yes", "--pause-at", "before-outage", code=3)
-    assert str(CAN_BLOCK[reference].if_ignored) in refusal.next[-1]
+    assert str(CAN_BLOCK[reference].if_ignored).rpartition("'")[2] in refusal.next[-1]  # a note has no quotes
     assert "Reference: paused" in " ".join(follow(desk, refusal, code=4).err.split())
     assert ignored_in_status(desk) == {reference}
 
@@ -275,3 +276,13 @@ def test_the_printed_command_passes_a_check_of_a_node_that_catches_up(desk: Desk
     fill_disk(desk)
     follow(desk, desk.type("resume", code=4))
     assert ignored_in_status(desk) == {"disk-space"}
+
+
+@pytest.mark.slow
+def test_the_printed_command_passes_a_check_of_a_changed_manifest(desk: Desk) -> None:
+    desk.restore("--pause-at", "before-outage", code=4)
+    edit(desk.world.hosts["m2"], "kube-scheduler.yaml")
+    finding = CAN_BLOCK["pod-names"].predicts("m2", "a label is missing", "add it")
+    desk.patch.setattr("runbook.operate.nodes.changed_manifests.find_blocking_problems", lambda *_: [finding])
+    follow(desk, desk.type("resume", "--accept-manifest", "m2", code=4))
+    assert ignored_in_status(desk) == {"pod-names"}

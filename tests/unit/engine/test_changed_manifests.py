@@ -198,7 +198,8 @@ def test_a_file_that_a_check_blocks_is_not_accepted(old: str, new: str, why: str
     assert old in text, text
     assert REAL(target.plan, target, files(), FakeHosts(target.plan)) == []
     assert any(
-        why in told for told in REAL(target.plan, target, files(etcd=text.replace(old, new)), FakeHosts(target.plan))
+        why in told.saw
+        for told in REAL(target.plan, target, files(etcd=text.replace(old, new)), FakeHosts(target.plan))
     )
 
 
