@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 
 from runbook.base.redaction import redact
@@ -34,11 +35,21 @@ def question(program: str, member: MemberConfig) -> Command:
     return read_only_script(FLAGS_OF_PROGRAM, program, *arguments(member))
 
 
+def _files_to_correct(member: MemberConfig, error: str) -> tuple[str, ...]:
+    """A unit may have the flag in a drop-in, or in a file of variables. Go's errors spell it with one dash."""
+    names = re.findall(r" -([\w.-]+)(?::|$)", error)
+    for flag in member.command_line:
+        if flag.by.lstrip("-") in names:
+            return tuple(map(printable, member.find_files(flag.by)))
+    return ()
+
+
 def with_answer(service: Service, member: MemberConfig, answer: Result) -> Service:
     """Add etcd's refusal, or the table's doubts about the flags that etcd has not judged."""
     verdict, _, error = answer.out.strip().partition("\n")
     if verdict == "refused" and error:
-        return replace(service, flag_error=log_lines.short(redact(error).splitlines()[-1]))
+        last_line = redact(error).splitlines()[-1]
+        return replace(service, flag_error=log_lines.short(last_line), flag_files=_files_to_correct(member, error))
     untried_flags = [flag for flag in member.command_line if verdict != "accepted" or not _can_be_tried(flag)]
     doubts = flag_table.doubts(untried_flags, member.version)
     return replace(service, flag_doubts=tuple(printable(redact(doubt)) for doubt in doubts))

@@ -186,6 +186,8 @@ class Service:
     access: Access | None = None
     flag_error: str | None = None
     """What the etcd of the next start has answered, if it refuses its command line."""
+    flag_files: tuple[str, ...] = ()
+    """Those of a unit's files that have the refused flag."""
     flag_doubts: tuple[str, ...] = ()
     """What speaks against flags that this etcd could not be asked about."""
     probes: tuple[HealthProbe, ...] = ()

@@ -96,7 +96,7 @@ def refused_flags(view: ServiceView) -> Iterator[Problem]:
     service, host = view.service, view.host.name
     if error := service.flag_error:
         evidence = f"etcd on {host} refuses a flag of {service.origin}: {error}"
-        remedy = f"correct or remove that flag in {service.origin} on {host}"
+        remedy = f"correct or remove that flag in {listed(service.flag_files) or service.origin} on {host}"
         if service.is_unit:
             remedy += ", and run `systemctl daemon-reload` there"
         report = view.fault if view.is_down else view.at_next_start

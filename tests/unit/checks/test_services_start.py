@@ -52,6 +52,15 @@ def test_what_blocks_a_restore_only_warns_before_its_rollback():
     assert severities(PLAN, NO_POLICY, RunInputs(generation=replace(BOUND.generation, number=1))) == ["warns"]
 
 
+@pytest.mark.parametrize("fenced", [False, True])
+def test_a_refused_flag_blocks_once_and_a_doubt_warns(fenced):
+    def host_with(**etcd):
+        return {"services": {"fenced": fenced, "services": {"etcd": etcd}}}
+
+    assert severities(PLAN, host_with(flag_error="flag provided but not defined: -oops")) == ["blocks"]
+    assert severities(PLAN, host_with(flag_doubts=["--oops"])) == ["warns"]
+
+
 def test_the_preview_shows_all_that_is_asked():
     case, _ = read(Path(__file__).parent / "cases" / "services-start" / "wrong-flag.yaml")
     target, sent = Target(PLAN, BOUND, PLAN.node("m2")), []

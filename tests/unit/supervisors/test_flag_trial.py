@@ -119,6 +119,19 @@ def test_a_unit_is_asked_unless_it_runs_so(start, running_flag, is_same_program,
 
 
 @pytest.mark.parametrize(
+    "error", ["flag provided but not defined: -max-wals", 'invalid value "x" for flag -max-wals: no']
+)
+def test_a_refusal_names_the_file_that_has_the_flag(error):
+    files = {
+        "/etc/systemd/system/etcd.service": "[Service]\nEnvironmentFile=/etc/etcd.env\nExecStart=/bin/etcd $MORE\n",
+        "/etc/etcd.env": 'MORE="--name=m1 --max-wals=x"\n',
+    }
+    member = host_config.member(FakeUnit(files).parsed())
+    service = flag_trial.with_answer(Service("etcd"), member, Result(0, f"refused\n{error}\n"))
+    assert service.flag_files == ("/etc/etcd.env",)
+
+
+@pytest.mark.parametrize(
     "error", ["flag provided but not defined: -oops", "flag needs an argument: -name", "bad flag syntax: ---x"]
 )
 def test_a_halt_quotes_the_error(error):
