@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import sys
 
 import click
@@ -30,14 +31,11 @@ def report(run: str | None, output: str) -> None:
     selected_run = run_selection.select_run(run, "report")
     lines = selected_run.read_lines()
     history = replay(lines)
-    try:
-        plan = (
-            approved_plan.load_plan_and_inputs(selected_run, history, f"runbook report {selected_run.id}")[0]
-            if history.header
-            else None
-        )
-    except approved_plan.PlanMissing:  # the journal is enough for the report
-        plan = None
+    plan = None
+    if history.header:
+        command = f"runbook report {selected_run.id}"
+        with contextlib.suppress(approved_plan.PlanMissing):  # the journal is enough for the report
+            plan, _ = approved_plan.load_plan_and_inputs(selected_run, history, command, only_to_show=True)
     if output == "json":
         show(report_view.document(lines, history, plan), "", output)
     elif output == "html":

@@ -5,10 +5,11 @@ from __future__ import annotations
 import hashlib
 import os
 import shlex
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
+from runbook.base import formats
 from runbook.base.errors import Halted, NextStep, RunbookError, UsageError
 from runbook.base.files import contents, replace_file
 from runbook.cluster import tools
@@ -30,20 +31,26 @@ class PlanMissing(Halted):
     """A run's plan is missing from its directory on this machine, or cannot be read."""
 
 
-def try_load_plan(run: runs.Run, history: RunHistory) -> Plan | None:
+def try_load_plan(run: runs.Run, history: RunHistory, *, only_to_show: bool = False) -> Plan | None:
     """Return a run's plan for the text of a result, None if it cannot be read or was edited."""
     try:
-        plan, _ = load_plan_and_inputs(run, history, "")
+        plan, _ = load_plan_and_inputs(run, history, "", only_to_show=only_to_show)
     except (RunbookError, OSError):
         return None
     return plan
 
 
 def load_plan_and_inputs(
-    run: runs.Run, history: RunHistory, retry_command: str, *, use_saved_settings: bool = True
+    run: runs.Run,
+    history: RunHistory,
+    retry_command: str,
+    *,
+    use_saved_settings: bool = True,
+    only_to_show: bool = False,
 ) -> tuple[Plan, RunInputs]:
     """Return a run's approved plan with later connection settings, and its inputs.
 
+    ``only_to_show``: no host is contacted with the plan, so a text that was validated here need not be again.
     Raises UsageError if the approved text was edited, PlanMissing if it cannot be read.
     """
     header = history.header
@@ -57,9 +64,12 @@ def load_plan_and_inputs(
             means="a run can continue only with its approved plan",
             next=lost_plan.edited_plan_advice(run, history, retry_command),
         )
-    plan = with_grown_bump(planfile.load(run.plan_path, base=base_dir), history)
+    load: Callable[..., Plan] = planfile.load
+    if only_to_show and _was_validated_here(history):
+        load = planfile.load_validated_copy
+    plan = with_grown_bump(load(run.plan_path, base=base_dir), history)
     if use_saved_settings:  # not if the responder has just named a file with settings
-        plan = local_checks.withhold_unapproved(_with_saved_settings(plan, run, history), history)
+        plan = local_checks.withhold_unapproved(_with_saved_settings(plan, run, history, load), history)
     # "" if the last engine ended before its first checks did. Nothing was changed then, and the next engine
     # determines it.
     sha256 = _require_header_field(run, header, "snapshot_sha256") or ("" if plan.repair else RunInputs.sha256)
@@ -69,12 +79,19 @@ def load_plan_and_inputs(
     return plan, tools.as_journalled(inputs, header)
 
 
-def _with_saved_settings(plan: Plan, run: runs.Run, history: RunHistory) -> Plan:
+def _was_validated_here(history: RunHistory) -> bool:
+    """Return True if the journal's checksums are of texts that this release, or an earlier one, has accepted here."""
+    is_adopted = any(line["event"] == Event.ADOPTED for line in history.lines)
+    is_of_later_release = any(formats.later_writer(line.get("version")) for line in history.lines)
+    return not (is_adopted or is_of_later_release or history.is_unsigned)
+
+
+def _with_saved_settings(plan: Plan, run: runs.Run, history: RunHistory, load: Callable[..., Plan]) -> Plan:
     """Return the plan with the settings that the run has saved, if any. Raises UsageError."""
     if not history.settings_base:
         return plan
     _require_settings_unchanged(run, history)
-    settings_plan = with_grown_bump(planfile.load(run.settings_path, base=Path(history.settings_base)), history)
+    settings_plan = with_grown_bump(load(run.settings_path, base=Path(history.settings_base)), history)
     return _with_settings(plan, settings_plan)
 
 

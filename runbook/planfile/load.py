@@ -43,7 +43,17 @@ from runbook.planfile.rules import (
     warn_placeholders,
     warnings,
 )
-from runbook.planfile.schema import BACKUP, DRILL, FLEET, REPAIR, RESTORE, check_against_schema, validator
+from runbook.planfile.schema import (
+    BACKUP,
+    DRILL,
+    FLEET,
+    REPAIR,
+    RESTORE,
+    check_against_schema,
+    schema,
+    to_json_values,
+    validator,
+)
 from runbook.planfile.writer import without_comments
 from runbook.planfile.yaml_tree import (
     MAX_BYTES,
@@ -71,6 +81,18 @@ def load(path: Path, *, base: Path | None = None, repairs: bool = False) -> Plan
         PlanErrors: the plan is invalid or cannot be read; has all errors.
     """
     return load_with_warnings(path, base=base, repairs=repairs)[0]
+
+
+def load_validated_copy(path: Path, *, base: Path) -> Plan:
+    """Load a run's copy of a plan that is known to be valid. The validator is slow to import."""
+    data = _read_file(path)
+    tree, _ = parse(data)
+    kind = determine_kind(tree, (RESTORE, REPAIR))
+    if isinstance(kind, Fault):
+        raise PlanErrors([_to_problem(path, kind)])
+    destinations.split_destinations(tree)
+    point_in_time.make_times_absolute(tree, started=True)
+    return build(to_json_values(tree, schema(kind), kind), path, data, base.absolute())
 
 
 def load_with_warnings(

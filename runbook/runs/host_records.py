@@ -68,17 +68,19 @@ class Evidence:
     begun: Mapping[str, Sequence[str]]
     undo_begun: Mapping[str, Sequence[str]]
     begun_by_too_few_hosts: Mapping[str, Sequence[str]]
+    step_names: Mapping[str, str]
 
     def messages(self) -> list[str]:
         """Return the evidence as messages for people."""
         kinds = (("started", self.begun), ("being undone", self.undo_begun))
         confirmed = [
-            f"{', '.join(hosts)}: {step} was {progress} there; this was missing from the journal, and was added to it"
+            f"{', '.join(hosts)}: `{self.step_names[step]}` was {progress} there; "
+            "this was missing from the journal, and was added to it"
             for progress, steps in kinds
             for step, hosts in steps.items()
         ]
         return confirmed + [
-            f"{', '.join(hosts)}: {step} was started or undone there, but no other host confirms it"
+            f"{', '.join(hosts)}: `{self.step_names[step]}` was started or undone there, but no other host confirms it"
             for step, hosts in self.begun_by_too_few_hosts.items()
         ]
 
@@ -117,7 +119,7 @@ def gather_evidence(
             hosts_by_step = undo_begun if len(undoing_on) >= majority else doubtful
             known_hosts = hosts_by_step.get(step, [])
             hosts_by_step[step] = known_hosts + [host for host in undone_on if host not in known_hosts]
-    return Evidence(begun, undo_begun, doubtful)
+    return Evidence(begun, undo_begun, doubtful, {step.id(): step.name() for step in steps})
 
 
 def _hosts_with_command(

@@ -41,7 +41,7 @@ def read_local_status(run: Run, *, was_named: bool = True) -> StatusReading:
     history = replay_run(run)
     engine = engine or run.find_engine_process()  # one may have started meanwhile
     other_runs = [] if was_named else run_selection.list_other_open_runs(run)
-    plan = try_load_plan(run, history)
+    plan = try_load_plan(run, history, only_to_show=True)
     closed_count = 0 if was_named or other_runs else run_selection.count_if_all_closed()
     document = status.document(
         history.lines, history, engine=engine, others=other_runs, all_closed=closed_count, plan=plan

@@ -23,7 +23,7 @@ GOALS = {"runbook --help": 0.06, "runbook validate plans/ha.yaml": 0.16}
 """CPU seconds."""
 READERS = ("status", "runs", "report")
 MOST_TIMES_VALIDATE = 1.5
-"""The goal for each of the readers, which ask no host. Two are just above it, so it is only printed."""
+"""The goal for each of the readers, which ask no host."""
 STORED_RUN = ROOT / "tests/compat/stored/0.6.0/closed"
 """A state directory with a restore that was rolled back and closed."""
 SHOWN = 5
@@ -74,7 +74,7 @@ def main() -> None:
 
 
 def measure(rounds: int) -> None:
-    """Measure and print; exit 1 where one of ``GOALS`` is missed."""
+    """Measure and print; exit 1 where a goal is missed."""
     asked = {
         "python -c pass": PYTHON,
         "runbook --help": command(*HELP),
@@ -98,7 +98,7 @@ def measure(rounds: int) -> None:
         listed = ", ".join(f"{name} {seconds:.3f}" for name, seconds in imports(words))
         print(f"imports of {words[0]}, in seconds of wall time: {listed}")
     print(f"medians of {rounds}; load average {os.getloadavg()[0]:.1f}")
-    if any(medians[name] > most for name, most in GOALS.items()):
+    if any(medians[name] > most for name, most in GOALS.items()) or max(ratios.values()) > MOST_TIMES_VALIDATE:
         raise SystemExit(1)
 
 

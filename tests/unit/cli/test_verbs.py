@@ -73,7 +73,7 @@ def test_the_readers_of_a_run_import_nothing_that_drives_or_draws_one(tmp_path: 
     assert "runbook.runs.replay" in imported
     assert not imported & {"runbook.operate", "runbook.engine", "runbook.triage", "runbook.lab"}
     assert not imported & {"rich", "jinja2", "paramiko", "transitions", "cryptography.x509", "importlib.metadata"}
-    assert not imported & {"runbook.survey", "runbook.members", "runbook.stores", "nacl"}
+    assert not imported & {"runbook.survey", "runbook.members", "runbook.stores", "nacl", "jsonschema"}
     assert not imported & {"runbook.hosts.connection", "runbook.hosts.sudo"}
     assert not imported & {"runbook.supervisors.static_pods", "runbook.supervisors.systemd"}
     assert not imported & {f"runbook.procedures.etcd.{other}" for other in ("repair", "fresh", "moving")}
