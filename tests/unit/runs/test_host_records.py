@@ -10,6 +10,7 @@ import pytest
 from runbook.guidance.host_facts import describe_hosts
 from runbook.procedures.etcd import steps as kubeadm
 from runbook.procedures.etcd.steps.outage import StopApiServers
+from runbook.procedures.registry import RESTORE
 from runbook.procedures.replay import replay
 from runbook.runs import host_records
 from runbook.runs.journal import Line
@@ -187,7 +188,7 @@ def test_what_an_engine_elsewhere_has_begun_is_learned_when_the_hosts_are_claime
     del life.lines[end + 1 :]
     first = life.session(then)
     assert first.startswith("Halted: ")
-    assert newer in first
+    assert RESTORE.name_of_step(newer) in first
     golden(re.sub(r"m\d(, m\d)*", "<HOSTS>", first))
     assert replay(life.lines).has_begun(newer)
     assert life.session(then) == ("complete" if then == "forward" else "rolled-back")
