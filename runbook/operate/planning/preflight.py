@@ -33,6 +33,7 @@ from runbook.model.transport import READ_ONLY_CLAIM, Hosts
 from runbook.operate.consent.host_state import HostStates, split_off_states, with_host_state
 from runbook.operate.nodes.absent_hosts import exclude_silent_hosts
 from runbook.operate.planning.run_inputs import check_command
+from runbook.operate.planning.webhook_ports import find_unreachable_webhooks
 from runbook.operate.snapshots import snapshot_supply
 from runbook.operate.undelete.deleted_objects import capture_deleted_objects
 from runbook.procedures.registry import procedure_for_plan
@@ -158,6 +159,7 @@ def fetch_and_run_checks(plan: Plan, inputs: RunInputs) -> PreflightResult:
     if verdict.error:
         verdict.error.next += advice_to_ignore(verdict.findings, check_command(plan, inputs))
     verdict.findings = [*verdict.findings, *find_needless_entries(plan, inputs, verdict.findings)]
+    verdict.findings += find_unreachable_webhooks(plan)
     return verdict
 
 
