@@ -11,13 +11,14 @@ import pytest
 import runbook
 
 ROOT = Path(runbook.__file__).parent
-LINE_TOOL = re.compile(r"\b(sed|awk|grep|read -r|done <)\s")
+LINE_TOOL = re.compile(r"\b(sed|awk|grep|read -r|done <)\s|^\s*s/")
 YAML = re.compile(
     r"\.ya?ml\b|(kubelet|admin)\.conf"
     r"|\b(server|path|name|image|kind|clusters|endpoint|[\w-]+-(data|certificate|key)|[a-z]+[A-Z]\w+)"
     r"[]\[\"'\\?* ]*:(?![-+])"
 )
 EXCEPTIONS = {
+    "base/find_manifest.sh": "etcd's host may lack kubectl; it only picks a file, which the checks then parse",
     "cluster/k3s_server.sh": "only for printed advice; the file has tokens, and it says where RKE2's kubectl is",
     "drill/game_day/damage.sh": "breaks the lab's own manifest on purpose",
 }
