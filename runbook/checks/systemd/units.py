@@ -111,15 +111,18 @@ class EtcdUnit(OnUnits, id="EtcdUnit"):
             if member.dangers:
                 place = member.place_of(etcd_config.FORCE if member.forces_new_cluster else "proxy")
                 yield self.blocks(node.name, "; ".join(member.dangers), f"{place.advise_removal()}; {files}")
-            if member.unclear:
+            if member.refusals:
+                refusals = f"{member.unit}: {'; '.join(member.refusals)}"
+                yield self.predicts(node.name, refusals, f"correct this setting; {files}")
+            if unclear := [fault for fault in member.unclear if fault not in member.refusals]:
                 do = f"give every setting once, with a plain value, and as the running etcd has it; {files}"
-                yield self.blocks(node.name, f"{member.unit}: {'; '.join(member.unclear)}", do)
+                yield self.blocks(node.name, f"{member.unit}: {'; '.join(unclear)}", do)
             elif differ := list(differences(node, member, plan.members)):
                 say = self.predicts if is_planned_member(node, member) else self.blocks
                 yield say(node.name, "; ".join(differ), f"correct the plan, or the setting; {files}")
             elif weakens := list(dangers.weakens(member.settings)):
                 yield self.warns(node.name, "; ".join(weakens), f"remove this setting unless you need it; {files}")
-            elif not member.dangers:
+            elif not member.dangers and not member.refusals:
                 saw = f"member {node.name} at {listed(node.peer_urls)}, data in {node.paths.data_dir}"
                 yield self.ok(node.name, saw)
 

@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 from runbook.checks.static_pods import listeners
+from runbook.model.finding import Finding
 from runbook.model.plan import RunsAs
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.systemd import scripts, unit
@@ -21,13 +22,13 @@ PLAN = replace(healthy.PLAN, runs_as=RunsAs("systemd", etcd_unit="etcd.service")
 Edit = Callable[[FakeUnit], FakeUnit]
 
 
-def objections(
+def bad_findings(
     patch: pytest.MonkeyPatch,
     edit: Edit = lambda same: same,
     holder: str = "etcd.service",
     absent: tuple[str, ...] = (),
-) -> dict[str, str]:
-    """The severity of each check that objects, if the unit of m2 is edited. `holder` has etcd's ports there."""
+) -> list[Finding]:
+    """What the checks object to, if the unit of m2 is edited. `holder` has etcd's ports there."""
     usual = healthy.healthy
 
     def answer(target: Target, command: Command) -> Result:
@@ -48,7 +49,12 @@ def objections(
         )
 
     patch.setattr(healthy, "healthy", answer)
-    found = healthy.bad(healthy.findings(plan=PLAN, inputs=replace(healthy.BOUND, absent=absent)))
+    return healthy.bad(healthy.findings(plan=PLAN, inputs=replace(healthy.BOUND, absent=absent)))
+
+
+def objections(*arguments, **options) -> dict[str, str]:
+    """The severity of each check that objects."""
+    found = bad_findings(*arguments, **options)
     if found:
         golden(*(timeless(f"{one.check} on {one.host}: {one.saw}; {one.do}") for one in found))
     return {one.check: one.severity.value for one in found}
@@ -84,6 +90,15 @@ EDITS: dict[str, tuple[Edit, dict[str, str]]] = {
 @pytest.mark.parametrize(("edit", "expected"), EDITS.values(), ids=EDITS.keys())
 def test_a_fault_is_found(monkeypatch: pytest.MonkeyPatch, edit: Edit, expected: dict[str, str]) -> None:
     assert objections(monkeypatch, edit) == expected
+
+
+def test_a_refused_variable_can_be_ignored_and_hides_no_guard(monkeypatch: pytest.MonkeyPatch) -> None:
+    def edit(etcd: FakeUnit) -> FakeUnit:
+        return etcd.changed("ETCD_NAME=", "ETCD_PRE_VOTE=no\nETCD_NAME=").changed("/var/lib/etcd", "/srv/etcd")
+
+    refusal, other_data = bad_findings(monkeypatch, edit)
+    assert "ETCD_PRE_VOTE" in refusal.saw
+    assert (refusal.is_ignorable, other_data.is_ignorable) == (True, False)
 
 
 def test_a_host_whose_api_server_runs_is_not_left_out(monkeypatch: pytest.MonkeyPatch) -> None:
