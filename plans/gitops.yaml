@@ -12,7 +12,6 @@
 # That holds a controller if it runs on the workers named here, both now and in the snapshot. It does not hold one on a
 # control plane, whose kubelet the restore needs: that one may act until the third step has ended.
 # An Argo CD in another cluster has to be paused there, with a local step.
-# To restore without m1, first name another node in the steps: those of an absent node do not run, so nothing is held.
 apiVersion: runbook/v1
 kind: EtcdRestore
 metadata:
@@ -28,7 +27,7 @@ spec:
   steps:
     - name: scale down in the old cluster
       at: before-outage
-      on: m1
+      on: any
       onFailure: warn           # a dead cluster cannot be scaled; the next step works without the API
       run: |
         set -e
@@ -45,27 +44,19 @@ spec:
     # evicts the pods of a node that has been silent for five minutes.
     - name: stop the kubelets
       at: before-outage
-      on: local
+      on: workers
       timeout: 3m
       run: |
         set -e
-        for worker in w1.internal w2.internal; do
-          ssh "root@$worker" 'set -e
-            systemctl stop kubelet
-            pods=$(crictl pods -q --name "^(argocd-application-controller|argocd-applicationset-controller|cluster-autoscaler)-")
-            [ -z "$pods" ] || crictl stopp $pods'
-        done
-      undo: &start-kubelets |
-        failed=0
-        for worker in w1.internal w2.internal; do
-          ssh "root@$worker" systemctl start kubelet || failed=1
-        done
-        exit $failed
+        systemctl stop kubelet
+        pods=$(crictl pods -q --name '^(argocd-application-controller|argocd-applicationset-controller|cluster-autoscaler)-')
+        [ -z "$pods" ] || crictl stopp $pods
+      undo: systemctl start kubelet
 
     # No controller-manager runs yet, so scaling alone would remove no pod. A rollback discards this data: no undo.
     - name: scale down in the restored data
       at: before-controllers
-      on: m1
+      on: any
       run: |
         set -e
         kubectl -n argocd scale statefulset argocd-application-controller --replicas=0
@@ -79,9 +70,8 @@ spec:
 
     - name: start the kubelets
       at: before-controllers
-      on: local
-      timeout: 3m
-      run: *start-kubelets
+      on: workers
+      run: systemctl start kubelet
 
     - name: Git is corrected
       at: after-verify
@@ -94,7 +84,7 @@ spec:
     #   kubectl -n NAMESPACE patch applications.argoproj.io NAME --type=merge -p '{"metadata":{"finalizers":null}}'
     - name: no Application is being deleted
       at: after-verify
-      on: m1
+      on: any
       run: |
         set -e
         names='{range .items[?(@.metadata.deletionTimestamp)]} {.metadata.namespace}/{.metadata.name}{end}'
@@ -106,5 +96,5 @@ spec:
 
     - name: scale up
       at: after-verify
-      on: m1
+      on: any
       run: *scale-up

@@ -134,8 +134,14 @@ class ActiveRun:
         trigger = Trigger.FAIL_ROLLBACK if self.status is RunStatus.ROLLING_BACK else Trigger.HALT
         self.machine.fire(trigger, message, reason)
 
-    def claim_hosts(self) -> None:
-        """Lock earlier engines of this run out, and wait for their commands. Raises HostLocked, Halted."""
+    def claim_hosts(self, *, is_rollback: bool = False) -> None:
+        """Lock earlier engines of this run out, and wait for their commands. Raises HostLocked, Halted.
+
+        The command of an own step is ended instead, if the step is skipped or the run goes back.
+        """
+        for step_id, record in self.history.own_steps.items():
+            if record.has_begun and (is_rollback or record.is_to_skip):
+                self.operation.end_own_command(self.procedure.step(step_id))
         self.lock.claim()
         self._require_run_open(self.lock.nodes_without_run_dir)
 

@@ -22,8 +22,9 @@ from runbook.model.finding import Finding, Severity
 from runbook.model.generation import OLD_DATA
 from runbook.model.reason import CHECK_FAILED, HOST_LOCKED, NOT_APPROVED, PAUSED, PREPARING_FAILED, Reason
 from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus, Trigger
-from runbook.model.states import HostAnswers, StepState, describe_objections, main_reason_code
+from runbook.model.states import HostAnswers, StepState, answers_other_than_yes, describe_objections, main_reason_code
 from runbook.model.step import Phase, Scope, Step
+from runbook.runs.step_logs import StepLogs
 
 
 class Engine(ActiveRun):
@@ -50,10 +51,11 @@ class Engine(ActiveRun):
         Raises Refused or HostLocked (preparing failed and was undone), Halted, Unverified.
         """
         if self.status in (RunStatus.COMPLETE, RunStatus.ROLLED_BACK):
+            undoing.retry_own_undos(self)
             self._require_all_answered(self._visit_absent_nodes(CatchUp.run_pending_steps))
             return
         self.lock.require_no_foreign_lock()
-        self.claim_hosts()
+        self.claim_hosts(is_rollback=self.generation.is_rollback)
         if is_outage_unfinished(self.steps):
             self.operation.require_manifests_unchanged(self.executor.nodes, is_rollback=False)
         if self.status in (RunStatus.HALTED, RunStatus.UNVERIFIED, RunStatus.STUCK):
@@ -156,18 +158,20 @@ class Engine(ActiveRun):
         if reason == NOT_APPROVED:
             self.halt(reason, message)
             raise Halted(message, reference="local-not-approved", **self.describe_situation())
+        logs = StepLogs(self.journal.path.parent, record.step)
+        output_hints = logs.describe_newest(answers_other_than_yes(current.answers), "run")
         if is_after_verify and current.state is StepState.FAILED:
             still_locked = self.lock.release()
             if still_locked:
                 message += f"; {describe_unreleased_locks(still_locked)}"
             self.machine.fire(Trigger.FAIL_VERIFICATION, message, reason)
             raise Unverified(
-                f"{self.procedure.past_participle} and verified, but {message}",
+                "\n".join([f"{self.procedure.past_participle} and verified, but {message}", *output_hints]),
                 reference="own-step-failed",
                 **self.describe_situation(),
             )
         self.halt(reason, message)
-        raise Halted(message, reference="own-step-failed", **self.describe_situation())
+        raise Halted("\n".join([message, *output_hints]), reference="own-step-failed", **self.describe_situation())
 
     def _raise_step_failure(self, current: StepRun) -> NoReturn:
         """A failed preparation is undone, a failed verification ends the run, and all else halts it."""
@@ -273,7 +277,7 @@ class Engine(ActiveRun):
         if self.status is not RunStatus.ROLLED_BACK and self.history.status_claimed_by_copy:
             # A copied journal cannot prove whether clients have seen the data.
             self.lock.require_no_foreign_lock()
-            self.claim_hosts()
+            self.claim_hosts(is_rollback=True)
             adopted_outcome.reopen_unconfirmed_steps(self)
         if self.generation.is_rollback and self.generation.data_to_restore == data_to_restore:
             self.run_forward()
@@ -293,6 +297,7 @@ class Engine(ActiveRun):
         if self.status is RunStatus.ROLLED_BACK:
             adopted_outcome.reopen_unconfirmed_rollback(self)
         if self.status is RunStatus.ROLLED_BACK:
+            undoing.retry_own_undos(self)
             visit = CatchUp.run_pending_steps if self.generation.is_rollback else CatchUp.undo_steps
             self._require_all_answered(self._visit_absent_nodes(visit))
             self._remove_run_if_nothing_was_stopped()
@@ -300,7 +305,7 @@ class Engine(ActiveRun):
         self.lock.require_no_foreign_lock()
         steps = undoing.select_steps_to_undo(self)
         undoing.require_outage_undoable(self, steps)
-        self.claim_hosts()
+        self.claim_hosts(is_rollback=True)
         self._require_never_served()
         if reason == PREPARING_FAILED:  # nobody has asked for this undo
             self.operation.require_snapshot_survives_undo(message or why)
@@ -356,13 +361,14 @@ class Engine(ActiveRun):
         """Such a run has no data to keep, so it is closed at once.
 
         It stays while an absent node may still have something of it: releasing that node's lock needs this journal.
+        So does another attempt at a failed undo.
         """
         history = self.history
         has_stopped_services = any(
             step_run.step.phase.changes_cluster and step_run.state is StepState.UNDONE for step_run in self.steps
         )
         is_on_absent_node = any(history.was_lock_begun_on(name) for name in history.absent)
-        if not (has_stopped_services or history.closed or is_on_absent_node):
+        if not (has_stopped_services or history.closed or is_on_absent_node or history.can_retry_undos):
             self.operation.remove_run()
 
     # Absent nodes.

@@ -228,7 +228,7 @@ class Executor:
         verdict = ProbeVerdict.UNKNOWN if answer.is_unknown or failure.is_unknown else ProbeVerdict.NO
         return HostAnswer(verdict, (*answer.reasons, *failure.reasons))
 
-    def act(self, step: Step) -> None:
+    def act(self, step: Step, send: ActionSender | None = None) -> None:
         """Wait until the hosts are idle, then run the step only on those that report it as not done."""
         was_just_asked = self._unready_workers or self._step_without_objections == step.id()
         if step.on is Scope.WORKERS and not was_just_asked:  # after a resume
@@ -252,7 +252,7 @@ class Executor:
             self.failures |= objections
             return
         turns = {target.name: step.probe_before_next_host(target) for target in not_done}
-        self._run_in_turns(step, {host: actions[host] for host in turns}, "do", turns)
+        self._run_in_turns(step, {host: actions[host] for host in turns}, "do", turns, send)
         if step.mendable_reason and not self.failures:
             self._mend(step, list(targets.values()))
 
@@ -269,18 +269,23 @@ class Executor:
             self._cached_done_answers[step.id()] = answers
 
     def _run_in_turns(
-        self, step: Step, actions_by_host: Mapping[str, Sequence[Action]], purpose: str, turns: Mapping[str, Probe]
+        self,
+        step: Step,
+        actions_by_host: Mapping[str, Sequence[Action]],
+        purpose: str,
+        turns: Mapping[str, Probe],
+        send: ActionSender | None,
     ) -> None:
         """Act on all hosts at once; if there are ``turns``, host by host, waiting for each one's probe in between."""
         if not any(turn.questions for turn in turns.values()):
-            self.run_actions(step, actions_by_host, purpose)
+            self.run_actions(step, actions_by_host, purpose, send)
             return
         for name, actions in actions_by_host.items():
-            result = self.run_actions(step, {name: actions}, purpose)[name]
+            result = self.run_actions(step, {name: actions}, purpose, send)[name]
             if result.ok and name != list(actions_by_host)[-1]:
                 ask_until(self.hosts, {name: turns[name]}, self.clock)
 
-    def undo(self, step: Step) -> None:
+    def undo(self, step: Step, send: ActionSender | None = None) -> None:
         """Wait until the hosts are idle, then undo the step on all of them."""
         actions: dict[str, Sequence[Action]] = {}
         turns: dict[str, Probe] = {}
@@ -290,7 +295,9 @@ class Executor:
                 actions[target.name] = undo_actions
                 turns[target.name] = step.probe_before_next_undo(target)
         idle = self._wait_until_idle(actions)
-        self._run_in_turns(step, {host: actions[host] for host in idle}, "undo", {host: turns[host] for host in idle})
+        self._run_in_turns(
+            step, {host: actions[host] for host in idle}, "undo", {host: turns[host] for host in idle}, send
+        )
 
     def _wait_until_idle(self, actions_by_host: Mapping[str, Sequence[Action]]) -> list[str]:
         """Wait for commands that an earlier engine or a lost session left running; return the hosts without any."""

@@ -32,7 +32,7 @@ def begin(run: ActiveRun, data_to_restore: str, why: str, source_host: str) -> N
     run.lock.require_no_foreign_lock()
     run.operation.require_manifests_unchanged(run.executor.nodes, is_rollback=True)
     _require_own_data_in_place(run)
-    run.claim_hosts()
+    run.claim_hosts(is_rollback=True)
     history = run.history
     number = history.generation_count + 1
     details: dict[str, object] = {

@@ -63,6 +63,9 @@ class Operation(Protocol):
     def is_undo_owed(self, own_step: Step) -> bool:
         """Return True if one of the plan's own steps has begun, and has an undo that has not ended."""
 
+    def end_own_command(self, own_step: Step) -> None:
+        """End the step's ``run`` on each host on which an earlier engine may have left it running."""
+
     def wait_for_loss_count(self) -> None:
         """Wait for the count of lost writes, which runs beside the verification."""
 

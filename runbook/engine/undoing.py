@@ -11,6 +11,7 @@ from runbook.engine.active_run import ActiveRun
 from runbook.engine.lifecycle import StepRun
 from runbook.engine.probing import ask_once
 from runbook.model.events import Event
+from runbook.model.run_status import RunStatus
 from runbook.model.states import HostAnswers, ProbeVerdict, StepState, answers_with, describe_objections
 from runbook.model.step import Phase, Probe, Scope, Target
 
@@ -169,6 +170,14 @@ def _list_manual_commands(run: ActiveRun, current: StepRun) -> list[str]:
     return commands
 
 
+def retry_own_undos(run: ActiveRun) -> None:
+    """If the rollback has ended, run the undos that have failed once more. Raises HostLocked, Halted."""
+    if run.status is RunStatus.ROLLED_BACK and run.history.can_retry_undos:
+        run.lock.require_no_foreign_lock()
+        run.claim_hosts()
+        undo_own_steps(run)
+
+
 def undo_own_steps(run: ActiveRun) -> None:
     """Run the undo of each of the plan's own steps that began, in reverse order. One that fails is left to a person.
 
@@ -180,6 +189,8 @@ def undo_own_steps(run: ActiveRun) -> None:
         current = StepRun(step, run.operation.runner_for(step), run.history.own_steps[step.id()].state)
         current.try_to_undo()
         if run.operation.is_undo_owed(step):
+            if run.status is RunStatus.ROLLED_BACK:
+                return  # this undo stays work by hand
             objections = describe_objections(current.answers)
             why = f"the result of the undo of your step `{step.title()}` is unknown: {objections}"
             run.halt("", why)

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from runbook.base.errors import NextStep, Sentences, Unverified
 from runbook.base.redaction import redact
+from runbook.base.state_directory import state_path
 from runbook.base.text import group_hosts_by_message, listed, printable
 from runbook.hosts.commands import as_root
 from runbook.model.command_lines import repeat_command, step_arguments
@@ -20,6 +21,7 @@ from runbook.procedures.own_steps import THIS_MACHINE, shell_prefix
 from runbook.runs.local_checks import step_directory
 from runbook.runs.own_steps import OwnStepRecord
 from runbook.runs.run_history import RunHistory
+from runbook.runs.step_logs import StepLogs
 
 
 def outcome_of(record: OwnStepRecord) -> str:
@@ -49,6 +51,19 @@ def build_document(history: RunHistory) -> list[dict[str, str]]:
         {"id": record.step.id, "name": record.step.name, "at": record.step.at, "outcome": outcome_of(record)}
         for record in history.own_steps.values()
     ]
+
+
+def list_output_files(history: RunHistory) -> list[dict[str, str]]:
+    """Return the files on this machine with the output of own steps, each with its step's name."""
+    return [
+        {"step": record.step.name, "file": str(file)}
+        for record in history.own_steps.values()
+        for file in _logs_of(history, record).list_files()
+    ]
+
+
+def _logs_of(history: RunHistory, record: OwnStepRecord) -> StepLogs:
+    return StepLogs(state_path() / "runs" / history.run_id, record.step)
 
 
 def format_overview(history: RunHistory) -> list[str]:
@@ -86,8 +101,8 @@ def advice_past_step(
 
 
 def with_approved_rollback(history: RunHistory, steps: tuple[NextStep, ...]) -> tuple[NextStep, ...]:
-    """After `adopt`, offer each rollback with ``--approve-local`` first: no later command runs the local undos."""
-    in_effect = [record for record in history.own_steps.values() if record.is_in_effect and not record.is_undo_over]
+    """After `adopt`, offer each rollback with ``--approve-local`` first, which runs the local undos too."""
+    in_effect = [record for record in history.own_steps.values() if record.is_in_effect]
     if not history.unapproved_digest or not any(record.began_locally for record in in_effect):
         return steps
     offered = []
@@ -132,13 +147,7 @@ def describe_unapproved_undos(history: RunHistory, plan: Plan) -> str:
     names = []
     for record in history.own_steps.values():
         entry = record.step.find_definition(plan.steps)
-        if (
-            history.unapproved_digest
-            and record.has_begun
-            and entry.undo
-            and entry.on == LOCAL
-            and not record.is_undo_over
-        ):
+        if history.unapproved_digest and entry.undo and entry.on == LOCAL and record.is_in_effect:
             names.append(entry.name)
     if not names:
         return ""
@@ -159,6 +168,8 @@ def require_undone(history: RunHistory, sentences: Sentences, cause: str = "") -
     names = [f"`{record.step.name}`" for record in history.own_steps.values() if record.undo_failures]
     if names:
         message = f"rolled back, but the undo of {listed(names)} is work by hand"
+        for record in history.own_steps.values():
+            message = "\n".join([message, *_logs_of(history, record).describe_newest(record.undo_failures, "undo")])
         raise Unverified(f"{message}\n{cause}" if cause else message, reference="undo-by-hand", **sentences)
 
 
@@ -169,7 +180,8 @@ def failure_warnings(history: RunHistory) -> Iterator[dict[str, str]]:
             problem = (
                 f"your step `{record.step.name}` failed: {'; '.join(group_hosts_by_message(record.failures.items()))}"
             )
-            remedy = "check whether its work is still needed"
+            output_hints = _logs_of(history, record).describe_newest(record.failures, "run")
+            remedy = "; ".join(["check whether its work is still needed", *output_hints])
             yield {"reference": "own-step-failed", "on": "", "saw": problem, "do": remedy, "seen": "after"}
 
 
@@ -178,7 +190,9 @@ def manual_tasks(history: RunHistory, plan: Plan | None) -> Iterator[dict[str, s
     for record in reversed(history.own_steps.values()):
         for host, reason in record.undo_failures.items():
             shell_text = record.step.find_definition(plan.steps).undo if plan else ""
-            task = _build_task(history, plan, host, shell_text, f"undo your step `{record.step.name}`: {reason}")
+            task = _build_task(
+                history, plan, record, host, shell_text, f"undo your step `{record.step.name}`: {reason}"
+            )
             yield {"id": "undo-own-step", **task}
     if history.generation.is_rollback or history.status in ROLLBACK_STATUSES:
         return
@@ -187,21 +201,24 @@ def manual_tasks(history: RunHistory, plan: Plan | None) -> Iterator[dict[str, s
             shell_text = record.step.find_definition(plan.steps).run if plan else ""
             reason = f"run your step `{record.step.name}`, which runbook never runs late"
             when = f"once {host} is back, if it still makes sense"
-            yield {"id": "run-own-step", **_build_task(history, plan, host, shell_text, reason), "when": when}
+            yield {"id": "run-own-step", **_build_task(history, plan, record, host, shell_text, reason), "when": when}
 
 
-def _build_task(history: RunHistory, plan: Plan | None, host: str, shell_text: str, reason: str) -> dict[str, str]:
+def _build_task(
+    history: RunHistory, plan: Plan | None, record: OwnStepRecord, host: str, shell_text: str, reason: str
+) -> dict[str, str]:
     """Reports and pages show the task too, so a secret in its command is masked."""
     masked = redact(shell_text)
     if masked != shell_text:
         reason += "; the plan has the part of the command that is masked here"
-    command = _manual_command(history, plan, host, masked) if plan else ""
+    command = _manual_command(history, plan, record.step.at, host, masked) if plan else ""
     return {"why": printable(reason), "on": "this machine" if host == LOCAL else host, "command": command, "when": ""}
 
 
-def _manual_command(history: RunHistory, plan: Plan, host: str, shell_text: str) -> str:
-    place = THIS_MACHINE if host == LOCAL else plan.node(host)
-    root_shell = as_root(place.ssh, shell_prefix(Target(plan, RunInputs(history.run_id), place)))
+def _manual_command(history: RunHistory, plan: Plan, point: str, host: str, shell_text: str) -> str:
+    other_places = {worker.name: worker for worker in (*plan.workers, THIS_MACHINE)}
+    place = other_places.get(host) or plan.node(host)
+    root_shell = as_root(place.ssh, shell_prefix(Target(plan, RunInputs(history.run_id), place), point))
     command = f"{shlex.join(root_shell)} {_quote_on_one_line(shell_text.strip())}"
     directory = step_directory(history)
     return f"(cd {shlex.quote(str(directory))} && {command})" if host == LOCAL and directory.parts else command

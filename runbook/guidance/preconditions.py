@@ -110,7 +110,7 @@ def why_nothing_to_roll_back(history: RunHistory, data_to_restore: str = OLD_DAT
     if data_to_restore == RESTORED_DATA:
         is_returning = history.generation.is_rollback and history.generation.data_to_restore == RESTORED_DATA
         return NoWork.ALREADY_RESTORED if is_returning and history.status == RunStatus.COMPLETE else None
-    has_pending_steps = history.absent and not history.closed
+    has_pending_steps = (history.absent and not history.closed) or history.can_retry_undos
     if history.status == RunStatus.ROLLED_BACK and not history.status_claimed_by_copy and not has_pending_steps:
         return NoWork.REFUSED if history.was_refused else NoWork.ALREADY_ROLLED_BACK
     return None

@@ -167,9 +167,13 @@ def _rolled_back_advice(history: RunHistory, run_id: str, report: NextStep) -> t
     if history.discarded_data_host or history.generation.is_rollback or history.is_on_fresh_hosts:
         leftovers = f"the discarded data and {leftovers}"
     finish_step = NextStep(f"runbook finish {run_id}", f"removes {leftovers} from the hosts")
+    steps = [report, finish_step]
+    if history.can_retry_undos:
+        retry = f"runbook rollback {run_id}" if history.generation.is_rollback else rollback_command(history, run_id)
+        steps.insert(0, NextStep(retry, "tries the failed undos again"))
     if history.generation.is_rollback:
-        return report, finish_step, rollback_command(history, run_id)
-    return report, finish_step
+        steps.append(rollback_command(history, run_id))
+    return tuple(steps)
 
 
 def _stuck_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:

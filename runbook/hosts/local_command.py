@@ -12,21 +12,22 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from runbook.model.step import Command, Result
+from runbook.model.step_output import GAP, KEPT_BYTES, decode_recent
 from runbook.model.timeouts import TIMED_OUT
 
-TAIL_BYTES = 64 * 1024
-"""Bytes that are kept of the end of the output, as on a host."""
 NOT_STARTED = 126
 _POLL_INTERVAL = 0.05
+_REPORT_INTERVAL = 1.0
+_READ_BYTES = 1024 * 1024
 _START_SCRIPT = 'echo $$ >&0; exec "$@" </dev/null'
 _WATCHDOG_SCRIPT = 'read -r group || exit; read -r never; kill -s KILL -- "-$group"'
 
 
 def run_locally(command: Command, directory: Path) -> Result:
-    """Run the command without a terminal. The result has the end of both its streams in ``err``."""
+    """Run the command without a terminal. The result has both its streams in ``err``, bounded as on a host."""
     try:
         with _start_with_watchdog(command, directory) as child:
-            return _wait_for_result(child, time.monotonic() + command.timeout)
+            return _wait_for_result(child, command)
     except OSError as error:
         return Result(NOT_STARTED, err=f"the command cannot start in {directory}: {error.strerror}")
 
@@ -65,27 +66,33 @@ def _start_with_watchdog(command: Command, directory: Path) -> Iterator[subproce
             watchdog.kill()
 
 
-def _wait_for_result(child: subprocess.Popen[bytes], deadline: float) -> Result:
+def _wait_for_result(child: subprocess.Popen[bytes], command: Command) -> Result:
     """Read until the command ends. A process that it leaves in the background may keep the pipe open for ever."""
+    deadline = time.monotonic() + command.timeout
     output = b""
+    reported_output = b""
+    next_report_at = 0.0
     with selectors.DefaultSelector() as pipes:
         if child.stdout:
             pipes.register(child.stdout, selectors.EVENT_READ)
         while True:
             code = child.poll()
             for pipe, _ in pipes.select(_POLL_INTERVAL if code is None else 0):
-                chunk = os.read(pipe.fd, 16 * TAIL_BYTES)
-                output = _tail(output + chunk)
+                chunk = os.read(pipe.fd, _READ_BYTES)
+                output = _without_middle(output + chunk)
                 if not chunk:
                     pipes.unregister(pipe.fd)
+            if command.on_output and time.monotonic() >= next_report_at and output != reported_output:
+                command.on_output(decode_recent(output))
+                reported_output = output
+                next_report_at = time.monotonic() + _REPORT_INTERVAL
             if code is None and time.monotonic() >= deadline:
                 code = TIMED_OUT
             if code is not None:
                 return Result(code if code >= 0 else 128 - code, err=output.decode(errors="replace"))
 
 
-def _tail(output: bytes) -> bytes:
-    """The line that is cut keeps its beginning, by which a secret in it is known."""
-    if len(output) <= TAIL_BYTES:
+def _without_middle(output: bytes) -> bytes:
+    if len(output) <= 2 * KEPT_BYTES:
         return output
-    return output[:-TAIL_BYTES].rpartition(b"\n")[2][:1024] + output[-TAIL_BYTES:]
+    return output[:KEPT_BYTES] + GAP.encode() + output[-KEPT_BYTES:]

@@ -246,7 +246,13 @@ class SshHosts:
             intent = self._format_intent(key, action)
             output_path = f"{self._targets[link.address.name].run_dir}/commands/{key}"
             with copy_progress.track_progress(link, action):
-                detached = remote_command.DetachedCommand(link, action.timeout, call.stop)
+                detached = remote_command.DetachedCommand(
+                    link,
+                    action.timeout,
+                    call.stop,
+                    tail_bytes=remote_script.tail_bytes_of(action),
+                    on_output=action.on_output,
+                )
                 result = detached.run(lambda nonce: scripts.run(nonce, key, intent, action), output_path)
             result = remote_command.redact_secrets(action, result)
         if result.unknown:

@@ -17,6 +17,7 @@ from runbook.hosts.connection import Link
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.session import ExitedEarly, Frame, HostLost, HostSilent, Session, SessionFactory
 from runbook.model.step import Action, Command, LocatedProgram, Result, format_for_journal
+from runbook.model.step_output import decode_recent
 from runbook.model.trouble import Cause, HostFailure, sudo_remedy
 
 MAX_OUTPUT_BYTES = 4 * 1024 * 1024
@@ -232,10 +233,14 @@ class DetachedCommand:
         *,
         has_known_length: bool = False,
         unknown_outcome_note: str = UNKNOWN_OUTCOME_NOTE,
+        tail_bytes: int = remote_script.TAIL_BYTES,
+        on_output: Callable[[str], object] | None = None,
     ) -> None:
         """``has_known_length``: the script knows where its data ends, so the open shell can run it."""
         self._has_known_length = has_known_length
         self._unknown_outcome_note = unknown_outcome_note
+        self._tail_bytes = tail_bytes
+        self._on_output = on_output
         self._link = link
         self._stop = stop
         self._open_session = open_session
@@ -303,7 +308,7 @@ class DetachedCommand:
             shell = remote_script.streaming_shell_command(uses_sudo, len(script_bytes))
         else:
             shell = remote_script.shell_command(uses_sudo)
-        with self._open_session(self._link, shell, script_nonce, remote_script.TAIL_BYTES * 2) as session:
+        with self._open_session(self._link, shell, script_nonce, self._tail_bytes * 2) as session:
             if self._stop.is_set():  # a caller that left before this session was open could not cut it
                 raise HostLost("interrupted")
             was_started = self.may_have_started
@@ -337,6 +342,8 @@ class DetachedCommand:
             frame = session.next_frame(min(max_silence, self._seconds_left()))
             if frame.name != "beat":
                 return frame
+            if frame.out and self._on_output:
+                self._on_output(decode_recent(frame.out))
             if time.monotonic() > self._deadline:
                 raise HostSilent("the command did not finish in time")
 
@@ -344,7 +351,9 @@ class DetachedCommand:
         if frame.code == "cut":
             raise UploadStalled(frame.err.decode(errors="replace").strip())
         shortened = replace(
-            frame, out=_tail(frame.out, f"{output_path}.out"), err=_tail(frame.err, f"{output_path}.err")
+            frame,
+            out=_tail(frame.out, f"{output_path}.out", self._tail_bytes),
+            err=_tail(frame.err, f"{output_path}.err", self._tail_bytes),
         )
         result = _result_from_frame(shortened, self._elapsed, self._timeout)
         if frame.code == "lost":
@@ -352,9 +361,9 @@ class DetachedCommand:
         return result
 
 
-def _tail(body: bytes, output_path: str) -> bytes:
+def _tail(body: bytes, output_path: str, tail_bytes: int) -> bytes:
     """Return the end of a long output, with a note on where to find the rest."""
-    if len(body) <= remote_script.TAIL_BYTES:
+    if len(body) <= tail_bytes:
         return body
     note = f"[the beginning is left out; the full output is on the host, in {output_path}]\n"
-    return note.encode() + body[-remote_script.TAIL_BYTES :]
+    return note.encode() + body[-tail_bytes:]

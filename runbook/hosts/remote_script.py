@@ -17,8 +17,23 @@ from collections.abc import Sequence
 from runbook.base import formats
 from runbook.base.waits import WAITS
 from runbook.hosts.address import Address
-from runbook.hosts.scripts import GUARD, KEEP, PARALLEL, PRELUDE, READ, RECEIVE, RUN, RUNNER, SAME_NODE, SETTLE
+from runbook.hosts.scripts import (
+    GUARD,
+    KEEP,
+    PARALLEL,
+    PRELUDE,
+    READ,
+    RECEIVE,
+    RUN,
+    RUNNER,
+    SAME_NODE,
+    SETTLE,
+    STEP_GROUP,
+    STEP_HEARTBEAT,
+    STEP_RUNNER,
+)
 from runbook.model.step import Command
+from runbook.model.step_output import GAP, KEPT_BYTES, RECENT_BYTES
 from runbook.model.transport import HOST_LOCK_PATH, Claim, FileChunk
 
 TAIL_BYTES = 64 * 1024
@@ -163,8 +178,13 @@ def _guard_arguments(run_dir: str, run_id: str, claim: Claim, abandoned_keys: Se
     ]
 
 
-def _shell_settings(wait: int) -> str:
-    return f"beat={WAITS.heartbeat} wait={wait} tail={TAIL_BYTES} format={formats.HOST_DIRECTORY}\n"
+def tail_bytes_of(command: Command) -> int:
+    """Return how much of a changing command's output is sent back. That of an own step is bounded, and comes whole."""
+    return 3 * KEPT_BYTES if command.on_output else TAIL_BYTES
+
+
+def _shell_settings(wait: int, tail_bytes: int = TAIL_BYTES) -> str:
+    return f"beat={WAITS.heartbeat} wait={wait} tail={tail_bytes} format={formats.HOST_DIRECTORY}\n"
 
 
 class GuardedScripts:
@@ -172,18 +192,18 @@ class GuardedScripts:
 
     def __init__(self, run_dir: str, run_id: str, claim: Claim, abandoned_keys: Sequence[str] = ()) -> None:
         self._guard_arguments = _guard_arguments(run_dir, run_id, claim, abandoned_keys)
+        self._epoch = claim.epoch
 
     def run(self, nonce: str, key: str, intent: str, command: Command) -> bytes:
         """Start a changing command detached, or find it again, and wait for its end; frame ``end`` with its code."""
-        arguments = [
-            require_valid_key(key),
-            intent,
-            RUNNER,
-            str(whole_seconds(command.timeout)),
-            str(WAITS.kill_grace),
-            *command.unmasked_argv(),
-        ]
-        return _subshell_script(nonce, [*self._guard_arguments, *arguments], _shell_settings(FLOCK_WAIT), GUARD, RUN)
+        limits = [str(whole_seconds(command.timeout)), str(WAITS.kill_grace)]
+        runner = [RUNNER, *limits]
+        texts = [_shell_settings(FLOCK_WAIT, tail_bytes_of(command)), GUARD]
+        if command.on_output:
+            runner = [STEP_RUNNER, *limits, STEP_GROUP, str(KEPT_BYTES), GAP, command.stop_file or "", str(self._epoch)]
+            texts += [f"recent={RECENT_BYTES}\n", STEP_HEARTBEAT]
+        arguments = [require_valid_key(key), intent, *runner, *command.unmasked_argv()]
+        return _subshell_script(nonce, [*self._guard_arguments, *arguments], *texts, RUN)
 
     def settle(self, nonce: str, wait: float) -> bytes:
         """Wait for the flock, then claim the run."""

@@ -136,6 +136,10 @@ class Command:
     """Of questions with the same text here, one host's answer counts for all; see ``runbook.model.sequels``."""
     directory: str = "."
     """Where a command on the responder's machine starts. No digest covers it."""
+    on_output: Callable[[str], object] | None = field(default=None, compare=False, repr=False)
+    """For a command of a plan's own step: gets the end of its output while it runs. A host then bounds that output."""
+    stop_file: str | None = None
+    """Such a command is ended once this file, in the run's directory on its host, has the epoch of a later engine."""
 
     def unmasked_argv(self) -> tuple[str, ...]:
         """Return the real arguments, secrets included. Only for sending to a host."""

@@ -112,6 +112,11 @@ class EtcdOperation(Operation):
         runner = self.runner_for(own_step)
         return isinstance(runner, OwnStepRunner) and runner.is_undo_owed
 
+    def end_own_command(self, own_step: Step) -> None:
+        runner = self.runner_for(own_step)
+        if isinstance(runner, OwnStepRunner):
+            runner.end_command()
+
     def run_local_command(self, command: Command, directory: Path) -> Result:
         """Run an own step's command on this machine."""
         return run_locally(command, directory)

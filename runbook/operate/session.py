@@ -105,7 +105,7 @@ def open_engine(
             directory = run.path if isinstance(connections, SshHosts) else None
             make_operation = partial(EtcdOperation, choices=choices, supply=supply, directory=directory)
             engine = Engine(context, plan, session.inputs, make_operation)
-            with report_own_step_undos(engine):
+            with report_own_step_undos(engine, session.command):
                 yield engine
 
 

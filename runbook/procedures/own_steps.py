@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from functools import cache
 
 from runbook.base.shell import load
 from runbook.base.text import clipped
+from runbook.cluster.clients import API_SERVER_NAME
 from runbook.cluster.commands import path_in_run_dir, script
+from runbook.model.generation import FIRST_GENERATION
 from runbook.model.own_step import (
     AFTER_VERIFY,
     ALL,
@@ -20,23 +22,33 @@ from runbook.model.own_step import (
     ListedStep,
     OwnStep,
 )
-from runbook.model.plan import Plan, Worker
+from runbook.model.plan import Node, Plan, Worker
 from runbook.model.procedure import Procedure
 from runbook.model.step import EMPTY_PROBE, Command, Effect, Phase, Probe, Scope, Step, Target, probe
+from runbook.procedures.etcd.host import make_run_dir
+from runbook.procedures.kept_data import set_aside_data_dir
 
 OWN_RUN = load(__file__, "OWN_RUN")
 OWN_UNDO = load(__file__, "OWN_UNDO")
+OWN_KUBECONFIG = load(__file__, "OWN_KUBECONFIG")
+OWN_TAKE_OVER = load(__file__, "OWN_TAKE_OVER")
 THIS_MACHINE = Worker(LOCAL)
 """The place of a pause, and of a local command. Nothing connects to it."""
 
 
 class PlanStep(Step, base=True):
-    """A command or a pause from the plan. On a host, marker files say that its command began, and has succeeded."""
+    """A command or a pause from the plan. On a host, marker files say that its command began, and has succeeded.
+
+    The last action of ``do`` and ``undo`` is the plan's command. Those before it prepare the host.
+    """
 
     on = Scope.PLAN
     after = ""  # only its author knows what it does to a host
 
-    def __init__(self, listed: ListedStep) -> None:
+    def __init__(self, listed: ListedStep, only_on: Collection[str] | None = None, *, has_moved: bool = False) -> None:
+        """``only_on`` limits the step to these hosts. ``has_moved``: it began on another node, which is absent."""
+        self.only_on = only_on
+        self.has_moved = has_moved
         self.listed = listed
         self.short_title = clipped(self.title(), 38)
 
@@ -49,6 +61,11 @@ class PlanStep(Step, base=True):
     def describe_changes(self) -> str:
         return "nothing" if self.listed.is_pause else "your command"
 
+    @property
+    def stop_file(self) -> str:
+        """The file in the run's directory by which a later engine ends the step's ``run``."""
+        return f"{self.id()}.stop"
+
     def entry(self, plan: Plan) -> OwnStep:
         """Return the step's entry in the plan, with its time limit filled in."""
         entry = self.listed.find_definition(plan.steps)
@@ -57,12 +74,15 @@ class PlanStep(Step, base=True):
     def select_targets(self, nodes: Sequence[Target], workers: Sequence[Target]) -> tuple[Target, ...]:
         if not nodes:
             return ()
-        place = self.entry(nodes[0].plan).on
+        plan = nodes[0].plan
+        place = self.entry(plan).on
         if place == LOCAL:
             return (replace(nodes[0], host=THIS_MACHINE),)
-        if self.is_on(WORKERS, nodes[0].plan):
+        if self.only_on is not None:
+            return tuple(target for target in (*nodes, *workers) if target.name in self.only_on)
+        if self.is_on(WORKERS, plan):
             return tuple(workers)
-        if self.is_on(ANY, nodes[0].plan):
+        if self.is_on(ANY, plan):
             return tuple(target for target in nodes if target.node.is_api_host)[:1]
         return tuple(target for target in nodes if place in (ALL, target.name))
 
@@ -71,7 +91,7 @@ class PlanStep(Step, base=True):
         return self.entry(plan).on == keyword and all(node.name != keyword for node in plan.nodes)
 
     def do(self, target: Target) -> Sequence[Command]:
-        return self._commands(target, OWN_RUN, self.entry(target.plan).run)
+        return self._commands(target, OWN_RUN, self.entry(target.plan).run, self.stop_file)
 
     def done(self, target: Target) -> Probe:
         if target.host is THIS_MACHINE:
@@ -80,7 +100,11 @@ class PlanStep(Step, base=True):
         return probe("the command has succeeded", command, lambda result: "" if result.ok else "it has not succeeded")
 
     def undo(self, target: Target) -> Sequence[Command]:
-        return self._commands(target, OWN_UNDO, self.entry(target.plan).undo)
+        commands = self._commands(target, OWN_UNDO, self.entry(target.plan).undo)
+        if commands and self.has_moved:
+            markers = path_in_run_dir(target, self.id())
+            return [script(OWN_TAKE_OVER, markers, timeout=target.plan.timeouts.command), *commands]
+        return commands
 
     def undone(self, target: Target) -> Probe:
         if target.host is THIS_MACHINE or not self.undo(target):
@@ -89,16 +113,29 @@ class PlanStep(Step, base=True):
             ("test", "!", "-e", path_in_run_dir(target, f"{self.id()}.began")), target.plan.timeouts.command
         )
         description = "the undo has succeeded, or the step never began"
-        return probe(description, command, lambda result: "" if result.ok else "the undo has not succeeded")
+        is_undone = probe(description, command, lambda result: "" if result.ok else "the undo has not succeeded")
+        if not self.has_moved:
+            return is_undone
+        command = replace(command, argv=("test", "-e", path_in_run_dir(target, f"{self.id()}.taken")))
+        is_taken = probe("this node has the undo", command, lambda result: "" if result.ok else "it has not begun")
+        return is_taken & is_undone
 
-    def _commands(self, target: Target, wrapper: str, shell_text: str) -> list[Command]:
+    def _commands(self, target: Target, wrapper: str, shell_text: str, stop_file: str | None = None) -> list[Command]:
         if not shell_text:
             return []
         timeout = self.entry(target.plan).timeout
-        argv = (*shell_prefix(target), shell_text)
         if target.host is THIS_MACHINE:
-            return [Command(argv, timeout)]
-        return [script(wrapper, path_in_run_dir(target, self.id()), *argv, timeout=timeout)]
+            return [Command((*shell_prefix(target, self.listed.at), shell_text), timeout)]
+        preparation = []
+        kubeconfig = None
+        if isinstance(target.host, Worker):
+            preparation.append(make_run_dir(target))
+        elif target.node.is_api_host:
+            kubeconfig = path_in_run_dir(target, f"{self.id()}.kubeconfig")
+            preparation.append(_write_kubeconfig(target, kubeconfig))
+        argv = (*shell_prefix(target, self.listed.at, kubeconfig), shell_text)
+        command = script(wrapper, path_in_run_dir(target, self.id()), *argv, timeout=timeout)
+        return [*preparation, replace(command, stop_file=stop_file)]
 
 
 class _BeforeOutage(PlanStep, base=True):
@@ -113,11 +150,22 @@ class _AfterVerify(PlanStep, base=True):
     phase = Phase.VERIFY
 
 
-def shell_prefix(target: Target) -> tuple[str, ...]:
-    """Return the words before a step's shell text, with the variables that it gets there."""
+def _write_kubeconfig(target: Target, path: str) -> Command:
+    server = f"https://{target.node.api_server.socket}"
+    arguments = (target.host.paths.kubeconfig, path, server, API_SERVER_NAME)
+    return script(OWN_KUBECONFIG, *arguments, timeout=target.plan.timeouts.command)
+
+
+def shell_prefix(target: Target, point: str, kubeconfig: str | None = None) -> tuple[str, ...]:
+    """Return the words before the shell text of a step at this point. ``kubeconfig`` replaces the node's usual one."""
     variables = [f"RUNBOOK_RUN={target.inputs.run}"]
     if target.host is not THIS_MACHINE:
-        variables += [f"RUNBOOK_NODE={target.name}", f"KUBECONFIG={target.host.paths.kubeconfig}"]
+        variables.append(f"RUNBOOK_NODE={target.name}")
+    if isinstance(target.host, Node):
+        variables.append(f"KUBECONFIG={kubeconfig or target.host.paths.kubeconfig}")
+        if target.node.is_member and point != BEFORE_OUTAGE:
+            in_restore = replace(target, inputs=replace(target.inputs, generation=FIRST_GENERATION))
+            variables.append(f"RUNBOOK_OLD_DATA={set_aside_data_dir(in_restore)}")
     return ("env", *variables, "sh", "-c")
 
 

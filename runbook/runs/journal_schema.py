@@ -131,6 +131,7 @@ OPTIONAL_FIELDS: Mapping[str, TypeCheck] = {
     "ignored_checks": _is_text_list,
     OWN_STEPS: is_step_listing,
     SKIPPED_STEPS: _is_text_list,
+    "node": _is_text,
     "absent_on": _is_text_list,
     "not_found_on": _is_text_list,
     "failed_on": _is_text_mapping,

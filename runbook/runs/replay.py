@@ -104,6 +104,10 @@ def _apply_to_own_steps(history: RunHistory, line: Line) -> None:
         record.apply_line(line)
     elif line["event"] == Event.STATE and line.get("reason") == PAUSED and history.current_step in history.own_steps:
         history.own_steps[history.current_step].has_paused = True
+    elif line["event"] == Event.ENGINE and line.get("command") == "rollback":
+        for record in history.own_steps.values():
+            if record.can_retry_undo:
+                record.is_undo_over = False
     elif line["event"] == Event.SKIP:
         for step in history.own_steps.keys() & line[SKIPPED_STEPS]:
             history.own_steps[step].is_to_skip = True

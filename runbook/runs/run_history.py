@@ -344,6 +344,11 @@ class RunHistory:
         return f"{status}, closed" if self.closed else status
 
     @property
+    def can_retry_undos(self) -> bool:
+        """True if the undo of an own step has failed, and another `runbook rollback` would try it again."""
+        return not (self.closed or self.finishing) and any(record.can_retry_undo for record in self.own_steps.values())
+
+    @property
     def was_refused(self) -> bool:
         """True if a check or the preparation failed, and the prepared files were removed before any outage.
 

@@ -115,7 +115,8 @@ class Desk:
             host.reachable = host.name not in self.silent
 
         def connect(inputs: RunInputs) -> RunHosts:
-            return FakeHosts(self.world, [Target(plan, inputs, node) for node in plan.nodes], claim.epoch, self.fuse)
+            targets = [Target(plan, inputs, host) for host in (*plan.nodes, *plan.workers)]
+            return FakeHosts(self.world, targets, claim.epoch, self.fuse)
 
         return connect
 

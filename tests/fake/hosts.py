@@ -214,6 +214,9 @@ class FakeHosts:
                 return Result(94)
             host.put(path, held + piece.data.decode())
             host.sync(path)
+            job = self.jobs.get(host.name)
+            if job and isinstance(job.action, Command) and job.action.stop_file == piece.name:
+                job.code, job.over = 143, True
         return Result(0)
 
     def _claim(self, host: FakeHost) -> bool:

@@ -20,6 +20,7 @@ from runbook.members import remote_database, remote_reader
 from runbook.model.plan import Node
 from runbook.model.services import COMPONENTS
 from runbook.procedures.etcd import scripts
+from runbook.procedures.own_steps import OWN_KUBECONFIG
 from runbook.supervisors.static_pods import scripts as pod_scripts
 from runbook.survey.discovering.setup import READ_LOCK
 from tests.fake.files import TORN, Files, Program
@@ -258,6 +259,7 @@ class FakeHost(Files):
             tools.WITH_CRICTL: self._once_allowed,
             tools.RUN: lambda args, out, err: self.program(args[3:], out, err),
             tools.GATHER: self._gather,
+            OWN_KUBECONFIG: lambda args, out, err: self.write(args[1], args[2]),
             key_listing.LIST: self._list_keys,
         }
         if text in native:

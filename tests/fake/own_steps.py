@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from runbook.model.own_step import OwnStep, list_own_steps
-from runbook.model.plan import Plan
+from runbook.model.plan import Plan, Worker
 from runbook.model.step import Command, Result
 from runbook.runs.journal import Line
 from runbook.runs.run_history import RunHistory
@@ -31,6 +31,13 @@ STEPS = (
     OwnStep("ask", "before-controllers", pause="Ask."),
     _command(5, "after-verify", "local"),
 )
+WORKER_STEPS = (
+    _command(1, "before-outage", "any"),
+    _command(2, "before-outage", "workers"),
+    _command(3, "before-controllers", "any"),
+    OwnStep("ask", "before-controllers", pause="Ask."),
+)
+WORKERS = (Worker("w1"), Worker("w2"))
 IDS = tuple(step.id for step in list_own_steps(STEPS))
 
 
@@ -45,7 +52,7 @@ class Note:
 
 
 class Ledger:
-    """Gives a world's hosts the programs ``env`` and ``note``."""
+    """Gives a world's hosts the programs ``env``, ``note`` and ``head``."""
 
     def __init__(self, world: World) -> None:
         self.world = world
@@ -55,7 +62,11 @@ class Ledger:
         """The commands whose end the accident has wiped out. Only those may run a second time."""
         for host in world.hosts.values():
             host.own_programs["env"] = partial(self._env, host)
+            host.own_programs["head"] = partial(self._head, host)
             host.own_programs["note"] = partial(self._note, host)
+
+    def _head(self, host: FakeHost, argv: list[str], out: list[str], err: list[str]) -> Step:
+        return host.program(["cat", "--", argv[-1]], out, err)
 
     def _env(self, host: FakeHost, argv: list[str], out: list[str], err: list[str]) -> Step:
         start = argv.index("sh")
@@ -76,7 +87,7 @@ class Ledger:
 
     def add(self, host: str, words: str) -> None:
         data = {self.world.origin(member.lineage()) for member in self.world.members}
-        manifests = [{path.rpartition("/")[2] for path in fake.manifests()} for fake in self.world.hosts.values()]
+        manifests = [{path.rpartition("/")[2] for path in fake.manifests()} for fake in self.world.members]
         self.notes.append(Note(host, words, frozenset(data), frozenset(set.intersection(*manifests))))
 
     def after_accident(self, lines: Sequence[Line], *, machine_lost: bool) -> None:
@@ -85,6 +96,7 @@ class Ledger:
             what, step = note.words.split()
             ends = [line for line in lines if line["event"] == "end" and line["host"] == note.host]
             ends = [line for line in ends if line["step"] == step and f".{what}." in line["key"] and line["code"] == 0]
+            ends = [line for line in ends if ".prepare." not in line["key"]]
             if note.host == "local":
                 is_shown = bool(ends) and not (machine_lost and ends[-1] is lines[-1])
             else:
@@ -110,10 +122,12 @@ class Ledger:
         if history.status == "rolled-back":
             lost = [key for key in counts if key[1] in runs and (key[0], f"un{key[1]}") not in counts]
             return faults + [f"the undo of {key} was lost" for key in lost]
+        nodes = [node.name for node in plan.nodes]
+        places = {"all": nodes, "any": nodes[:1], "workers": [worker.name for worker in plan.workers]}
         for step in plan.steps:
-            for host in self.world.hosts if step.on == "all" else (step.on,):
-                if step.run and (host, step.run.removeprefix("note ")) not in counts:
-                    faults.append(f"{step.name} never ran on {host}")
+            ran_on = sorted(host for host, words in counts if words == step.run.removeprefix("note "))
+            if step.run and ran_on != places.get(step.on, [step.on]):
+                faults.append(f"{step.name} ran on {ran_on}")
         if not any(line.get("reason") == "paused" for line in history.lines):
             faults.append("the run never paused")
         return faults

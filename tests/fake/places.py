@@ -37,6 +37,8 @@ LAYOUTS = {
     "return": tuple(replace(one, what="restored") for one in (USUAL, OWN_WAL, *_SINGLE)),
     "own-steps": (replace(USUAL, own_steps=True),),
     "own-steps-undo": tuple(replace(UNDO, own_steps=True, after=step) for step in ("OwnStep-2", "StartEtcd")),
+    "worker-steps": (replace(USUAL, own_steps=True, workers=True),),
+    "worker-steps-undo": (replace(UNDO, own_steps=True, workers=True, after="OwnStep-2"),),
     "own-steps-rollback": (replace(USUAL, own_steps=True, what="backward"),),
     "crash-loop": (replace(USUAL, broken=True),),
     "etcd-put-back": (replace(USUAL, meddle="etcd.yaml"),),

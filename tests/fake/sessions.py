@@ -103,7 +103,7 @@ class MemoryJournal(Journal):
     def __init__(self, fuse: Fuse, lines: list[Line]) -> None:
         self.lines = lines
         self.fuse = fuse
-        self.path = Path("memory")
+        self.path = Path("/dev/null/memory")  # nothing can be written beside it
         self.epoch = max((int(line["epoch"]) for line in lines), default=0)
         self.joined, self.known = b"", 0
 

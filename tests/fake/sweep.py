@@ -64,6 +64,8 @@ class Case:
     """Hosts that have only an API server; the nodes then have only etcd."""
     after: str = "StartEtcd"
     """For ``undo``: the last step of the run."""
+    workers: bool = False
+    """The own steps are those with `on: workers` and `on: any`."""
     own_steps: bool = False
     """The plan has commands at each point, and a pause."""
     where: str = field(default="", compare=False)
@@ -92,12 +94,17 @@ class Case:
             self.apis,
             self.after,
             self.own_steps,
+            self.workers,
         )
 
     def life(self) -> Life:
         """A new life for it, up to the session that has the accident."""
         restore = plan(self.nodes, wal=self.wal, moves=self.moves, apis=self.apis)
-        life = Life(replace(restore, steps=own_steps.STEPS) if self.own_steps else restore, broken=self.broken)
+        if self.workers:
+            restore = replace(restore, steps=own_steps.WORKER_STEPS, workers=own_steps.WORKERS)
+        elif self.own_steps:
+            restore = replace(restore, steps=own_steps.STEPS)
+        life = Life(restore, broken=self.broken)
         if self.what == "undo":
             life.until(self.after)
             return life

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from runbook.runs.journal import line_time
 from tests.real.api import Json, deployment
 from tests.real.desk import RealDesk, config
 from tests.real.judge import eventually
@@ -97,7 +98,7 @@ def reference(desk: RealDesk, *words: str | Path) -> str:
 @pytest.fixture
 def accident(desk: RealDesk) -> Iterator[None]:
     """A bad commit has deleted `orders` after the snapshot. The plan has the example's steps."""
-    lab, worker = desk.lab, desk.lab.hosts[-1]
+    worker = desk.lab.hosts[-1]
     on_worker(desk, f"mkdir -p {GIT}; rm -f {GIT}/prune")
     desk.api.apply(*controller(worker.name), *application_sets(worker.name))
     wait_for_argo(desk)
@@ -105,9 +106,9 @@ def accident(desk: RealDesk) -> Iterator[None]:
     on_worker(desk, f"touch {GIT}/prune")
     eventually("the controller deletes the object", lambda: orders(desk))
     desk.init()
-    ssh = f"ssh -F /dev/null -i {lab.identity} -o UserKnownHostsFile={lab.known_hosts} "
-    example = EXAMPLE.read_text().replace("w1.internal w2.internal", worker.ip).replace("ssh ", ssh)
+    example = EXAMPLE.read_text()
     plan = yaml.safe_load(desk.plan.read_text())
+    assert len(plan["spec"]["workers"]) == 1
     plan["spec"]["steps"] = yaml.load(example, yaml.BaseLoader)["spec"]["steps"]  # noqa: S506 - all stays text
     desk.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
     yield
@@ -119,20 +120,19 @@ def accident(desk: RealDesk) -> Iterator[None]:
 
 @pytest.mark.usefixtures("accident")
 def test_gitops_is_held(desk: RealDesk) -> None:
-    """The run is paused at the worst moment, adopted on another machine, resumed, and rolled back."""
-    assert reference(desk, "run", desk.plan, "--yes", "--pause-at", "before-controllers") == "paused"
+    """The run reaches the example's own pause, and is adopted on another machine, resumed, and rolled back."""
+    assert reference(desk, "run", desk.plan, "--yes") == "paused"
     warned = [line["data"].get("tool") for line in desk.lines() if line.get("check") == "RestoredControllers"]
     assert set(warned) == {"Argo CD", "Cluster Autoscaler"}
-    attempts = on_worker(desk, f"cat {GIT}/log")
+    assert orders(desk)
+    last_attempt = float(on_worker(desk, f"stat -c %Y {GIT}/log"))
+    swap = next(line for line in desk.lines() if line.get("step") == "SwapData")
+    assert last_attempt < line_time(swap).timestamp(), "the controller has not even tried"
+    assert not desk.api.items("/api/v1/namespaces/argocd/pods")
 
     (desk.home / "elsewhere").mkdir()
     other = RealDesk(desk.lab, desk.home / "elsewhere")
-    digest = json.loads(other.runbook("adopt", *desk.hosts(), "--output", "json").stdout)["local_checks_digest"]
-    assert reference(other, "resume") == "local-not-approved"
-    assert reference(other, "resume", "--approve-local", digest) == "paused"
-    assert orders(desk)
-    assert on_worker(desk, f"cat {GIT}/log") == attempts, "the controller has not even tried"
-    assert not desk.api.items("/api/v1/namespaces/argocd/pods")
+    other.runbook("adopt", *desk.hosts())
 
     on_worker(desk, f"rm {GIT}/prune")
     other.runbook("resume")

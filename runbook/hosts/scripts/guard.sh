@@ -30,6 +30,7 @@ same_format() {
     "${format%/*}"/v[1-9]*) refuse 93 "$dir is from a later release of runbook (format $named)" ;;
   esac
 }
+heartbeat() { frame beat 0; }
 writable=
 # The flock alone shows whether a command of this run is running: the detached process holds it until it ends.
 await_flock() {
@@ -40,7 +41,7 @@ await_flock() {
   until flock -w "$(( left < beat ? left : beat ))" 9; do
     left=$(( left - beat ))
     [ "$left" -gt 0 ] || return 1
-    frame beat 0
+    heartbeat
   done
 }
 busy() {

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from runbook.checks.preflight.connectivity import Reachable
 from runbook.checks.preflight.snapshot_content import names
 from runbook.checks.preflight.workers import Workers
+from runbook.engine.run_handle import RunHandle
+from runbook.hosts.commands import read_only_command
 from runbook.model.events import Event
 from runbook.model.finding import ADVICE_FOR_LATER, Finding, Severity
 from runbook.model.plan import Plan
 from runbook.model.states import ProbeVerdict
-from runbook.model.workers import FURTHER_WORKERS_KEY, NOT_READY, UNFIT, WORKING, WorkersBefore
+from runbook.model.workers import FURTHER_WORKERS_KEY, NOT_READY, UNFIT, WORKING, WorkersBefore, workers_beyond_limit
 from runbook.runs.entries import CheckResult, HostCommand, StateChange, StepChange, entry_of
 from runbook.runs.journal import Journal
 from runbook.runs.run_history import RunHistory
@@ -50,6 +52,13 @@ def workers_before_outage(history: RunHistory) -> WorkersBefore:
 
 def _parse_names(value: object) -> tuple[str, ...]:
     return tuple(map(str, value)) if isinstance(value, list) else ()
+
+
+def find_absent_workers(run: RunHandle, worker_names: Sequence[str]) -> list[str]:
+    """Return those of these workers that were not seen to work, or were left out, and that give no shell now."""
+    not_seen_working = workers_beyond_limit(run.plan).union(workers_before_outage(run.history).unfit)
+    questions = {name: [read_only_command("true")] for name in worker_names if name in not_seen_working}
+    return [name for name, (result,) in run.hosts.ask(questions).items() if not result.ok]
 
 
 def record_absent_worker(journal: Journal, host: str) -> None:

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from runbook.base.errors import HostLocked, Refused
 from runbook.base.text import duration
+from runbook.engine.executor import ActionSender
 from runbook.engine.run_handle import RunHandle
 from runbook.guidance import own_steps
 from runbook.model.events import Event
@@ -17,17 +18,27 @@ from runbook.model.run_status import RunStatus, Trigger
 from runbook.model.states import READY, YES, HostAnswer, HostAnswers, ProbeVerdict, StepState
 from runbook.model.step import Action, Command, Result, Step, Target
 from runbook.model.timeouts import TIMED_OUT
-from runbook.model.transport import CommandRecorder
+from runbook.model.transport import CommandRecorder, FileChunk
+from runbook.operate.own_steps.step_hosts import StepHosts, choose_hosts
+from runbook.operate.own_steps.step_output import OutputRecorder, fetch_outputs, with_live_output
 from runbook.procedures.own_steps import PlanStep
+from runbook.runs.host_records import COMMAND_KEY, MAX_COMMANDS_PER_HOST, UNDO_STATES
 from runbook.runs.journal import Line
 from runbook.runs.local_checks import step_directory
-from runbook.runs.own_steps import OwnStepRecord
+from runbook.runs.own_steps import PREPARE, OwnStepRecord
+from runbook.runs.step_logs import StepLogs
 
 RunLocally = Callable[[Command, Path], Result]
 _UNAPPROVED = HostAnswer(
     ProbeVerdict.NO, (Reason(NOT_APPROVED, "the command came from a host, and was not approved here"),)
 )
 _ABSENT = HostAnswer(ProbeVerdict.NO, (Reason(NOT_DONE, "the node is absent"),))
+_MAY_HAVE_RUN = HostAnswer(
+    ProbeVerdict.NO,
+    (Reason(COMMAND_FAILED, "the node is absent, and may have run the step; another attempt would use the next node"),),
+)
+_END_WAIT = 30.0
+"""Seconds to wait for a command that is being ended."""
 _UNRECORDED = HostAnswer(
     ProbeVerdict.UNKNOWN, (Reason(NO_ANSWER, "not started, because no host took a copy of the journal"),)
 )
@@ -46,6 +57,9 @@ class OwnStepRunner:
         self.run_locally = run_locally
         self._failures: dict[str, str] = {}
         """By host, what has gone wrong without halting the run; for the next line of the journal."""
+        self._chosen_hosts: StepHosts | None = None
+        self._is_resumed = False
+        self._logs = StepLogs(active_run.journal.path.parent, step.listed)
 
     @property
     def entry(self) -> OwnStep:
@@ -74,7 +88,11 @@ class OwnStepRunner:
         answers = {LOCAL: self._local_answer(state)} if self.entry.on == LOCAL else self._host_answers(state)
         refusing = {host: answer for host, answer in answers.items() if answer.is_no}
         if state == StepState.UNDOING:
-            self._failures = {host: answer.reason_text for host, answer in refusing.items()}
+            self._failures = {
+                host: answer.reason_text
+                for host, answer in answers.items()
+                if answer.is_no or (answer.is_unknown and self.active_run.status is RunStatus.ROLLED_BACK)
+            }
         elif self.entry.on_failure == "warn":
             self._failures = {
                 host: answer.reason_text for host, answer in refusing.items() if answer.find_reason(COMMAND_FAILED)
@@ -93,14 +111,17 @@ class OwnStepRunner:
         return self._failure_answer(end) if end and self.active_run.copies.bytes_on_host else _UNRECORDED
 
     def _host_answers(self, state: StepState) -> dict[str, HostAnswer]:
-        answers = dict(self.active_run.executor.observe(self.step, state))
+        answers = dict(self.active_run.executor.observe(self._placed_step(state), state))
         for host, end in self._command_ends(state).items():
             if host in answers and answers[host].is_no and end.get("code"):
                 answers[host] = self._failure_answer(end)
-        if state == StepState.UNDOING:
-            for host in self._absent_nodes():
-                if host not in self.record.absent_at_start and self._command_ends(state).get(host, {}).get("code") != 0:
+        record = self.record
+        for host in self._hosts(state).absent:
+            if state == StepState.UNDOING:
+                if host not in record.absent_at_start and not record.is_undone_on(host):
                     answers[host] = _ABSENT
+            elif host == record.node and not record.succeeded_on(host):
+                answers[host] = _MAY_HAVE_RUN
         return answers
 
     def _command_ends(self, state: StepState) -> Mapping[str, Line]:
@@ -112,21 +133,32 @@ class OwnStepRunner:
             cause = f"the command did not end within the step's timeout of {duration(self.entry.timeout)}"
         return HostAnswer(ProbeVerdict.NO, (Reason(COMMAND_FAILED, f"{cause}: {end.get('said') or 'no output'}"),))
 
-    def _absent_nodes(self) -> list[str]:
-        active_run = self.active_run
-        all_nodes = [Target(active_run.plan, active_run.inputs, node) for node in active_run.plan.nodes]
-        return [
-            target.name for target in self.step.select_targets(all_nodes, ()) if target.name in active_run.inputs.absent
-        ]
+    def _hosts(self, state: StepState) -> StepHosts:
+        """They are chosen once: a runner serves one attempt, either of ``run`` or of ``undo``."""
+        if self._chosen_hosts is None:
+            self._chosen_hosts = choose_hosts(self.active_run, self.step, is_undo=state in UNDO_STATES)
+        return self._chosen_hosts
+
+    def _placed_step(self, state: StepState) -> PlanStep:
+        hosts = self._hosts(state)
+        has_moved = hosts.chosen_node is not None and hosts.chosen_node not in self.record.began_on
+        return type(self.step)(self.step.listed, hosts.present, has_moved=has_moved)
 
     def record_step(
         self, step: Step, source: StepState, dest: StepState, trigger: Trigger, answers: HostAnswers
     ) -> None:
         """Journal the transition, with what it leaves to a person."""
-        absent = self._absent_nodes()
+        hosts = self._hosts(dest)
+        absent = list(hosts.absent)
+        self._is_resumed = trigger == Trigger.RESUME
         observations = {host: str(answer) for host, answer in answers.items() if host not in absent}
         fields: dict[str, object] = {"from": source, "to": dest, "trigger": trigger, "saw": observations}
-        optional = {"absent_on": absent, "failed_on": self._failures, "generation": self.active_run.generation.number}
+        optional = {
+            "node": hosts.chosen_node,
+            "absent_on": absent,
+            "failed_on": self._failures,
+            "generation": self.active_run.generation.number,
+        }
         fields |= {key: value for key, value in optional.items() if value}
         self._failures = {}
         self.active_run.journal.append(Event.STEP, fields, step=step.id())
@@ -136,16 +168,62 @@ class OwnStepRunner:
     def act(self, step: Step) -> None:
         """Run the command wherever it has not succeeded."""
         if self.entry.on != LOCAL:
-            self.active_run.executor.act(step)
+            self._run_on_hosts(self.active_run.executor.act, StepState.ACTING)
         elif self.entry.run and not self.record.succeeded_on(LOCAL):
             self._run_local_actions(step.do, "do")
 
     def undo(self, step: Step) -> None:
-        """Run the undo wherever the step began, unless the undo has ended there before."""
+        """Run the undo wherever the step began, unless the undo has succeeded there."""
         if self.entry.on != LOCAL:
-            self.active_run.executor.undo(step)
-        elif LOCAL not in self.record.undo_ends:
+            self._run_on_hosts(self.active_run.executor.undo, StepState.UNDOING)
+        elif not self.record.is_undone_on(LOCAL):
             self._run_local_actions(step.undo, "undo")
+
+    def end_command(self) -> None:
+        """End ``run`` wherever it may still be running. A local command has ended with its engine."""
+        record = self.record
+        is_over = record.state in UNDO_STATES or (record.is_finished and not record.was_skipped)
+        if self.entry.on == LOCAL or is_over:
+            return
+        request = FileChunk(self.step.stop_file, 0, f"{self.active_run.journal.epoch}\n".encode())
+        requests = {host: [request] for host in self._hosts_without_exit_code(StepState.ACTING)}
+        results = self.active_run.hosts.write_copies(requests)
+        self._fetch_missed_output([host for host, result in results.items() if result.ok], StepState.ACTING)
+
+    def _hosts_without_exit_code(self, state: StepState) -> list[str]:
+        ends = self._command_ends(state)
+        return [host for host in self._hosts(state).present if ends.get(host, {}).get("code") is None]
+
+    def _fetch_missed_output(self, host_names: Sequence[str], state: StepState) -> None:
+        """Wait until these hosts are idle, and fetch the output of the step's commands there."""
+        if not host_names:
+            return
+        run = self.active_run
+        keys = {}
+        for host, result in run.hosts.wait_idle_and_claim(host_names, _END_WAIT).items():
+            matches = filter(None, map(COMMAND_KEY.fullmatch, result.out.split()))
+            keys[host] = [match[0] for match in matches if match["step"] == self.step.id()][-MAX_COMMANDS_PER_HOST:]
+        targets = {target.name: target for target in run.executor.targets_of(self._placed_step(state))}
+        fetch_outputs(run.hosts, self._logs, targets, keys)
+
+    def _run_on_hosts(self, execute: Callable[[Step, ActionSender], None], state: StepState) -> None:
+        cut_off_hosts = self._hosts_without_exit_code(state) if self._is_resumed else []
+        execute(self._placed_step(state), self._send_to_hosts)
+        busy_hosts = self.active_run.executor.busy_hosts
+        self._fetch_missed_output([host for host in cut_off_hosts if host not in busy_hosts], state)
+
+    def _send_to_hosts(
+        self, actions: Mapping[str, Sequence[Action]], key: str, recorder: CommandRecorder
+    ) -> dict[str, Result]:
+        """The preparation has keys of its own, so that its success is never taken for the step's."""
+        hosts = self.active_run.hosts
+        results = hosts.act({host: actions[host][:-1] for host in actions}, f"{key}.{PREPARE}", recorder)
+        commands = {
+            host: [with_live_output(actions[host][-1], self._logs, host, f"{key}.0")]
+            for host in actions
+            if results[host].ok
+        }
+        return results | hosts.act(commands, key, OutputRecorder(recorder, self._logs))
 
     def _run_local_actions(self, actions: Callable[[Target], Sequence[Action]], verb: str) -> None:
         if self.active_run.history.unapproved_digest:
@@ -158,8 +236,9 @@ class OwnStepRunner:
         self, actions: Mapping[str, Sequence[Action]], key: str, recorder: CommandRecorder
     ) -> dict[str, Result]:
         """Without an answer from any host, another machine may have the run. The result goes only to the journal."""
-        (command,) = actions[LOCAL]
-        if isinstance(command, Command) and self.active_run.copies.bytes_on_host:
+        command = with_live_output(actions[LOCAL][-1], self._logs, LOCAL, f"{key}.0")
+        recorder = OutputRecorder(recorder, self._logs)
+        if self.active_run.copies.bytes_on_host:
             recorder.record_start(LOCAL, f"{key}.0", command)
             result = self.run_locally(command, step_directory(self.active_run.history))
             recorder.record_end(LOCAL, f"{key}.0", command, result)
@@ -167,9 +246,10 @@ class OwnStepRunner:
 
 
 @contextlib.contextmanager
-def report_own_step_undos(active_run: RunHandle) -> Iterator[None]:
+def report_own_step_undos(active_run: RunHandle, command: str) -> Iterator[None]:
     """If a rollback ends in here, also an automatic one, let the command say what remains of the own steps."""
     was_rolled_back = active_run.status is RunStatus.ROLLED_BACK
+    is_retry = command == "rollback" and active_run.history.can_retry_undos
     try:
         yield
     except (Refused, HostLocked) as error:
@@ -177,5 +257,5 @@ def report_own_step_undos(active_run: RunHandle) -> Iterator[None]:
             own_steps.require_undone(active_run.history, active_run.describe_situation(), cause=error.message)
             error.true = own_steps.describe_not_undone(active_run.history) or error.true
         raise
-    if active_run.status is RunStatus.ROLLED_BACK and not was_rolled_back:
+    if active_run.status is RunStatus.ROLLED_BACK and (is_retry or not was_rolled_back):
         own_steps.require_undone(active_run.history, active_run.describe_situation())

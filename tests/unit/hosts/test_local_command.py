@@ -10,8 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from runbook.hosts.local_command import NOT_STARTED, TAIL_BYTES, run_locally
+from runbook.hosts.local_command import NOT_STARTED, run_locally
 from runbook.model.step import Command, Result
+from runbook.model.step_output import GAP, KEPT_BYTES
 from runbook.model.timeouts import TIMED_OUT
 
 KILLED = """
@@ -30,10 +31,11 @@ def test_it_has_no_input_and_both_streams_are_kept(tmp_path: Path) -> None:
     assert shell(r"cat; echo a; printf '\377' >&2; exit 3", tmp_path) == Result(3, err="a\n\ufffd")
 
 
-def test_only_the_end_of_a_long_output_is_kept(tmp_path: Path) -> None:
-    result = shell("yes | head -c 1000000; echo end", tmp_path)
+def test_the_beginning_and_the_end_of_a_long_output_are_kept(tmp_path: Path) -> None:
+    result = shell("echo start; yes | head -c 1000000; echo end", tmp_path)
     assert result.err.endswith("y\nend\n")
-    assert len(result.err) < 2 * TAIL_BYTES
+    assert result.err.startswith("start\ny\n")
+    assert [len(part) for part in result.err.split(GAP)] == [KEPT_BYTES, KEPT_BYTES]
 
 
 @pytest.mark.parametrize("text", ["sleep 600", "yes", "exec >&- 2>&-; sleep 600"])

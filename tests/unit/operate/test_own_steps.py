@@ -33,6 +33,7 @@ from tests.fake.desk import PLAN, Desk
 from tests.fake.hosts import FakeHosts
 from tests.fake.own_steps import Ledger
 from tests.fake.takeover import reachable_by_address
+from tests.fake.world import World
 
 pytestmark = pytest.mark.slow
 POINTS = ("before-outage", "before-controllers", "after-verify")
@@ -66,6 +67,11 @@ class Team(Desk):
 
     def write(self, *steps: dict[str, str]) -> None:
         self.plan_path.write_text(f"{PLAN}  steps: {json.dumps(steps)}\n")
+
+    def write_with_workers(self, *steps: dict[str, str]) -> None:
+        self.plan_path.write_text(f"{PLAN}  workers: [w1, w2]\n  steps: {json.dumps(steps)}\n")
+        self.world = World(self.plan)
+        self.ledger = Ledger(self.world)
 
     def ends(self, *words: str, code: int) -> str:
         """Type a command that fails, and return its reference."""
@@ -157,7 +163,11 @@ def test_commands_get_their_variables_and_the_directory_of_the_plan(team: Team) 
     team.write(step("a", run='echo "$RUNBOOK_RUN,$RUNBOOK_NODE" >seen'), step("b", on="m3"), pause("before-outage"))
     run = team.restore(code=4)
     assert (team.home / "seen").read_text() == f"{run.id},\n"
-    wanted = {"RUNBOOK_RUN": run.id, "RUNBOOK_NODE": "m3", "KUBECONFIG": "/etc/kubernetes/admin.conf"}
+    wanted = {
+        "RUNBOOK_RUN": run.id,
+        "RUNBOOK_NODE": "m3",
+        "KUBECONFIG": f"/var/lib/etcd-runbook/{run.id}/OwnStep-2.kubeconfig",
+    }
     assert team.ledger.variables == {"m3": wanted}
 
 
@@ -306,8 +316,8 @@ def test_a_failing_undo_is_work_by_hand_and_the_old_data_is_back(team: Team, at:
     run = team.restore(code=4)
     assert team.ends("rollback", "--discard-writes", code=7) == "undo-by-hand"
     assert (team.data, team.locked, team.status["state"]) == ({"old"}, [], "rolled-back")
-    team.type("rollback", run.id)
-    assert team.ran == ["a", "b", "c@m2", "undo c@m2", "undo a"]
+    assert team.ends("rollback", run.id, code=7) == "undo-by-hand"
+    assert team.ran == ["a", "b", "c@m2", "undo c@m2", "undo a", "undo c@m2"]
     there, here = team.by_hand
     assert (there["on"], shlex.split(there["command"])[-1]) == ("m2", on_host["undo"])
     (team.home / "mended").touch()

@@ -57,6 +57,7 @@ def test_every_key_is_read() -> None:
         ("name: b, at: after-verify, pause: y, undo: x", 49, ".undo"),
         ("name: b, at: after-verify, pause: y, timeout: 1s", 52, ".timeout"),
         ("name: b, at: after-verify, run: x, on: m2", 45, ".on"),
+        ("name: b, at: after-verify, run: x, on: workers", 45, ".on"),
         ("name: b, at: after-verify, run: x, timeout: 0s", 50, ".timeout"),
         ("name: b, at: after-verify, run: x, onFailure: go", 52, ".onFailure"),
         ("name: b, at: after-verify, run: x, when: y", 41, ".when"),

@@ -13,7 +13,6 @@ EXAMPLE = Path(__file__).parents[3] / "plans" / "gitops.yaml"
 APPLICATION_SETS = "argocd-applicationset-controller"
 STAND_INS = {
     "kubectl": 'echo "$*" >> calls; printf %s "$LISTED"; exit "$CODE"',
-    "ssh": 'shift; exec sh -c "$*"',
     "systemctl": "",
     "crictl": 'echo "$*" >> calls',
 }
@@ -42,6 +41,10 @@ def shell(tmp_path):
 def test_the_application_set_controller_is_scaled_down_in_the_old_cluster(steps, shell):
     _, calls = shell(steps["scale down in the old cluster"].run)
     assert f"-n argocd scale deployment {APPLICATION_SETS} --replicas=0" in calls
+
+
+def test_no_step_depends_on_one_node_or_on_this_machine(steps):
+    assert {step.on for step in steps.values() if step.run} == {"any", "workers"}
 
 
 def test_its_pods_are_stopped_with_the_kubelets(steps, shell):

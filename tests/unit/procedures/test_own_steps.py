@@ -46,8 +46,22 @@ def test_a_step_without_a_timeout_has_that_of_any_command() -> None:
     node = Target(plan, RunInputs(), plan.nodes[0])
     for step_id, seconds in (("OwnStep-1", 7), ("OwnStep-2", 180)):
         step = procedure_for_plan(plan).step(step_id)
-        (target,) = step.select_targets([node], ())
-        assert [command.timeout for command in (*step.do(target), *step.undo(target))] == [seconds, seconds]
+        (target,) = step.select_targets([node], [replace(node, host=plan.workers[0])])
+        assert step.do(target)[-1].timeout == step.undo(target)[-1].timeout == seconds
+
+
+@pytest.mark.parametrize(("step_id", "name"), [("OwnStep-1", "any"), ("OwnStep-2", "workers")])
+def test_a_node_with_the_name_of_a_keyword_keeps_its_meaning(step_id: str, name: str) -> None:
+    plan = load(EXAMPLE)
+    plan = replace(plan, nodes=(plan.nodes[0], replace(plan.nodes[1], name=name)))
+    nodes = [Target(plan, RunInputs(), node) for node in plan.nodes]
+    assert procedure_for_plan(plan).step(step_id).select_targets(nodes, ()) == (nodes[1],)
+
+
+def test_any_passes_over_a_node_without_an_api_server() -> None:
+    plan = load(EXAMPLE)
+    nodes = [Target(plan, RunInputs(), node) for node in (replace(plan.nodes[0], services=("etcd",)), *plan.nodes[1:])]
+    assert procedure_for_plan(plan).step("OwnStep-1").select_targets(nodes, ()) == (nodes[1],)
 
 
 def test_the_preview_of_the_example_is_one_page() -> None:

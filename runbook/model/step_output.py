@@ -1,0 +1,40 @@
+"""The output of a plan's own command: how much of it is kept, and how it is made safe to show."""
+
+from __future__ import annotations
+
+import re
+
+from runbook.base.redaction import masked
+from runbook.base.text import visible
+
+KEPT_BYTES = 128 * 1024
+"""Bytes that are kept of the beginning of an output, and of its end."""
+RECENT_BYTES = 16 * 1024
+"""Bytes of the end of an output that are passed on while the command runs."""
+GAP = "\n[... runbook has left out a part of the output here ...]\n"
+
+
+def decode_recent(recent: bytes) -> str:
+    """Return the last ``RECENT_BYTES`` of an output as text, after a gap if there may be more."""
+    text = recent[-RECENT_BYTES:].decode(errors="replace")
+    return text if len(recent) < RECENT_BYTES else GAP + text
+
+
+def make_safe(output: str) -> str:
+    """Mask secrets, and escape control characters. What a gap has cut in two is dropped: it may be half a secret."""
+    beginning, gap, end = re.sub(r"\r\n?", "\n", output).partition(GAP)
+    if gap:
+        beginning = _drop_cut_start(beginning[::-1])[::-1]
+        end = _drop_cut_start(end)
+    return _mask(beginning) + gap + _mask(end)
+
+
+def _drop_cut_start(text: str) -> str:
+    """Drop the first line; of a text that has no other, only the first word."""
+    _, _, other_lines = text.partition("\n")
+    return other_lines if other_lines.strip() else re.sub(r"\A\s*\S*", "", text)
+
+
+def _mask(text: str) -> str:
+    masked_text, _ = masked(text)
+    return "\t".join(map(visible, masked_text.split("\t")))

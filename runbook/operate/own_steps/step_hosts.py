@@ -1,0 +1,58 @@
+"""On which hosts an own step acts now, and which of its hosts are absent."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from runbook.engine.run_handle import RunHandle
+from runbook.model.own_step import ANY, WORKERS
+from runbook.model.states import StepState
+from runbook.model.step import Target
+from runbook.operate.nodes.workers import find_absent_workers
+from runbook.procedures.own_steps import PlanStep
+from runbook.runs.own_steps import OwnStepRecord
+
+
+@dataclass(frozen=True)
+class StepHosts:
+    """The hosts of one step, for its ``run`` or for its ``undo``."""
+
+    present: tuple[str, ...]
+    absent: tuple[str, ...]
+    chosen_node: str | None = None
+    """The node that ``on: any`` stands for."""
+
+
+def choose_hosts(run: RunHandle, step: PlanStep, *, is_undo: bool) -> StepHosts:
+    """Return the step's hosts. This may ask the workers that were not seen to work."""
+    record = run.history.own_steps[step.id()]
+    nodes = [Target(run.plan, run.inputs, node) for node in run.plan.nodes]
+    names = [target.name for target in step.select_targets(nodes, run.executor.workers)]
+    absent = {*run.inputs.absent, *record.absent_at_start, *record.absent_at_undo}
+    chosen_node = None
+    if step.is_on(ANY, run.plan):
+        chosen_node = record.node
+        if chosen_node is None or (chosen_node in absent and _may_move(record, chosen_node, is_undo=is_undo)):
+            chosen_node = next((target.name for target in run.executor.targets_of(step)), names[0])
+        names = [chosen_node]
+    elif step.is_on(WORKERS, run.plan):
+        if not is_undo:  # a dead worker must not cost each step another wait
+            for other_record in run.history.own_steps.values():
+                absent.update(other_record.not_run_on_absent_nodes)
+        absent.update(find_absent_workers(run, [name for name in names if name not in absent]))
+    return StepHosts(
+        present=tuple(name for name in names if name not in absent),
+        absent=tuple(name for name in names if name in absent),
+        chosen_node=chosen_node,
+    )
+
+
+def _may_move(record: OwnStepRecord, node: str, *, is_undo: bool) -> bool:
+    """Return True if another node may run the command, because it is known not to have succeeded on this one.
+
+    If the end of a ``run`` is unknown, the step first fails with that news, so that a person decides.
+    """
+    if not is_undo:
+        return record.state == StepState.FAILED
+    may_still_run = ".undo." in record.open_commands.get(node, {}).get("key", "")
+    return not (may_still_run or record.is_undone_on(node))

@@ -1,0 +1,9 @@
+# Makes this host owe the undo of a step with `on: any`, because the node on which it began is absent.
+# Argument: the beginning of the names of the step's marker files.
+
+set -eu
+[ ! -e "$1.taken" ] || exit 0
+touch -- "$1.began"
+sync -d -- "$1.began" "${1%/*}"
+touch -- "$1.taken"
+sync -d -- "$1.taken" "${1%/*}"

@@ -1,0 +1,120 @@
+"""Own steps with absent hosts, failed undos, and output that somebody needs. Typed on the fake hosts."""
+
+from __future__ import annotations
+
+import shlex
+from pathlib import Path
+
+import pytest
+
+from runbook.runs.directory import all_runs
+from tests.fake.hosts import Fuse
+from tests.unit.operate.test_own_steps import Team, pause, step
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def team(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Team:
+    return Team(tmp_path, monkeypatch)
+
+
+def lose_host_in_first_command(team: Team) -> None:
+    class Cut(Fuse):
+        def burn(self, host=None):
+            return bool(host and host.name == "m1" and team.ran)
+
+    team.fuse = Cut(kind="silent")
+    assert team.stops() == "own-step-failed"
+    team.fuse = Fuse()
+
+
+def test_any_is_undone_where_it_ran_although_the_first_node_is_back(team: Team) -> None:
+    team.write(step("a", "before-controllers", on="any"))
+    team.silent = team.world.absent = {"m1"}
+    run = team.restore("--without", "m1")
+    old_data = team.ledger.variables["m2"]["RUNBOOK_OLD_DATA"]
+    assert team.world.hosts["m2"].is_dir(f"{old_data}/member")
+    team.silent = set()
+    team.type("resume")
+    assert team.by_hand == []
+    team.type("rollback", run.id, "--discard-writes")
+    assert team.ran == ["a@m2", "undo a@m2"]
+
+
+def test_any_moves_on_from_an_absent_node_only_with_what_has_not_succeeded(team: Team) -> None:
+    team.world.hosts["m2"].put("/var/lib/ready", "")
+    team.write(step("a", on="any"), step("b", on="any", run="note b; test -e /var/lib/ready"), pause("before-outage"))
+    team.stops()
+    team.silent = team.world.absent = {"m1"}
+    assert team.ends("resume", "--without", "m1", code=4) == "paused"
+    team.type("rollback")
+    assert team.ran == ["a@m1", "b@m1", "b@m2", "undo b@m2", "undo a@m2"]
+
+
+def test_any_halts_if_its_absent_node_may_have_run_it(team: Team) -> None:
+    team.write(step("a", on="any"), pause("before-outage"))
+    lose_host_in_first_command(team)
+    team.silent = team.world.absent = {"m1"}
+    assert team.ends("resume", "--without", "m1", code=4) == "own-step-failed"
+    assert team.ran == ["a@m1"]
+    assert team.ends("resume", code=4) == "paused"
+    assert team.ran == ["a@m1", "a@m2"]
+
+
+@pytest.mark.parametrize(("words", "code"), [(("resume", "--skip-step", "a"), 4), (("rollback",), 0)])
+def test_a_running_command_is_ended(team: Team, words: tuple[str, ...], code: int) -> None:
+    team.write(step("a", on="m1", run="note a;" + "note more;" * 50 + "note end"), pause("before-outage"))
+    lose_host_in_first_command(team)
+    team.type(*words, code=code)
+    assert "end@m1" not in team.ran
+
+
+def test_workers_get_no_kubeconfig_and_keep_no_file(team: Team) -> None:
+    team.write_with_workers(step("a", on="workers"), pause("before-outage"))
+    run = team.restore(code=4)
+    assert team.ledger.variables["w2"] == {"RUNBOOK_RUN": run.id, "RUNBOOK_NODE": "w2"}
+    team.type("rollback")
+    assert team.ran == ["a@w1", "a@w2", "undo a@w1", "undo a@w2"]
+    assert not team.world.hosts["w1"].exists(f"/var/lib/etcd-runbook/{run.id}")
+
+
+def test_a_lost_worker_can_be_left_out(team: Team) -> None:
+    team.write_with_workers(step("a", on="workers"), pause("before-outage"))
+    team.silent = {"w1"}
+    assert team.stops() == "own-step-failed"
+    (advice,) = (command for command in team.status["next"] if "resume" in command and "--without w1" in command)
+    assert team.ends(*shlex.split(advice)[1:], code=4) == "paused"
+    assert [task["on"] for task in team.by_hand] == ["w1"]
+    team.type("rollback")
+    assert team.ran == ["a@w2", "undo a@w2"]
+
+
+@pytest.mark.parametrize("at", ["before-outage", "before-controllers"])
+def test_the_advised_rollback_repeats_only_the_failed_undos(team: Team, at: str) -> None:
+    team.world.hosts["m1"].put("/var/lib/ready", "")
+    on_hosts = step("b", on="all", undo="note undo b; test -e /var/lib/ready")
+    team.write(step("a", undo="note undo a; test -e ready"), on_hosts, step("c"), pause(at))
+    team.stops()
+    assert "steps/1-a.local.undo." in team.type("rollback", "--discard-writes", code=7).err
+    (team.home / "ready").touch()
+    for host in team.world.members:
+        host.put("/var/lib/ready", "")
+    team.ledger.notes.clear()
+    team.type(*shlex.split(team.status["next"][0])[1:])
+    assert team.ran == ["undo b@m2", "undo b@m3", "undo a"]
+    assert (team.by_hand, team.data, team.locked) == ([], {"old"}, [])
+
+
+def test_the_error_and_the_report_name_the_file_with_the_output(team: Team) -> None:
+    (team.home / "output").write_text("the cause\npassword=hunter2hunter2\n1\n2\n3\n")
+    team.write(step("../hold it", run="cat output; false"))
+    error = team.type("run", str(team.plan_path), "--yes", code=4).err
+    (run,) = all_runs()
+    (file,) = (run.path / "steps").iterdir()
+    assert file.read_text().startswith("the cause\n")
+    assert "hunter2" not in file.read_text()
+    assert file.stat().st_mode & 0o077 == 0
+    assert str(file) in error
+    for options in ((), ("--output", "json"), ("--output", "html")):
+        assert file.name in team.type("report", *options).out

@@ -1,0 +1,45 @@
+"""What is shown of a plan's own command."""
+
+from datetime import UTC, datetime
+
+import pytest
+
+from runbook.model.own_step import OwnStep, list_own_steps
+from runbook.model.plan import RestorePlan, Snapshot
+from runbook.model.states import StepState
+from runbook.model.step_output import GAP, make_safe
+from runbook.runs.own_steps import OwnStepRecord
+from runbook.runs.run_history import RunHistory
+from runbook.runs.step_logs import StepLogs
+from runbook.view.progress.own_commands import describe_own_command
+
+
+def test_the_view_has_the_time_left_and_the_latest_line(tmp_path):
+    steps = (OwnStep("wait", "before-outage", "m1", "x", timeout=90),)
+    plan = RestorePlan("prod", (), snapshot=Snapshot("file:///s", tmp_path), steps=steps)
+    (listed,) = list_own_steps(steps)
+    record = OwnStepRecord(listed, StepState.ACTING)
+    key = "OwnStep-1.do.1.9.0"
+    record.apply_line({"event": "begin", "host": "m1", "key": key, "at": "2030-01-01T00:00:00Z"})
+    StepLogs(tmp_path, listed).write("m1", key, "first\n10 %\r20 %\n")
+    history = RunHistory({}, own_steps={listed.id: record})
+    now = datetime(2030, 1, 1, 0, 1, tzinfo=UTC)
+    assert describe_own_command(history, plan, now, is_rollback=False).endswith("30 s left: 20 %")
+    assert describe_own_command(history, plan, now, is_rollback=True) is None
+
+
+@pytest.mark.parametrize(
+    "output",
+    [
+        "password=\x1b[31mhunter2hunter2\x1b[0m\nkept",
+        f"first\npassw{GAP}d: hunter2\nkept",
+        f"kept\nhttps://me:hunter2{GAP}x\nlast",
+        f"{GAP}hunter2 kept",
+        "kept, but not the title that this line sets \x1b]0;x\x07",
+    ],
+)
+def test_no_secret_and_no_control_character_is_left(output):
+    text = make_safe(output)
+    assert "kept" in text
+    assert "hunter2" not in text
+    assert text.replace("\n", "").isprintable()
