@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from runbook.runs.journal import line_time
+from runbook.runs.run_history import line_time
 from tests.real.api import Json, deployment
 from tests.real.desk import RealDesk, config
 from tests.real.judge import eventually

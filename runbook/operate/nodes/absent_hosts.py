@@ -60,7 +60,7 @@ def declare_absent(plan: Plan, journal: Journal, names: Sequence[str], *, is_res
     names = [name for name in names if name not in absent_workers]
     require_absent_minority(plan, [*history.non_participants, *names], history.run_id)
     for name in absent_workers:
-        workers.record_absent_worker(journal, name)
+        workers.record_absent_worker(journal, name, history.current_step)
     if newly_absent := [name for name in dict.fromkeys(names) if name not in history.non_participants]:
         if is_resume:
             require_api_servers_stopped(plan, history, newly_absent)

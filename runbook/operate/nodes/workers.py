@@ -61,11 +61,11 @@ def find_absent_workers(run: RunHandle, worker_names: Sequence[str]) -> list[str
     return [name for name, (result,) in run.hosts.ask(questions).items() if not result.ok]
 
 
-def record_absent_worker(journal: Journal, host: str) -> None:
+def record_absent_worker(journal: Journal, host: str, step_id: str) -> None:
     """Journal that the responder does without a worker that was lost during the run."""
     problem = "this worker was left out with --without"
     fields = {"check": Workers.id(), "severity": Severity.WARNS, "saw": problem, "do": "", "data": UNFIT}
-    journal.append(Event.FINDING, fields, host=host)
+    journal.append(Event.FINDING, fields, step=step_id, host=host)
 
 
 def manual_restart_finding(plan: Plan, host: str, reason: str) -> Finding:

@@ -18,7 +18,7 @@ SCRIPT_TESTS = (
     *("procedures/test_manual", "procedures/test_restore_owner", "procedures/test_source_scripts"),
     *("supervisors/test_stop_script", "hosts/test_scripts", "hosts/test_small_files", "hosts/test_upload"),
     *("checks/test_scripts", "cluster/test_tools", "backup/test_capture", "diagnose/test_scripts"),
-    *("sources/test_on_node", "members/test_wal_remote", "stores/test_copying"),
+    *("sources/test_on_node", "members/test_wal_remote", "stores/test_copying", "hosts/test_step_runner"),
 )
 """The tests that run the hosts' scripts in a real shell."""
 as_root = pytest.mark.skipif(sys.platform != "linux" or os.geteuid() != 0, reason="mounts need root on Linux")
