@@ -1,5 +1,7 @@
 """A plan's own steps on real hosts."""
 
+from itertools import islice
+
 import pytest
 
 from tests.lab.conftest import eventually
@@ -43,7 +45,7 @@ def test_a_rollback_ends_a_hung_step_on_a_worker(fresh_lab, tmp_path):
     with desk.popen("run", desk.plan, "--yes") as running:
         try:
             eventually("the output is on this machine", lambda: "holding" in output(), within=400)
-            assert any("left: holding" in line for line in running.stderr)
+            assert any("left: holding" in line for line in islice(running.stderr, 45))
         finally:
             running.kill()
     desk.runbook("rollback", timeout=300)

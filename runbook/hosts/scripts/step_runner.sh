@@ -4,11 +4,12 @@
 f=$1 limit=$2 kill=$3 group=$4 keep=$5 gap=$6
 shift 6
 # Appends the input to a file until that has enough. dd writes each read at once, and reads nothing ahead.
+# Without notrunc, that of uutils empties the file at the end of the input.
 fill() {
   size=0
   while [ "$size" -lt "$keep" ]; do
     before=$size
-    dd bs=16384 count=16 >>"$1" || return
+    dd bs=16384 count=16 conv=notrunc >>"$1" || return
     size=$(wc -c <"$1") && [ "$size" -gt "$before" ] || return
   done
 }

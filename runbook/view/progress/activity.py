@@ -23,6 +23,7 @@ from runbook.model.run_status import UNDER_WAY, RunStatus
 from runbook.runs.replay import replay_with_effects
 from runbook.stores.copying import progress
 from runbook.view.progress import sentences
+from runbook.view.progress.own_commands import describe_own_command
 
 if TYPE_CHECKING:
     from runbook.runs.run_history import RunHistory
@@ -107,6 +108,9 @@ def activity(board: Tracker, now: datetime) -> str:
             if progress.advice() and board.history.status == RunStatus.PREPARING
             else said
         )
+    is_rollback = board.command == "rollback" or board.history.generation.is_rollback
+    if board.plan and (phrase := describe_own_command(board.history, board.plan, now, is_rollback=is_rollback)):
+        return phrase
     waiting = board.waiting_for()
     return f"waiting for {waiting}" if waiting else ""
 

@@ -9,8 +9,7 @@ from runbook.base.text import clipped, duration, printable, some
 from runbook.model.own_step import LOCAL
 from runbook.model.plan import Plan
 from runbook.model.states import StepState
-from runbook.runs.run_history import line_time
-from runbook.runs.run_history import RunHistory
+from runbook.runs.run_history import RunHistory, line_time
 from runbook.runs.step_logs import latest_line
 
 MAX_LINE = 120

@@ -91,6 +91,7 @@ def contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = Non
         "states": [_state_change(entry) for entry in history.entries(StateChange)],
         "steps": [_plain(attempt, procedure, history) for attempt in work.attempts],
         "own_steps": own_steps.build_document(history),
+        "step_output": own_steps.list_output_files(history),
         "commands": [_command(c) for c in work.commands],
         "hosts": _hosts(history, work.commands),
         "findings": [

@@ -56,7 +56,7 @@ def test_a_later_engine_ends_the_whole_group_and_nothing_else(host):
     with (host.dir / "alive").open() as alive:
         assert b"began\n" in process.stdout, "a heartbeat brings the output"
         (host.dir / "stop").write_text("3\n")
-        assert result_of(host, process) == (143, "began\n")
+        assert result_of(host, process) in ((143, "began\n"), (124, "began\n"))  # GNU's timeout, and that of uutils
         assert_closes(alive)
     subprocess.run(["sh", "-c", ": >wake; grep -q yes survived"], cwd=host.dir, timeout=20, check=True)
 
