@@ -4,12 +4,12 @@
 f=$1 limit=$2 kill=$3 group=$4 keep=$5 gap=$6
 shift 6
 # Appends the input to a file until that has enough. dd writes each read at once, and reads nothing ahead.
-# Without notrunc, that of uutils empties the file at the end of the input.
+# That of uutils must not get the file itself: it would truncate it, or with conv=notrunc hold short reads back.
 fill() {
   size=0
   while [ "$size" -lt "$keep" ]; do
     before=$size
-    dd bs=16384 count=16 conv=notrunc >>"$1" || return
+    dd bs=16384 count=16 | cat >>"$1" || return
     size=$(wc -c <"$1") && [ "$size" -gt "$before" ] || return
   done
 }
@@ -44,7 +44,7 @@ if mkfifo "$f.pipe"; then
     printf '%s' "$gap"
     collected | tail -c "$keep"
   fi >&2
-  rm -f "$f.first" "$f.previous" "$f.latest"
+  rm -f "$f.pipe" "$f.first" "$f.previous" "$f.latest"
 fi
 printf '%s\n' "$code" >"$f.rc.new"
 sync -d "$f.rc.new" 2>/dev/null || sync
