@@ -402,6 +402,16 @@ def test_an_adopted_complete_run_is_verified_again_without_its_steps(team: Team)
     assert team.ran == ["a", "b@m1"]
 
 
+def test_a_secret_in_a_command_of_the_plan_is_masked_in_the_advice(team: Team) -> None:
+    team.write(step("a", undo="false --password=hunter2hunter2"), pause("before-outage"))
+    run = team.restore(code=4)
+    printed = team.type("rollback", code=7)
+    (task,) = team.by_hand
+    assert "--password=•••" in task["command"]
+    for text in (printed.out, printed.err, team.type("report").out, run.journal_path.read_text()):
+        assert "hunter2" not in text
+
+
 def test_output_is_masked_and_bounded_and_stays_text(team: Team) -> None:
     (team.home / "noise").write_text("x" * 300_000 + "\npassword=hunter2hunter2\n<img src=x>\x1b[2J\n")
     team.write(step("<img src=y>", run="cat noise; false"))
