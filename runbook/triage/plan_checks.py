@@ -120,7 +120,7 @@ def _hints_to_ignore(blockers: Sequence[Blocker]) -> list[NextStep]:
         return []
     risks = {blocker.id: blocker.if_ignored for blocker in blockers}
     return [
-        by_hand(f"only if that check is wrong, run the plan with `--ignore-check {reference}`; if it is right, {risk}")
+        by_hand(f"only if that check is wrong, run the plan with `--ignore-check {reference}`. If it is right, {risk}")
         for reference, risk in risks.items()
     ]
 

@@ -86,7 +86,11 @@ class Loop:
     def _triage(self) -> Json:
         backup = [f"--snapshot={self.backup}"] * bool(self.backup)
         api_hosts = [f"--host=root@{host.ip}" for host in self.desk.lab.api_hosts if not host.etcd]
-        return json.loads(self._type("triage", *self.desk.logins(), *api_hosts, *backup, "-o", "plans")[1] or "{}")
+        report = json.loads(self._type("triage", *self.desk.logins(), *api_hosts, *backup, "-o", "plans")[1] or "{}")
+        for way in (*report.get("ways", ()), *report.get("histories", ())):
+            if way.get("blocked_by"):  # this responder follows the remedy, and ignores no check
+                way["plan"] = ""
+        return report
 
     def _by_hand(self, found: Json, ways: list[Json]) -> bool:
         """End the physical faults that triage shows. A plan that needs no silent host is run first."""

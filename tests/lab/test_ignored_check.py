@@ -10,7 +10,9 @@ from pathlib import Path
 import pytest
 
 from runbook.lab import Lab
+from tests.faults.triage.kit import Responder
 from tests.lab.kit import Desk
+from tests.lab.repairkit import MANIFESTS, on, plan
 
 pytestmark = pytest.mark.lab
 
@@ -36,3 +38,13 @@ def test_it_lasts_through_a_kill_adopt_resume_and_a_rollback(fresh_lab: Callable
     desk.assert_old(revision)
     assert {line["step"] for line in desk.lines() if line.get("ignored")} == {"CheckEverything", "CheckWayBack"}
     assert {row["reference"] for row in desk.status()["open_warnings"] if row.get("ignored")} == {"certificates"}
+
+
+def test_a_repair_plan_ignores_a_check(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+    desk = Responder(fresh_lab(nodes=1), tmp_path)
+    on(desk, "m1", f"sed -i 's/tier: control-plane/tier: other/' {MANIFESTS}/kube-scheduler.yaml")
+    renewal = {"renewCertificates": "m1"}
+    assert "--ignore-check pod-names" in desk.runbook("run", plan(desk, renewal), "--yes", code=3).stderr
+    entries = [{"check": "pod-names", "reason": "our own label"}]
+    result = desk.runbook("run", plan(desk, renewal, ignoreChecks=entries), "--yes")
+    assert "our own label" in result.stdout.partition("Warnings:")[2]
