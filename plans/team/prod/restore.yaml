@@ -15,9 +15,8 @@ spec:
   steps:
     - name: list the volumes
       at: before-controllers
-      on: m1
+      on: any
       run: kubectl get persistentvolumes
-      onFailure: warn
     - name: the database team agrees
       at: before-controllers
       pause: Ask whether the listed volumes still exist.
