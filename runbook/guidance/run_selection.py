@@ -205,10 +205,8 @@ def _select_by_plan(plan: Plan, verb: str) -> Run:
 
 
 def _has_work_after_closing(closed_run: LocalRun, verb: str) -> bool:
-    """A closed run still has a report, and perhaps an undo to try again, or files on a host that was away."""
+    """A closed run still has a report, and perhaps files on a host that was away."""
     history = closed_run.history
-    if history and verb == "rollback":
-        return any(record.undo_failures for record in history.own_steps.values())
     if history and verb == "finish":
         return bool(history.closed_without)
     return verb == "report"

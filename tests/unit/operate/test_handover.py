@@ -188,6 +188,15 @@ def test_an_approval_warns_of_scripts_that_are_not_here(team: Colleagues) -> Non
     assert "./argo.sh" in team.warnings[0]
 
 
+def test_the_plan_still_names_a_run_whose_undo_has_failed(team: Colleagues) -> None:
+    team.write(step("a", undo="rm held"), pause("before-outage"))
+    team.stops()
+    team.type("rollback", str(team.plan_path), code=7)
+    (team.home / "held").touch()
+    team.type("rollback", str(team.plan_path))
+    assert not (team.home / "held").exists()
+
+
 def test_a_copy_of_the_plan_without_its_scripts_leaves_the_steps_where_they_are(team: Colleagues) -> None:
     (team.home / "argo.sh").write_text("touch here")
     team.write(pause("before-outage"), step("b", run="sh argo.sh"))
