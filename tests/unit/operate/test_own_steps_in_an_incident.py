@@ -118,3 +118,17 @@ def test_the_error_and_the_report_name_the_file_with_the_output(team: Team) -> N
     assert str(file) in error
     for options in ((), ("--output", "json"), ("--output", "html")):
         assert file.name in team.type("report", *options).out
+
+
+def test_a_failed_undo_holds_up_neither_a_new_run_nor_finish(team: Team) -> None:
+    team.write(step("a", on="m1", undo="note undo a; exit 1"), pause("before-outage"))
+    run = team.restore(code=4)
+    team.type("rollback", code=7)
+    team.type("rollback", code=7)
+    team.write(pause("before-outage"))
+    assert team.stops() == "paused"
+    (new_run,) = (other for other in all_runs() if other.id != run.id)
+    team.type("rollback", new_run.id)
+    team.type("finish", run.id, "--yes")
+    team.type("rollback", run.id)
+    assert team.ran == ["a@m1", "undo a@m1", "undo a@m1"]
