@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 import sys
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 
 import click
@@ -74,13 +74,14 @@ def show_preview(
     explain: bool = False,
     snapshot: str = "",
     ignored_checks: tuple[str, ...] = (),
+    skipped_steps: tuple[str, ...] = (),
 ) -> None:
     """Load the plan, and print its preview. Raises the error of a check that blocks."""
     loaded_plan, warnings = planfile.load_with_warnings(plan, repairs=True, snapshot=snapshot)
     for warning in warnings:
         click.echo(visible(str(warning)), err=True)
     prepared = prepare_preview(loaded_plan, without, check=check, ignored_checks=ignored_checks)
-    inputs = prepared.inputs
+    inputs = replace(prepared.inputs, skipped_steps=skipped_steps)
     procedure = prepared.procedure
     verdict = preflight.fetch_and_run_checks(loaded_plan, inputs) if check else None
     if verdict:

@@ -57,11 +57,11 @@ def run(
     """
     if dry_run:
         ignored_note = " It does not compare the digest of --approve." if approve is not None else ""
-        ignored_note += (
-            " It ignores --pause-at and --skip-step: add them again for the run." if pause_at or skip else ""
-        )
+        ignored_note += " Add --pause-at and --skip-step again for the run." if pause_at or skip else ""
         click.echo(f"This dry run is `runbook preview --check`.{ignored_note}", err=True)
-        show_preview(plan, without, output, check=True, snapshot=snapshot, ignored_checks=ignored_checks)
+        show_preview(
+            plan, without, output, check=True, snapshot=snapshot, ignored_checks=ignored_checks, skipped_steps=skip
+        )
         return
     process.outlive_terminal()
     options = StepOptions(pause_at, skip)

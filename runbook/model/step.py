@@ -300,6 +300,8 @@ class RunInputs:
     """Filled in only for the checks."""
     alarms: frozenset[str] | None = None
     """Likewise: etcd's alarms before a repair. None in a run of 0.4.0 or earlier, which has not noted them."""
+    skipped_steps: tuple[str, ...] = ()
+    """Likewise: the names of the plan's steps that ``--skip-step`` leaves out."""
     expected_size: int | None = None
     """Only for triage's checks: the bytes of a snapshot that is not fetched yet, or of the largest database."""
     without_snapshot: bool = False

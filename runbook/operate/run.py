@@ -66,7 +66,7 @@ def start_run(
 
 def _check_and_ask(prepared: PreparedRun, plan: Plan, consent: Consent) -> EarlyChecks:
     """Run all checks, and return their findings once the responder or the approved digest has accepted them."""
-    inputs = prepared.inputs
+    inputs = replace(prepared.inputs, skipped_steps=prepared.step_options.skip)
     verdict = run_first_checks(plan, inputs, measure_rate=bool(consent.ask), before_run=True)
     at_stake = stakes.stakes_of_plan(plan, inputs, verdict.findings)
     approval.require_nothing_appeared(prepared, at_stake)

@@ -19,6 +19,7 @@ import yaml
 from runbook.base.shell import Script
 from runbook.cluster import certificate_files
 from runbook.model.finding import Finding, reference_of_check
+from runbook.model.own_step import OwnStep
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, Target
 from runbook.supervisors.static_pods import manifest_files
@@ -76,7 +77,8 @@ class Case:
 def read(path: Path) -> tuple[Case, Plan]:
     """Read a case, and return it with its plan."""
     case = Case(**yaml.safe_load(path.read_text()))
-    return case, changed(PLAN, case.plan)
+    plan = changed(PLAN, case.plan)
+    return case, replace(plan, steps=tuple(OwnStep(**keys) for keys in plan.steps))
 
 
 def timeless(text: str) -> str:

@@ -26,6 +26,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from runbook.base.shell import Script
+from runbook.checks import step_syntax
 from runbook.checks.facts.host import SERVER
 from runbook.checks.preflight import (
     api_servers,
@@ -351,6 +352,7 @@ def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
             data_location.LOOK,
             rollback_requirements.IDENTITY,
             member_database.NAMED,
+            step_syntax.PARSE,
             outside_members.ASK,
             outside_members.LISTS,
             workspace_programs.NOEXEC,

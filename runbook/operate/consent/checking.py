@@ -182,7 +182,9 @@ class RunChecks:
     def _inspect(self, step: Step, checks: CheckList, on: Sequence[Target]) -> list[Finding]:
         active_run, history = self.active_run, self.active_run.history
         before = replace(workers.workers_before_outage(history), required=step.phase is Phase.VERIFY)
-        inputs = replace(active_run.inputs, workers=before, alarms=before_the_run.alarms_before_repair(history))
+        alarms = before_the_run.alarms_before_repair(history)
+        skipped_steps = tuple(record.step.name for record in history.own_steps.values() if record.is_to_skip)
+        inputs = replace(active_run.inputs, workers=before, alarms=alarms, skipped_steps=skipped_steps)
         return inspect(checks, active_run.plan, inputs, active_run.hosts, on, active_run.clock)
 
     def _hosts_to_ask(self, step: Step) -> list[Target]:

@@ -61,6 +61,7 @@ from runbook.checks.static_pods.manifests import (
     PodNames,
 )
 from runbook.checks.static_pods.new_directory import HostPath, OldDirectory
+from runbook.checks.step_syntax import StepSyntax
 from runbook.checks.systemd.units import EtcdUnit, UnitsUsable
 from runbook.checks.verify.endpoint import EndpointAnswers
 from runbook.checks.verify.etcd import EtcdHealthy
@@ -140,6 +141,7 @@ PREFLIGHT = CheckList(
         ToolArchitecture(),
         Webhooks(),
         LocalScripts(),
+        StepSyntax(),
         SudoRecords(),
         ClusterApiRestore(),
     ),
@@ -216,6 +218,7 @@ ON_FRESH_HOSTS = CheckList(
             WorkspaceOwner(),
             Webhooks(),
             LocalScripts(),
+            StepSyntax(),
             NewerVersions(),
         ),
         *(Peers(), EndpointServed(), AdmissionWebhooks(), WorkspacePrograms(), ToolArchitecture()),

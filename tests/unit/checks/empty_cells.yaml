@@ -31,6 +31,9 @@ ServicesStart:
   clearAlarm prepareRestore: It waits for no service to start.
 KubeletObeys ApiAddress Webhooks LocalScripts:
   rollback: It only informs, and the run's question has done so.
+StepSyntax:
+  rollback: It runs only undos, for which the check only warns.
+  repairs: A repair has no steps of its own.
 WorkspacePrograms ToolArchitecture:
   rollback: It runs its programs in that directory while it prepares, before anything is stopped.
 Workers:
