@@ -13,6 +13,8 @@ from tests.compat.releases import LAST, NoHistory
 from tests.compat.responder import Responder
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
+OVER_OTHER_DATA = ("--yes",)
+"""A new lab does not have the data directory whose loss the recorded run has accepted, so it needs consent."""
 
 
 def killed_now(up, home):
@@ -38,8 +40,9 @@ def killed_when_recorded(up, home):
     return at
 
 
-def resumed(at):
-    events = map(json.loads, at.runbook("resume", "--plan", at.plan, "--output", "json").stdout.splitlines())
+def resumed(at, *options):
+    output = at.runbook("resume", "--plan", at.plan, "--output", "json", *options).stdout
+    events = map(json.loads, output.splitlines())
     (told,) = (event for event in events if event["event"] == "build")
     assert told["previewed"]["installed"] == {"commit": LAST.commit}
     (directory,) = (at.home / "state/runs").iterdir()
@@ -51,14 +54,14 @@ def resumed(at):
 def test_a_killed_run_of_the_last_release_is_resumed(fresh_lab, tmp_path, record_property):
     """A checkout without history cannot install the release, so it takes the run that the release has recorded."""
     try:
-        at = killed_now(fresh_lab, tmp_path)
+        at, options = killed_now(fresh_lab, tmp_path), ()
         record_property("run", "killed now")
     except NoHistory:
-        at = killed_when_recorded(fresh_lab, tmp_path)
+        at, options = killed_when_recorded(fresh_lab, tmp_path), OVER_OTHER_DATA
         record_property("run", "recorded")
-    resumed(at)
+    resumed(at, *options)
 
 
 @pytest.mark.long
 def test_the_recorded_run_is_resumed(fresh_lab, tmp_path):
-    resumed(killed_when_recorded(fresh_lab, tmp_path))
+    resumed(killed_when_recorded(fresh_lab, tmp_path), *OVER_OTHER_DATA)

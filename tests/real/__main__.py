@@ -20,6 +20,7 @@ FILES = (
     "undelete_seeds.py",
     "helm.py",
     "gitops.py",
+    "before_the_outage.py",
     "on_the_host.py",
     "upgrades.py",
     "histories.py",

@@ -86,6 +86,7 @@ def test_external_taken_over(desk: RealDesk) -> None:
     taken_over(desk)
 
 
+@pytest.mark.nodes(1, workers=1)
 def test_renamed_manifests(desk: RealDesk) -> None:
     """A restore and its rollback, on hosts whose manifests have an installer's names."""
 
