@@ -49,7 +49,7 @@ DRAWS: dict[str, tuple[Draw | Some, ...]] = {
     "proof": (Draw(PLACES, ("the_sweep_notices",), most=6), Draw(PLACES, ("a_fault_that",))),
     "sweep": (
         Draw(PLACES, ("each_accident", "pairs")),
-        Draw(PLACES, ("a_share_of_the_accidents[rollback",), most=1),
+        Draw(PLACES, ("a_share_of_the_accidents[rollback",), most=2),
         Draw(PLACES, ("a_share_of_the_accidents[return",), most=1),
         Draw(PLACES, ("a_share_of_the_accidents[own-steps-rollback",), most=1),
     ),
@@ -71,6 +71,10 @@ DRAWS: dict[str, tuple[Draw | Some, ...]] = {
         Draw("lab/test_undelete", ("one_command",)),
         Draw("lab/test_repair", ("a_member_is_replaced_while",)),
         Draw("lab/test_old_data", most=1),
+        Draw("lab/test_installers", most=1),
+        Draw("lab/test_own_steps"),
+        Draw("lab/test_handover"),
+        Draw("lab/test_ignored_check", ("it_lasts",)),
         Draw("lab/test_procedure"),
         Draw("lab/test_proof", most=12),
         Draw("lab/test_checks_lab", ("all_are_silent", "one_fault_a_host", "a_living_member", "encrypted")),
@@ -110,7 +114,7 @@ DRAWS: dict[str, tuple[Draw | Some, ...]] = {
         Draw("compat/test_killed_operations", most=1),
         Draw("compat/test_killed_repairs", most=1),
     ),
-    # In this order they need at most two boots: the first wants a cluster that was never restored.
+    # In this order they need the fewest boots: the first wants a cluster that was never restored.
     "real": (
         Draw("real/recoveries", ("survivor",)),
         Draw("real/recoveries", ("round_trip",)),
@@ -130,6 +134,8 @@ DRAWS: dict[str, tuple[Draw | Some, ...]] = {
                 Draw("real/units", ("kubespray",)),
             ),
         ),
+        Draw("real/gitops", ("gitops_is_held",)),
+        Draw("real/before_the_outage"),
     ),
 }
 NAMES = (*TARGETS, *DRAWS)
