@@ -62,7 +62,7 @@ def _texts_at(plan: Plan, inputs: RunInputs, place: str) -> list[_StepText]:
 
 
 class StepSyntax(Check, id="StepSyntax"):
-    """The shell can parse the commands of the plan's steps, and finds their first programs."""
+    """The shell can parse and start the plan's own steps."""
 
     advice = "Correct the command in the plan. It runs with `sh`, which may not be bash."
     if_ignored = "the step fails, and the run stops there until you correct or skip it"

@@ -392,7 +392,7 @@ SAFE = {
     "variable-or-empty": r"([A-Za-z_][A-Za-z0-9_]*)?",
 }
 FREE = {"line", "title", "shell", "snapshot-url", "local-path", "local-path-or-empty", "store-url", "recipient"}
-FREE |= {"source-or-empty", "deleted-object", "time-or-empty"}
+FREE |= {"source-or-empty", "deleted-object", "time-or-empty", "reason"}
 SEVERAL_LINES = {"shell", "shell-or-empty", "text-or-empty"}
 FREE |= SEVERAL_LINES
 GOOD = ["m1", "prod-eu1", "https://10.0.0.1:2380", "https://[fd00::1]:2380", "/var/lib/etcd", "root:root", "keep",

@@ -59,7 +59,7 @@ def test_the_digest_of_a_webhook_with_only_a_url_is_the_released_one(monkeypatch
         ({"urlFrom": {"evn": "A"}}, "spec.notify[0].urlFrom.evn", ["env?"]),
         ({"url": URL}, "spec.notify[0].url", ["urlFrom, on, as"]),
         ({"on": URL}, "spec.notify[0].on", []),
-        ({"on": [URL]}, "spec.notify[0].on[0]", ["outage, halted"]),
+        ({"on": [URL]}, "spec.notify[0].on[0]", ["outage, paused, halted"]),
         ({"on": ["complet"]}, "spec.notify[0].on[0]", ["complete?"]),
         ({"on": []}, "spec.notify[0].on", ["1"]),
         ({"as": URL}, "spec.notify[0].as", ["generic, slack"]),

@@ -108,11 +108,14 @@ CASES: dict[str, tuple[list[Line], dict[str, Any]]] = {
     "its undo": ([begin(SERVE) | {"key": f"{SERVE}.undo.1"}], {}),
     "other command": ([begin("SwapData") | {"key": "SwapData.do.1"}], {}),
     "command without a key": ([BACK, event("begun", step=SERVE)], {}),
-    "stop in a generation": ([BACK, begin(STOP) | {"epoch": 2}], {"outages": [(at(1), None)]}),
+    "stop in a generation": (
+        [BACK, begin(STOP) | {"epoch": 2}],
+        {"outages": [(at(1), None)], "controller_stops": [(at(1), None)]},
+    ),
     "undo of that stop": ([BACK, begin(STOP) | {"key": f"{STOP}.undo.1"}], {}),
     "rolled back in the outage": (
         [*DOWN, event("state", to="rolled-back")],
-        {"status": "rolled-back", "outages": [(at(1), at(2))]},
+        {"status": "rolled-back", "outages": [(at(1), at(2))], "controller_stops": [(at(1), at(2))]},
     ),
     "rollback resumed": ([state("stuck", "rolling-back", "again")], {"status": "rolling-back", "why": "again"}),
 }

@@ -217,7 +217,7 @@ def test_a_rollback_gets_the_key_again_after_a_logout(bastion, monkeypatch):
     for name in ("replay", "_require_usable_source", "_ask_or_warn", "changed_manifests"):
         monkeypatch.setattr(rollback, name, MagicMock())
     monkeypatch.setattr(rollback, "preconditions", Mock(why_nothing_to_roll_back=lambda *_: None))
-    monkeypatch.setattr(rollback, "load_plan_and_inputs", lambda *_: (bastion.plan, None))
+    monkeypatch.setattr(rollback, "load_plan_and_inputs", lambda *_: (bastion.plan, Mock()))
     monkeypatch.setattr(rollback, "open_engine", lambda *_: nullcontext(engine))
     rollback.rollback(MagicMock(id="r"), rollback.RollbackOptions(), Mock(), Mock())
     assert b"".join(read) == b"about" + SAMPLE.read_bytes()

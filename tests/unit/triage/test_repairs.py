@@ -183,11 +183,11 @@ def test_a_renewal_starts_nothing_of_an_empty_cluster() -> None:
         assert "RestartClients" in [type(step).__name__ for step in steps if step.repair.target == "m3"]
 
 
-@pytest.mark.parametrize(("stopped", "way"), [((), Cure.INVESTIGATE), (("kubelet",), Cure.SURVIVOR)])
-def test_a_wrong_flag_on_a_wiped_host_is_corrected_before_a_restore(stopped, way) -> None:
-    """While the kubelet is stopped, the exit says nothing about the present manifest."""
+@pytest.mark.parametrize("stopped", [(), ("kubelet",)])
+def test_a_wrong_flag_on_a_wiped_host_is_corrected_before_a_restore(stopped) -> None:
+    """The manifest is older than the exit, so stopping the kubelet does not hide the fault."""
     c = changed(cluster("bad-flag wiped stopped"), data=Data.MISSING, stopped=("etcd", *stopped))
-    assert decide(c)[0].id is way
+    assert decide(c)[0].id is Cure.INVESTIGATE
 
 
 def test_the_triage_after_a_repair_keeps_the_snapshot():

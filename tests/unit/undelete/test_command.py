@@ -25,7 +25,7 @@ def without_a_run(world, monkeypatch):
     world.delete(SHOP)
 
     def checked(plan, _, **options):
-        return SimpleNamespace(findings=world.judged(Undeletable(), plan), build_refusal=lambda: None)
+        return SimpleNamespace(findings=world.judged(Undeletable(), plan), build_refusal=lambda _: None)
 
     def text(_, entries):
         return repair_plans.text("; ".join(f"undelete: {one.target}" for one in entries))
