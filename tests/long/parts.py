@@ -55,7 +55,8 @@ DRAWS: dict[str, tuple[Draw | Some, ...]] = {
     ),
     "labs": (
         Draw("lab/test_every_command"),
-        Draw("lab/test_manual", most=1),
+        Draw("lab/test_manual", ("a_page",), most=1),
+        Draw("lab/test_manual", ("the_teams_example",)),
         Some(
             3,
             (

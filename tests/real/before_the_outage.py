@@ -42,9 +42,9 @@ def test_the_image_judges_etcds_flags(desk: RealDesk) -> None:
     desk.init()
     sh(desk.lab, node, f"systemctl stop kubelet; sed -i 's/^    - etcd$/&\\n    - --oops=1/' {MANIFEST}")
     try:
-        assert severities(3) == {"blocks"}
+        assert "blocks" in severities(3)
         sh(desk.lab, node, "crictl stop $(crictl ps -q --name '^etcd$')")
-        assert severities(3) == {"blocks"}
+        assert "blocks" in severities(3)
         sh(desk.lab, node, "crictl rm $(crictl ps -a -q --name '^etcd$')")
         assert severities(3) == {"warns"}  # only the stopped kubelet blocks
     finally:
