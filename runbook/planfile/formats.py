@@ -318,7 +318,7 @@ FORMATS: dict[str, Format] = {
     "token": Format(f"{_ALLOWED_NAME}, at most 128 characters; $RUN stands for the run ID", check_token),
     "member-name": Format(f"{_ALLOWED_NAME}", check_member_name),
     "member-name-or-empty": Format(f'{_ALLOWED_NAME}; "" for none', or_empty(check_member_name)),
-    "member-or-place": Format("local, all, or a node's name", check_member),
+    "member-or-place": Format("a word such as local, or a node's name", check_member),
     "host": Format("a host name or an IP address, also as user@host:port", check_host),
     "api-endpoint-or-empty": Format('HOST:PORT; "" for none', or_empty(lambda text: check_etcd_url(f"https://{text}"))),
     "address": Format("an IPv4 or IPv6 address, without brackets", check_address),
