@@ -19,10 +19,10 @@ def interrupt_staging(desk, lacking=""):
     """Start a run, and press Ctrl-C when the uploads have ended, except on the host ``lacking``."""
     carry_out = Executor.run_actions
 
-    def interrupted(executor, step, actions, what):
+    def interrupted(executor, step, actions, *rest):
         if Effect.STAGES_SNAPSHOT not in step.effects:
-            return carry_out(executor, step, actions, what)
-        carry_out(executor, step, {host: own[:-1] for host, own in actions.items() if host != lacking}, what)
+            return carry_out(executor, step, actions, *rest)
+        carry_out(executor, step, {host: own[:-1] for host, own in actions.items() if host != lacking}, *rest)
         raise KeyboardInterrupt
 
     with mock.patch.object(Executor, "run_actions", interrupted):

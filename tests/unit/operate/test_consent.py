@@ -186,7 +186,8 @@ def test_without_the_states_of_the_hosts_the_checks_are_repeated_under_the_lock(
     assert passes == [
         ids(RESTORE.first_checks) | {"HostState"},
         {"Reachable", "Locks", "WorkspaceOwner"},
-        blocking - {"KnownObjects", "LoginAddress"} | {"WhatIsLost", "RestoreNeeded", "WayBack", "FollowedLogEnd"},
+        blocking - {"KnownObjects", "LoginAddress", "StepSyntax"}
+        | {"WhatIsLost", "RestoreNeeded", "WayBack", "FollowedLogEnd"},
     ]
     first = [line for line in all_runs()[0].read_lines() if line.get("step") == "CheckEverything"]
     assert [line.get("to") or line["check"] for line in first] == ["ACTING", "Clocks", "WhatIsLost", "DONE"]
