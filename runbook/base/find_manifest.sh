@@ -4,7 +4,8 @@
 # SAVED is a run's directory of copies, or "". A copy is always called FILE. If the manifest had another name,
 # ``.FILE.name`` has that; see note_manifest_name.sh. Without a copy, FILE counts if it exists. Otherwise it is the first
 # file whose pod is named after the program and starts it, also behind a fence or after a removal. So a second scheduler,
-# or an etcd for events, is never taken. If there is none, the name stays FILE.
+# or an etcd for events, is never taken. If there is none, the name stays FILE. A fenced file comes first, so that a
+# stray copy does not hide the fence.
 #
 # A host may have no parser for YAML, so sed reduces YAML and JSON to their words. The checks parse every file, and
 # refuse a wrong choice and a second manifest.
@@ -17,9 +18,9 @@ find_manifest() {
   elif [ -n "$3" ] && [ -e "$3/$2" ]; then
     :
   elif [ -d "$1" ] && [ ! -e "$1/$2" ] && [ ! -e "$1/.$2.fenced" ]; then
-    for candidate in "$1"/* "$1"/.*.fenced "$1"/.*.removed; do
+    for candidate in "$1"/.*.fenced "$1"/* "$1"/.*.removed; do
       [ -f "$candidate" ] || continue
-      pod_program=$(sed -nE "$own_program" -- "$candidate" 2> /dev/null) || continue
+      pod_program=$(sed -nE "$print_pod_program" -- "$candidate" 2> /dev/null) || continue
       [ "$pod_program.yaml" = "$2" ] || continue
       manifest_name=${candidate##*/}
       case $manifest_name in
@@ -30,7 +31,14 @@ find_manifest() {
     done
   fi
 }
-own_program='5000q; s/^\s*#.*|\s#[^"]*$//; H; $!d; x
-  s/["\\]|\x27|\xef\xbb\xbf|&\S+//g; s/[][{},[:space:]]+|$/ /g; s/ ?: ?/: /g; h
-  s/ metadata: /\n/; s/^[^\n]*\n?/ /; s/ spec: .*/ /; G
+print_pod_program='
+  # Skip a huge file, drop comments, and join the lines.
+  5000q; s/^\s*#.*|\s#[^"]*$//; H; $!d; x
+  # Drop quotes, backslashes, a byte order mark and anchors.
+  s/["\\]|\x27|\xef\xbb\xbf|&\S+//g
+  # Turn brackets and commas into spaces, which leaves `metadata: name: etcd spec: containers: - command: - etcd `.
+  s/[][{},[:space:]]+|$/ /g; s/ ?: ?/: /g
+  # Make two lines: the words between `metadata:` and `spec:`, then all words.
+  h; s/ metadata: /\n/; s/^[^\n]*\n?/ /; s/ spec: .*/ /; G
+  # Print the name in the first line if a command in the second begins with it, in any directory.
   s/.* name: (\S+) .*\n.* (command|args): (- )?(\S*\/)?\1 .*/\1/p'

@@ -3,13 +3,14 @@
 #
 # With `--version`, etcd ends after it has parsed the flags, before it reads any variable or file. Only another
 # `--version` could undo that, so none is passed on. A script, or a link to another program, may ignore its arguments and
-# start a server, and is never called.
+# start a server, and is never called. Nor is a compiled wrapper, which lacks the text that `--version` prints.
 
 try_flags() {
   binary=$1 target=$1
   [ ! -L "$binary" ] || target=$(readlink -f -- "$binary")
   case ${target##*/} in etcd*) ;; *) return 1 ;; esac
   [ -f "$binary" ] && [ "$(head -c 4 -- "$binary" | tr -d '\0\177')" = ELF ] || return 1
+  LC_ALL=C grep -qzF 'etcd Version: ' -- "$binary" || return 1
   shift
   for flag; do
     shift

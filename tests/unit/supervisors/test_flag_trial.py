@@ -1,6 +1,7 @@
 """etcd is asked about its flags, and never started. The scripts run in a real shell, with the real etcd."""
 
 import shutil
+import time
 from dataclasses import replace
 
 import pytest
@@ -70,10 +71,12 @@ def test_a_refusal_has_the_error_without_the_usage(host, etcd, name):
     assert "Usage" not in service.flag_error
 
 
-@pytest.mark.parametrize("kind", ["script", "link", "missing"])
+@pytest.mark.parametrize("kind", ["script", "link", "compiled", "missing"])
 def test_a_wrapper_is_not_called_and_the_table_names_the_flag(host, kind):
     if kind == "script":
         host.program("etcd", ": > called")
+    elif kind == "compiled":
+        shutil.copy(shutil.which("true"), host.root / "etcd")
     elif kind == "link":
         (host.root / "etcd").symlink_to(shutil.which("true"))
     host.program("bin/timeout", ": > called")
@@ -139,3 +142,15 @@ def test_a_halt_quotes_the_error(error):
     log = f"{error}\nUsage:\n\n  etcd [flags]\n\n  etcd grpc-proxy\n    Run the stateless proxy.\n"
     assert question.judge(Result(0, f"MainPID=0\nExecMainStatus=2\nProcess=\n----\n{log}")).endswith(f": {error}")
     assert question.judge(Result(0, "MainPID=7\nProcess=60 S\n----\n")) == ""
+
+
+@pytest.mark.slow
+def test_an_etcd_that_hangs_is_killed_and_refuses_nothing(host, etcd):
+    (host.root / "bin/env").unlink(missing_ok=True)
+    host.program("bin/env", f"trap '' TERM; exec {shutil.which('sleep')} 25")
+    started = time.monotonic()
+    answer, service = try_flags(host, etcd, "--quota-backend-bytes=8Gi")
+    assert 5 <= time.monotonic() - started < 20
+    assert not answer
+    assert not service.flag_error
+    assert "--quota-backend-bytes" in service.flag_doubts[0]

@@ -179,3 +179,10 @@ def test_a_former_manifest_gets_the_name_of_the_one_that_it_replaces(tmp_path: P
 def test_a_bundle_has_it_under_kubeadms_name(name: str) -> None:
     (file,) = capture.originals([File(f"/live/{name}", ETCD.encode())], [])
     assert file.path == "/live/etcd.yaml"
+
+
+@pytest.mark.parametrize("name", ["etcd.yaml", "store"])
+def test_a_stray_copy_does_not_hide_a_fence(tmp_path: Path, name: str) -> None:
+    files = Host(tmp_path, {f".{name}.fenced": ETCD, f"{name}.bak": ETCD}).read()
+    assert host_config.of_files(files, "/live").fenced
+    assert manifest_files.copies(files, manifest_files.programs_by_name(files)) == {f"{name}.bak": "etcd"}
