@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from runbook.base.redaction import masked
+from runbook.base.redaction import MASK, masked
 from runbook.base.text import visible
 
 KEPT_BYTES = 128 * 1024
@@ -12,6 +12,8 @@ KEPT_BYTES = 128 * 1024
 RECENT_BYTES = 16 * 1024
 """Bytes of the end of an output that are passed on while the command runs."""
 GAP = "\n[... runbook has left out a part of the output here ...]\n"
+_INDENTED_BLOCK = re.compile(r"\A( +)\S.*(?:\n\1.*)*")
+_ONE_WORD_VALUE = re.compile(r"^( +\S+: +)\S+$", re.MULTILINE)
 
 
 def decode_recent(recent: bytes) -> str:
@@ -25,14 +27,19 @@ def make_safe(output: str) -> str:
     beginning, gap, end = re.sub(r"\r\n?", "\n", output).partition(GAP)
     if gap:
         beginning = _drop_cut_start(beginning[::-1])[::-1]
-        end = _drop_cut_start(end)
+        end = _mask_cut_block(_drop_cut_start(end))
     return _mask(beginning) + gap + _mask(end)
 
 
 def _drop_cut_start(text: str) -> str:
-    """Drop the first line; of a text that has no other, only the first word."""
+    """Drop the first line; of a text that has no other, only the first word, with its value if it is a name."""
     _, _, other_lines = text.partition("\n")
-    return other_lines if other_lines.strip() else re.sub(r"\A\s*\S*", "", text)
+    return other_lines if other_lines.strip() else re.sub(r"\A\s*(?:\S*[:=]\s+)?\S*", "", text)
+
+
+def _mask_cut_block(text: str) -> str:
+    """Mask the values of an indented block at the start. Its head is cut off, and may have been a Secret's ``data``."""
+    return _INDENTED_BLOCK.sub(lambda block: _ONE_WORD_VALUE.sub(rf"\1{MASK}", block[0]), text)
 
 
 def _mask(text: str) -> str:

@@ -17,7 +17,7 @@ from runbook.base.redaction.forms import MASK, NAMED, by_form, harmless, without
 
 __all__ = ["MASK", "NAMED", "harmless", "masked", "redact"]
 
-_COLOURS = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
+_COLOURS = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]|\x1b\(B")  # `tput sgr0` prints both
 
 
 OWN = ("NOPASSWD: ALL", "token: $RUN  #")

@@ -35,6 +35,12 @@ def test_the_view_has_the_time_left_and_the_latest_line(tmp_path):
         f"first\npassw{GAP}d: hunter2\nkept",
         f"kept\nhttps://me:hunter2{GAP}x\nlast",
         f"{GAP}hunter2 kept",
+        f"{GAP}word: hunter2 kept",
+        f"data:\n  a: b{GAP}c\n  db: hunter2\n  tls.crt: hunter2\nkind: kept\n",
+        f'{GAP}ta": {{\n        "db": "hunter2",\n    }},\n    "kind": "kept"\n',
+        f"{GAP}me: DB\n    value: hunter2\n  image: kept\n",
+        f"{GAP}x\n  error: an indented message is kept\n",
+        "\x1b[1mpassword\x1b(B\x1b[m: hunter2\nkept",
         "kept, but not the title that this line sets \x1b]0;x\x07",
     ],
 )
