@@ -11,20 +11,11 @@ from runbook.base.text import clipped
 from runbook.cluster.clients import API_SERVER_NAME
 from runbook.cluster.commands import path_in_run_dir, script
 from runbook.model.generation import FIRST_GENERATION
-from runbook.model.own_step import (
-    AFTER_VERIFY,
-    ALL,
-    ANY,
-    BEFORE_CONTROLLERS,
-    BEFORE_OUTAGE,
-    LOCAL,
-    WORKERS,
-    ListedStep,
-    OwnStep,
-)
+from runbook.model.own_step import AFTER_VERIFY, BEFORE_CONTROLLERS, BEFORE_OUTAGE, LOCAL, ListedStep, OwnStep
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.procedure import Procedure
 from runbook.model.step import EMPTY_PROBE, Command, Effect, Phase, Probe, Scope, Step, Target, probe
+from runbook.model.step_places import places_of
 from runbook.procedures.etcd.host import make_run_dir
 from runbook.procedures.kept_data import set_aside_data_dir
 
@@ -75,20 +66,14 @@ class PlanStep(Step, base=True):
         if not nodes:
             return ()
         plan = nodes[0].plan
-        place = self.entry(plan).on
-        if place == LOCAL:
+        entry = self.entry(plan)
+        if entry.on == LOCAL:
             return (replace(nodes[0], host=THIS_MACHINE),)
-        if self.only_on is not None:
-            return tuple(target for target in (*nodes, *workers) if target.name in self.only_on)
-        if self.is_on(WORKERS, plan):
-            return tuple(workers)
-        if self.is_on(ANY, plan):
-            return tuple(target for target in nodes if target.node.is_api_host)[:1]
-        return tuple(target for target in nodes if place in (ALL, target.name))
-
-    def is_on(self, keyword: str, plan: Plan) -> bool:
-        """Return True if ``on`` is this keyword, and not a node of the same name."""
-        return self.entry(plan).on == keyword and all(node.name != keyword for node in plan.nodes)
+        names = self.only_on
+        if names is None:
+            absent = {node.name for node in plan.nodes} - {target.name for target in nodes}
+            names = places_of(entry, plan, absent)
+        return tuple(target for target in (*nodes, *workers) if target.name in names)
 
     def do(self, target: Target) -> Sequence[Command]:
         return self._commands(target, OWN_RUN, self.entry(target.plan).run, self.stop_file)

@@ -8,6 +8,7 @@ from runbook.engine.run_handle import RunHandle
 from runbook.model.own_step import ANY, WORKERS
 from runbook.model.states import StepState
 from runbook.model.step import Target
+from runbook.model.step_places import is_on
 from runbook.operate.nodes.workers import find_absent_workers
 from runbook.procedures.own_steps import PlanStep
 from runbook.runs.own_steps import OwnStepRecord
@@ -30,12 +31,12 @@ def choose_hosts(run: RunHandle, step: PlanStep, *, is_undo: bool) -> StepHosts:
     names = [target.name for target in step.select_targets(nodes, run.executor.workers)]
     absent = {*run.inputs.absent, *record.absent_at_start, *record.absent_at_undo}
     chosen_node = None
-    if step.is_on(ANY, run.plan):
+    if is_on(step.entry(run.plan), ANY, run.plan):
         chosen_node = record.node
         if chosen_node is None or (chosen_node in absent and _may_move(record, chosen_node, is_undo=is_undo)):
             chosen_node = next((target.name for target in run.executor.targets_of(step)), names[0])
         names = [chosen_node]
-    elif step.is_on(WORKERS, run.plan):
+    elif is_on(step.entry(run.plan), WORKERS, run.plan):
         if not is_undo:  # a dead worker must not cost each step another wait
             for other_record in run.history.own_steps.values():
                 absent.update(other_record.not_run_on_absent_nodes)

@@ -60,7 +60,8 @@ def test_a_node_with_the_name_of_a_keyword_keeps_its_meaning(step_id: str, name:
 
 def test_any_passes_over_a_node_without_an_api_server() -> None:
     plan = load(EXAMPLE)
-    nodes = [Target(plan, RunInputs(), node) for node in (replace(plan.nodes[0], services=("etcd",)), *plan.nodes[1:])]
+    plan = replace(plan, nodes=(replace(plan.nodes[0], services=("etcd",)), *plan.nodes[1:]))
+    nodes = [Target(plan, RunInputs(), node) for node in plan.nodes]
     assert procedure_for_plan(plan).step("OwnStep-1").select_targets(nodes, ()) == (nodes[1],)
 
 
