@@ -213,15 +213,16 @@ def _describe_ended_run(history: RunHistory) -> list[str]:
             "runbook has not checked that on the hosts yet",
         ]
     if history.status == RunStatus.ROLLED_BACK and had_outage:
+        put_back = f"{PUT_BACK}, apart from the edits that you accepted" if history.manifest_changes else PUT_BACK
         if history.finishing:
             last_seen_lines = [describe_last_seen(history)] if history.served_at or history.not_serving else []
-            return [PUT_BACK, *last_seen_lines, *([] if history.closed else [REMOVING])]
+            return [put_back, *last_seen_lines, *([] if history.closed else [REMOVING])]
         snapshot_hint = (
             f", and as discarded.db in the run's directory on {history.discarded_data_host}, if etcd still answered"
         )
         location = f".{history.run_id}.discarded in etcd's data directory{snapshot_hint}"
         discarded = f"the discarded data is kept until `runbook finish`, as {location}"
-        return [PUT_BACK, discarded] if history.discarded_data_host else [PUT_BACK]
+        return [put_back, discarded] if history.discarded_data_host else [put_back]
     if history.status == RunStatus.ROLLED_BACK:
         was_prepared = history.has_effect_begun(Effect.LOCKS)
         return [UNCHANGED, "the prepared files were removed"] if was_prepared else [UNCHANGED]

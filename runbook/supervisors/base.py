@@ -66,6 +66,10 @@ class Supervisor(ABC):
     def accept_config(self, name: str, sha256: str) -> Command:
         """Make the file in place, which must have this SHA-256, the run's copy."""
 
+    def retry_with_config(self, name: str) -> list[Command]:
+        """Let a failing service try this edited file, if :meth:`start` alone would not."""
+        return []
+
     # Looking.
 
     @abstractmethod

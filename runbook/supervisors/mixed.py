@@ -109,6 +109,10 @@ class Mixed(Supervisor):
         """Ask the one that has the file."""
         return (self.etcd if name in self.etcd.config_files() else self.clients).accept_config(name, sha256)
 
+    def retry_with_config(self, name: str) -> list[Command]:
+        """Ask the one that has the file."""
+        return (self.etcd if name in self.etcd.config_files() else self.clients).retry_with_config(name)
+
     def stop(self, *services: str) -> Sequence[Command]:
         """Stop etcd last."""
         return [command for one, names in self._of(services) for command in one.stop(*names)]

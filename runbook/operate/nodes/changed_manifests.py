@@ -266,7 +266,9 @@ def _accept_changes(
         active_run.journal.append(
             Event.MANIFEST, {"file": manifest.shown_name, "was": saved_sha256, "is": current_sha256}, host=target.name
         )
-        actions = {target.name: [supervisor(target).accept_config(manifest.name, current_sha256)]}
+        # The retry comes first: once the copy is saved, a repeated command sees no change.
+        retry = supervisor(target).retry_with_config(manifest.name)
+        actions = {target.name: [*retry, supervisor(target).accept_config(manifest.name, current_sha256)]}
         result = active_run.executor.run_actions(active_run.procedure.lock_step, actions, "accept")[target.name]
         if not result.ok:
             error_fields = active_run.describe_situation()

@@ -149,6 +149,11 @@ class StaticPods(Mover):
         """Save the manifest in place, which must have this SHA-256. The former copy is kept next to it."""
         return script(scripts.ACCEPT, *self._places, sha256, name, timeout=self._wait)
 
+    def retry_with_config(self, name: str) -> list[Command]:
+        """Restart the kubelet if this manifest's component does not run."""
+        retry = script(scripts.RETRY_POD, name.removesuffix(".yaml"), timeout=self._wait, optional=True)
+        return [with_crictl(self.target, retry)]
+
     def config_present(self) -> Probe:
         """All manifests are in the kubelet's directory, and none differs from a copy that this run still has."""
         says, wait = "all manifests are in the kubelet's directory", self._wait

@@ -8,6 +8,7 @@ from functools import cache
 import pytest
 
 from runbook.base.errors import Halted
+from runbook.guidance.explanation import list_statements
 from runbook.model.step import Target
 from runbook.operate.nodes import changed_manifests as changed
 from runbook.operate.nodes.changed_manifests import Manifest
@@ -129,6 +130,29 @@ def test_the_changed_file_is_accepted_and_compared_with_from_then_on(what: str) 
         assert m2.read(f"{SAVED}/etcd.yaml.1") == saved
     assert "etcd.yaml" in status.text(status.document(life.lines, history), history)
     assert accepted["is"] in report.markdown(life.lines, history)
+
+
+@pytest.mark.parametrize("is_running", [True, False])
+def test_accepting_restarts_the_kubelet_only_for_a_component_that_is_down(
+    is_running: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    life = halted_at("StartApiServers")
+    m2 = life.world.hosts["m2"]
+    edit(m2)
+    edit(life.world.hosts["m1"])  # halts the run right after the acceptance
+    if not is_running:
+        m2.containers.discard("etcd")
+    restarts = []
+    monkeypatch.setattr(m2, "restart_kubelet", lambda: restarts.append("m2"))
+    life.session("forward", accepting=["m2"])
+    assert restarts == ([] if is_running else ["m2"])
+
+
+def test_a_rollback_says_that_an_accepted_edit_stays() -> None:
+    life = halted_at("StartEtcd")
+    edit(life.world.hosts["m2"])
+    assert life.session("backward", accepting=["m2"]) == "rolled-back"
+    golden("; ".join(list_statements(replay(life.lines))))
 
 
 def test_another_hosts_change_is_not_accepted_with_it() -> None:

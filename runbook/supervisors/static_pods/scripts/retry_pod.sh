@@ -1,0 +1,8 @@
+# Arguments: a component whose manifest was edited. Restarts a running kubelet, unless the component runs.
+#
+# A kubelet that has reached no API server since its start deletes no pod (``sourcesReady``). The edited pod then waits
+# for the failing one of the same name, which a new kubelet does not know.
+
+set -eu
+running=$(crictl ps -q --label io.kubernetes.pod.namespace=kube-system --label "io.kubernetes.container.name=$1")
+if [ -z "$running" ]; then systemctl try-restart kubelet; fi
