@@ -134,7 +134,10 @@ class ClientCertificate(OnFiles, id="ClientCertificate"):
     """Etcd accepts the certificate in the plan."""
 
     advice = "Set `spec.paths.etcdCert` and `etcdKey` to a pair that etcd accepts."
-    if_ignored = "runbook cannot see whether etcd serves, now or later, and the run halts in its outage"
+    if_ignored = (
+        "runbook may overlook a serving cluster, its newer writes and a member outside the plan, "
+        "and the run halts in its outage"
+    )
     collectors = (CERTIFICATES, CONFIG, STATUS, HANDSHAKES)
 
     def concerns(self, plan: Plan, place: Node | Worker) -> bool:
@@ -211,7 +214,10 @@ class StepCommands(Surveyed, id="StepCommands"):
     """Etcdctl and kubectl work on every host."""
 
     advice = "Run the command on the host, and fix the error that it prints."
-    if_ignored = "runbook cannot see whether the cluster serves, now or later, and the run halts in its outage"
+    if_ignored = (
+        "runbook may overlook a serving cluster, its newer writes and a member outside the plan, "
+        "and the run halts in its outage"
+    )
     collectors = (STATUS, MEMBER_LIST, CONTROL_PLANE_NODES, HANDSHAKES)
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:

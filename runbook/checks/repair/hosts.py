@@ -133,6 +133,7 @@ class RepairSettings(Surveyed, id="RepairSettings"):
     """
 
     advice = "Correct the plan, or etcd's settings on the host."
+    if_ignored = "etcd does not start, and the repair halts with that member down"
     guards = "the repair could move the wrong data, or start a cluster of its own on that host"
     collectors = (CONFIG, STATUS)
 
@@ -168,6 +169,9 @@ class RepairSettings(Surveyed, id="RepairSettings"):
             if not found and (force := etcd_pod.forces_new_cluster(before)):
                 saw = removes_force(force.by, STATUS.of(answers)[node].has_leader)
                 found.append(self.warns(node.name, saw, "the old file is kept in the run's directory"))
+            if repair_files.joins(plan, node.name) and (refusals := after.main.settings.refusals):
+                do = f"correct this setting in {before.config_file or 'the manifest of etcd'} on the host"
+                found.insert(0, self.predicts(node.name, "; ".join(refusals), do))
             yield from found or [self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}")]
 
 
@@ -206,7 +210,7 @@ def _faults(plan: Plan, node: Node, before: StaticPod, after: StaticPod) -> Iter
         yield "; ".join(dangers), f"correct {place} on the host"
     wanted = {"initial-cluster": members, "initial-cluster-state": "existing"} if members else {}
     kept = [{k: it.value for k, it in pod.settings.items() if k not in EDITED_FLAGS} for pod in (before, after)]
-    unknown = list(etcd_pod.unknown(after)) if members else []
+    unknown = [why for why in etcd_pod.unknown(after) if members and why not in after.main.settings.refusals]
     if kept[0] != kept[1] or unknown or any(after.flag(name) != value for name, value in wanted.items()):
         flags = listed(f"--{name}={value}" for name, value in wanted.items()) or "no --force-new-cluster"
         saw = f"runbook cannot edit {place} so that it has {flags}{''.join(f'; {why}' for why in unknown)}"

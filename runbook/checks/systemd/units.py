@@ -134,6 +134,7 @@ class RepairUnit(Surveyed, id="RepairUnit"):
     """
 
     advice = "Correct the plan, or the unit's files on the host."
+    if_ignored = "etcd does not start, and the repair halts with that member down"
     guards = "the repair could move the wrong data, or start a cluster of its own on that host"
     collectors = (CONFIG, STATUS)
 
@@ -162,14 +163,17 @@ class RepairUnit(Surveyed, id="RepairUnit"):
             look = f"to see the unit's files: {ssh_command(node, 'systemctl', 'cat', name)}"
             if not (before and after):
                 yield self.blocks(node.name, f"cannot read {name}: {now.tail(1) if now.err else 'no answer'}", look)
-            elif faults := list(_faults(plan, node, before, after)):
+                continue
+            if refusals := host_config.member(before).refusals:
+                yield self.predicts(node.name, "; ".join(refusals), f"correct this setting; {look}")
+            if faults := list(_faults(plan, node, before, after)):
                 yield from (self.blocks(node.name, saw, f"{do}; {look}") for saw, do in faults)
             elif edited := [path for path, text in _texts(before).items() if _texts(after).get(path) != text]:
                 saw = f"the repair edits {listed(edited)}"
                 if host_config.member(before).forces_new_cluster:
                     saw += f"; {removes_force('force-new-cluster', STATUS.of(answers)[node].has_leader)}"
                 yield self.warns(node.name, saw, "the old text is kept in the run's directory")
-            else:
+            elif not refusals:
                 yield self.ok(node.name, f"member {node.name} at {listed(node.peer_urls)}")
 
 
@@ -198,7 +202,8 @@ def _faults(plan: Plan, node: Node, as_it_is: Unit, as_repaired: Unit) -> Iterat
         saw = f"systemd stops {listed(as_it_is.followers)} together with {as_it_is.name}, and no repair starts that"
         yield saw, "change that dependency to Wants=, and reload systemd"
     before, after = host_config.member(as_it_is), host_config.member(as_repaired)
-    if wrong := [*before.unclear, *differences(node, before, plan.members)]:
+    unclear = [fault for fault in before.unclear if fault not in before.refusals]
+    if wrong := [*unclear, *differences(node, before, plan.members)]:
         yield "; ".join(wrong), "correct the plan, or the setting"
     edited = any(repair.target == node.name for repair in plan.repair)  # thenStart starts a node as it is
     if not concerns.only_leaves(plan, node) and (dangers := (after if edited else before).dangers):

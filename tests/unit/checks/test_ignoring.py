@@ -6,6 +6,7 @@ import json
 import shlex
 from collections.abc import Callable, Iterator
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -18,11 +19,13 @@ from runbook.model.step import Result, RunInputs, Target
 from runbook.procedures.registry import known_checks
 from runbook.runs.directory import all_runs
 from tests.fake.desk import Desk, Typed
-from tests.support.check_cases import read
+from tests.support import repair_plans
+from tests.support.check_cases import Case, read
 from tests.support.check_lists import LISTS
 from tests.support.golden import golden
 from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, FakeHosts, findings
 from tests.support.patching import everywhere
+from tests.unit.checks.test_repair_guards import FAULTS as REPAIR_FAULTS
 from tests.unit.engine.test_changed_manifests import edit
 
 CASES = Path(__file__).parent / "cases"
@@ -49,6 +52,21 @@ def fault_of_case(path: Path) -> Fault:
     )
 
 
+def faults_of_repair(check: Check) -> Iterator[Fault]:
+    """Yield the faults on m2 that make this check block its replacement."""
+
+    def replace_member(changes: dict, _: Plan, inputs: RunInputs) -> list[Finding]:
+        repair = repair_plans.plan("replace: m2")
+        bound = BOUND.ignoring(inputs.ignored_checks)
+        targets = [Target(repair, bound, node) for node in repair.nodes]
+        hosts = FakeHosts(repair, [Case(hosts={"m2": changes}).change])
+        return inspect(CheckList("alone", (check,)), repair, bound, hosts, targets, FakeClock())
+
+    for check_id, changes, _ in REPAIR_FAULTS.values():
+        if check_id == check.id():
+            yield partial(replace_member, changes)
+
+
 def fault_of_verdict(check: Check, verdict: Callable[[], Finding]) -> Fault:
     """Keep the check's ID and declaration, and replace its judgement."""
 
@@ -63,10 +81,10 @@ def fault_of_verdict(check: Check, verdict: Callable[[], Finding]) -> Fault:
 
 
 def find_fault(reference: str, *, ignorable: bool) -> Fault:
-    """Take a case of the check. One that needs another kind of plan has none, and is told to block."""
+    """Take a case of the check, or a fault before a repair. A check with neither is told to block."""
     check = CAN_BLOCK[reference]
     paths = sorted(CASES.glob(f"{reference}/*.yaml"))
-    for fault in map(fault_of_case, paths):
+    for fault in (*map(fault_of_case, paths), *faults_of_repair(check)):
         if {finding.is_ignorable for finding in fault(PLAN, BOUND) if finding.is_blocking} == {ignorable}:
             return fault
     assert not paths, f"no case of {reference} has only findings with ignorable={ignorable}"

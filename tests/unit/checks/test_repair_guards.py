@@ -8,14 +8,15 @@ from pathlib import Path
 
 import pytest
 
+from runbook.checks.repair.hosts import SETTINGS
 from runbook.checks.runner import inspect
 from runbook.cluster import certificates
 from runbook.cluster.kubeadm_certificates import reissue
 from runbook.lab.pki import SERVER, Authority
-from runbook.model.step import Target
+from runbook.model.step import Result, Target
 from tests.support.check_cases import Case
 from tests.support.check_lists import LISTS
-from tests.support.healthy_cluster import BOUND, NODES, FakeClock, FakeHosts, bad, certificate
+from tests.support.healthy_cluster import BOUND, NODES, FakeClock, FakeHosts, bad, certificate, four, healthy
 from tests.support.repair_plans import plan
 
 OWN = "IP Address:10.0.1.11"
@@ -105,6 +106,22 @@ def blocks(entries: str, fault: str) -> bool:
 def test_a_fault_blocks_only_the_repairs_that_it_concerns(fault: str) -> None:
     assert {verb for verb in VERBS if blocks(f"{verb}: m2", fault)} == {*FAULTS[fault][2].split()}
     assert not [entries for entries in ("clearAlarm: NOSPACE", "restart: m3", "replace: m3") if blocks(entries, fault)]
+
+
+@pytest.mark.parametrize(("name", "ignorable"), [("m2", [True]), ("other", [True, False])])
+def test_a_refused_variable_can_be_ignored_and_hides_no_guard(monkeypatch, name: str, ignorable: list[bool]) -> None:
+    manifest = four(NODES[1])["etcd.yaml"].replace("--name=m2", f"--name={name}")
+    manifest = manifest.replace("    image: ", "    env: [{name: ETCD_MAX_REQUEST_BYTES, value: 10k}]\n    image: ")
+
+    def read_settings(target, command):
+        return (
+            Result(0, f"{manifest}\n#runbook\n\n#runbook\n") if SETTINGS in command.argv else healthy(target, command)
+        )
+
+    monkeypatch.setattr("tests.support.healthy_cluster.healthy", read_settings)
+    findings = found("replace: m2", {"RepairSettings"})
+    assert "10k" in findings[0].saw
+    assert [finding.is_ignorable for finding in findings] == ignorable
 
 
 def test_a_renewal_first_cures_dates_and_keys_but_no_names() -> None:

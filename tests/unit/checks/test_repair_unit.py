@@ -1,0 +1,47 @@
+"""Before a repair, a setting in etcd's unit can be ignored unless it endangers data."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from runbook.checks.runner import inspect
+from runbook.checks.systemd.units import RepairUnit
+from runbook.model.check import CheckList
+from runbook.model.plan import RepairPlan, RunsAs
+from runbook.model.repairs import Restart
+from runbook.model.step import Command, Result, Target
+from runbook.supervisors.systemd import scripts
+from tests.support import healthy_cluster as healthy
+from tests.support.discovered_hosts import IPS
+from tests.support.units import kubespray
+
+PLAN = replace(
+    RepairPlan("test", healthy.PLAN.nodes, repair=(Restart("m2"),)), runs_as=RunsAs("systemd", etcd_unit="etcd.service")
+)
+REFUSED = ("ETCD_NAME=", "ETCD_PRE_VOTE=no\nETCD_NAME=")
+OTHER_DATA = ("/var/lib/etcd", "/srv/etcd")
+
+
+@pytest.mark.parametrize(
+    ("edits", "ignored"),
+    [([], []), ([REFUSED], [True]), ([REFUSED, OTHER_DATA], [True, False])],
+)
+def test_only_predictions_are_ignored(monkeypatch: pytest.MonkeyPatch, edits, ignored: list[bool]) -> None:
+    etcd = kubespray("m2", IPS["m2"])
+    for old, new in edits:
+        etcd = etcd.changed(old, new)
+    usual = healthy.healthy
+
+    def answer(target: Target, command: Command) -> Result:
+        if {scripts.READ, scripts.AS_REPAIRED} & set(healthy.plain(command)):
+            return Result(0, etcd.answer())
+        return usual(target, command)
+
+    monkeypatch.setattr(healthy, "healthy", answer)
+    inputs = healthy.BOUND.ignoring(["repair-unit"])
+    targets = [Target(PLAN, inputs, node) for node in PLAN.nodes]
+    checks = CheckList("alone", (RepairUnit(),))
+    findings = inspect(checks, PLAN, inputs, healthy.FakeHosts(PLAN, []), targets, healthy.FakeClock())
+    assert [finding.ignored for finding in healthy.bad(findings)] == ignored
