@@ -18,6 +18,7 @@ from runbook.model.finding import ADVICE_FOR_LATER, Finding
 from runbook.model.network_address import parse_ip_address
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs
+from runbook.supervisors import flag_table
 from runbook.supervisors.kubeadm import fit, kubelet
 from runbook.supervisors.kubeadm.control_plane import ControlPlane, address_of
 
@@ -66,6 +67,9 @@ class BundleFits(Check, id=check_ids.BUNDLE_FITS):
         if plane and (own := "; ".join(kubelet.not_passed_on(plane.bundle, plane.address))):
             do = f"give each new machine its own version of what it needs of these: {own}"
             yield self.warns("", f"the new machines do not get {own}", do, ADVICE_FOR_LATER)
+        if plane and (doubts := list(flag_table.doubts(plane.member.command_line, plane.member.version))):
+            saw = f"etcd may not start with the manifest in {name}: {printable('; '.join(doubts))}"
+            yield self.warns("", saw, "use another snapshot, unless you know that its etcd takes these flags")
         if nodes and (odd := list(_odd_removals(plan, nodes))):
             yield self.warns("", "; ".join(odd), "correct spec.restore.freshHosts.removeNodes, unless you mean that")
 

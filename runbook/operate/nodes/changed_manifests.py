@@ -16,8 +16,9 @@ from runbook.base.errors import Halted, NextStep, UsageError
 from runbook.base.pasting import as_root_on
 from runbook.base.redaction import redact
 from runbook.base.text import plural, printable
-from runbook.checks.facts.host import of_changed_config
+from runbook.checks.facts.host import configuration, of_changed_config
 from runbook.checks.ignoring import apply_ignored_checks
+from runbook.checks.preflight.services_start import ServicesStart
 from runbook.engine.run_handle import RunHandle
 from runbook.guidance import next_steps, run_commands
 from runbook.guidance.ignored_checks import advice_to_ignore
@@ -30,6 +31,7 @@ from runbook.model.step import Result, Target
 from runbook.model.transport import Hosts
 from runbook.procedures.registry import procedure_for_plan
 from runbook.runs.run_history import RunHistory
+from runbook.supervisors import flag_table
 from runbook.supervisors.registry import supervisor
 from runbook.supervisors.static_pods.manifest_files import FOUR, read_elsewhere
 from runbook.supervisors.systemd import unit
@@ -233,7 +235,7 @@ def _accept_changes(
     is_rollback: bool,
 ) -> None:
     """Journal the changed manifests, then save them as the run's copies. Raises Halted if a check refuses one."""
-    findings = find_blocking_problems(active_run.plan, target, all_manifests, active_run.hosts)
+    findings = find_problems(active_run.plan, target, all_manifests, active_run.hosts)
     findings = apply_ignored_checks(findings, active_run.plan, active_run.inputs)
     if problems := [finding.saw for finding in findings if finding.is_blocking]:
         history = active_run.history
@@ -257,8 +259,8 @@ def _accept_changes(
             by_hand=manual_commands,
         )
     step_id = active_run.procedure.lock_step.id()
-    for ignored in findings:
-        active_run.journal.append(Event.FINDING, ignored.journal_fields(), step=step_id, host=ignored.host)
+    for finding in findings:
+        active_run.journal.append(Event.FINDING, finding.journal_fields(), step=step_id, host=finding.host)
     active_run.executor.claim([target.name], active_run.plan.timeouts.command)
     for manifest in changed:
         saved_sha256 = hashlib.sha256(manifest.saved or b"").hexdigest()
@@ -280,8 +282,8 @@ def _accept_changes(
             )
 
 
-def find_blocking_problems(plan: Plan, target: Target, manifests: Sequence[Manifest], hosts: Hosts) -> list[Finding]:
-    """Return what blocks this host's files, as they would be in place, in checks that read nothing else."""
+def find_problems(plan: Plan, target: Target, manifests: Sequence[Manifest], hosts: Hosts) -> list[Finding]:
+    """Return what blocks this host's files in checks that read nothing else, and warn of etcd's doubtful flags."""
     lines = []
     for manifest in manifests:
         text = manifest.current if manifest.current is not None else manifest.saved
@@ -301,10 +303,16 @@ def find_blocking_problems(plan: Plan, target: Target, manifests: Sequence[Manif
     if plan.uses_new_directory and is_host_path_edited:
         moved_node = replace(target.node, paths=replace(target.node.paths, data_dir=new_data_dir))
         plan = replace(plan, nodes=tuple(moved_node if other.name == target.name else other for other in plan.nodes))
+    answer = Result(0, unit_output + pod_output)
     checked_target = Target(plan, target.inputs, plan.node(target.name))
     findings = [
         finding
         for check in procedure_for_plan(plan).first_checks
-        for finding in of_changed_config(check, checked_target, Result(0, unit_output + pod_output))
+        for finding in of_changed_config(check, checked_target, answer)
     ]
-    return [finding for finding in findings if finding.is_blocking and finding.host == target.name]
+    problems = [finding for finding in findings if finding.is_blocking and finding.host == target.name]
+    if member := configuration(checked_target, answer).member:
+        for doubt in flag_table.doubts(member.command_line, member.version):
+            do = f"if it does not, correct {member.origin}, and accept it again"
+            problems.append(ServicesStart().warns(target.name, f"etcd may not start: {printable(doubt)}", do))
+    return problems

@@ -301,6 +301,6 @@ def test_the_printed_command_passes_a_check_of_a_changed_manifest(desk: Desk) ->
     desk.restore()
     edit(desk.world.hosts["m2"], "kube-scheduler.yaml")
     finding = CAN_BLOCK["pod-names"].predicts("m2", "a label is missing", "add it")
-    desk.patch.setattr("runbook.operate.nodes.changed_manifests.find_blocking_problems", lambda *_: [finding])
+    desk.patch.setattr("runbook.operate.nodes.changed_manifests.find_problems", lambda *_: [finding])
     follow(desk, desk.type("rollback", "--discard-writes", "--accept-manifest", "m2", code=4))
     assert ignored_in_status(desk) == {"pod-names"}

@@ -24,7 +24,7 @@ from tests.support.healthy_cluster import NODES, PLAN, FakeHosts, four
 from tests.support.patching import everywhere
 
 pytestmark = pytest.mark.slow
-REAL = changed.find_blocking_problems
+REAL = changed.find_problems
 MANIFESTS, SAVED = "/etc/kubernetes/manifests", f"/var/lib/etcd-runbook/{RUN}/manifests"
 POD = """\
 apiVersion: v1
@@ -38,7 +38,7 @@ spec: {{containers: [{{name: {0}, image: x, command: [{0}, --password=hunter22]}
 def _no_checks(monkeypatch: pytest.MonkeyPatch) -> None:
     no_checks()
     everywhere(
-        monkeypatch, "runbook.operate.nodes.changed_manifests.find_blocking_problems", lambda *_: []
+        monkeypatch, "runbook.operate.nodes.changed_manifests.find_problems", lambda *_: []
     )  # the fake's manifests are none
 
 

@@ -1,0 +1,32 @@
+"""Where etcd is not asked about its flags, a warning names the doubtful ones."""
+
+from dataclasses import replace
+
+from runbook.checks.fresh_hosts import bundle as bundle_check
+from runbook.model.plan import FreshHosts
+from runbook.model.step import Target
+from runbook.operate.nodes.changed_manifests import Manifest, find_problems
+from runbook.supervisors.kubeadm import control_plane, fit
+from tests.support.healthy_cluster import BOUND, NODES, PLAN, FakeHosts, four
+from tests.unit.stores.test_bundles import bundle
+
+GOOD = four(NODES[0])
+BAD = GOOD | {"etcd.yaml": GOOD["etcd.yaml"].replace("- --name=m1", "- --name=m1\n    - --quota-backend-bytes=8Gi")}
+
+
+def severities_for_the_flag(findings):
+    return [finding.severity for finding in findings if "--quota-backend-bytes is '8Gi'" in finding.saw]
+
+
+def test_in_an_accepted_manifest():
+    manifests = [Manifest("m1", name, BAD[name].encode(), GOOD[name].encode()) for name in GOOD]
+    findings = find_problems(PLAN, Target(PLAN, BOUND, NODES[0]), manifests, FakeHosts(PLAN))
+    assert severities_for_the_flag(findings) == ["warns"]
+
+
+def test_on_new_machines(monkeypatch):
+    files = bundle({"manifests/etcd.yaml": BAD["etcd.yaml"].encode()})
+    fresh = FreshHosts("10.0.1.10:6443", "10.0.0.1:6443", control_plane.of(files).files)
+    plan = replace(PLAN, snapshot=replace(PLAN.snapshot, bundle=files), fresh_hosts=fresh)
+    monkeypatch.setattr(bundle_check, "looked", lambda *_: (fit.Fit(faults=(), lacks=(), unproven=()), {}))
+    assert severities_for_the_flag(bundle_check.BundleFits().judge(plan, BOUND, {})) == ["warns"]
