@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 
 import pytest
+import yaml
 
 from tests.real.desk import RealDesk
 from tests.real.kubespray import sh
@@ -31,7 +32,7 @@ def test_a_busy_cluster_is_asked_once(desk: RealDesk) -> None:
 
 
 def test_the_image_judges_etcds_flags(desk: RealDesk) -> None:
-    """The kubelet is stopped, so no log has the error."""
+    """The kubelet is stopped, so no log has the error. A run that halts on it goes on after a correction."""
     (node,) = desk.lab.nodes
 
     def severities(code: int) -> set[str]:
@@ -47,6 +48,14 @@ def test_the_image_judges_etcds_flags(desk: RealDesk) -> None:
         assert "blocks" in severities(3)
         sh(desk.lab, node, "crictl rm $(crictl ps -a -q --name '^etcd$')")
         assert severities(3) == {"warns"}  # only the stopped kubelet blocks
+        plan = yaml.safe_load(desk.plan.read_text())
+        plan["spec"].setdefault("restore", {})["startKubelet"] = True
+        plan["spec"]["timeouts"] = {"quorum": "40s"}
+        desk.plan.write_text(yaml.safe_dump(plan, sort_keys=False))
+        halt = desk.runbook("run", desk.plan, "--yes", "--ignore-check", "services-start", code=4)
+        assert "flag provided but not defined: -oops" in halt.stderr
     finally:
         sh(desk.lab, node, f"sed -i /--oops/d {MANIFEST}; systemctl start kubelet")
-    desk.lab.wait_healthy(300)
+    desk.runbook("resume", "--accept-manifest", node.name)
+    assert desk.era() == "kept"
+    desk.runbook("finish", "--yes")

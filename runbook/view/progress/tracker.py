@@ -51,7 +51,7 @@ SENTENCES: Mapping[str, str] = {
     Event.MANUAL_COMMANDS: "",  # the error that follows shows the lines
     Event.COPY: "  ! {host} did not save its copy of the journal: {said}",
     Event.COUNTING: "counting the lost changes in the replaced data; the cluster serves meanwhile",
-    Event.LOCAL_APPROVED: "the plan's local checks, which came from a host, were approved",
+    Event.LOCAL_APPROVED: "the plan's local commands were approved for this machine",
     Event.MANIFEST: "{host}: the changed {file} is accepted (sha256 {is}, was {was})",
     Event.OUTCOME_CHECKED: "the hosts were asked how the run ended",
     Event.PAUSES_ADDED: "`resume --pause-at` has added a pause",
