@@ -16,16 +16,19 @@ from runbook.base.errors import Halted, NextStep, UsageError
 from runbook.base.pasting import as_root_on
 from runbook.base.redaction import redact
 from runbook.base.text import plural, printable
-from runbook.checks.facts.host import configuration, of_changed_config
+from runbook.checks.facts.host import CONFIG, configuration, of_changed_config
 from runbook.checks.ignoring import apply_ignored_checks
+from runbook.checks.preflight.api_servers import ApiServerManifest
 from runbook.checks.preflight.services_start import ServicesStart
+from runbook.checks.surveyed import Seen
 from runbook.engine.run_handle import RunHandle
 from runbook.guidance import next_steps, run_commands
 from runbook.guidance.ignored_checks import advice_to_ignore
 from runbook.model import data_directories
 from runbook.model.events import Event
 from runbook.model.finding import Finding
-from runbook.model.plan import Plan
+from runbook.model.plan import Node, Plan, Worker
+from runbook.model.services import API_SERVER
 from runbook.model.states import HostAnswers, describe_command_failure
 from runbook.model.step import Result, Target
 from runbook.model.transport import Hosts
@@ -282,6 +285,20 @@ def _accept_changes(
             )
 
 
+def _recheck_etcd_servers(findings: list[Finding], target: Target, answer: Result, hosts: Hosts) -> list[Finding]:
+    """Ask the host before ``--etcd-servers`` blocks: no file shows that an address is a load balancer's."""
+    check = ApiServerManifest()
+    if not any(finding.check == check.id() and finding.is_blocking for finding in findings):
+        return findings
+    configs: dict[str, dict[Node | Worker, object]] = {CONFIG.field: {target.node: configuration(target, answer)}}
+    questions = check.follow_up_commands(target, Seen({}, configs))
+    if not questions:
+        return findings
+    replies = Seen(hosts.ask({target.name: questions}), configs)
+    other_findings = [finding for finding in findings if finding.check != check.id()]
+    return [*other_findings, *check.judge(target.plan, target.inputs, replies)]
+
+
 def find_problems(plan: Plan, target: Target, manifests: Sequence[Manifest], hosts: Hosts) -> list[Finding]:
     """Return what blocks this host's files in checks that read nothing else, and warn of etcd's doubtful flags."""
     lines = []
@@ -310,6 +327,8 @@ def find_problems(plan: Plan, target: Target, manifests: Sequence[Manifest], hos
         for check in procedure_for_plan(plan).first_checks
         for finding in of_changed_config(check, checked_target, answer)
     ]
+    if any(manifest.name == f"{API_SERVER}.yaml" and not manifest.is_changed for manifest in manifests):
+        findings = _recheck_etcd_servers(findings, checked_target, answer, hosts)
     problems = [finding for finding in findings if finding.is_blocking and finding.host == target.name]
     if member := configuration(checked_target, answer).member:
         for doubt in flag_table.doubts(member.command_line, member.version):

@@ -8,8 +8,9 @@ from runbook.cluster import member_behind
 from runbook.cluster.ports import REACH
 from runbook.model.finding import Severity
 from runbook.model.step import Result, Target
+from runbook.operate.nodes.changed_manifests import Manifest, find_problems
 from tests.support.broken_clusters import api_yaml
-from tests.support.healthy_cluster import findings, where
+from tests.support.healthy_cluster import BOUND, NODES, PLAN, FakeHosts, findings, four, where
 
 BALANCER = "10.0.1.100:12379"
 ALIVE, DEAD, UNKNOWN = "member {url} {name}", "refused {url} -", ""
@@ -41,3 +42,13 @@ def test_an_open_port(address: str, member_reply: str, behind: str | None, sever
     (finding,) = [finding for finding in all_findings if (finding.check, finding.host) == ("ApiServerManifest", "m2")]
     assert finding.severity is severity
     assert not [other for other in all_findings if other.severity is Severity.BLOCKS and other is not finding]
+
+
+@pytest.mark.parametrize(("knock", "is_new", "blocks"), [(0, False, False), (1, False, True), (0, True, True)])
+def test_an_accepted_manifest_may_keep_its_balancer(knock: int, is_new: bool, blocks: bool) -> None:
+    saved = {name: (text or "").encode() for name, text in four(NODES[0]).items()}
+    api = saved["kube-apiserver.yaml"].replace(b"127.0.0.1:2379", BALANCER.encode())
+    current = saved | {"kube-apiserver.yaml": api}
+    manifests = [Manifest("m1", name, text, saved[name] if is_new else text) for name, text in current.items()]
+    hosts = FakeHosts(PLAN, [where(REACH, lambda *_: Result(0, f"{knock} {BALANCER.replace(':', ' ')} \n"), on="")])
+    assert bool(find_problems(PLAN, Target(PLAN, BOUND, NODES[0]), manifests, hosts)) is blocks
