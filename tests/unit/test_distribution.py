@@ -42,6 +42,7 @@ def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
     copy, out = tmp_path_factory.mktemp("clone") / "clone", tmp_path_factory.mktemp("dist")
     without = shutil.ignore_patterns(".*", "__pycache__", "build", "dist", "*.egg-info")
     shutil.copytree(ROOT, copy, symlinks=True, ignore=without)
+    shutil.copytree(ROOT / "plans", copy / "plans", dirs_exist_ok=True)  # an example has a hidden directory
     done = subprocess.run(
         [sys.executable, "-c", BUILD, str(out)], cwd=copy, capture_output=True, text=True, check=False
     )

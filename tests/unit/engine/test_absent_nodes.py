@@ -307,7 +307,7 @@ def test_only_what_is_about_a_host_is_asked_of_a_node_that_is_back() -> None:
         "ApiAddress", "Bump", "ControlPlaneNodes", "Encryption", "KnownObjects", "KubeletObeys", "Members", "Peers",
         "RestoreNeeded", "SnapshotContent", "SnapshotWhole", "SnapshotsCluster", "Token", "WhatIsLost",
         "FollowedLogEnd", "SnapshotChoice", "ApiServersListed", "AdmissionWebhooks", "BackupsCluster",
-        "ClusterApiRestore", "RestoredControllers", "SnapshotCa", "SnapshotUsers",
+        "ClusterApiRestore", "RestoredControllers", "SnapshotCa", "SnapshotUsers", "StepSyntax",
     }  # fmt: skip
     assert not any(check.skip_on_catch_up for check in all_checks("verify"))
 
