@@ -36,9 +36,9 @@ print_pod_program='
   5000q; s/^\s*#.*|\s#[^"]*$//; H; $!d; x
   # Drop quotes, backslashes, a byte order mark and anchors.
   s/["\\]|\x27|\xef\xbb\xbf|&\S+//g
-  # Turn brackets and commas into spaces, which leaves `metadata: name: etcd spec: containers: - command: - etcd `.
+  # Turn brackets and commas into spaces, which leaves "metadata: name: etcd spec: containers: - command: - etcd ".
   s/[][{},[:space:]]+|$/ /g; s/ ?: ?/: /g
-  # Make two lines: the words between `metadata:` and `spec:`, then all words.
+  # Make two lines: the words between "metadata:" and "spec:", then all words.
   h; s/ metadata: /\n/; s/^[^\n]*\n?/ /; s/ spec: .*/ /; G
   # Print the name in the first line if a command in the second begins with it, in any directory.
   s/.* name: (\S+) .*\n.* (command|args): (- )?(\S*\/)?\1 .*/\1/p'
