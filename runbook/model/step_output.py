@@ -14,11 +14,21 @@ RECENT_BYTES = 16 * 1024
 GAP = "\n[... runbook has left out a part of the output here ...]\n"
 _INDENTED_BLOCK = re.compile(r"\A( +)\S.*(?:\n\1.*)*")
 _ONE_WORD_VALUE = re.compile(r"^( +\S+: +)\S+$", re.MULTILINE)
+_LAST_WORD = re.compile(r"(?<!\S)\S++\Z")
+_MAY_BECOME_A_SECRET = re.compile(r"://|\w{12}")
+_CUT_LOGIN = re.compile(r"(://[^\s/:@\[]*:)(?!\d{1,5}\b)[^\s@]{1,512}\Z")
+"""A URL that ends within its password, because the command was killed."""
 
 
 def decode_recent(recent: bytes) -> str:
-    """Return the last ``RECENT_BYTES`` of an output as text, after a gap if there may be more."""
+    """Return the last ``RECENT_BYTES`` of an output as text, after a gap if there may be more.
+
+    The command is still writing, and half a secret cannot be recognized. So a last word that may be one is left out.
+    """
     text = recent[-RECENT_BYTES:].decode(errors="replace")
+    last_word = _LAST_WORD.search(text)
+    if last_word and _MAY_BECOME_A_SECRET.search(last_word[0]):
+        text = text[: last_word.start()]
     return text if len(recent) < RECENT_BYTES else GAP + text
 
 
@@ -44,4 +54,5 @@ def _mask_cut_block(text: str) -> str:
 
 def _mask(text: str) -> str:
     masked_text, _ = masked(text)
+    masked_text = _CUT_LOGIN.sub(rf"\1{MASK}", masked_text)
     return "\t".join(map(visible, masked_text.split("\t")))

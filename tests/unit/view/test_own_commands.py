@@ -7,7 +7,7 @@ import pytest
 from runbook.model.own_step import OwnStep, list_own_steps
 from runbook.model.plan import RestorePlan, Snapshot
 from runbook.model.states import StepState
-from runbook.model.step_output import GAP, make_safe
+from runbook.model.step_output import GAP, decode_recent, make_safe
 from runbook.runs.own_steps import OwnStepRecord
 from runbook.runs.run_history import RunHistory
 from runbook.runs.step_logs import StepLogs
@@ -35,6 +35,7 @@ def test_the_view_has_the_time_left_and_the_latest_line(tmp_path):
         f"first\npassw{GAP}d: hunter2\nkept",
         f"kept\nhttps://me:hunter2{GAP}x\nlast",
         f"{GAP}hunter2 kept",
+        "kept, and then killed: https://me:hunter2",
         f"{GAP}word: hunter2 kept",
         f"data:\n  a: b{GAP}c\n  db: hunter2\n  tls.crt: hunter2\nkind: kept\n",
         f'{GAP}ta": {{\n        "db": "hunter2",\n    }},\n    "kind": "kept"\n',
@@ -49,3 +50,20 @@ def test_no_secret_and_no_control_character_is_left(output):
     assert "kept" in text
     assert "hunter2" not in text
     assert text.replace("\n", "").isprintable()
+
+
+@pytest.mark.parametrize("word", ["https://me:hunter2", "https://me:1234", "https://hunter2", "ghp_hunter2hunter2"])
+def test_a_word_that_may_become_a_secret_waits_for_its_end(word):
+    assert decode_recent(f"cloning {word}".encode()) == "cloning "
+
+
+@pytest.mark.parametrize("output", ["waiting...", "20 %", "asking https://m1:6443\n"])
+def test_other_output_is_shown_at_once(output):
+    assert make_safe(decode_recent(output.encode())) == output
+
+
+@pytest.mark.parametrize(
+    "url", ["https://m1:6443", "https://m1:6443/readyz", "https://[fd00::1]:6443", "http://m1:80."]
+)
+def test_an_address_at_the_end_stays(url):
+    assert make_safe(url) == url
