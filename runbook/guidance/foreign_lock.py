@@ -5,6 +5,7 @@ While a host is locked, other problems on the hosts mean nothing: they may be th
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Mapping, Sequence
 
 from runbook.base import formats
@@ -95,6 +96,7 @@ def advice_for_holder(lock_holder: LockHolder, targets: Sequence[Target]) -> lis
         )
         takeover_command = adopt_command(targets[0].host, lock_holder.run, lock_holder.workspace)
         return [
+            *_advise_to_look(lock_holder, targets[0]),
             ask_step,
             NextStep(takeover_command, "only if that machine is lost: takes that run over on this machine"),
         ]
@@ -115,6 +117,15 @@ def advice_for_holder(lock_holder: LockHolder, targets: Sequence[Target]) -> lis
         status_command,
         *(step for step in run_commands.advice_for_run(history, lock_holder.run) if step.verb != "report"),
     ]
+
+
+def _advise_to_look(lock_holder: LockHolder, target: Target) -> list[NextStep]:
+    """Return ``status PLAN``, if the responder has a plan's file that leads to the run's directory."""
+    plan = target.plan
+    if not (plan.text and plan.file.is_file()) or lock_holder.workspace not in ("", target.host.paths.workspace):
+        return []
+    command = shlex.join(("runbook", "status", str(plan.file), "--run", lock_holder.run))
+    return [NextStep(command, "shows that run, and changes nothing")]
 
 
 def _remove_lock_command(target: Target, note: str = "removes the lock; first find out who created it") -> str:

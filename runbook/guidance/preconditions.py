@@ -217,13 +217,17 @@ def why_nothing_to_finish(history: RunHistory) -> NoWork | None:
     return None
 
 
+def _describe_status(history: RunHistory) -> str:
+    return "paused" if history.pause else _STATUS_WORDING.get(history.status, history.status)
+
+
 def require_finishable(history: RunHistory, run_id: str, *, accept: bool) -> None:
     """Raise UsageError if the run cannot be removed from the hosts. ``accept``: not everything need be achieved."""
     has_ended = history.status in (RunStatus.COMPLETE, RunStatus.ROLLED_BACK)
     halted_while_verifying = history.status == RunStatus.HALTED and history.halted_from == RunStatus.VERIFYING
     can_be_accepted = history.status == RunStatus.UNVERIFIED or halted_while_verifying
     if not (has_ended or history.finishing or (accept and can_be_accepted)):
-        status = _STATUS_WORDING.get(history.status, history.status)
+        status = _describe_status(history)
         where_it_stands = f"is {status}"
         if history.take_back_command:
             where_it_stands = f"was {status} when another machine took it over"
@@ -261,8 +265,7 @@ def moved_on_error(history: RunHistory, run_id: str) -> UsageError:
     sentences["true"] = f"nothing was removed\n{sentences['true']}"
     sentences["next"] = (NextStep(f"runbook status {run_id}"), *sentences["next"])
     return UsageError(
-        f"{run_id} changed while this command waited for your answer: "
-        f"it is {_STATUS_WORDING.get(history.status, history.status)} now",
+        f"{run_id} changed while this command waited for your answer: it is {_describe_status(history)} now",
         reference="run-moved-on",
         **sentences,
     )

@@ -61,6 +61,11 @@ class LocalRun(NamedTuple):
             return describe_unreadable(self.error_reference)
         return self.history.display_status
 
+    def document(self) -> dict[str, str]:
+        """Return the run's entry in JSON, where the ``state`` of a pause is ``halted``."""
+        state = self.history.qualify_status(str(self.history.status)) if self.history else self.status_text
+        return {"run": self.run.id, "state": state, "display_state": self.status_text}
+
 
 def list_local_runs() -> list[LocalRun]:
     """All runs on this machine, newest first."""
@@ -129,7 +134,7 @@ def _drop_invalid_runs(all_runs: Sequence[LocalRun]) -> list[LocalRun]:
 def list_other_open_runs(selected_run: Run) -> list[dict[str, str]]:
     """The other open runs, with their states."""
     return [
-        {"run": local_run.run.id, "state": local_run.status_text}
+        local_run.document()
         for local_run in list_local_runs()
         if not local_run.is_closed and local_run.run != selected_run
     ]

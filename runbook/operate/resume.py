@@ -131,7 +131,8 @@ def _load_plan(run: runs.Run, history: RunHistory, options: ResumeOptions, comma
 
 
 def _save_settings(run: runs.Run, file: Path, journal: Journal, plan: Plan, history: RunHistory) -> None:
-    is_step_directory = script_directory.should_start_beside(plan, history)
+    approved_plan, _ = load_plan_and_inputs(run, history, "", use_saved_settings=False)
+    is_step_directory = script_directory.should_start_beside(plan, approved_plan, history)
     save_settings(run, file, journal, plan, history, is_step_directory=is_step_directory)
 
 

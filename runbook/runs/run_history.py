@@ -334,11 +334,14 @@ class RunHistory:
     @property
     def display_status(self) -> str:
         """The state, for display. A refused run is not called rolled back, and a paused one is not called halted."""
+        return self.qualify_status("paused" if self.pause else str(self.status))
+
+    def qualify_status(self, status: str) -> str:
+        """Return this word for the state, with what has become of the run."""
         if self.was_refused:
             return "refused"
         if self.never_began:
             return "never began"
-        status = "paused" if self.pause else str(self.status)
         if self.is_outdated:
             return f"{status} (then {'ended' if self.closed else 'taken over'} by another machine)"
         return f"{status}, closed" if self.closed else status

@@ -198,7 +198,7 @@ def _rows(document: Mapping[str, Any], history: RunHistory, *, is_local: bool) -
         *_labelled("accepted", [_accepted(m) for m in document["accepted_manifests"]]),
         *_labelled("means", [*explanation.list_statements(history), *caveats]),
         *_labelled("webhooks", describe_undelivered(document["undelivered"])),
-        *_labelled("other runs", [f"{o['run']} ({o['state']}): runbook status {o['run']}" for o in document["others"]]),
+        *_labelled("other runs", [_other_run(other) for other in document["others"]]),
         *_labelled("note", [*explanation.describe_builds(history), *_none_open(document["all_closed"])]),
         *_labelled("lost", [aftercare.loss(data_loss.lost(history))] if aftercare.restored(history) else []),
     ]
@@ -331,6 +331,10 @@ def _seen(fact: host_facts.HostFact, history: RunHistory) -> str:
     if fact.problem and fact.problem.removeprefix(f"{step_name}: ") in history.why:
         said = f"{fact.description}; did not answer when last asked" if fact.is_silent else fact.description
     return said
+
+
+def _other_run(other: Mapping[str, str]) -> str:
+    return f"{other['run']} ({other['display_state']}): runbook status {other['run']}"
 
 
 def _accepted(manifest: Mapping[str, str]) -> str:

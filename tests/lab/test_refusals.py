@@ -126,7 +126,7 @@ def test_another_run_holds_a_host(desk: Desk, good: bytes) -> None:
         desk.lab.exec("m3", ["rm", "-f", "/var/lib/etcd-runbook.lock"], check=True)
     run = "other-20260101t000000z-beef"
     assert mentions(done.stderr, f"m3: {run}", "ada@bastion", "2026-01-01 00:00:00 UTC")
-    assert mentions(next_steps(done.stderr)[0], "ada@bastion", run)
+    assert mentions(next_steps(done.stderr)[1], "ada@bastion", run)
     assert foreign_lock.LOCKED_MEANING in done.stderr
     assert explanation.UNCHANGED not in done.stderr
 

@@ -1,4 +1,4 @@
-"""``adopt PLAN``: the run keeps its own plan, but reaches its hosts as the responder's file says."""
+"""``adopt PLAN``: the run keeps its own plan, but reaches hosts and webhooks as the responder's file says."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from runbook.planfile.yaml_tree import text_at
 
 
 def text_with_logins(run_plan: Plan, file_plan: Plan, run_id: str) -> bytes:
-    """Return the text of the run's plan with the file's addresses and logins. Raises UsageError if it lacks a host."""
-    if (run_plan.nodes, run_plan.workers) == (file_plan.nodes, file_plan.workers):
+    """Return the run's plan with the file's addresses, logins and webhooks. Raises UsageError if it lacks a host."""
+    if (run_plan.nodes, run_plan.workers, run_plan.notify) == (file_plan.nodes, file_plan.workers, file_plan.notify):
         return run_plan.text
     run_data = parse_for_editing(run_plan.text)
     file_spec = parse_for_editing(file_plan.text)["spec"]
@@ -29,10 +29,11 @@ def text_with_logins(run_plan: Plan, file_plan: Plan, run_id: str) -> bytes:
             means="the run began with another version of the plan; check that version out, or name a host",
             next=(NextStep(adopt_command(file_plan.nodes[0], run_id), "uses the hosts' copy of the plan"),),
         )
-    _copy_login(file_spec, run_data["spec"])
+    _copy_key("ssh", file_spec, run_data["spec"])
+    _copy_key("notify", file_spec, run_data["spec"])
     for label, entry in run_entries.items():
         entry["host"] = file_entries[label]["host"]
-        _copy_login(file_entries[label], entry)
+        _copy_key("ssh", file_entries[label], entry)
     return writer.format_document(run_data).encode()
 
 
@@ -48,7 +49,7 @@ def _index_hosts(spec: dict[str, Any]) -> dict[str, dict[str, Any]]:
     }
 
 
-def _copy_login(source: dict[str, Any], destination: dict[str, Any]) -> None:
-    destination.pop("ssh", None)
-    if "ssh" in source:
-        destination["ssh"] = source["ssh"]
+def _copy_key(key: str, source: dict[str, Any], destination: dict[str, Any]) -> None:
+    destination.pop(key, None)
+    if key in source:
+        destination[key] = source[key]

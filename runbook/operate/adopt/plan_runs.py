@@ -33,6 +33,8 @@ class RunOnHosts:
     choice: JournalChoice
     has_namesakes: bool
     """The hosts have other runs with the plan's name, so a command should name this one."""
+    is_of_plan: bool
+    """False for another plan's run on the same hosts, which only ``status --run`` takes."""
 
 
 def node_targets(plan: Plan) -> list[Target]:
@@ -72,8 +74,12 @@ def find_run(hosts: Hosts, plan: Plan, verb: str, run_id: str = "") -> RunOnHost
             fetched_copies = host_copies.fetch_copies(hosts, host_copies.run_dirs_by_host(known_runs, candidate_id))
             copies = {**missing_reasons, **fetched_copies}
             choice = journal_choice.choose_journal(copies, candidate_id, request)
-            if not choice.history.was_refused and plan_handle.is_same_operation(plan, parse_run_plan(choice, plan)):
-                open_runs.append(RunOnHosts(candidate_id, copies, choice, likely_ids != [candidate_id]))
+            if choice.history.was_refused:
+                continue
+            has_plan_name = plan_handle.plan_name_in(candidate_id) == plan.name
+            is_of_plan = has_plan_name and plan_handle.is_same_operation(plan, parse_run_plan(choice, plan))
+            if is_of_plan or (run_id and verb == "status"):
+                open_runs.append(RunOnHosts(candidate_id, copies, choice, likely_ids != [candidate_id], is_of_plan))
     if not open_runs:
         raise _no_run_error(plan, run_id, known_runs)
     if len(open_runs) > 1:
@@ -96,13 +102,13 @@ def parse_run_plan(choice: JournalChoice, file_plan: Plan) -> Plan:
 
 
 def _list_candidates(known_runs: Mapping[str, KnownRuns], plan: Plan, requested_id: str = "") -> list[str]:
-    """Return the IDs with the plan's name, newest first.
+    """Return the requested ID, or else those with the plan's name, newest first.
 
     A run that most hosts lack counts only if there is no other: it may be left on a host that `finish` did not reach.
     """
-    run_ids = [run_id for run_id in _list_run_ids(known_runs) if plan_handle.plan_name_in(run_id) == plan.name]
     if requested_id:
-        return [run_id for run_id in run_ids if run_id == requested_id]
+        return [run_id for run_id in _list_run_ids(known_runs) if run_id == requested_id]
+    run_ids = [run_id for run_id in _list_run_ids(known_runs) if plan_handle.plan_name_in(run_id) == plan.name]
     widespread_ids = []
     for run_id in run_ids:
         lacking_count = len(known_runs) - len(host_copies.run_dirs_by_host(known_runs, run_id))

@@ -85,7 +85,7 @@ def _read_foreign_run(hosts: Hosts, plan: Plan, on_hosts: RunOnHosts) -> StatusR
         last_sign = stamp(history.lines[-1]["at"]) if silence is None else f"{duration(round(silence))} ago"
         who_runs = f"{holder} may still be running this run. Last sign of life: {last_sign}."
 
-    if local_checks.is_kept_by_a_run(plan):
+    if local_checks.is_kept_by_a_run(plan) or not on_hosts.is_of_plan:
         takeover_command = adopt_command(_answering_targets(plan, on_hosts)[0].host, on_hosts.id)
     else:
         takeover_command = plan_runs.format_command("adopt", plan, on_hosts.id if on_hosts.has_namesakes else "")

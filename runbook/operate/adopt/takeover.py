@@ -359,7 +359,7 @@ def _record_settings(journal: Journal, discovered: _DiscoveredRun, withheld_dige
     if not (file_plan or plan.text != discovered.choice.plan or discovered.choice.history.settings_base):
         return
     origin = local_checks.FROM_HOSTS
-    if file_plan and file_plan.notify == plan.notify and not local_checks.is_kept_by_a_run(file_plan):
+    if file_plan and not local_checks.is_kept_by_a_run(file_plan):
         origin = str(file_plan.file.absolute())
     replace_file(discovered.run.settings_path, plan.text)
     fields = {"file": origin, "base": str(plan.directory), "sha256": plan.text_sha256, "withheld": withheld_digest}

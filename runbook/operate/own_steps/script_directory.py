@@ -8,18 +8,23 @@ from pathlib import Path
 from runbook.base import terminal
 from runbook.base.text import listed, printable
 from runbook.checks.shell_text import scripts_in
+from runbook.model.events import Event
 from runbook.model.plan import Plan
-from runbook.runs.local_checks import digest_still_unapproved, step_directory, steps_on_this_machine
+from runbook.runs.local_checks import approval_digest, step_directory, steps_on_this_machine, vouches_for
 from runbook.runs.run_history import RunHistory
 
 
-def should_start_beside(file_plan: Plan, history: RunHistory) -> bool:
-    """Return True if local steps move to the file of ``resume --plan``: not if it has left their scripts behind."""
+def should_start_beside(file_plan: Plan, approved_plan: Plan, history: RunHistory) -> bool:
+    """Return True if local steps move to the file of ``resume --plan``.
+
+    They do if it has the run's own commands, or if only its directory has their scripts. They never leave those behind.
+    """
     missing_beside_file = _find_missing_scripts(file_plan, file_plan.directory)
     missing_so_far = _find_missing_scripts(file_plan, step_directory(history))
-    if digest_still_unapproved(file_plan, history):  # it lacks the adopted run's commands, so only scripts speak for it
-        return missing_beside_file < missing_so_far
-    return not missing_so_far < missing_beside_file
+    adopted_digests = [line.get("withheld", "") for line in history.lines if line["event"] == Event.ADOPTED]
+    if any(vouches_for(file_plan, digest) for digest in (approval_digest(approved_plan), *adopted_digests)):
+        return not missing_so_far < missing_beside_file
+    return missing_beside_file < missing_so_far
 
 
 def warn_of_missing_scripts(plan: Plan, history: RunHistory) -> None:

@@ -98,8 +98,8 @@ def test_status_takes_the_newest_that_is_part_way_and_tells_of_the_others() -> N
     found = run_selection.select_run(None, "status")
     assert found == meant
     assert run_selection.list_other_open_runs(found) == [
-        {"run": "c-1", "state": "complete"},
-        {"run": "a-1", "state": "halted"},
+        {"run": "c-1", "state": "complete", "display_state": "complete"},
+        {"run": "a-1", "state": "halted", "display_state": "halted"},
     ]
 
 

@@ -40,3 +40,8 @@ def test_a_worker_that_only_the_hosts_name_is_refused() -> None:
 def test_a_repair_is_only_the_handle_of_the_same_repair() -> None:
     others = (REPAIR, REPAIR.replace("restart: m1", "restart: m2"), PLAN)
     assert [is_same_operation(read(REPAIR), read(other)) for other in others] == [True, False, False]
+
+
+def test_a_webhook_that_only_the_hosts_name_is_dropped() -> None:
+    run_plan = read(PLAN + "  notify: [{urlFrom: {env: URL}}]\n")
+    assert read(text_with_logins(run_plan, read(PLAN), "run").decode()).notify == ()

@@ -11,10 +11,11 @@ import pytest
 
 from runbook.base import terminal
 from runbook.guidance.approved_plan import try_load_plan
+from runbook.guidance.run_selection import list_other_open_runs
 from runbook.model.finding import Finding, Severity
 from runbook.model.host_lock import LockHolder
 from runbook.procedures.replay import replay_run
-from runbook.runs.directory import all_runs
+from runbook.runs.directory import Run, all_runs
 from tests.fake.takeover import reachable_by_address
 from tests.unit.operate.test_own_steps import POINTS, SNAPSHOT, Team, pause, step
 
@@ -221,3 +222,41 @@ def test_resume_adds_pauses_that_lie_ahead(team: Colleagues) -> None:
     team.type("resume")
     assert (team.ran, team.status["other_steps"]) == (list(POINTS), False)
     team.type("report")
+
+
+@pytest.mark.parametrize(("command", "directory"), [("touch here", "checkout/prod"), ("touch ./here", "")])
+def test_steps_move_only_to_a_file_with_the_runs_own_commands(team: Colleagues, command: str, directory: str) -> None:
+    team.stops()
+    team.check_out("touch here", command)
+    team.type("resume", "--plan", FILE)
+    assert list(team.home.rglob("here")) == [team.home / directory / "here"]
+
+
+def test_the_webhooks_are_the_files_with_their_secrets(team: Colleagues) -> None:
+    team.stops()
+    team.check_out("  steps:", "  notify: [{urlFrom: {env: URL}, headersFrom: {env: MINE}, on: [paused]}]\n  steps:")
+    team.use_machine("colleague")
+    team.type("adopt", FILE)
+    (run,) = all_runs()
+    plan = try_load_plan(run, replay_run(run))
+    assert plan
+    assert [(webhook.headers_from.env, webhook.on) for webhook in plan.notify] == [("MINE", ("paused",))]
+
+
+@pytest.mark.parametrize(("name", "takeover"), [("fake", f"runbook adopt {FILE}"), ("other", "runbook adopt --host")])
+def test_a_locked_host_leads_to_a_look_before_a_takeover(team: Colleagues, name: str, takeover: str) -> None:
+    run = team.restore(code=4)
+    team.check_out("name: fake", f"name: {name}")
+    team.use_machine("colleague")
+    (refusal,) = team.results(team.type("run", FILE, "--yes", "--output", "json", code=6))
+    assert refusal["next"][0] == f"runbook status {FILE} --run {run.id}"
+    (advice,) = team.document(*shlex.split(refusal["next"][0])[1:])["next"]
+    assert advice.startswith(takeover)
+    assert team.document(*shlex.split(advice)[1:])["run"] == run.id
+
+
+def test_a_paused_run_is_halted_only_in_json(team: Colleagues) -> None:
+    paused_run = team.restore(code=4)
+    assert "halted" not in team.type("finish", paused_run.id, "--yes", code=2).err.replace(str(team.home), "")
+    (other,) = list_other_open_runs(Run(team.home / "another"))
+    assert (other["state"], other["display_state"]) == ("halted", "paused")

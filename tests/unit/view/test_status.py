@@ -291,8 +291,10 @@ def test_a_host_that_does_not_answer_the_command_is_shown() -> None:
 
 def test_other_runs_are_mentioned() -> None:
     life = begun()
-    made = status.document(life.lines, replay(life.lines), others=[{"run": "b-1", "state": "halted"}])
-    assert made["others"] == [{"run": "b-1", "state": "halted"}]
+    made = status.document(
+        life.lines, replay(life.lines), others=[{"run": "b-1", "state": "halted", "display_state": "halted"}]
+    )
+    assert made["others"] == [{"run": "b-1", "state": "halted", "display_state": "halted"}]
     assert "b-1 (halted): runbook status b-1" in shown(life.lines, made)
 
 
