@@ -15,6 +15,11 @@ def list_ignored_checks(plan: Plan, inputs: RunInputs) -> list[IgnoredCheck]:
     return [*plan.ignore_checks, *map(IgnoredCheck, inputs.ignored_checks)]
 
 
+def ignores_any(plan: Plan, inputs: RunInputs, *references: str) -> bool:
+    """Return True if the run ignores one of these checks."""
+    return any(entry.check in references for entry in list_ignored_checks(plan, inputs))
+
+
 def apply_ignored_checks(findings: Iterable[Finding], plan: Plan, inputs: RunInputs) -> list[Finding]:
     """Turn the blocking findings of ignored checks into warnings. A guard's finding blocks, whatever is named."""
     entries = list_ignored_checks(plan, inputs)

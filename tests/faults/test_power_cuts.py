@@ -332,7 +332,7 @@ def snapshot_of_old_data(h):
     work, snapshot = h.data / ".r.source", h.run / "source.db"
     h.install(etcdctl=ETCDCTL)
     before = h.files()
-    words = (h.data, h.wal, work, snapshot, "true", "etcdctl", "9", "0", "0.wal", "4", "record", "", "9")
+    words = (h.data, h.wal, work, snapshot, "true", "etcdctl", "9", "0", "0.wal", "4", "record", "", "9", "yes")
     h.step(script(f"{RESTORE}/take_source"), *words)
     h.has("old", snapshot)
     h.prepare("cp -a data/etcd/member data/etcd/.r.source")

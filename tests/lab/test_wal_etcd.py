@@ -118,7 +118,7 @@ class Member:
         return [
             *("sh", "-c", scripts.TAKE_SOURCE, "runbook", source.data, source.wal, source.work, source.out),
             *(source.server, str(self.programs["etcdctl"]), str(source.index), str(source.quota), source.file),
-            *(str(source.offset), source.record, "yes" if source.gently else "no", str(seconds), *source.beyond),
+            *(str(source.offset), source.record, "yes" if source.gently else "no", str(seconds), "yes", *source.beyond),
         ]
 
     def take(self, source: Source, code: int = 0) -> str:

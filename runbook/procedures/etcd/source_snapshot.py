@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from runbook.checks.ignoring import ignores_any
+from runbook.checks.preflight.disk_space import DiskSpace
 from runbook.cluster.commands import script, script_probe
 from runbook.cluster.kept_server import server
 from runbook.cluster.tools import staged
@@ -23,10 +25,11 @@ def keep_etcd_server(target: Target, series: str = "") -> Command:
 def take_snapshot(target: Target, source: Source) -> Command:
     """Make a snapshot of the old data: copy it, cut its log, start etcd on the copy, save, clean up."""
     wait_seconds = max(30, int(target.plan.timeouts.restore) - 30)
+    needs_room = "no" if ignores_any(target.plan, target.inputs, DiskSpace.reference()) else "yes"
     args = (
         *(source.data, source.wal, source.work, source.out, source.server, staged(target, "etcdctl")),
         *(str(source.index), str(source.quota), source.file, str(source.offset), source.record),
-        *("yes" if source.gently else "no", str(wait_seconds), *source.beyond),
+        *("yes" if source.gently else "no", str(wait_seconds), needs_room, *source.beyond),
     )
     return script(scripts.TAKE_SOURCE, *args, timeout=target.plan.timeouts.restore)
 

@@ -1,6 +1,6 @@
 # Arguments: data directory, WAL directory or "", work directory, snapshot, etcd server, etcdctl, index, quota, log
-# file, offset, record, ``yes`` for low priority, seconds, then the log files to leave out. Exit code 28: no room; 3: no
-# old data.
+# file, offset, record, ``yes`` for low priority, seconds, ``no`` to go on without room, then the log files to leave
+# out. Exit code 28: no room; 3: no old data.
 #
 # The original is never written to: symbolic links are followed when it is copied. An existing snapshot is complete,
 # because it gets its name last. Leftovers of an earlier attempt are removed first, also its etcd, which is found by its
@@ -14,8 +14,8 @@ set -eu
 umask 077
 data=$1 wal=$2 work=$3 out=$4 server=$5 etcdctl=$6 index=$7 quota=$8 file=$9
 shift 9
-offset=$1 record=$2 gently=$3 seconds=$4
-shift 4
+offset=$1 record=$2 gently=$3 seconds=$4 needs_room=$5
+shift 5
 calm=
 [ "$gently" != yes ] || calm='nice -n 10 ionice -c 2 -n 7'
 etcd=
@@ -86,13 +86,17 @@ room() {
     echo $(( block * free - keep ))
   }
 }
+require_room() {
+  [ "$needs_room" = no ] || [ "$(room "$2")" -ge "$3" ] || fail "no room for $1 in $2: $3 bytes are needed. Free space \
+there, or roll back with --ignore-check disk-space; a disk that fills up can stop the etcd that serves" 28
+}
 database=$(stat -L -c %s -- "$data/member/snap/db")
 copied=$(du -LcB1 --apparent-size -- "$data/member/snap" "$from"/*.wal | tail -n 1 | cut -f 1)
 copied=$(( copied + 134217728 ))
 need=$copied
 if [ "$(stat -L -c %d -- "${work%/*}")" = "$(stat -L -c %d -- "${out%/*}")" ]; then need=$(( copied + database )); fi
-[ "$(room "${work%/*}")" -ge "$need" ] || fail "no room for a copy in ${work%/*}: $need bytes are needed" 28
-[ "$(room "${out%/*}")" -ge "$database" ] || fail "no room for the snapshot in ${out%/*}: $database bytes are needed" 28
+require_room "a copy" "${work%/*}" "$need"
+require_room "the snapshot" "${out%/*}" "$database"
 
 if [ -z "$record" ]; then
   seal "$data/member/snap/db"
