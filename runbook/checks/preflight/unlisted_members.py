@@ -12,6 +12,7 @@ from typing import Any, ClassVar
 from runbook.base.text import listed
 from runbook.checks.facts.cluster import CLUSTER_VIEW, MEMBER_LIST, STATUS, answering
 from runbook.checks.facts.host import CONFIG
+from runbook.checks.ignoring import ignores_any
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.members import ADD_MEMBER, COMPARE_MEMBERS, NEVER_START, take_in
 from runbook.checks.preflight.snapshot_content import Obstacle, Unread
@@ -37,6 +38,22 @@ KEEP_APART = (
 )
 READ_IT = "try again, with room for the snapshot in TMPDIR, or name a copy on a local disk in spec.snapshot.from"
 TRIAGE = "type `runbook triage` with all hosts: that member may have newer data, so that no restore is needed"
+LOGIN_CHECKS = (
+    "client-certificate",
+    "step-commands",
+    "certificates",
+    "named-certificates",
+    "same-certificates",
+    "chain",
+)
+"""If one of these is right and ignored, a running member may refuse every question."""
+
+
+def _may_be_locked_out(plan: Plan, inputs: RunInputs, answers: Answers) -> bool:
+    """Return True if a check of the login is ignored, and no etcd has listed its members."""
+    return ignores_any(plan, inputs, *LOGIN_CHECKS) and not any(
+        listing.members for listing in MEMBER_LIST.of(answers).values()
+    )
 
 
 def _search(target: Target, answers: Answers) -> Search:
@@ -93,7 +110,7 @@ class Peers(Surveyed, id=check_ids.PEERS):
             searches.append((search, replies))
             yield from self._unfinished(search, data, replies)
         found = outsiders(plan, searches, own_ids)
-        said = [f for one in found if one.shares_cluster for f in self._of_this_cluster(plan, inputs, one)]
+        said = [f for one in found if one.shares_cluster for f in self._of_this_cluster(plan, inputs, answers, one)]
         originals = [one.known.shown for one in found if one.may_run and not one.shares_cluster]
         if originals and not inputs.generation.is_rollback:
             saw = f"the cluster of the snapshot still runs on other hosts, so this makes a copy: {listed(originals)}"
@@ -118,7 +135,7 @@ class Peers(Surveyed, id=check_ids.PEERS):
             urls = listed(url for known in rest for url in known.peer_urls or known.client_urls)
             yield self.warns(host, saw, f"make sure that these are not running either: {urls}")
 
-    def _of_this_cluster(self, plan: Plan, inputs: RunInputs, one: Outsider) -> Iterator[Finding]:
+    def _of_this_cluster(self, plan: Plan, inputs: RunInputs, answers: Answers, one: Outsider) -> Iterator[Finding]:
         who = f"{one.known.shown} (named in {listed(one.by)})"
         has_moved = one.known.name in {node.name for node in plan.members}
         # Restored data may name members of another cluster. That alone must not prevent a rollback.
@@ -137,7 +154,11 @@ class Peers(Surveyed, id=check_ids.PEERS):
                 "add the member to spec.nodes; if it does not belong to this cluster, stop the process on that "
                 "port, or block the port for the hosts in the plan"
             )
-            yield in_doubt("", saw, take_in(plan, inputs, do))
+            if inputs.generation.is_rollback:
+                stop = take_in(plan, inputs, do)
+                do = f"if it is of another cluster, block the port for the hosts in the plan; otherwise, {stop}"
+            say = self.blocks if _may_be_locked_out(plan, inputs, answers) else in_doubt
+            yield say("", saw, do)
         elif one.known.unread and not has_moved:
             saw = f"{who} is not in the plan and may be running: its address is invalid, so runbook cannot ask it"
             do = "if this member is running, add it to spec.nodes; otherwise correct its address in that file"
@@ -162,7 +183,7 @@ class MovesAlone(Peers, id="MovesAlone"):
     def look(self, plan: Plan, inputs: RunInputs) -> None:
         """A repair has no snapshot."""
 
-    def _of_this_cluster(self, plan: Plan, inputs: RunInputs, one: Outsider) -> Iterator[Finding]:
+    def _of_this_cluster(self, plan: Plan, inputs: RunInputs, answers: Answers, one: Outsider) -> Iterator[Finding]:
         """Another check looks at the member's own old address. Data may name members that were removed long ago."""
         who = f"the member {one.known.shown} is not in the plan"
         do = TriageAdvice("add it to spec.nodes, or type `runbook triage`", "name its host with --host")

@@ -373,3 +373,21 @@ def test_a_port_that_only_listens_does_not_bar_the_way_back() -> None:
     """A snapshot of another cluster names that cluster's members, and they live: it is no reason to stay."""
     found = findings(SOURCES["data"][0], knocks(LISTENS), group="return", inputs=BACK)
     assert [f.severity for f in found if f.check == "Peers"] == [WARNS]
+
+
+@pytest.mark.parametrize(
+    ("ignored", "is_refused", "severity"),
+    [
+        ("certificates", True, BLOCKS),
+        ("client-certificate", True, BLOCKS),
+        ("certificates", False, WARNS),
+        ("disk-space", True, WARNS),
+    ],
+)
+def test_an_ignored_login_hides_no_member_from_a_rollback(ignored: str, is_refused: bool, severity: Severity) -> None:
+    refusal = where(lambda w: "member" in w, lambda *_: Result(1, err="tls: expired certificate"), on="")
+    changes = [data(M4), knocks(LISTENS), *[refusal] * is_refused]
+    results = findings(*changes, group="return", inputs=BACK.ignoring([ignored]))
+    (finding,) = (f for f in results if f.check == "Peers")
+    assert finding.severity is severity
+    assert "block the port" in finding.do
