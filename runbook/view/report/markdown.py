@@ -149,8 +149,11 @@ def _hosts(report: Mapping[str, Any]) -> list[Sequence[object]]:
 
 
 def _findings(report: Mapping[str, Any]) -> list[Sequence[object]]:
-    keys = ("host", "severity", "check", "saw", "do")
-    return [(_time(f["at"]), *(f[key] for key in keys)) for f in report["findings"]]
+    """A check that was ignored, or can be, has the ID that ``--ignore-check`` takes."""
+    return [
+        (_time(f["at"]), f["host"], f["severity"], f.get("reference", f["check"]), f["saw"], f["do"])
+        for f in report["findings"]
+    ]
 
 
 def _failures(report: Mapping[str, Any]) -> list[Sequence[object]]:

@@ -257,6 +257,7 @@ def test_the_prompt_the_result_and_the_reports_have_the_entry_and_its_reason(des
         desk.type("report", "--output", "html").out,
     ]
     assert len(texts) == 4
+    assert "DiskSpace" not in texts[2]
     assert all("ignored" in text and "thin volumes" in text for text in texts)
     assert any(row.get("ignored") for row in document(desk, "report")["findings"])
 
