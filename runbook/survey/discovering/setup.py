@@ -27,7 +27,8 @@ from runbook.survey.collecting import Collecting, Collector, Cost, Visit
 from runbook.survey.discovering import units
 from runbook.survey.facts.setup import HostSetup
 
-LOOK = k3s_server.before(kubelet_settings.before(Script("survey.SETUP", KUBECONFIG + load(__file__, "setup"))))
+_SETUP = KUBECONFIG + load(__file__, "only_etcd_manifest") + load(__file__, "setup")
+LOOK = k3s_server.before(kubelet_settings.before(Script("survey.SETUP", _SETUP)))
 READ_LOCK = load(__file__, "read_lock", "locks.READ")
 MOST_LOOKS = 10
 """How often a host gets the first question at most: once more for each stray manifest."""

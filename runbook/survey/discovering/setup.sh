@@ -68,7 +68,7 @@ if [ ! -e "$dir/$manifest_name" ] && [ ! -e "$dir/.$manifest_name.fenced" ]; the
     say service "$service $(timeout 3 systemctl is-active "$service" 2>&1 | head -n 1)"
   done
   for f in /etc/kubernetes/etcd.yaml /etc/kubernetes/*/etcd.yaml /tmp/etcd.yaml /tmp/*/etcd.yaml /root/etcd.yaml \
-    /root/*/etcd.yaml; do
+    /root/*/etcd.yaml "$(only_etcd_manifest /etc/kubernetes)"; do
     [ -f "$f" ] && [ ! -L "$f" ] || continue
     # only a file that nobody but root can write
     case $(stat -c '%u %A' -- "$f") in "0 -"????[!w]??[!w]*) ;; *) continue ;; esac

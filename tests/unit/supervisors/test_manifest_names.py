@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from runbook.base import shell
 from runbook.model.bundle import File
 from runbook.model.plan import Paths
 from runbook.model.step import Result, RunInputs, Target
@@ -18,6 +19,7 @@ from runbook.supervisors import fence
 from runbook.supervisors.kubeadm import capture
 from runbook.supervisors.kubeadm.reverting import exchange
 from runbook.supervisors.static_pods import by_hand, host_config, manifest_files, repair_scripts, scripts
+from runbook.survey.discovering import setup
 from tests.support.healthy_cluster import PLAN
 
 ETCD = """\
@@ -186,3 +188,20 @@ def test_a_stray_copy_does_not_hide_a_fence(tmp_path: Path, name: str) -> None:
     files = Host(tmp_path, {f".{name}.fenced": ETCD, f"{name}.bak": ETCD}).read()
     assert host_config.of_files(files, "/live").fenced
     assert manifest_files.copies(files, manifest_files.programs_by_name(files)) == {f"{name}.bak": "etcd"}
+
+
+@pytest.mark.parametrize(
+    ("names", "is_taken"),
+    [
+        (["my store.json"], True),
+        (["etcd.yml", "etcd.yml.bak"], True),
+        (["etcd.yaml.bak"], False),
+        (["a.yaml", "b.yaml"], False),
+    ],
+)
+def test_a_moved_manifest_is_taken_unless_it_may_be_an_old_copy(
+    tmp_path: Path, names: list[str], is_taken: bool
+) -> None:
+    host = Host(tmp_path, {"events.yaml": OTHER_PODS["events"], **dict.fromkeys(names, ETCD)})
+    functions = shell.load(shell.__file__, "find_manifest") + shell.load(setup.__file__, "only_etcd_manifest")
+    assert host.run(f'{functions}\nonly_etcd_manifest "$1"').splitlines() == [f"{host.live}/{names[0]}"] * is_taken
