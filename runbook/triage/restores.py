@@ -62,6 +62,23 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts
         return replace(way, steps=(by_hand(f"no plan could be written: {error.message}"),))
 
 
+def with_blocked_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts], stem: str) -> Way | None:
+    """Like :func:`with_plan`, but only if checks refuse the plan, and all of them can be ignored."""
+    s = writer.situation
+    setting = _setting(way, writer, seen)
+    if not writer.checks or setting.preparation != Work():
+        return None
+    try:
+        plan = _drafted(way, s.cluster, asked, _hosts(s, asked, seen), setting, stem)
+        blockers = replace(writer.checks, found=[]).blockers(plan.made.text, plan.file, plan.size)
+    except RunbookError:
+        return None
+    if not blockers or has_guard(blockers):
+        return None
+    writer.checks.found.extend(blockers)
+    return with_plan(way, replace(writer, checks=None), asked, seen, stem)
+
+
 def _searched(cluster: Cluster) -> str:
     """Say where the search has been, and what it saw."""
     if not cluster.searched:

@@ -24,10 +24,11 @@ from runbook.triage.examine import Options, Tell, examine, examine_without_plan,
 from runbook.triage.former_manifests import FormerManifests
 from runbook.triage.newer_copies import Newer, newer
 from runbook.triage.other_hosts import Finder
-from runbook.triage.plan_checks import PlanChecks, after_checks, with_blockers
+from runbook.triage.plan_checks import PlanChecks, after_checks, has_guard, with_blockers
 from runbook.triage.repair_plans import Digest, Writer, reason
 from runbook.triage.report import Report
 from runbook.triage.situation import Situation
+from runbook.triage.unfit_hosts import with_blocked_restores
 from runbook.triage.verdict import offered
 from runbook.triage.warnings import warnings
 from runbook.triage.way import Way, by_hand
@@ -97,12 +98,17 @@ def run(
         checked = replace(s, facts=replace(s.facts, blockers=tuple(checks.found)))
         return replace(one, way=with_blockers(one.way, checked, name)) if one.way else one
 
+    def if_blocked(way: Way, if_fit: Situation, name: str) -> Way | None:
+        fit_writer = replace(checking(name, is_shown=True), situation=if_fit)
+        return restores.with_blocked_plan(way, fit_writer, asked, seen, name)
+
     best = with_steps(decided[0], is_shown=True)
     prepares_first = best.id in RESTORES and best.digest
     must_wait = prepares_first or checks.found or not any(step.verb == "run" for step in best.steps)
     shown = [*offered(s, decided), *(way for way in decided if must_wait and way.id is Cure.FENCE)]
     ways = [best, *(with_steps(way, is_shown=way in shown) for way in decided[1:])]
     histories = tuple(replace(one, way=planned(one)) for one in choices(s))
+    ways, histories = with_blocked_restores(s, ways, histories, if_blocked)
     s = replace(s, facts=replace(s.facts, blockers=tuple(checks.found)))
     writer, ways = replace(writer, situation=s), after_checks(ways, s)
     if must_wait:
@@ -136,9 +142,14 @@ def replay(facts: Facts, file: Path) -> Report:
             return replace(way, steps=tuple(dict.fromkeys(investigation(s))))
         return replace(way, steps=(*map(by_hand, WAYS[way.id].work(s).by_hand), live))
 
+    def if_blocked(way: Way, _: Situation, name: str) -> Way | None:
+        blockers = [blocker for blocker in facts.blockers or () if blocker.way == name]
+        return replace(way, steps=(live,)) if blockers and not has_guard(blockers) else None
+
     histories = tuple(replace(one, way=replace(one.way, steps=(live,))) if one.way.open else one for one in choices(s))
+    decided, histories = with_blocked_restores(s, [with_steps(way) for way in decide(s)], histories, if_blocked)
     histories = tuple(replace(one, way=with_blockers(one.way, s, one.name)) for one in histories)
-    ways = tuple(after_checks([with_steps(way) for way in decide(s)], s))
+    ways = tuple(after_checks(decided, s))
     return Report(s, ways, tuple(warnings(s)), histories, str(file), tuple(newer(s.cluster, ways)))
 
 

@@ -36,6 +36,12 @@ class Situation:
         facts = replace(facts, etcd=cluster, hosts=tuple(_unless_retired(host, cluster) for host in facts.hosts))
         return cls(facts, cluster, analyze(facts, analyzers()))
 
+    def without(self, roots: Collection[Problem]) -> Situation:
+        """Return the situation without these problems and their consequences."""
+        gone = [*roots, *(effect for root in roots for effect in self.analysis.below(root))]
+        left = tuple(problem for problem in self.analysis.problems if problem not in gone)
+        return replace(self, analysis=Analysis(left, self.analysis.not_checked))
+
     @property
     def hosts(self) -> tuple[Member, ...]:
         """The members, and the hosts that have only an API server."""

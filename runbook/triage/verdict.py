@@ -19,13 +19,14 @@ from runbook.survey.cause import COMMAND, Cure, Layer, Look, Problem
 from runbook.survey.facts.etcd import NOT_NAMED, Cluster, Data
 from runbook.triage import evidence
 from runbook.triage.choices import Choice
-from runbook.triage.decision import WAYS, restore_is_no_cure
+from runbook.triage.decision import RESTORES, WAYS, restore_is_no_cure
 from runbook.triage.deletions import described, to_undo
 from runbook.triage.evidence import LABEL, commands
 from runbook.triage.grouping import Finding, evidence_of, findings, grouped, merged
 from runbook.triage.newer_copies import Newer
 from runbook.triage.situation import Situation
 from runbook.triage.way import Way
+from runbook.triage.ways.restoring import blockers
 from runbook.triage.ways.salvage import is_all_that_is_left
 
 _NARROW = 80
@@ -341,6 +342,8 @@ def offered(s: Situation, ways: Sequence[Way]) -> list[Way]:
         found += [_first_open(others, Cure.READDRESS), _first_open(others, Cure.REISSUE)]
         if is_all_that_is_left(s):
             found.append(_first_open(others, Cure.SALVAGE))
+        elif blockers(s) and not restore_is_no_cure(s):
+            found.append(_first_open([way for way in others if way.blocked_by], *RESTORES))
     elif first.id is Cure.RESTART and any(
         m.node.host in s.cluster.silent_hosts and not m.serves for m in s.cluster.members
     ):

@@ -8,7 +8,6 @@ from runbook.base.text import listed
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.cluster.repair_files import RESET
 from runbook.model.repairs import Readdress, Renew
-from runbook.survey.analyzing import Analysis
 from runbook.survey.cause import TO_RUN_API, TO_RUN_ETCD, Cure, Need
 from runbook.survey.causes.certificates import BY_HAND, WRONG_NAMES
 from runbook.survey.causes.member import PEER_URL_OUTDATED
@@ -106,6 +105,4 @@ def once_moved(s: Situation) -> Situation:
     """Return the situation without the problems that the move cures, and without their consequences."""
     moved, causes = {one.name for one in moved_hosts(s.facts)}, (*OF_OLD_ADDRESS, WRONG_NAMES, PEER_URL_OUTDATED)
     cured = [one for one in s.analysis.problems if one.host in moved and one.cause in causes]
-    cured += [effect for one in cured for effect in s.analysis.below(one)]
-    left = tuple(one for one in s.analysis.problems if one not in cured)
-    return replace(s, analysis=Analysis(left, s.analysis.not_checked))
+    return s.without(cured)

@@ -32,10 +32,12 @@ def test_outage(desk: RealDesk, outage: Outage, monkeypatch: pytest.MonkeyPatch)
                 "m1", [*admin, "annotate", "--overwrite", "namespace/default", f"outage={outage.name}"], check=True
             )
     (facts,) = plans.glob("facts*.json")
-    way = json.loads(desk.runbook("triage", "--facts", facts, "--output=json").stdout)["recommended"]
+    report = json.loads(desk.runbook("triage", "--facts", facts, "--output=json").stdout)
+    way = report["recommended"]
+    blocked = {f"{option['id']}.yaml" for option in report["ways"] if option["blocked_by"]}
     NOTES.append(f"way: {way}")
     wrong = [f"the last screen lacks {pattern}" for pattern in outage.missed_in(screen)]
-    wrong += [f"the checks refuse {name}" for name, done in checked.items() if done.returncode]
+    wrong += [f"the checks refuse {name}" for name, done in checked.items() if done.returncode and name not in blocked]
     if (way == "nothing" and not (workers or outage.kubectl_works)) or (way in RESTORES and outage.data_is_sound):
         wrong.append(f"it recommends {way}")
     assert not wrong

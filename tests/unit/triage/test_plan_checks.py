@@ -5,12 +5,14 @@ from pathlib import Path
 
 import pytest
 
+from runbook.checks.preflight.services_start import ServicesStart
 from runbook.checks.repair.quorum import TRIAGE, Quorum
 from runbook.cluster.ports import REACH
 from runbook.model.finding import Finding, Severity
 from runbook.supervisors.static_pods import manifest_files
 from runbook.survey import saved
 from runbook.survey.facts import Facts, HostFacts
+from runbook.survey.facts.etcd import Data
 from runbook.triage import plan_checks, run
 from tests.support.discovered_hosts import edited
 from tests.support.healthy_cluster import DB, PLAN, FakeClock, FakeHosts, framed, says, where
@@ -67,12 +69,12 @@ def test_a_lost_encryption_configuration_is_found_without_the_snapshot(monkeypat
 def triage(live, monkeypatch):  # noqa: F811
     """Return a triage in which the first plan gets the given finding."""
 
-    def with_finding(states, finding, **more):
+    def with_finding(states, finding, damage=None, **more):
         left = [[finding]]
         monkeypatch.setattr(plan_checks.PlanChecks, "blockers", REAL)
         monkeypatch.setattr(plan_checks, "connect", lambda *_: FakeHosts(PLAN))
         monkeypatch.setattr(plan_checks, "inspect", lambda *_, known: left.pop() if left else [])
-        facts = sketches.facts_of(sketches.cluster(states, **more))
+        facts = sketches.facts_of(sketches.changed(sketches.cluster(states, **more), **damage or {}))
         hosts = (replace(h, place=replace(h.place, host=f"10.0.1.{n}")) for n, h in enumerate(facts.hosts, 10))
         made = live(replace(facts, hosts=tuple(hosts)))
         again = run.replay(saved.read(Path(made.facts_file)), Path(made.facts_file))
@@ -122,3 +124,50 @@ def test_older_facts_leave_the_checks_unknown():
     facts = replace(sketches.facts_of(sketches.cluster("stopped up up")), blockers=None)
     made = run.replay(facts, Path(saved.NAME)).document()
     assert (made["recommended"], [gap["id"] for gap in made["not_checked"]]) == ("restart", ["plan-checks"])
+
+
+BAD_FLAG = ServicesStart().blocks("m1", "etcd refuses -x", "remove -x")
+SPLIT = {"dispute": "two clusters", "histories": (("m1",), ("m2", "m3"))}
+
+
+@pytest.mark.parametrize(
+    ("way_id", "damage", "more"),
+    [
+        ("survivor", {}, {}),
+        ("snapshot", {"data": Data.MISSING}, {"snapshot": BACKUP, "survivor": ""}),
+        ("salvage", {"data": Data.DAMAGED}, {"survivor": ""}),
+    ],
+)
+def test_a_needed_restore_has_its_plan_although_a_host_looks_unfit(triage, way_id, damage, more):
+    made = triage("bad-flag wiped wiped", BAD_FLAG, damage, **more)
+    (way,) = (way for way in made.ways if way.plan)
+    assert (made.ways[0].id, way.id, way.open) == ("investigate", way_id, True)
+    assert [blocker.id for blocker in way.blocked_by] == ["services-start"]
+    assert "ignoreChecks" not in Path(way.plan).read_text()
+    assert way.plan in made.text(explain=True)
+    assert "Or:" in made.text()
+
+
+def test_a_history_has_its_plan_although_a_host_looks_unfit(triage):
+    made = triage("bad-flag waits waits", BAD_FLAG, **SPLIT)
+    way = made.histories[0].way
+    assert (made.ways[0].id, Path(way.plan).name, len(way.blocked_by)) == ("investigate", "history-m1.yaml", 1)
+
+
+@pytest.mark.parametrize(
+    ("states", "finding"),
+    [
+        pytest.param("bad-flag bad-flag bad-flag", BAD_FLAG, id="no-restore-is-needed"),
+        pytest.param("bad-flag wiped wiped", replace(BAD_FLAG, if_ignored=None), id="a-guard-refuses"),
+        pytest.param("bad-flag wiped wiped", replace(BAD_FLAG, severity=Severity.WARNS), id="no-check-would-stop-it"),
+    ],
+)
+def test_otherwise_an_unfit_host_gets_no_restore(triage, states, finding):
+    made = triage(states, finding)
+    assert [way.id for way in made.ways if way.open] == ["investigate"]
+    assert not (PLANS / "survivor.yaml").exists()
+
+
+def test_a_restore_onto_a_full_disk_stays_recommended_and_has_its_plan(triage):
+    best = triage("killed wiped wiped", replace(NO_ROOM, if_ignored="the disk fills up"), {"full": True}).ways[0]
+    assert (Path(best.plan).name, [blocker.id for blocker in best.blocked_by]) == ("survivor.yaml", ["disk-space"])

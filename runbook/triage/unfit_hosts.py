@@ -1,0 +1,58 @@
+"""Offer a needed restore although a host looks unfit for it, because that judgement can be wrong.
+
+The recommendation stays. The plan's checks must refuse the restore, so that it runs only if a person ignores them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from runbook.survey.cause import Cure, Need
+from runbook.survey.moved_hosts import moved_hosts
+from runbook.triage.choices import Choice, choices
+from runbook.triage.decision import RESTORES, WAYS, decide
+from runbook.triage.situation import Situation
+from runbook.triage.way import Rank, Way, by_hand
+from runbook.triage.ways.restoring import blockers, hosts_of
+
+Planner = Callable[[Way, Situation, str], Way | None]
+"""Adds the steps of the plan with this name. Returns None unless checks refuse it, and all of them can be ignored."""
+
+
+def with_blocked_restores(
+    s: Situation, ways: Sequence[Way], histories: tuple[Choice, ...], planner: Planner
+) -> tuple[list[Way], tuple[Choice, ...]]:
+    """Return the ways and the histories, with the restores that only predictions hold up."""
+    disk_faults = [problem for host in hosts_of(s) for problem in s.on(host) if Need.WRITE_DATA in problem.prevents]
+    obstacles = [*blockers(s), *disk_faults]
+    doubts_data = any(Need.TRUST_DATA in s.analysis.prevented_by(problem) for problem in obstacles)
+    if not obstacles or doubts_data or moved_hosts(s.facts):  # a move has its own restore
+        return list(ways), histories
+    if_fit = s.without(obstacles)
+    remedies = dict.fromkeys(by_hand(problem.remedy) for problem in obstacles)
+
+    def offer(way: Way, name: str) -> Way | None:
+        if way.id in RESTORES and way.source and (planned := planner(way, if_fit, name)):
+            return replace(planned, steps=(*remedies, *planned.steps))
+        return None
+
+    first, *others = ways
+    by_id = {way.id: way for way in others}
+    for way in decide(if_fit):
+        is_needed = way.rank <= Rank.RESTORE or way.id is Cure.SALVAGE
+        if not (is_needed and (blocked := offer(way, way.id.value))):
+            continue
+        if way.id is first.id:
+            first = replace(blocked, why_not="")
+        else:
+            by_id[way.id] = replace(blocked, why_not="its checks refuse it for now")
+    by_name = {choice.name: choice for choice in histories}
+    for choice in choices(if_fit):
+        if blocked := offer(choice.way, choice.name):
+            by_name[choice.name] = replace(choice, way=blocked)
+    return [first, *sorted(by_id.values(), key=_order)], tuple(by_name.values())
+
+
+def _order(way: Way) -> tuple[Rank, int]:
+    return way.rank, list(WAYS).index(way.id)
