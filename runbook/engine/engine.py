@@ -51,8 +51,7 @@ class Engine(ActiveRun):
         Raises Refused or HostLocked (preparing failed and was undone), Halted, Unverified.
         """
         if self.status in (RunStatus.COMPLETE, RunStatus.ROLLED_BACK):
-            undoing.retry_own_undos(self)
-            self._require_all_answered(self._visit_absent_nodes(CatchUp.run_pending_steps))
+            self._do_leftover_work(CatchUp.run_pending_steps)
             return
         self.lock.require_no_foreign_lock()
         self.claim_hosts(is_rollback=self.generation.is_rollback)
@@ -297,9 +296,8 @@ class Engine(ActiveRun):
         if self.status is RunStatus.ROLLED_BACK:
             adopted_outcome.reopen_unconfirmed_rollback(self)
         if self.status is RunStatus.ROLLED_BACK:
-            undoing.retry_own_undos(self)
             visit = CatchUp.run_pending_steps if self.generation.is_rollback else CatchUp.undo_steps
-            self._require_all_answered(self._visit_absent_nodes(visit))
+            self._do_leftover_work(visit)
             self._remove_run_if_nothing_was_stopped()
             return
         self.lock.require_no_foreign_lock()
@@ -386,6 +384,14 @@ class Engine(ActiveRun):
             else:
                 visit(catch_up)
         return silent_nodes
+
+    def _do_leftover_work(self, visit: Callable[[CatchUp], None]) -> None:
+        """After the run's end, retry failed undos, and visit the absent nodes. A retry ends as its undos do."""
+        is_retry = any(record.can_retry_undo and not record.is_undo_over for record in self.history.own_steps.values())
+        undoing.retry_own_undos(self)
+        silent_nodes = self._visit_absent_nodes(visit)
+        if not (is_retry and self.status is RunStatus.ROLLED_BACK):
+            self._require_all_answered(silent_nodes)
 
     def _require_all_answered(self, silent_nodes: HostAnswers) -> None:
         if silent_nodes:

@@ -131,7 +131,10 @@ def _open_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
             f"runbook finish {run_id} --accept",
             f"closes the run without {names}{(f': {finish_note}' if is_complete else '')}",
         )
-        return (catch_up_step, report, close_step, *([rollback_command(history, run_id)] if is_complete else []))
+        if is_complete:
+            return catch_up_step, report, close_step, rollback_command(history, run_id)
+        retry_steps = [step for step in _retry_advice(history, run_id) if step.command != catch_up_step.command]
+        return *retry_steps, catch_up_step, report, close_step
     if history.generation.is_rollback and history.status in UNFINISHED_ROLLBACK:
         return _unfinished_rollback_advice(history, run_id)
     if (record := own_steps.find_stopping_step(history)) and not awaited_hosts(history):
@@ -167,13 +170,17 @@ def _rolled_back_advice(history: RunHistory, run_id: str, report: NextStep) -> t
     if history.discarded_data_host or history.generation.is_rollback or history.is_on_fresh_hosts:
         leftovers = f"the discarded data and {leftovers}"
     finish_step = NextStep(f"runbook finish {run_id}", f"removes {leftovers} from the hosts")
-    steps = [report, finish_step]
-    if history.can_retry_undos:
-        retry = f"runbook rollback {run_id}" if history.generation.is_rollback else rollback_command(history, run_id)
-        steps.insert(0, NextStep(retry, "tries the failed undos again"))
+    steps = [*_retry_advice(history, run_id), report, finish_step]
     if history.generation.is_rollback:
         steps.append(rollback_command(history, run_id))
     return tuple(steps)
+
+
+def _retry_advice(history: RunHistory, run_id: str) -> list[NextStep]:
+    if not history.can_retry_undos:
+        return []
+    retry = f"runbook rollback {run_id}" if history.generation.is_rollback else rollback_command(history, run_id)
+    return [NextStep(retry, "tries the failed undos again")]
 
 
 def _stuck_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:

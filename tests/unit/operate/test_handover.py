@@ -260,3 +260,17 @@ def test_a_paused_run_is_halted_only_in_json(team: Colleagues) -> None:
     assert "halted" not in team.type("finish", paused_run.id, "--yes", code=2).err.replace(str(team.home), "")
     (other,) = list_other_open_runs(Run(team.home / "another"))
     assert (other["state"], other["display_state"]) == ("halted", "paused")
+
+
+@pytest.mark.parametrize("point", POINTS[:2])
+def test_an_undo_is_tried_again_while_a_node_stays_absent(team: Colleagues, point: str) -> None:
+    team.write(step("a", undo="rm held"), pause(point))
+    team.silent = {"m1"}
+    team.world.hosts["m1"].reachable = False
+    run = team.restore("--without", "m1", code=4)
+    team.type("rollback", "--discard-writes", code=7)
+    assert team.ends("rollback", code=7) == "undo-by-hand"
+    assert f"runbook rollback {run.id}" in team.status["next"]
+    (team.home / "held").touch()
+    team.type("rollback")
+    assert not (team.home / "held").exists()
