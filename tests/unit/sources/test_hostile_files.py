@@ -21,6 +21,7 @@ from runbook.base.untrusted import ParseError, Untrusted, brief, from_json, from
 from runbook.checks.asking import Survey
 from runbook.checks.facts.host import API_URLS, CONFIG
 from runbook.checks.preflight import running_keys
+from runbook.checks.preflight.disk_space import Sizes
 from runbook.checks.surveyed import Surveyed
 from runbook.cluster import etcd, key_listing, kubernetes
 from runbook.hosts import remote_command
@@ -249,7 +250,7 @@ def judges_itself(checks, nodes, reply):
         assert not [why for why in survey.gaps(check).values() if "a bug in runbook" in why]
         answers = survey.answers(check)
         answers[""] = ()
-        answers.looked = 1000 if check.id() in ("DiskSpace", "Quota", "WayBack") else None
+        answers.looked = Sizes(1000) if check.id() in ("DiskSpace", "Quota", "WayBack") else None
         assert all(len(finding.saw) < 5000 for finding in check.judge(made, inputs, answers))
 
 
