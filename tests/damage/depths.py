@@ -61,6 +61,13 @@ class _Host(ShellHost):
         self.answers = {key: answer for key, answer in self.answers.items() if f"{place}/" not in key}
 
 
+def _with_the_hosts_urls(c: Cluster, *_: object) -> Cluster:
+    """The disks are from members on one machine's loopback, with which hosts apart could form no quorum."""
+    urls = {m.name: m.node.peer_urls for m in c.members}
+    roster = tuple(replace(entry, peer_urls=urls.get(entry.name, entry.peer_urls)) for entry in c.roster)
+    return replace(c, voters=c.voters or len(c.members), roster=roster)
+
+
 @contextlib.contextmanager
 def only_disks(work: Path) -> Iterator[_Host]:
     """Leave out the backups and the search for other hosts. A skim begins with so little that it has only an end."""
@@ -69,7 +76,7 @@ def only_disks(work: Path) -> Iterator[_Host]:
         patch.setattr(depth, "SMALL", 0)
         patch.setattr(log_end, "FIRST", 48 * 1024)
         patch.setattr(disk_reading, "_with_other_data", lambda c, *_: c)
-        patch.setattr(membership, "completed", lambda c, *_: replace(c, voters=c.voters or len(c.members)))
+        patch.setattr(membership, "completed", _with_the_hosts_urls)
         host = _Host(patch, work)
         yield host
         shutil.rmtree(host.bin)

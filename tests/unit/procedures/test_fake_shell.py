@@ -56,6 +56,7 @@ class FakeDisk(Files):
     def program(self, argv: list[str], out: list[str], err: list[str]) -> Step:
         own = {"echo": self._echo, "printf": self._printf, "date": self._date, "cut": self._cut, "chmod": self._nothing}
         own |= {"command": self._no, "crictl": self._none, "sleep": self._sleep}
+        own["sed"] = self._nothing  # it looks for a manifest under another name, and no file here is one
         if argv[0].endswith("/etcdutl"):
             return self._etcdutl(argv, out)
         known = self.programs.get(argv[0])
