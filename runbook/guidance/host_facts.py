@@ -13,6 +13,7 @@ from runbook.model.events import Event
 from runbook.model.generation import FIRST_GENERATION, Generation
 from runbook.model.own_step import LOCAL
 from runbook.model.procedure import Procedure
+from runbook.model.run_status import RunStatus
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.states import FINISHED, StepState, parse_journalled_answer
 from runbook.model.step import Effect, Phase, Scope
@@ -30,6 +31,8 @@ NOT_SERVING = "did not serve the cluster when `runbook finish` checked ({why})"
 SERVED = "served the cluster when `runbook finish` checked"
 CLUSTER_UNVERIFIED = "{achieved}; no problem was found on this host, but the cluster is not verified"
 """For hosts that passed the last check, while that check or an earlier step failed on another host."""
+VERIFIED_EARLIER = "{achieved}; the cluster was verified earlier, and must be verified again"
+"""For a complete run that was adopted: a copy of the journal is not proof enough."""
 
 
 class HostState(NamedTuple):
@@ -94,9 +97,10 @@ def gather_facts(lines: Sequence[Line], history: RunHistory) -> dict[str, HostFa
         collector.apply(entry_of(line))
     facts = collector.facts
     if not _is_cluster_verified(history, procedure):
+        template = VERIFIED_EARLIER if collector.is_verifying_again else CLUSTER_UNVERIFIED
         for fact in facts.values():
             if fact.confirmed_by_step == history.step_with_effect(Effect.VERIFIES):
-                fact.state_text = CLUSTER_UNVERIFIED.format(achieved=procedure.past_participle)
+                fact.state_text = template.format(achieved=procedure.past_participle)
     _mention_own_steps(facts, history, procedure)
     if history.closed and lines:
         left_out_template = "the run was closed without this host ({why}); the run's files are still on it"
@@ -135,6 +139,7 @@ class _FactCollector:
         self.workers = set(workers)
         self.generation = FIRST_GENERATION
         self.is_undoing = False
+        self.is_verifying_again = False
         self.has_old_data = True
         self.own_step_ids = {step.id() for step in procedure.steps if step.is_own}
         self.earlier_generations: list[tuple[Generation, dict[str, HostFact]]] = []
@@ -142,6 +147,8 @@ class _FactCollector:
     def apply(self, entry: Entry) -> None:
         """Process one entry."""
         facts = self.facts
+        if isinstance(entry, StateChange):
+            self.is_verifying_again = entry.from_ == RunStatus.COMPLETE and entry.to == RunStatus.VERIFYING
         if isinstance(entry, StateChange) and entry.back_to:
             self.earlier_generations.append((self.generation, {host: replace(fact) for host, fact in facts.items()}))
             self.generation = Generation(entry.generation, entry.back_to)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from shlex import quote
 
 from runbook.base.text import listed, plural, printable, some
@@ -12,6 +13,11 @@ from runbook.model.stakes import Loss, Stakes
 from runbook.runs.run_history import RunHistory
 
 MAX_NAMES = 5
+
+
+def listing_command(count: LossCount) -> str | None:
+    """Return the command that names every object; None if this machine has no list, as after `adopt`."""
+    return f"cat {quote(count.listing_path)}" if os.path.isfile(count.listing_path) else None
 
 
 def list_warnings(history: RunHistory) -> list[str]:
@@ -51,8 +57,8 @@ def _describe_loss_beyond_consent(history: RunHistory) -> list[str]:
         sentences.append(f"{only_copy} {objects} from after revision {accepted.revision}, which you accepted: {names}.")
     # No prompt has counted the writes to these.
     sentences += [f"{data_label} may be the only copy of {cluster}." for cluster in count.other_clusters]
-    if sentences and count.listing_path:
-        sentences.append(f"For their names, type: cat {quote(count.listing_path)}")
+    if sentences and (command := listing_command(count)):
+        sentences.append(f"For their names, type: {command}")
     return sentences
 
 

@@ -19,6 +19,7 @@ from runbook.guidance import explanation, own_steps, stakes
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.findings import ROLLBACK_CHECK_IDS
 from runbook.guidance.outage import describe_last_seen
+from runbook.guidance.unaccepted_loss import listing_command
 from runbook.model import check_ids
 from runbook.model.counted_loss import SALVAGED
 from runbook.model.finding import (
@@ -151,9 +152,7 @@ def _after_a_salvage(history: RunHistory) -> Iterator[dict[str, str]]:
     lost = data_loss.lost(history)
     if lost.salvaged:
         why = "review the objects that the salvage could not read, is unsure of, or has changed"
-        command = (
-            f"cat {quote(lost.count.listing_path)}" if lost.count.listing_path else f"runbook report {history.run_id}"
-        )
+        command = listing_command(lost.count) or f"runbook report {history.run_id}"
         yield {"why": why, "on": "", "command": command, "when": ""}
 
 
@@ -338,7 +337,11 @@ def essentials(history: RunHistory, plan: Plan | None) -> list[str]:
     counted = lost.discarded if history.generation.is_rollback else lost.count
     if counted and counted.listing_path and (history.generation.is_rollback or not lost.salvaged):
         note = "names the objects that runbook could count" if counted.why_incomplete else "names every object"
-        lines += Screen.current().commands([NextStep(f"cat {quote(counted.listing_path)}", note)])
+        if command := listing_command(counted):
+            lines += Screen.current().commands([NextStep(command, note)])
+        else:
+            path = printable(counted.listing_path)
+            lines += _wrapped("", f"the objects were listed on the machine that counted them, in {path}")
     return lines
 
 

@@ -402,6 +402,15 @@ def test_an_adopted_complete_run_is_verified_again_without_its_steps(team: Team)
     assert team.ran == ["a", "b@m1"]
 
 
+def test_an_adopted_complete_run_is_not_called_unverified(team: Team) -> None:
+    team.write(step("a", "before-controllers"))
+    team.restore()
+    team.adopt()
+    refusal = " ".join(team.type("rollback", code=2).err.split())
+    assert "verified earlier" in refusal
+    assert "not verified" not in refusal
+
+
 def test_a_secret_in_a_command_of_the_plan_is_masked_in_the_advice(team: Team) -> None:
     team.write(step("a", undo="false --password=hunter2hunter2"), pause("before-outage"))
     run = team.restore(code=4)

@@ -93,3 +93,15 @@ def test_finish_goes_by_the_accepted_revision_and_not_by_counts(desk, created, l
     warnings = [line for line in desk.type("finish", "--yes").err.splitlines() if "only copy" in line]
     assert [name for name in later if name in "".join(warnings)] == later
     assert len(warnings) == len(later)
+
+
+@pytest.mark.parametrize("is_here", [True, False], ids=["here", "on a colleague's machine"])
+def test_the_list_is_offered_only_where_it_is(desk, is_here):
+    listing = desk.home / "lost.txt"
+    if is_here:
+        listing.touch()
+    disks_show(desk, counted(30) | {"list": str(listing)})
+    result = desk.type("run", str(desk.plan_path), "--yes").out
+    assert ("cat " in result) == is_here
+    assert ("on the machine that counted them" in " ".join(result.split())) != is_here
+    assert ("cat " in desk.type("finish", "--yes").err) == is_here
