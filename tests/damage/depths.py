@@ -63,8 +63,8 @@ class _Host(ShellHost):
 
 def _with_the_hosts_urls(c: Cluster, *_: object) -> Cluster:
     """The disks are from members on one machine's loopback, with which hosts apart could form no quorum."""
-    urls = {m.name: m.node.peer_urls for m in c.members}
-    roster = tuple(replace(entry, peer_urls=urls.get(entry.name, entry.peer_urls)) for entry in c.roster)
+    urls = {m.id: m.node.peer_urls for m in c.members}
+    roster = tuple(replace(entry, peer_urls=urls.get(entry.id, entry.peer_urls)) for entry in c.roster)
     return replace(c, voters=c.voters or len(c.members), roster=roster)
 
 
