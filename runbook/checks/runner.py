@@ -20,11 +20,11 @@ from runbook.base.clock import Clock
 from runbook.base.text import duration, listed, plural
 from runbook.base.untrusted import brief
 from runbook.checks.asking import Survey
-from runbook.checks.ignoring import apply_ignored_checks
 from runbook.checks.surveyed import Seen, Surveyed
 from runbook.checks.waiting import note_awaited
 from runbook.model.check import Check, CheckList
 from runbook.model.finding import Finding, Severity
+from runbook.model.ignoring import apply_ignored_checks
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 from runbook.model.timeouts import has_timed_out, with_longer_timeout

@@ -48,3 +48,21 @@ def test_a_repair_plan_ignores_a_check(fresh_lab: Callable[..., Lab], tmp_path: 
     entries = [{"check": "pod-names", "reason": "our own label"}]
     result = desk.runbook("run", plan(desk, renewal, ignoreChecks=entries), "--yes")
     assert "our own label" in result.stdout.partition("Warnings:")[2]
+
+
+def test_triage_writes_a_restore_that_only_a_prediction_blocks(fresh_lab: Callable[..., Lab], tmp_path: Path) -> None:
+    desk = Responder(fresh_lab(nodes=1), tmp_path)
+    revision = desk.take_snapshot()
+    on(desk, "m1", "systemctl stop kubelet; crictl pods -q | xargs -r crictl stopp; rm -r /var/lib/etcd/member")
+    on(desk, "m1", f"sed -i 's/^    - etcd$/&\\n    - --oops=1/' {MANIFESTS}/etcd.yaml; systemctl start kubelet")
+    on(desk, "m1", "until grep -qs oops /var/log/pods/*_etcd-*/etcd/*.log; do sleep 1; done")
+    login = (f"--identity-file={desk.lab.identity}", f"--known-hosts-file={desk.lab.known_hosts}")
+    options = (f"--host={desk.lab.nodes[0].ip}", *login, f"--snapshot={desk.snapshot}", "-o", tmp_path / "plans")
+    ways = json.loads(desk.runbook("triage", *options, "--output", "json").stdout)["ways"]
+    (written,) = (way["plan"] for way in ways if way["id"] == "snapshot")
+    assert "--ignore-check services-start" in desk.runbook("run", written, "--yes", code=3).stderr
+
+    desk.forget_runs()
+    on(desk, "m1", f"sed -i /--oops/d {MANIFESTS}/etcd.yaml")
+    desk.runbook("run", written, "--yes")
+    desk.assert_restored(revision)

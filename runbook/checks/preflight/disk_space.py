@@ -15,7 +15,7 @@ from runbook.checks.scripts import shell
 from runbook.checks.surveyed import Fact, Surveyed, looked
 from runbook.cluster import clients
 from runbook.hosts.commands import is_member, read_only_command, read_only_script, ssh_command
-from runbook.model import data_directories
+from runbook.model import check_ids, data_directories
 from runbook.model.check import Answers
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan, Worker
@@ -35,7 +35,7 @@ class Sizes:
     """What is left once the run has defragmented etcd; 0 if it will not."""
 
 
-class DiskSpace(Surveyed, id="DiskSpace"):
+class DiskSpace(Surveyed, id=check_ids.DISK_SPACE):
     """The disks have room for the snapshot and the restored data."""
 
     advice = "Free disk space on the host."

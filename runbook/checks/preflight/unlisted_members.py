@@ -12,7 +12,6 @@ from typing import Any, ClassVar
 from runbook.base.text import listed
 from runbook.checks.facts.cluster import CLUSTER_VIEW, MEMBER_LIST, STATUS, answering
 from runbook.checks.facts.host import CONFIG
-from runbook.checks.ignoring import ignores_any
 from runbook.checks.preflight import snapshot_content
 from runbook.checks.preflight.members import ADD_MEMBER, COMPARE_MEMBERS, NEVER_START, take_in
 from runbook.checks.preflight.snapshot_content import Obstacle, Unread
@@ -25,6 +24,7 @@ from runbook.hosts.commands import is_member, read_only_script
 from runbook.model import check_ids, data_directories
 from runbook.model.check import Answers, hosts_that_answered
 from runbook.model.finding import Finding, TriageAdvice
+from runbook.model.ignoring import ignores_any
 from runbook.model.plan import Plan
 from runbook.model.step import Command, Result, RunInputs, Target
 

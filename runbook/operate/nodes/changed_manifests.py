@@ -17,7 +17,6 @@ from runbook.base.pasting import as_root_on
 from runbook.base.redaction import redact
 from runbook.base.text import plural, printable
 from runbook.checks.facts.host import CONFIG, configuration, of_changed_config
-from runbook.checks.ignoring import apply_ignored_checks
 from runbook.checks.preflight.api_servers import ApiServerManifest
 from runbook.checks.preflight.services_start import ServicesStart
 from runbook.checks.surveyed import Seen
@@ -27,6 +26,7 @@ from runbook.guidance.ignored_checks import advice_to_ignore
 from runbook.model import data_directories
 from runbook.model.events import Event
 from runbook.model.finding import Finding
+from runbook.model.ignoring import apply_ignored_checks
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.services import API_SERVER
 from runbook.model.states import HostAnswers, describe_command_failure

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from runbook.checks.ignoring import ignores_any
-from runbook.checks.preflight.disk_space import DiskSpace
 from runbook.cluster.commands import script, script_probe
 from runbook.cluster.kept_server import server
 from runbook.cluster.tools import staged
 from runbook.etcd_files.wal.source import Source
+from runbook.model import check_ids
+from runbook.model.finding import reference_of_check
+from runbook.model.ignoring import ignores_any
 from runbook.model.step import Command, Probe, Target
 from runbook.procedures.etcd import scripts
 from runbook.procedures.etcd.data import etcdutl_path
@@ -25,7 +26,7 @@ def keep_etcd_server(target: Target, series: str = "") -> Command:
 def take_snapshot(target: Target, source: Source) -> Command:
     """Make a snapshot of the old data: copy it, cut its log, start etcd on the copy, save, clean up."""
     wait_seconds = max(30, int(target.plan.timeouts.restore) - 30)
-    needs_room = "no" if ignores_any(target.plan, target.inputs, DiskSpace.reference()) else "yes"
+    needs_room = "no" if ignores_any(target.plan, target.inputs, reference_of_check(check_ids.DISK_SPACE)) else "yes"
     args = (
         *(source.data, source.wal, source.work, source.out, source.server, staged(target, "etcdctl")),
         *(str(source.index), str(source.quota), source.file, str(source.offset), source.record),

@@ -9,7 +9,7 @@ from dataclasses import asdict
 from typing import Any
 
 from runbook import __version__
-from runbook.checks.ignoring import list_ignored_checks
+from runbook.model.ignoring import list_ignored_checks
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.plan_digest import plan_digest
 from runbook.model.procedure import Procedure

@@ -11,8 +11,8 @@ from runbook.base.ip_versions import with_port
 from runbook.base.layout import Screen
 from runbook.base.pasting import without_backticks
 from runbook.base.text import columns, duration, plural, printable, visible
-from runbook.checks.ignoring import list_ignored_checks
 from runbook.model.finding import Finding
+from runbook.model.ignoring import list_ignored_checks
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.procedure import Procedure
 from runbook.model.services import API_SERVER

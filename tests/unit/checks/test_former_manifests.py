@@ -12,12 +12,12 @@ import pytest
 
 from runbook.checks.facts.cluster import CLUSTER_VIEW, view_of
 from runbook.checks.facts.host import CONFIG
-from runbook.checks.ignoring import apply_ignored_checks
 from runbook.checks.repair.former_manifests import FormerManifests
 from runbook.cluster.etcd import statuses
 from runbook.lab.layout import make_hosts
 from runbook.lab.manifests import manifests
 from runbook.model.finding import Severity
+from runbook.model.ignoring import apply_ignored_checks
 from runbook.model.repairs import is_repair_list, repairs_for_journal, repairs_in_header
 from runbook.model.step import Result, RunInputs, Target
 from runbook.planfile.problems import PlanErrors
