@@ -29,14 +29,18 @@ class DataDisk(Check, id="DataDisk"):
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """Only a host on which the plan puts data or starts etcd blocks."""
-        for node, (result,) in hosts_that_answered(answers, plan.members):
-            found = list(self._faults(node, data_location.answered(result), concerns.may_start_etcd(plan, node)))
+        answered = hosts_that_answered(answers, plan.members)
+        locations = {node: data_location.answered(result) for node, (result,) in answered}
+        unexamined = {node.name for node, location in locations.items() if location.unknown}
+        can_leave_out = _can_do_without(plan, {*unexamined, *inputs.absent})
+        for node, location in locations.items():
+            found = list(self._faults(node, location, concerns.may_start_etcd(plan, node), can_leave_out))
             yield from found or [self.ok(node.name, f"no disk for {node.paths.data_dir} is left unmounted")]
 
-    def _faults(self, node: Node, location: Location, concerned: bool) -> Iterator[Finding]:
+    def _faults(self, node: Node, location: Location, concerned: bool, can_leave_out: bool) -> Iterator[Finding]:
         stops = self.blocks if concerned else self.warns
         if location.unknown:
-            do = f"see whether the disk answers: {ssh_command(node, 'ls', '-la', node.paths.data_dir)}"
+            do = _advise_on_unexamined_disk(node, can_leave_out)
             yield stops(node.name, f"cannot examine the disk of {node.paths.data_dir}: {location.unknown}", do)
         for mount in location.unmounted:
             saw = f"{mount}: that disk may have etcd's data, and its next mount hides whatever is written there now"
@@ -52,6 +56,26 @@ class DataDisk(Check, id="DataDisk"):
                 "if you need it, `runbook triage` prints how to save it"
             )
             yield self.warns(node.name, str(location.running_on), do)
+
+
+def _can_do_without(plan: Plan, names: set[str]) -> bool:
+    """Return True if `--without` takes all of these members."""
+    if plan.repair or plan.fresh_hosts or plan.restore.snapshot.node in names:
+        return False
+    keeps_api_server = any(node.name not in names for node in plan.api_hosts)
+    return keeps_api_server and 2 * len(names) < len(plan.members)
+
+
+def _advise_on_unexamined_disk(node: Node, can_leave_out: bool) -> str:
+    ways = [
+        "fix that error, or reattach the disk, and try again",
+        "if the disk is gone for good, stop etcd there, detach the disk with `umount -l`, "
+        "and remove its line from /etc/fstab, or its mount unit",
+    ]
+    if can_leave_out:
+        ways.append(f"or turn the host off, and add --without {node.name}")
+    ways.append(f"the kernel names a failing disk: {ssh_command(node, 'dmesg')}")
+    return "; ".join(ways)
 
 
 class DisksWork(Surveyed, id="DisksWork"):

@@ -185,7 +185,7 @@ class MovesAlone(Peers, id="MovesAlone"):
 
     def _of_this_cluster(self, plan: Plan, inputs: RunInputs, answers: Answers, one: Outsider) -> Iterator[Finding]:
         """Another check looks at the member's own old address. Data may name members that were removed long ago."""
-        who = f"the member {one.known.shown} is not in the plan"
+        who = f"{one.known.shown} is not in the plan"
         do = TriageAdvice("add it to spec.nodes, or type `runbook triage`", "name its host with --host")
         if plan.find_move(one.known.name):
             return

@@ -6,3 +6,4 @@ finds:
 - host: m2
   severity: blocks
   saw: /var/lib/etcd
+  do: [umount -l, --without m2]
