@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from runbook.checks.runner import inspect
+from runbook.cluster import data_location
 from runbook.model.check import Check, CheckList
 from runbook.model.finding import Finding, Severity
 from runbook.model.plan import Plan
@@ -20,83 +21,73 @@ from runbook.procedures.registry import known_checks
 from runbook.runs.directory import all_runs
 from tests.fake.desk import Desk, Typed
 from tests.support import repair_plans
-from tests.support.check_cases import Case, read
-from tests.support.check_lists import LISTS
 from tests.support.golden import golden
-from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, FakeHosts, findings
+from tests.support.healthy_cluster import BOUND, PLAN, FakeClock, FakeHosts, says, where
 from tests.support.patching import everywhere
-from tests.unit.checks.test_repair_guards import FAULTS as REPAIR_FAULTS
+from tests.unit.checks import faults
+from tests.unit.checks.faults import CASES, Bench
 from tests.unit.engine.test_changed_manifests import edit
 
-CASES = Path(__file__).parent / "cases"
 CAN_BLOCK = {check.reference(): check for check in known_checks().values() if check.severity is not Severity.WARNS}
 PREDICTIONS = [reference for reference, check in CAN_BLOCK.items() if check.if_ignored]
 GUARDS = [reference for reference, check in CAN_BLOCK.items() if check.guards]
 IGNORE_ROOM = ("--ignore-check", "disk-space")
+FORCED = ["alarms-before"]
+"""Checks whose verdict is forced, because they object to nothing that a host can say. They are made to crash."""
 
 Fault = Callable[[Plan, RunInputs], list[Finding]]
 """Runs one check on faulty hosts, and ignores what this plan and these inputs name."""
 
 
-def run_alone(check: Check, plan: Plan, inputs: RunInputs, *changes) -> list[Finding]:
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setitem(LISTS, "alone", CheckList("alone", (check,)))
-        return findings(*changes, group="alone", plan=plan, inputs=BOUND.ignoring(inputs.ignored_checks))
-
-
 def fault_of_case(path: Path) -> Fault:
-    case, case_plan = read(path)
-    check = CAN_BLOCK[path.parent.name]
-    return lambda plan, inputs: run_alone(
-        check, replace(case_plan, ignore_checks=plan.ignore_checks), inputs, case.change
-    )
+    return partial(faults.of_case(path).findings, CAN_BLOCK[path.parent.name])
 
 
-def faults_of_repair(check: Check) -> Iterator[Fault]:
-    """Yield the faults on m2 that make this check block its replacement."""
+def crash(check: Check) -> Fault:
+    """Keep the check's ID and declaration, and let its judgement fail."""
 
-    def replace_member(changes: dict, _: Plan, inputs: RunInputs) -> list[Finding]:
-        repair = repair_plans.plan("replace: m2")
-        bound = BOUND.ignoring(inputs.ignored_checks)
-        targets = [Target(repair, bound, node) for node in repair.nodes]
-        hosts = FakeHosts(repair, [Case(hosts={"m2": changes}).change])
-        return inspect(CheckList("alone", (check,)), repair, bound, hosts, targets, FakeClock())
-
-    for check_id, changes, _ in REPAIR_FAULTS.values():
-        if check_id == check.id():
-            yield partial(replace_member, changes)
-
-
-def fault_of_verdict(check: Check, verdict: Callable[[], Finding]) -> Fault:
-    """Keep the check's ID and declaration, and replace its judgement."""
-
-    class Judged(Check, id=check.id()):
+    class Crashing(Check, id=check.id()):
         if_ignored = check.if_ignored
         guards = check.guards
 
         def judge(self, *_) -> Iterator[Finding]:
-            yield verdict()
+            raise KeyError("bug")
 
-    return lambda plan, inputs: run_alone(Judged(), plan, inputs)
+    return partial(faults.Fault().findings, Crashing())
 
 
-def find_fault(reference: str, *, ignorable: bool) -> Fault:
-    """Take a case of the check, or a fault before a repair. A check with neither is told to block."""
+def blocks_with(fault: Fault, saw: str = "", *, ignorable: bool) -> bool:
+    blocking = [finding for finding in fault(PLAN, BOUND) if finding.is_blocking]
+    assert not [finding for finding in blocking if "the check itself failed" in finding.saw]
+    has_words = any(saw in finding.saw for finding in blocking)
+    return has_words and all(finding.is_ignorable == ignorable for finding in blocking)
+
+
+def find_fault(desk: Desk, reference: str, *, ignorable: bool) -> Fault:
+    """Take the check's row in ``faults.py``, or else one of its cases."""
     check = CAN_BLOCK[reference]
-    paths = sorted(CASES.glob(f"{reference}/*.yaml"))
-    for fault in (*map(fault_of_case, paths), *faults_of_repair(check)):
-        if {finding.is_ignorable for finding in fault(PLAN, BOUND) if finding.is_blocking} == {ignorable}:
-            return fault
-    assert not paths, f"no case of {reference} has only findings with ignorable={ignorable}"
-    say = check.predicts if ignorable else check.blocks
-    return fault_of_verdict(check, lambda: say("m2", "something is wrong", check.advice))
+    if reference in FORCED:
+        return crash(check)
+    if row := (faults.IGNORABLE if ignorable else faults.GUARDED).get(reference):
+        fault = partial(row.build(Bench(desk.home, desk.patch)).findings, check)
+        assert blocks_with(fault, row.saw, ignorable=ignorable), fault()
+        return fault
+    for case in map(fault_of_case, sorted(CASES.glob(f"{reference}/*.yaml"))):
+        if blocks_with(case, ignorable=ignorable):
+            return case
+    pytest.fail(f"nothing makes {reference} block with ignorable={ignorable}: add a case, or a row to faults.py")
 
 
 @pytest.fixture
 def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
-    desk = Desk(tmp_path, monkeypatch)
-    monkeypatch.setattr("tests.support.healthy_cluster.inspect", inspect)
-    return desk
+    return Desk(tmp_path, monkeypatch)
+
+
+@pytest.fixture
+def no_digests(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A run's digests take half of a row's time. Only `--approve` and `resume` compare them."""
+    for name in ("operate.planning.prepare.preview.digest", "view.preview.collect.steps_digest"):
+        monkeypatch.setattr(f"runbook.{name}", lambda *_, **__: "0" * 64)
 
 
 def cause(desk: Desk, fault: Fault, *groups: str) -> None:
@@ -136,21 +127,30 @@ def test_each_check_that_can_block_declares_whether_it_can_be_ignored() -> None:
     assert not {"locks", "snapshot-whole", "members", "peers", "bump", "quorum", "newer-data"} & {*PREDICTIONS}
 
 
+def test_every_fault_is_used() -> None:
+    assert set(FORCED) <= set(CAN_BLOCK)
+    assert set(faults.IGNORABLE) <= set(PREDICTIONS) - set(FORCED)
+    assert set(faults.GUARDED) <= set(GUARDS) - set(FORCED)
+
+
 @pytest.mark.slow
+@pytest.mark.usefixtures("no_digests")
 @pytest.mark.parametrize("reference", PREDICTIONS)
 def test_the_printed_command_passes_a_prediction(desk: Desk, reference: str) -> None:
-    cause(desk, find_fault(reference, ignorable=True))
+    cause(desk, find_fault(desk, reference, ignorable=True))
     refusal = desk.type("run", str(desk.plan_path), "--yes", "--pause-at", "before-outage", code=3)
     assert str(CAN_BLOCK[reference].if_ignored).rpartition("'")[2] in refusal.next[-1]  # a note has no quotes
     assert "Reference: paused" in " ".join(follow(desk, refusal, code=4).err.split())
-    assert ignored_in_status(desk) == {reference}
+    (ignored,) = ignored_in_status(desk)
+    assert ignored in (reference, *CAN_BLOCK[reference].predicting_codes)
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("no_digests")
 @pytest.mark.parametrize("reference", GUARDS)
 def test_a_guard_refuses_with_its_way_out(desk: Desk, reference: str) -> None:
     check = CAN_BLOCK[reference]
-    fault = find_fault(reference, ignorable=False)
+    fault = find_fault(desk, reference, ignorable=False)
     blocking = [finding for finding in fault(PLAN, BOUND.ignoring(list(CAN_BLOCK))) if finding.is_blocking]
     assert blocking
     assert all(finding.do and finding.ignoring_fields() == {"ignorable": False} for finding in blocking)
@@ -173,10 +173,7 @@ def test_which_cases_can_be_ignored_if_a_check_does_both() -> None:
 
 @pytest.mark.parametrize(("reference", "passes"), [("disk-space", True), ("etcd-flags", False), ("members", False)])
 def test_a_crashed_check_can_be_ignored_unless_it_guards(reference: str, passes: bool) -> None:
-    def crash() -> Finding:
-        raise KeyError("bug")
-
-    (finding,) = fault_of_verdict(CAN_BLOCK[reference], crash)(PLAN, BOUND.ignoring([reference]))
+    (finding,) = crash(CAN_BLOCK[reference])(PLAN, BOUND.ignoring([reference]))
     assert (finding.ignored, finding.is_blocking) == (passes, not passes)
 
 
@@ -305,3 +302,29 @@ def test_the_printed_command_passes_a_check_of_a_changed_manifest(desk: Desk) ->
     desk.patch.setattr("runbook.operate.nodes.changed_manifests.find_problems", lambda *_: [finding])
     follow(desk, desk.type("rollback", "--discard-writes", "--accept-manifest", "m2", code=4))
     assert ignored_in_status(desk) == {"pod-names"}
+
+
+@pytest.mark.slow
+def test_a_host_whose_disk_cannot_be_examined_can_be_left_out(desk: Desk) -> None:
+    cause(desk, fault_of_case(CASES / "data-disk/timeout.yaml"))
+    words = ("run", str(desk.plan_path), "--yes", "--pause-at", "before-outage")
+    assert "--without m2" in " ".join(desk.type(*words, code=3).err.split())
+    desk.silent.add("m2")
+    assert "Reference: paused" in " ".join(desk.type(*words, "--without", "m2", code=4).err.split())
+
+
+@pytest.mark.parametrize(
+    ("plan", "hosts"),
+    [
+        (PLAN, ""),
+        (replace(PLAN, snapshot=replace(PLAN.snapshot, node="m2")), "m2"),
+        (repair_plans.plan("restart: m2"), "m2"),
+    ],
+    ids=["all disks", "has the snapshot", "under repair"],
+)
+def test_leaving_out_is_not_advised_for_a_disk_that_the_run_needs(plan: Plan, hosts: str) -> None:
+    fault = faults.Fault(plan, [where(data_location.LOOK, says(code=124), on=hosts)])
+    (finding,) = (finding for finding in fault.findings(CAN_BLOCK["data-disk"]) if finding.host == "m2")
+    assert finding.is_blocking
+    assert "umount -l" in finding.do
+    assert "--without" not in finding.do
