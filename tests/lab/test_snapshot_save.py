@@ -229,9 +229,12 @@ def _expire_by_library(lab: Lab, host: str, path: str) -> None:
 def test_a_restore_that_is_under_way_is_not_saved(desk: Keeper) -> None:
     lock = '{"run": "prod-20260101t000000z-abcd", "holder": "ops@desk", "since": "2026-01-01T00:00:00Z"}'
     text = f"printf '%s\\n' '{lock}' > /var/lib/etcd-runbook.lock"
-    desk.lab.exec("m2", ["sh", "-c", text], check=True)
+    majority = ("m2", "m3")
+    for host in majority:
+        desk.lab.exec(host, ["sh", "-c", text], check=True)
     done = desk.save(code=6)
-    desk.lab.exec("m2", ["rm", "/var/lib/etcd-runbook.lock"], check=True)
+    for host in majority:
+        desk.lab.exec(host, ["rm", "/var/lib/etcd-runbook.lock"], check=True)
     assert "host-locked" in done.stderr
     assert mentions(done.stderr, "m2", "prod-20260101t000000z-abcd", "ops@desk")
     assert desk.stored() == []

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from runbook.base.errors import HostLocked, Refused
 from runbook.base.text import duration
+from runbook.cluster.clients import kubectl
 from runbook.engine.executor import ActionSender
 from runbook.engine.run_handle import RunHandle
 from runbook.guidance import own_steps
@@ -167,6 +168,8 @@ class OwnStepRunner:
 
     def act(self, step: Step) -> None:
         """Run the command wherever it has not succeeded."""
+        if self.entry.run:
+            self._wait_for_rbac()
         if self.entry.on != LOCAL:
             self._run_on_hosts(self.active_run.executor.act, StepState.ACTING)
         elif self.entry.run and not self.record.succeeded_on(LOCAL):
@@ -174,10 +177,25 @@ class OwnStepRunner:
 
     def undo(self, step: Step) -> None:
         """Run the undo wherever the step began, unless the undo has succeeded there."""
+        self._wait_for_rbac()
         if self.entry.on != LOCAL:
             self._run_on_hosts(self.active_run.executor.undo, StepState.UNDOING)
         elif not self.record.is_undone_on(LOCAL):
             self._run_local_actions(step.undo, "undo")
+
+    def _wait_for_rbac(self) -> None:
+        """A new API server is ready before it knows anybody's rights. Our kubectl waits for that, and a step's doesn't.
+
+        The answers do not matter: the step may be what mends the access.
+        """
+        if not self.active_run.history.outages:
+            return
+        questions = {
+            target.name: [kubectl(target, "get", "--raw", "/api/v1/namespaces/default", early=True)]
+            for target in self.active_run.executor.nodes
+            if target.node.is_api_host
+        }
+        self.active_run.hosts.ask(questions)
 
     def end_command(self) -> None:
         """End ``run`` wherever it may still be running. A local command has ended with its engine."""

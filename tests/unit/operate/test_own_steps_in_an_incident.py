@@ -132,3 +132,20 @@ def test_a_failed_undo_holds_up_neither_a_new_run_nor_finish(team: Team) -> None
     team.type("finish", run.id, "--yes")
     team.type("rollback", run.id)
     assert team.ran == ["a@m1", "undo a@m1", "undo a@m1"]
+
+
+@pytest.mark.parametrize("place", ["local", "any"])
+def test_a_command_waits_until_new_api_servers_know_its_rights(team: Team, place: str) -> None:
+    ran_at_each_wait = []
+    programs = team.world.hosts["m3"].own_programs
+    kubectl = programs["kubectl"]
+
+    def watched(argv, out, err):
+        if argv[-1] == "/api/v1/namespaces/default":
+            ran_at_each_wait.append(len(team.ran))
+        return kubectl(argv, out, err)
+
+    programs["kubectl"] = watched
+    team.write(step("a", "before-outage", on=place), step("b", "before-controllers", on=place))
+    team.type("rollback", team.restore().id, "--discard-writes")
+    assert ran_at_each_wait == [1, 2, 3], "before b and both undos, but not on the old cluster, which may be dead"
