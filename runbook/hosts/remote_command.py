@@ -17,7 +17,7 @@ from runbook.hosts.connection import Link
 from runbook.hosts.login_errors import Retry, Unreachable
 from runbook.hosts.session import ExitedEarly, Frame, HostLost, HostSilent, Session, SessionFactory
 from runbook.model.step import Action, Command, LocatedProgram, Result, format_for_journal
-from runbook.model.step_output import decode_recent
+from runbook.model.step_output import decode_recent, make_safe
 from runbook.model.trouble import Cause, HostFailure, sudo_remedy
 
 MAX_OUTPUT_BYTES = 4 * 1024 * 1024
@@ -77,6 +77,8 @@ def log_result(host: str, action: Action, result: Result) -> None:
     """Log a command and its result, if somebody wants that; a failed change always, with the end of its output."""
     if not is_wanted() and (result.ok or (isinstance(action, Command) and not action.changes)):
         return
+    if not result.ok and isinstance(action, Command) and action.on_output:  # an own step may print anything
+        result = replace(result, err=make_safe(result.err))
     output_field = {} if result.ok else {"said": result.tail(LOGGED_LINES, raw=True)}
     logger().debug(
         "command",

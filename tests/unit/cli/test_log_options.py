@@ -12,7 +12,7 @@ import click
 import pytest
 
 from runbook.base import debug_log
-from runbook.base.redaction import Secret
+from runbook.base.redaction import MASK, Secret
 from runbook.base.shell import Script
 from runbook.cli.log_options import format_log_line
 from runbook.cli.output import make_listener
@@ -92,6 +92,23 @@ def test_commands_are_logged_without_secrets_and_without_long_output() -> None:
     assert "\x1b" not in second
     assert "m1: upload /tmp/x " in third
     assert "[no answer]" in third
+
+
+@pytest.mark.parametrize(
+    "output",
+    [
+        "\x1b[1mpassword\x1b[0m: hunter22\n",
+        "apiVersion: v1\ndata:\n" + "  filler: YQ==\n" * 2000 + "  db: hunter22\nkind: Secret\n",
+    ],
+    ids=["coloured", "a long Secret"],
+)
+def test_the_output_of_an_own_step_is_masked_as_in_its_file(output: str) -> None:
+    lines: list[str] = []
+    with debug_log.also_to(lines.append):
+        log_result("m1", Command(("sh", "-c", "./hold.sh"), on_output=print), Result(1, err=output))
+    (line,) = lines
+    assert MASK in json.loads(line)["said"]
+    assert "hunter22" not in line
 
 
 class Terminal(io.StringIO):
