@@ -97,6 +97,8 @@ def advice_past_step(
     skip = NextStep(repeat_command("resume", run_id, (), "--skip-step", record.step.name), "goes on without the step")
     if approval and record.state == StepState.BLOCKED:
         return *approval, skip
+    if approval and record.began_locally:  # a plain resume would only halt for the approval
+        return *approval, corrected_resume, skip
     return *approval, NextStep(f"runbook resume {run_id}", "tries the step again"), corrected_resume, skip
 
 

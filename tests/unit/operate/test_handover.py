@@ -274,3 +274,11 @@ def test_an_undo_is_tried_again_while_a_node_stays_absent(team: Colleagues, poin
     (team.home / "held").touch()
     team.type("rollback")
     assert not (team.home / "held").exists()
+
+
+def test_no_retry_of_a_local_command_is_advised_without_its_approval(team: Colleagues) -> None:
+    team.write(step("a", run="exit 1"))
+    run = team.restore(code=4)
+    approval = f"{run.id} --approve-local {team.adopt()['local_checks_digest']}"
+    assert f"runbook resume {approval}" in team.status["next"]
+    assert f"runbook resume {run.id}" not in team.status["next"]
