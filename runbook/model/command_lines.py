@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 
 from runbook.base.errors import NextStep, command
 from runbook.model.login_options import LoginOptions, as_options, effective_login, format_destination
-from runbook.model.plan import Node, Paths, Plan, RepairPlan, Worker
+from runbook.model.plan import Node, Paths, Plan, RepairPlan, RestorePlan, Worker
 from runbook.model.step import RunInputs
 
 
@@ -26,6 +26,15 @@ def adopt_command(host: Node | Worker, run_id: str, workspace: str = "", *, omit
 def triage_command(plan: Plan) -> str:
     """Return the command that examines the plan's nodes, the dead ones too, and writes the plans of the ways out."""
     return _command_on_nodes("triage", plan, "plans", plan.triage_snapshot if isinstance(plan, RepairPlan) else "")
+
+
+def advise_triage_first(plan: RestorePlan) -> NextStep:
+    """Return the command that compares the plan's backup with the members' disks."""
+    backup = plan.snapshot.base or plan.snapshot
+    is_local_file = not backup.node and not backup.needs_supply
+    place = backup.store.url if backup.store else str(backup.path) if is_local_file else ""
+    note = "first: looks for newer data on the disks, and changes nothing"
+    return NextStep(_command_on_nodes("triage", plan, "plans", place), note)
 
 
 def init_command(plan: Plan, source: str) -> str:

@@ -16,6 +16,7 @@ from runbook.base.errors import NextStep, Refused, RunbookError, closing
 from runbook.base.layout import Screen
 from runbook.base.text import listed
 from runbook.checks.preflight.connectivity import SILENT
+from runbook.checks.preflight.data_loss import TRIAGE_FIRST
 from runbook.checks.preflight.snapshot_content import begin_reading
 from runbook.checks.preflight.snapshot_integrity import snapshot_sha256_from
 from runbook.checks.runner import inspect
@@ -24,7 +25,12 @@ from runbook.guidance.foreign_lock import host_locked_error
 from runbook.guidance.ignored_checks import advice_to_ignore, find_needless_entries
 from runbook.hosts.connecting import find_missing_login_files, host_connector, plan_targets
 from runbook.hosts.parallel import SshHosts
-from runbook.model.command_lines import advise_after_lost_quorum, format_plan_arguments, triage_command
+from runbook.model.command_lines import (
+    advise_after_lost_quorum,
+    advise_triage_first,
+    format_plan_arguments,
+    triage_command,
+)
 from runbook.model.finding import Finding
 from runbook.model.plan import Plan, RestorePlan
 from runbook.model.reason import HOST_LOCKED, Reason
@@ -125,7 +131,10 @@ class PreflightResult:
         screen = Screen.current()
         stakes = self._summarize_stakes(screen, max_kinds)
         verdict = f"PASSED: `runbook run` would accept this plan now. {stakes.reminder(screen)}"
-        return [*stakes.lines(screen), *screen.wrapped(verdict), *closing("", "", self.next_steps, screen)]
+        next_steps = self.next_steps
+        if isinstance(self.plan, RestorePlan) and any(finding.do == TRIAGE_FIRST for finding in self.findings):
+            next_steps = (advise_triage_first(self.plan), *next_steps)
+        return [*stakes.lines(screen), *screen.wrapped(verdict), *closing("", "", next_steps, screen)]
 
     def _summarize_stakes(self, screen: Screen, max_kinds: int) -> Summary:
         if self.plan.repair:

@@ -12,6 +12,7 @@ import pytest
 
 from runbook.base.layout import Screen
 from runbook.checks.facts.host import SERVER
+from runbook.checks.preflight.data_loss import TRIAGE_FIRST
 from runbook.checks.verify.endpoint import EndpointAnswers
 from runbook.model.finding import NO_OLD_DATA, SETTLED_BY_RESTORE, Finding, Severity
 from runbook.model.host_fault import MAKE_ROOM
@@ -67,6 +68,16 @@ def you(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iter
         patch.setenv("LINES", str(request.param[1]))
         everywhere(patch, "runbook.base.text.duration", lambda _: "42 s")
         yield Responder(desk, request.param)
+
+
+def test_triage_comes_first_if_a_disk_may_have_newer_data(you):
+    unknown = Finding("WhatIsLost", "", Severity.WARNS, "cannot find out what has changed", TRIAGE_FIRST)
+    you.desk.findings["preflight"] = [*(f for f in USUAL if f.check != unknown.check), unknown]
+    printed = you.desk.type("preview", "--check", "plan.yaml").out
+    first, second = (line for line in printed.splitlines() if line.startswith("  runbook "))
+    assert first.split()[:3] == ["runbook", "triage", "--host"]
+    assert first.partition(" --snapshot ")[2].endswith(".db")
+    assert second == "  runbook run plan.yaml"
 
 
 @pytest.mark.parametrize("more", [[], MANY], ids=["usual", "many-warnings"])
