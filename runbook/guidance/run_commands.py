@@ -15,7 +15,7 @@ from runbook.guidance import fresh_hosts, host_facts, own_steps, repairs
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.lost_plan import plan_arguments
 from runbook.model import check_ids
-from runbook.model.command_lines import ignore_arguments
+from runbook.model.command_lines import accept_arguments, ignore_arguments
 from runbook.model.generation import OLD_DATA, RESTORED_DATA
 from runbook.model.plan import Paths
 from runbook.model.reason import BUMP_TOO_SMALL, LAST_COPY, MORE_AT_STAKE, NEWER_WRITES
@@ -241,6 +241,9 @@ def _unfinished_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, 
                 history, run_id, "if spec.verify.secrets is wrong: correct it in that file before you type this"
             ),
         )
+    elif doubted_hosts := _hosts_with_foreseen_failure(history):
+        accept_command = shlex.join(["runbook", "resume", run_id, *accept_arguments(doubted_hosts)])
+        alternatives = (NextStep(accept_command, "if the ignored check was right: first correct the manifest or unit"),)
     elif history.reason == BUMP_TOO_SMALL:  # it is pinned: resuming cannot fix it
         rollback_step = NextStep(
             rollback_command(history, run_id), "back to the old data; then start a run with a large enough bumpRevision"
@@ -266,6 +269,15 @@ def _unfinished_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, 
         *rollback_steps,
         *_approval_advice(history, run_id),
     )
+
+
+def _hosts_with_foreseen_failure(history: RunHistory) -> list[str]:
+    """If etcd or an API server has not started: the hosts for which an ignored check had predicted that."""
+    starts = map(history.step_with_effect, (Effect.STARTS_ETCD, Effect.EXPOSES_DATA))
+    if history.current_step not in starts or history.steps.get(history.current_step) != StepState.FAILED:
+        return []
+    ignored = [finding for finding in history.findings if finding.ignored]
+    return sorted({finding.host for finding in ignored if finding.check == check_ids.SERVICES_START and finding.host})
 
 
 def _has_stopped_at_controllers(history: RunHistory) -> bool:

@@ -90,6 +90,11 @@ def format_plan_arguments(plan: Plan, inputs: RunInputs) -> str:
     return shlex.join([*arguments, *ignore_arguments(inputs.ignored_checks)])
 
 
+def accept_arguments(hosts: Iterable[str]) -> list[str]:
+    """Return the options that accept the changed manifests of these hosts."""
+    return [word for host in hosts for word in ("--accept-manifest", host)]
+
+
 def ignore_arguments(references: Iterable[str]) -> list[str]:
     """Return the options that ignore these checks."""
     return [word for reference in references for word in ("--ignore-check", reference)]

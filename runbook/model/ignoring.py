@@ -33,4 +33,6 @@ def _ignore_if_named(finding: Finding, entries: Iterable[IgnoredCheck]) -> Findi
             saw = f"ignored [{finding.reference}]: {finding.saw}{reason}"
             do = f"if the check is right, {finding.if_ignored}; to prevent that, {finding.do}"
             return replace(finding, severity=Severity.WARNS, saw=saw, do=do, ignored=True)
+        if finding.severity is Severity.BLOCKS and not finding.silent and finding.answers_to(entry.check):
+            return replace(finding, saw=f"{finding.saw} (this finding is a guard, and cannot be ignored)")
     return finding

@@ -10,6 +10,7 @@ from runbook.checks import concerns
 from runbook.checks.facts import host as host_facts
 from runbook.checks.preflight import service_access
 from runbook.checks.surveyed import Surveyed
+from runbook.model import check_ids
 from runbook.model.check import Answers
 from runbook.model.finding import Finding
 from runbook.model.plan import Node, Plan, Worker
@@ -69,7 +70,7 @@ def _further_flag_problems(facts: Facts, host: HostFacts, known: list[Problem]) 
         yield replace(view.fault(FLAG_INVALID, evidence, remedy), prevents=frozenset())
 
 
-class ServicesStart(Surveyed, id="ServicesStart"):
+class ServicesStart(Surveyed, id=check_ids.SERVICES_START):
     """Nothing is known to keep the services from starting."""
 
     advice = "Correct what the message names; new data would not cure it. Then ask `runbook triage`."

@@ -9,6 +9,7 @@ from __future__ import annotations
 import base64
 import difflib
 import hashlib
+import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
@@ -24,6 +25,7 @@ from runbook.engine.run_handle import RunHandle
 from runbook.guidance import next_steps, run_commands
 from runbook.guidance.ignored_checks import advice_to_ignore
 from runbook.model import data_directories
+from runbook.model.command_lines import accept_arguments
 from runbook.model.events import Event
 from runbook.model.finding import Finding
 from runbook.model.ignoring import apply_ignored_checks
@@ -200,7 +202,7 @@ def _build_mismatch_error(
     run_id = active_run.inputs.run
     retry_command = _retry_command(history, run_id, is_rollback=is_rollback)
     hosts = list(dict.fromkeys(manifest.host for manifest in changed))
-    accept_options = " ".join(f"--accept-manifest {host}" for host in hosts)
+    accept_options = shlex.join(accept_arguments(hosts))
     advice = []
     if hosts:
         advice.append(NextStep(retry_command, 'after putting the saved copy back: see "By hand"'))
@@ -211,11 +213,13 @@ def _build_mismatch_error(
         )
         for manifest in missing
     ]
-    advice += [
-        general_step
-        for general_step in run_commands.advice_for_run(history, run_id)
-        if general_step.command not in {step.command for step in advice}
-    ]
+    for step in run_commands.advice_for_run(history, run_id):
+        if step.command in {listed_step.command for listed_step in advice}:
+            continue
+        if hosts and step.verb in ("resume", "rollback"):  # as it is, it would meet this error again
+            advice.append(NextStep(f"{step.command} {accept_options}", f"{step.note}; accepts the changed file"))
+        else:
+            advice.append(step)
     manual_commands = []
     for host in hosts:
         names = [manifest.name for manifest in changed if manifest.host == host]

@@ -158,6 +158,7 @@ def test_a_guard_refuses_with_its_way_out(desk: Desk, reference: str) -> None:
     words = ("run", str(desk.plan_path), "--yes", "--ignore-check", reference, "--output", "json")
     (result,) = desk.results(desk.type(*words, code=3 if check.if_ignored else 2))
     assert (blocking[0].do if check.if_ignored else check.advice) in result["error"]
+    assert "cannot be ignored" in result["error"]
 
 
 @pytest.mark.slow

@@ -94,6 +94,7 @@ def test_it_stops_at_once_and_both_ways_out_are_printed(what: str) -> None:
     assert error.next[0].startswith(f"runbook {verb} {RUN}")
     assert "--accept-manifest m2" in error.next[1]
     assert error.next[1].startswith(f"runbook {verb} {RUN}")
+    assert all("--accept-manifest m2" in step.command for step in error.next[1:]), "any other meets this error again"
     line = error.by_hand[1]
     assert line.startswith(f"cp -a {SAVED}/etcd.yaml {MANIFESTS}/.etcd.yaml.{RUN} && sync ")
     assert f"mv -T {MANIFESTS}/.etcd.yaml.{RUN} {MANIFESTS}/" in line

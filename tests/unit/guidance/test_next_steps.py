@@ -378,3 +378,10 @@ def test_a_rollback_says_where_what_it_discarded_is_kept() -> None:
     assert life.world.hosts["m2"].read(f"/var/lib/etcd-runbook/{RUN}/discarded.db") is not None
     assert "discarded" not in explanation.describe_meaning(closed(history))
     assert "discarded" not in explanation.describe_meaning(finishing(history))
+
+
+@pytest.mark.parametrize(("step_name", "is_advised"), [("StartEtcd", True), ("SwapData", False)])
+def test_a_start_that_an_ignored_check_has_foreseen_leads_to_a_correction(step_name: str, is_advised: bool) -> None:
+    ignored = line("finding", 52, step=ORDER[0], host="m2", check="ServicesStart", severity="warns", ignored=True)
+    commands = run_commands.advised_commands(at_step(step_name, "FAILED", "halted", None, ignored), RUN)
+    assert (f"runbook resume {RUN} --accept-manifest m2" in commands) is is_advised
