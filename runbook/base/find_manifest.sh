@@ -9,6 +9,9 @@
 #
 # A host may have no parser for YAML, so sed reduces YAML and JSON to their words. The checks parse every file, and
 # refuse a wrong choice and a second manifest.
+#
+# `is_pod_of PROGRAM FILE` wants the program as a name in sed's first line, and as a command, in any directory, in the
+# second. A back-reference in the program's place would take sed many seconds for a long manifest.
 # shellcheck disable=SC2034,SC2016 # the script that follows reads the name; `$` is sed's
 
 find_manifest() {
@@ -20,8 +23,7 @@ find_manifest() {
   elif [ -d "$1" ] && [ ! -e "$1/$2" ] && [ ! -e "$1/.$2.fenced" ]; then
     for candidate in "$1"/.*.fenced "$1"/* "$1"/.*.removed; do
       [ -f "$candidate" ] || continue
-      pod_program=$(sed -nE "$print_pod_program" -- "$candidate" 2> /dev/null) || continue
-      [ "$pod_program.yaml" = "$2" ] || continue
+      is_pod_of "${2%.yaml}" "$candidate" || continue
       manifest_name=${candidate##*/}
       case $manifest_name in
         .*.fenced) manifest_name=${candidate##*/.}; manifest_name=${manifest_name%.fenced} ;;
@@ -31,7 +33,12 @@ find_manifest() {
     done
   fi
 }
-print_pod_program='
+is_pod_of() {
+  starts_it="(command|args): (- )?(\S*\/)?$1 "
+  matched=$(sed -nE "$reduce_to_words; / name: $1 .*\n.* $starts_it/=" -- "$2" 2> /dev/null) || matched=
+  [ -n "$matched" ]
+}
+reduce_to_words='
   # Skip a huge file, drop comments, and join the lines.
   5000q; s/^\s*#.*|\s#[^"]*$//; H; $!d; x
   # Drop quotes, backslashes, a byte order mark and anchors.
@@ -39,6 +46,4 @@ print_pod_program='
   # Turn brackets and commas into spaces, which leaves "metadata: name: etcd spec: containers: - command: - etcd ".
   s/[][{},[:space:]]+|$/ /g; s/ ?: ?/: /g
   # Make two lines: the words between "metadata:" and "spec:", then all words.
-  h; s/ metadata: /\n/; s/^[^\n]*\n?/ /; s/ spec: .*/ /; G
-  # Print the name in the first line if a command in the second begins with it, in any directory.
-  s/.* name: (\S+) .*\n.* (command|args): (- )?(\S*\/)?\1 .*/\1/p'
+  h; s/ metadata: /\n/; s/^[^\n]*\n?/ /; s/ spec: .*/ /; G'

@@ -91,6 +91,13 @@ def test_a_similar_pod_does_not_stand_in_for_a_missing_manifest(tmp_path: Path) 
     assert manifest_files.manifest_of(Host(tmp_path, OTHER_PODS).read(), "etcd") is None
 
 
+def test_a_long_manifest_of_another_pod_does_not_hold_up_the_search(tmp_path: Path) -> None:
+    variables = "".join(f"    - name: VARIABLE_{number}\n      value: text\n" for number in range(1000))
+    host = Host(tmp_path, {"backup.yaml": f"{OTHER_PODS['backup']}    env:\n{variables}", "store": ETCD})
+    listing = sh('timeout 10 sh -c "$1" runbook "$2"', manifest_files.READ, host.live)
+    assert manifest_files.name_of(manifest_files.files(listing), "etcd") == "store"
+
+
 @pytest.mark.parametrize(("first", "second"), [("etcd.yaml", "a.yaml"), ("etcd.yml", "etcd.yml.bak")])
 def test_a_second_manifest_is_a_copy(tmp_path: Path, first: str, second: str) -> None:
     files = Host(tmp_path, {first: ETCD, second: ETCD}).read()
