@@ -82,8 +82,9 @@ def _unmounted(m: Member, process: Process, location: Location) -> Advice:
 def _off_volume(m: Member, process: Process, location: Location) -> Advice:
     flag = location.off_volume.partition("=")[0]
     says = f"etcd on {m.name} has {location.off_volume}, which is on no volume of the host, so it always starts empty"
+    files = listed(process.place_of("data-dir").files)
     remedy = (
-        f"in etcd.yaml on {m.name}, make {flag} equal to the mountPath of its volume, and set that volume's hostPath "
+        f"in {files} on {m.name}, make {flag} equal to the mountPath of its volume, and set that volume's hostPath "
         "to the directory with the data"
     )
     if location.has_database:

@@ -9,6 +9,7 @@ from runbook.cluster.mounts import Mount
 from runbook.survey.cause import Cure
 from runbook.survey.facts.etcd import Data
 from runbook.survey.facts.snapshot import Source
+from runbook.survey.members import Process
 from runbook.triage import unexamined
 from runbook.triage.decision import with_fence_first
 from tests.unit.triage.sketches import cluster, decide, facts_of, warnings
@@ -37,6 +38,12 @@ def test_a_person_looks_first(states: str, location: Location) -> None:
 def test_it_is_only_a_warning_if_the_data_is_known(states: str, location: Location, kind: Cure) -> None:
     c = marked(cluster(states), {"m1": location})
     assert (decide(c)[0].id, list(dict(warnings(c)))) == (kind, ["data-misplaced"])
+
+
+def test_advice_for_data_on_no_volume_names_the_real_manifest(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(unexamined, "process_of", lambda *_: Process(settings_file="etcd-external.yaml"))
+    (member,) = marked(cluster("empty"), {"m1": Location(off_volume="--data-dir=/x")}).members
+    assert member.unexamined.remedy.startswith("in etcd-external.yaml on m1")
 
 
 def test_an_only_member_may_serve_an_old_copy_from_below_the_mount_point() -> None:
