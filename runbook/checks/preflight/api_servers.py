@@ -43,7 +43,10 @@ class ApiServerManifest(Surveyed, id="ApiServerManifest"):
     """Each API server has the planned port and the planned etcd."""
 
     advice = "Correct the node's `apiServer` in the plan, or `kube-apiserver.yaml` on the host."
-    if_ignored = "the API server serves another etcd's data, or the run waits for it in vain with the cluster down"
+    if_ignored = (
+        "the run replaces the data of an etcd that this API server does not use, "
+        "or waits for it in vain with the cluster down"
+    )
     collectors = (CONFIG,)
 
     def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
