@@ -114,12 +114,17 @@ def process_named(name, words=""):
     return subprocess.Popen([f"{name} {words}", "900"], executable=program, **machine.as_user(machine.NOBODY))
 
 
+def is_compiled(path):
+    """A compiled module, or a directory that is there only for them, as with a checkout below /tmp."""
+    children = list(path.iterdir()) if path.is_dir() and not path.is_symlink() else []
+    return "__pycache__" in path.parts or (bool(children) and all(map(is_compiled, children)))
+
+
 def written():
     """Return what was written on this machine, but for Python's compiled modules."""
     found = set()
     for path in Path("/dev/shm").rglob("*"):
-        is_compiled = "__pycache__" in path.parts or any(path.rglob("__pycache__"))
-        if not path.is_relative_to(LAYERS / "work") and (not is_compiled or "runbook-demo-" in path.name):
+        if not path.is_relative_to(LAYERS / "work") and (not is_compiled(path) or "runbook-demo-" in path.name):
             facts = path.lstat()
             found.add((str(path), facts.st_mode, facts.st_uid, 0 if path.is_dir() else facts.st_mtime_ns))
     return found
