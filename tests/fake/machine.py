@@ -531,7 +531,8 @@ class FakeHost(Files):
         elif argv[1] == "ps":
             out.append(json.dumps({"containers": [_container(name) for name in shown]}) + "\n")
         else:
-            out.append(json.dumps({"items": [_sandbox(name) for name in shown]}) + "\n")
+            workloads = [] if labels or self.refuses else [_WORKLOAD]
+            out.append(json.dumps({"items": [*map(_sandbox, shown), *workloads]}) + "\n")
         return 0
 
     def _run_grep(self, argv: list[str], out: list[str], err: list[str]) -> Step:
@@ -630,3 +631,7 @@ def _sandbox(name: str) -> dict[str, object]:
         "annotations": {},
         "runtimeHandler": "",
     }
+
+
+_WORKLOAD = _sandbox("web") | {"labels": {}, "annotations": {"kubernetes.io/config.source": "api"}}
+"""A pod from the API server. It shows that the kubelet has reached one since its start, and so deletes pods."""
