@@ -178,6 +178,32 @@ def _retry_command(history: RunHistory, run_id: str, *, is_rollback: bool) -> st
     return run_commands.rollback_command(history, run_id).command if is_rollback else f"runbook resume {run_id}"
 
 
+def _advice_for_mismatch(
+    history: RunHistory, run_id: str, hosts: Sequence[str], missing: Sequence[Manifest], *, is_rollback: bool
+) -> tuple[NextStep, ...]:
+    """Return the commands that get past the changed manifests of ``hosts``, and past the missing ones."""
+    retry_command = _retry_command(history, run_id, is_rollback=is_rollback)
+    accept_options = shlex.join(accept_arguments(hosts))
+    advice = []
+    if hosts:
+        advice.append(NextStep(retry_command, 'after putting the saved copy back: see "By hand"'))
+        advice.append(NextStep(f"{retry_command} {accept_options}", "accepts the changed file instead"))
+    advice += [
+        NextStep(
+            retry_command, f"after restoring {manifest.shown_name} on {manifest.host}, from a backup or with kubeadm"
+        )
+        for manifest in missing
+    ]
+    for step in run_commands.advice_for_run(history, run_id):
+        if step.command in {listed_step.command for listed_step in advice}:
+            continue
+        if hosts and step.verb in ("resume", "rollback"):  # as it is, it would meet this error again
+            advice.append(NextStep(f"{step.command} {accept_options}", f"{step.note}; accepts the changed file"))
+        else:
+            advice.append(step)
+    return tuple(advice)
+
+
 def _build_mismatch_error(
     active_run: RunHandle,
     targets: Mapping[str, Target],
@@ -200,26 +226,7 @@ def _build_mismatch_error(
     diff_lines = [f"  {line}" for manifest in files for line in manifest.diff_lines()]
     history = active_run.history
     run_id = active_run.inputs.run
-    retry_command = _retry_command(history, run_id, is_rollback=is_rollback)
     hosts = list(dict.fromkeys(manifest.host for manifest in changed))
-    accept_options = shlex.join(accept_arguments(hosts))
-    advice = []
-    if hosts:
-        advice.append(NextStep(retry_command, 'after putting the saved copy back: see "By hand"'))
-        advice.append(NextStep(f"{retry_command} {accept_options}", "accepts the changed file instead"))
-    advice += [
-        NextStep(
-            retry_command, f"after restoring {manifest.shown_name} on {manifest.host}, from a backup or with kubeadm"
-        )
-        for manifest in missing
-    ]
-    for step in run_commands.advice_for_run(history, run_id):
-        if step.command in {listed_step.command for listed_step in advice}:
-            continue
-        if hosts and step.verb in ("resume", "rollback"):  # as it is, it would meet this error again
-            advice.append(NextStep(f"{step.command} {accept_options}", f"{step.note}; accepts the changed file"))
-        else:
-            advice.append(step)
     manual_commands = []
     for host in hosts:
         names = [manifest.name for manifest in changed if manifest.host == host]
@@ -228,7 +235,7 @@ def _build_mismatch_error(
     error_fields["means"] = (
         f"the run cannot continue or roll back until these files are restored or accepted; {error_fields['means']}"
     )
-    error_fields["next"] = tuple(advice)
+    error_fields["next"] = _advice_for_mismatch(history, run_id, hosts, missing, is_rollback=is_rollback)
     message = "\n".join([*([headline] if headline else []), *messages, *diff_lines])
     return Halted(message, reference="manifest-changed", **error_fields, by_hand=manual_commands)
 
