@@ -31,6 +31,8 @@ SETTINGS = (
     {"notify": [{"urlFrom": {"env": "A"}, "headersFrom": {"file": "/srv/headers"}}]},
     {"notify": [{"urlFrom": {"env": "A"}, "as": "pagerduty", "routingKeyFrom": {"env": "B"}}]},
     {"steps": with_pause_at("before-controllers")},
+    {"ignoreChecks": [{"check": "disk-space", "reason": "the volume grows by itself"}]},
+    {"notify": [{"urlFrom": {"env": "A"}, "on": ["paused"]}]},
 )
 REPAIRS = (
     {"restart": "m1", "manifestFrom": "/srv/etcd.yaml", "configFile": "/srv/etcd.conf", "keepHistory": "m2"},

@@ -22,7 +22,16 @@ from runbook.stores.copying import boot_key
 from tests.compat import digests, fact_keys, options
 from tests.compat.incidents import BEFORE_THE_DELETION, INCIDENTS, lose_the_shop
 from tests.compat.own_steps import with_pause_at
-from tests.compat.releases import FIRST, RELEASES, WITH_FACTS, WITH_OWN_STEPS, WITH_REPAIRS, WITH_SPARE_KEYS, run
+from tests.compat.releases import (
+    FIRST,
+    RELEASES,
+    WITH_FACTS,
+    WITH_IGNORED_CHECKS,
+    WITH_OWN_STEPS,
+    WITH_REPAIRS,
+    WITH_SPARE_KEYS,
+    run,
+)
 from tests.compat.responder import Responder
 from tests.lab import repairkit
 
@@ -184,7 +193,8 @@ def kept_copies(release, at, out):
 def own_steps(release, at, out):
     """A restore with own steps: at its pause, and after it was resumed, rolled back and finished."""
     at.write_plan(steps=with_pause_at("before-controllers"))
-    at.released(release, "run", at.plan, "--yes", "--pause-at", "after-verify", code=4)
+    ignoring = ("--ignore-check", "disk-space") if release in WITH_IGNORED_CHECKS else ()
+    at.released(release, "run", at.plan, "--yes", "--pause-at", "after-verify", *ignoring, code=4)
     keep_run(release, at, out, "paused", "engine.key")
     at.released(release, "resume", code=4)
     at.released(release, "resume")

@@ -92,7 +92,8 @@ THIRD = Release("0.3.0", "fd2b3d72a73dac75bb445c0c6673cb4c613c5243", "requiremen
 FOURTH = Release("0.4.0", "e759869a47944225e8f38a96cb3836d23db56556", "requirements.txt", "runbook.runs.journal")
 FIFTH = Release("0.5.0", "c063c494c37215526cb3e2f32e8a134291021a43", "requirements.txt", "runbook.runs.journal")
 SIXTH = Release("0.6.0", "0d7b90c0850f6052daad62549550b04cdd070dc3", "requirements.txt", "runbook.runs.journal")
-RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH)
+SEVENTH = Release("0.7.0", "542edfcfa709e54606286ead9bf8d3b4eceb9314", "requirements.txt", "runbook.runs.journal")
+RELEASES = (FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH)
 RESUMABLE = RELEASES[1:]
 """The releases whose unfinished runs today's program continues. They also sign, follow and drill."""
 WITH_REPAIRS = RELEASES[2:]
@@ -103,4 +104,6 @@ WITH_SPARE_KEYS = RELEASES[4:]
 """The releases that keep whole deletions, and spare keys beside a kept copy."""
 WITH_OWN_STEPS = RELEASES[5:]
 """The releases that run a plan's own steps, and that put a hold on a store."""
+WITH_IGNORED_CHECKS = RELEASES[6:]
+"""The releases that take --ignore-check."""
 LAST = RELEASES[-1]

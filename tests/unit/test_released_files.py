@@ -45,6 +45,7 @@ from tests.compat.releases import (
     RESUMABLE,
     SECOND,
     WITH_FACTS,
+    WITH_IGNORED_CHECKS,
     WITH_OWN_STEPS,
     WITH_REPAIRS,
     WITH_SPARE_KEYS,
@@ -147,6 +148,11 @@ def test_own_steps_stand_where_their_release_left_them(release, name, outcomes, 
     shown = laptop.document("status", run.id)
     assert [step["outcome"] for step in shown["own_steps"]] == outcomes
     assert leaves(recorded["own_steps"]) <= leaves(shown["own_steps"])
+
+
+@pytest.mark.parametrize("release", WITH_IGNORED_CHECKS, ids=str)
+def test_an_ignored_check_stays_ignored(release, laptop):
+    assert replay_run(laptop.run(release, "paused")).ignored_checks == ["disk-space"]
 
 
 @each_with_own_steps
