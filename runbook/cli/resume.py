@@ -25,6 +25,7 @@ from runbook.cli.output import listener_for, show_run_result
 from runbook.guidance import run_selection
 from runbook.model.command_lines import ignore_arguments, repeat_command, step_arguments
 from runbook.operate import resume as use_case
+from runbook.operate.adopt import own_run
 from runbook.operate.consent.prompt import Consent
 
 
@@ -63,7 +64,7 @@ def resume(
     the steps of nodes that were absent. Until the outage has begun, it asks you if more is at stake than you accepted.
     """
     process.outlive_terminal()
-    selected_run = run_selection.select_run(run, "resume")
+    selected_run = own_run.select_run(run, "resume", without, plan_file)
     if not plan_file and (named_plan := run_selection.load_named_plan(run)):
         use_case.warn_of_unused_edits(selected_run, named_plan)
     arguments = [*step_arguments(pause_at, skip), *ignore_arguments(ignored_checks)]

@@ -11,9 +11,9 @@ from runbook.cli.confirm import build_confirmer
 from runbook.cli.log_options import with_log_options
 from runbook.cli.options import ACCEPT_MANIFEST, APPROVE_LOCAL, IGNORE_CHECK, OUTPUT, RUN, WITHOUT, YES
 from runbook.cli.output import listener_for, show_run_result
-from runbook.guidance import run_selection
 from runbook.model.generation import OLD_DATA, RESTORED_DATA, GenerationOptions
 from runbook.operate import rollback as use_case
+from runbook.operate.adopt import own_run
 from runbook.operate.consent.prompt import Consent
 
 
@@ -66,7 +66,7 @@ def rollback(
     Once a restored API server was started, clients may have written new data. Then --discard-writes is required, and
     you are asked first. A repair is undone only until it has removed or promoted a member, or compacted.
     """
-    selected_run = run_selection.select_run(run, "rollback")
+    selected_run = own_run.select_run(run, "rollback", without)
     data_options = GenerationOptions(keep_uncertain, above or 0, accept_older, source or "")
     rollback_options = use_case.RollbackOptions(
         RESTORED_DATA if to_restored else OLD_DATA,

@@ -16,10 +16,12 @@ from runbook.cli.log_options import with_log_options
 from runbook.cli.options import IGNORE_CHECK, OUTPUT, PAUSE_AT, PLAN, SKIP_STEP, SNAPSHOT, WITHOUT, YES
 from runbook.cli.output import listener_for, show_nothing_to_do, show_run_result
 from runbook.cli.preview import show_preview
+from runbook.guidance import later_refusal
+from runbook.model.plan import Plan
 from runbook.operate.outcome import NoRunNeeded
 from runbook.operate.own_steps.step_options import NO_OPTIONS, StepOptions
 from runbook.operate.planning import approval
-from runbook.operate.planning.prepare import prepare_run
+from runbook.operate.planning.prepare import PreparedRun, prepare_run
 from runbook.operate.run import start_run
 from runbook.planfile import load as planfile
 from runbook.undelete import sight
@@ -87,31 +89,36 @@ def run_plan(
     loaded_plan, warnings = planfile.load_with_warnings(plan, repairs=True, snapshot=snapshot)
     for warning in warnings:
         click.echo(visible(str(warning)), err=True)
-    options.require_usable(loaded_plan, has_approved_digest=approve is not None)
-    prepared = prepare_run(loaded_plan, without, unattended=yes and approve is None, ignored_checks=ignored_checks)
-    if approve is not None:
-        prepared = approval.require_approved_steps(prepared, approve)
-    prepared = replace(prepared, step_options=options)
-    consent = None
-    if not yes and approve is None:
-        approve_note = (
-            "" if retry_command or options.skip else "DIGEST: from the preview; runs exactly the commands that it shows"
-        )
-        # Deleted objects are saved even if nobody can be asked: etcd may have dropped them by the next attempt.
-        require_terminal_now = not sight.entries(loaded_plan)
-        consent = build_confirmer(
-            False,
-            retry_command or f"runbook run {prepared.arguments}",
-            approve_note,
-            loaded_plan.name,
-            require_terminal_now=require_terminal_now,
-        )
-        consent = _with_preamble(announcement(loaded_plan, options.pause_at, options.skip), consent)
-    outcome = start_run(prepared, lambda: listener_for(output), consent, yes=yes)
+    with later_refusal.noting_refusal(loaded_plan):
+        options.require_usable(loaded_plan, has_approved_digest=approve is not None)
+        unattended = yes and approve is None
+        prepared = prepare_run(loaded_plan, without, unattended=unattended, ignored_checks=ignored_checks)
+        if approve is not None:
+            prepared = approval.require_approved_steps(prepared, approve)
+        prepared = replace(prepared, step_options=options)
+        consent = None if yes or approve is not None else _build_question(loaded_plan, prepared, retry_command)
+        outcome = start_run(prepared, lambda: listener_for(output), consent, yes=yes)
     if isinstance(outcome, NoRunNeeded):
         show_nothing_to_do(outcome.explanation, output)
     else:
         show_run_result(outcome, output)
+
+
+def _build_question(plan: Plan, prepared: PreparedRun, retry_command: str) -> Callable[[str], None]:
+    options = prepared.step_options
+    approve_note = (
+        "" if retry_command or options.skip else "DIGEST: from the preview; runs exactly the commands that it shows"
+    )
+    # Deleted objects are saved even if nobody can be asked: etcd may have dropped them by the next attempt.
+    require_terminal_now = not sight.entries(plan)
+    ask = build_confirmer(
+        False,
+        retry_command or f"runbook run {prepared.arguments}",
+        approve_note,
+        plan.name,
+        require_terminal_now=require_terminal_now,
+    )
+    return _with_preamble(announcement(plan, options.pause_at, options.skip), ask)
 
 
 def _with_preamble(preamble: str, ask: Callable[[str], None]) -> Callable[[str], None]:

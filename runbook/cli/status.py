@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import sys
-import time
 from collections.abc import Generator, Iterator
 from datetime import UTC, datetime
 
@@ -18,25 +17,21 @@ from runbook.guidance import run_selection
 from runbook.guidance.approved_plan import load_plan_and_inputs
 from runbook.model.plan import Plan
 from runbook.procedures.replay import replay_run
-from runbook.runs.directory import Run
 from runbook.view import status as status_view
-from runbook.view.status_reading import StatusReading, read_local_status
-
-POLL_INTERVAL = 1.0
-"""Seconds between two looks of ``--follow``."""
+from runbook.view.status_reading import StatusReading, watch_journal
 
 
 @click.command(epilog="Example: runbook status")
 @RUN
 @click.option("--follow", is_flag=True, help="Print each change, and the whole status when the run stops.")
 @click.option("--exit-code", "coded", is_flag=True, help="Exit with 0, 4, 5 or 7, according to the state.")
-@click.option("--from-hosts", is_flag=True, help="Ask the hosts, even if this machine has the run.")
-@click.option("--run", "run_id", default="", help="With PLAN: which run, if its hosts have several.")
+@click.option("--from-hosts", is_flag=True, help="Ask the hosts, also for a run's ID, and fail if none answers.")
+@click.option("--run", "run_id", default="", help="With PLAN: another run on its hosts.")
 @OUTPUT
 def status(run: str | None, follow: bool, coded: bool, from_hosts: bool, run_id: str, output: str) -> None:
     """Show the state of a run, the last known state of each host, and the next command.
 
-    PLAN means that plan's open run. If this machine has none, the hosts are asked. Nothing is changed or taken over.
+    PLAN means the run that has locked its hosts, else its newest open one there. Nothing is changed or taken over.
     Exit codes with --exit-code: 0 complete or rolled back, 4 halted, 5 in progress, 7 done but not verified.
     """
     with contextlib.closing(_watch(run, run_id, from_hosts=from_hosts)) as readings:
@@ -48,29 +43,23 @@ def status(run: str | None, follow: bool, coded: bool, from_hosts: bool, run_id:
 def _watch(name: str | None, run_id: str, *, from_hosts: bool) -> Generator[StatusReading, None, None]:
     """Choose between this machine's journal and the hosts."""
     if plan := run_selection.load_named_plan(name):
-        local_runs = [] if from_hosts or run_id else run_selection.list_runs_of_plan(plan)
-        if open_run := run_selection.pick_open_run(plan, local_runs, "status"):
-            return _watch_journal(open_run, was_named=True)
-        return _watch_hosts(plan, run_id)
+        running_run = None if from_hosts or run_id else run_selection.find_running_run(plan)
+        return watch_journal(running_run) if running_run else _watch_hosts(plan, run_id, needs_hosts=from_hosts)
     if run_id:
         raise click.UsageError("--run goes with a plan's file; for a run of this machine, type: runbook status RUN")
     run = run_selection.select_run(name, "status")
     if not from_hosts:
-        return _watch_journal(run, was_named=bool(name))
+        return watch_journal(run, was_named=bool(name))
     run_plan, _ = load_plan_and_inputs(run, replay_run(run), f"runbook status {run.id} --from-hosts")
-    return _watch_hosts(run_plan, run.id)
+    return _watch_hosts(run_plan, run.id, needs_hosts=True)
 
 
-def _watch_journal(run: Run, *, was_named: bool) -> Generator[StatusReading, None, None]:
-    while True:
-        yield read_local_status(run, was_named=was_named)
-        time.sleep(POLL_INTERVAL)
-
-
-def _watch_hosts(plan: Plan, run_id: str) -> Generator[StatusReading, None, None]:
+def _watch_hosts(plan: Plan, run_id: str, *, needs_hosts: bool) -> Generator[StatusReading, None, None]:
     from runbook.operate.adopt import status_from_hosts  # noqa: PLC0415 # SSH is slow to import
 
-    return status_from_hosts.watch(plan, run_id)
+    if run_id:
+        return status_from_hosts.watch_run(plan, run_id)
+    return status_from_hosts.watch_plan(plan, needs_hosts=needs_hosts)
 
 
 def _show_status(readings: Iterator[StatusReading], *, output: str, follow: bool) -> int:

@@ -6,6 +6,7 @@ from datetime import datetime
 
 from runbook.base.clock import between
 from runbook.base.text import duration, stamp
+from runbook.guidance import host_facts
 from runbook.model.run_status import RunStatus
 from runbook.model.states import FINISHED, ProbeVerdict, StepState
 from runbook.model.step import Effect
@@ -100,6 +101,7 @@ def describe_service(history: RunHistory) -> str:
     if is_api_down(history):
         ready_hosts = _partly_ready_hosts(history)
         status_text = f"was last seen ready on {', '.join(ready_hosts)} only" if ready_hosts else "is down"
+        status_text += f", as of {stamp(last_answer_time(history))}"
         times_text = f"outage so far {format_outage_so_far(history)}; {describe_controller_stop(history)}"
         return f"the Kubernetes API {status_text} ({times_text}): workloads run, but nothing is scheduled or repaired"
     last_seen_text = describe_last_seen(history)
@@ -110,6 +112,12 @@ def describe_service(history: RunHistory) -> str:
     return (
         f"{last_seen_text}, but the scheduler and the controller-manager are stopped: nothing is scheduled or repaired"
     )
+
+
+def last_answer_time(history: RunHistory) -> str:
+    """Return how old the journal's knowledge is (RFC 3339): when a host last answered, else its last line."""
+    answer_times = [fact.answered_at for fact in host_facts.gather_facts(history.lines, history).values()]
+    return max(answer_times, default="") or str(history.lines[-1]["at"] if history.lines else "")
 
 
 def format_outage_so_far(history: RunHistory) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+from dataclasses import replace
 from pathlib import Path
 
 from runbook.model.plan import Plan
@@ -32,6 +33,17 @@ def load_handle(file: Path) -> Plan:
 def plan_name_in(run_id: str) -> str:
     """Return the plan's name, with which a run's ID begins."""
     return run_id.rsplit("-", 2)[0]
+
+
+def start_time_in(run_id: str) -> str:
+    """Return the time in a run's ID, as a text that sorts like the time."""
+    return run_id.rpartition("-")[0].rpartition("-")[2]
+
+
+def with_nodes_of(plan: Plan, other: Plan) -> Plan:
+    """Return the plan with the other's addresses and logins, if that has the same nodes."""
+    has_same_nodes = {node.name for node in plan.nodes} == {node.name for node in other.nodes}
+    return replace(plan, nodes=other.nodes) if has_same_nodes else plan
 
 
 def is_same_operation(plan: Plan, run_plan: Plan) -> bool:

@@ -41,7 +41,13 @@ def format_hosts_answer(silent_hosts: Sequence[str]) -> str:
 def superseded_advice(adopt_command: str, run_id: str) -> tuple[NextStep, ...]:
     """The next steps if another machine has taken the run over; ``adopt_command`` is the command that takes it back."""
     ask_step = NextStep(Prose(f"ask who took {run_id} over; on that machine, type: runbook status {run_id}"))
-    return ask_step, NextStep(adopt_command, "only if that machine is lost: takes the run back to this machine")
+    take_back_step = NextStep(adopt_command, "only if that machine is lost: takes the run back to this machine")
+    return ask_step, close_here_command(run_id), take_back_step
+
+
+def close_here_command(run_id: str) -> NextStep:
+    """The command that closes this machine's record of a run that another machine has taken over."""
+    return NextStep(f"runbook finish {run_id}", "once the other machine has finished the run: closes it here too")
 
 
 def catch_up_command(history: RunHistory, run_id: str) -> NextStep:

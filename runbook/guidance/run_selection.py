@@ -48,6 +48,11 @@ class LocalRun(NamedTuple):
         return self.history is not None and (self.history.closed or not self.history.header)
 
     @property
+    def was_refused(self) -> bool:
+        """True if the journal says so."""
+        return self.history is not None and self.history.was_refused
+
+    @property
     def is_unfinished(self) -> bool:
         """True if the run can be resumed, or if its journal is damaged, so that it may be the one."""
         return not self.is_closed and (
@@ -92,7 +97,7 @@ def select_run(name: str | None, verb: str) -> Run:
     the newest of all: asking for the status is never a mistake. For ``report`` it is the newest run with an outage.
     """
     if plan := load_named_plan(name):
-        return _select_by_plan(plan, verb)
+        return select_by_plan(plan, verb)
     if name is not None:
         return _select_by_name(name, verb)
     all_runs = _drop_invalid_runs(list_local_runs())
@@ -160,11 +165,32 @@ def _list_run_directories() -> list[Run]:
     return runs.all_runs() if os.path.exists(state_path() / "runs") else []
 
 
-def list_runs_of_plan(plan: Plan) -> list[LocalRun]:
-    """The plan's runs on this machine, newest first. Refused runs do not count."""
+def find_local_run(run_id: str) -> LocalRun | None:
+    """Return the run with exactly this ID, if this machine has it."""
+    return next((_load_local_run(run) for run in _list_run_directories() if run.id == run_id), None)
+
+
+def list_runs_of_plan(plan: Plan, *, with_refused: bool = False) -> list[LocalRun]:
+    """The plan's runs on this machine, newest first."""
     namesakes = [run for run in _list_run_directories() if plan_handle.plan_name_in(run.id) == plan.name]
     local_runs = _drop_invalid_runs([_load_local_run(run) for run in namesakes])
-    return [local_run for local_run in local_runs if _counts_for_plan(local_run, plan)]
+    wanted_runs = [local_run for local_run in local_runs if with_refused or not local_run.was_refused]
+    return [local_run for local_run in wanted_runs if _counts_for_plan(local_run, plan)]
+
+
+def list_open_runs_of_plan(plan: Plan) -> list[LocalRun]:
+    """Those of them that are open."""
+    return _keep_open_runs(list_runs_of_plan(plan))
+
+
+def find_running_run(plan: Plan) -> Run | None:
+    """Return the plan's run that an engine on this machine is running. Of two, the later one is being refused."""
+    oldest_first = reversed(list_open_runs_of_plan(plan))
+    return next((local_run.run for local_run in oldest_first if local_run.run.find_engine_process()), None)
+
+
+def _keep_open_runs(local_runs: Sequence[LocalRun]) -> list[LocalRun]:
+    return [local_run for local_run in local_runs if not local_run.is_closed]
 
 
 def _counts_for_plan(local_run: LocalRun, plan: Plan) -> bool:
@@ -172,7 +198,7 @@ def _counts_for_plan(local_run: LocalRun, plan: Plan) -> bool:
     history = local_run.history
     if history is None:
         return True
-    if history.was_refused or not history.header:
+    if not history.header:
         return False
     run_plan = try_load_plan(local_run.run, history)
     if run_plan is None:
@@ -181,18 +207,14 @@ def _counts_for_plan(local_run: LocalRun, plan: Plan) -> bool:
     return plan_handle.is_same_operation(plan, run_plan) and (is_same_file or plan_handle.shares_a_host(plan, run_plan))
 
 
-def pick_open_run(plan: Plan, plan_runs: Sequence[LocalRun], verb: str) -> Run | None:
-    """Return the plan's one open run, if it has any. Raises UsageError if it has several."""
-    open_runs = [local_run for local_run in plan_runs if not local_run.is_closed]
+def select_by_plan(plan: Plan, verb: str) -> Run:
+    """Return the plan's one open run, by this machine's journals. Raises UsageError."""
+    plan_runs = list_runs_of_plan(plan)
+    open_runs = _keep_open_runs(plan_runs)
     if len(open_runs) > 1:
         raise _ambiguous_run_error(f"{plan.file} has more than one open run; name one of these", open_runs, verb)
-    return open_runs[0].run if open_runs else None
-
-
-def _select_by_plan(plan: Plan, verb: str) -> Run:
-    plan_runs = list_runs_of_plan(plan)
-    if open_run := pick_open_run(plan, plan_runs, verb):
-        return open_run
+    if open_runs:
+        return open_runs[0].run
     if plan_runs and _has_work_after_closing(plan_runs[0], verb):
         return plan_runs[0].run
     file = shlex.quote(str(plan.file))

@@ -122,6 +122,11 @@ class Run:
         return self.path / "grow.yaml"
 
     @property
+    def later_refusal_path(self) -> Path:
+        """Path of the empty file that says that a later run of the same plan was refused."""
+        return self.path / "later-run-refused"
+
+    @property
     def why_not_a_run(self) -> str | None:
         """The reason why this directory is not a run of this program; None if it may be one."""
         try:

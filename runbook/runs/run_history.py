@@ -361,6 +361,22 @@ class RunHistory:
             return False
         return self.status == RunStatus.ROLLED_BACK and self.rollback_reason == PREPARING_FAILED
 
+    @property
+    def is_over(self) -> bool:
+        """True if a plan's file no longer means this run."""
+        return self.closed or self.was_refused
+
+    @property
+    def has_had_files_on_hosts(self) -> bool:
+        """True if the run got its directory on every node that takes part."""
+        return self.steps.get(self.step_with_effect(Effect.LOCKS)) in (*FINISHED, StepState.UNDONE)
+
+    @property
+    def last_holder(self) -> str:
+        """Who has worked on the run last, as ``user@machine``."""
+        lines = [self.header, *(engine.line for engine in self.entries(EngineStart))]
+        return str(lines[-1].get("holder", "an unknown user"))
+
     def has_begun(self, step: str) -> bool:
         """Return True if the step was started, or may have been, in the newest generation."""
         return self.steps.get(step, StepState.PENDING) not in NOT_BEGUN

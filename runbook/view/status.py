@@ -18,6 +18,7 @@ from runbook.guidance.outage import (
     describe_position,
     format_outage_so_far,
     format_total_outage,
+    last_answer_time,
 )
 from runbook.model.events import Event
 from runbook.model.plan import Plan
@@ -141,17 +142,23 @@ def exit_code(history: RunHistory, engine: EngineProcess | None) -> int:
 
 
 def text(
-    document: Mapping[str, Any], history: RunHistory, *, who_runs: str | None = None, advice: Sequence[NextStep] = ()
+    document: Mapping[str, Any],
+    history: RunHistory,
+    *,
+    who_runs: str | None = None,
+    advice: Sequence[NextStep] = (),
+    source_note: str = "",
 ) -> str:
     """Return the status for people. It begins with the state, and with whether anybody is running the run.
 
-    ``who_runs``: the sentence on that, for a journal that was read from the hosts. ``advice`` then replaces the
-    commands of the run's owner.
+    ``who_runs``: the sentence on that, if the hosts have shown the run. ``advice`` replaces the commands of the run's
+    owner, if that is another machine. ``source_note``: why only the journal is shown although the hosts were asked.
     """
-    is_local = who_runs is None
-    state = _state(history, is_unattended=is_local and not document["engine"])
+    state = _state(history, is_unattended=not (advice or document["engine"]))
     head = f"{printable(document['run'])}: {printable(state)}\n"
     head += printable(who_runs or _who_runs(document["engine"]))
+    if source_note:
+        head += f"\nNot confirmed: {source_note} {_describe_age(history)}."
     if history.pause:
         head += f"\nThe pause says: {printable(history.pause.message)}"
     elif history.why:
@@ -159,7 +166,7 @@ def text(
 
     screen = Screen.current()
     advice = advice or _advice(document, history)
-    rows = _rows(document, history, is_local=is_local)
+    rows = _rows(document, history, were_hosts_asked=bool(who_runs or source_note))
     for count in range(len(DISPENSABLE_ROWS) + 1):
         details = _format_details(document, _without(rows, DISPENSABLE_ROWS[:count]), screen)
         lines = [*screen.wrapped(head), *details, *closing("", "", advice, screen)]
@@ -182,9 +189,9 @@ def _without(rows: Sequence[tuple[str, str]], labels: Sequence[str]) -> list[tup
     return kept
 
 
-def _rows(document: Mapping[str, Any], history: RunHistory, *, is_local: bool) -> list[tuple[str, str]]:
+def _rows(document: Mapping[str, Any], history: RunHistory, *, were_hosts_asked: bool) -> list[tuple[str, str]]:
     """Return the labels and texts below the first lines."""
-    caveats = _may_be_outdated(document, history) if is_local else []
+    caveats = [] if were_hosts_asked else _may_be_outdated(document, history)
     return [
         *_labelled("waiting", silent_hosts(document["engine"], history)),
         ("step", _step(document, history)),
@@ -233,6 +240,14 @@ def _may_be_outdated(document: Mapping[str, Any], history: RunHistory) -> list[s
     if document["engine"] or exit_code(history, None) != Halted.code:
         return []
     return ["no host was asked; --from-hosts shows whether a colleague took over"]
+
+
+def _describe_age(history: RunHistory) -> str:
+    at = last_answer_time(history)
+    if not at:
+        return "last"
+    seconds = between(datetime.fromisoformat(at), datetime.now(UTC))
+    return f"{duration(int(seconds))} ago, at {stamp(at)}"
 
 
 def _none_open(all_closed: int) -> list[str]:
@@ -334,7 +349,8 @@ def _seen(fact: host_facts.HostFact, history: RunHistory) -> str:
 
 
 def _other_run(other: Mapping[str, str]) -> str:
-    return f"{other['run']} ({other['display_state']}): runbook status {other['run']}"
+    command = f"to close it, type: {other['close']}" if "close" in other else f"runbook status {other['run']}"
+    return f"{other['run']} ({other['display_state']}): {command}"
 
 
 def _accepted(manifest: Mapping[str, str]) -> str:

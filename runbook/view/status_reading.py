@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import time
+from collections.abc import Generator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -14,6 +15,9 @@ from runbook.runs.directory import EngineProcess, Run
 from runbook.runs.run_history import RunHistory
 from runbook.view import status
 
+POLL_INTERVAL = 1.0
+"""Seconds between two looks of ``--follow`` at this machine's journal."""
+
 
 @dataclass(frozen=True)
 class StatusReading:
@@ -24,6 +28,8 @@ class StatusReading:
     is_in_progress: bool
     who_runs: str | None = None
     advice: Sequence[NextStep] = ()
+    source_note: str = ""
+    """Why the journal is shown although the hosts were asked; its time follows."""
 
     @property
     def exit_code(self) -> int:
@@ -32,7 +38,16 @@ class StatusReading:
 
     def format_text(self) -> str:
         """Return the status for people."""
-        return status.text(self.document, self.history, who_runs=self.who_runs, advice=self.advice)
+        return status.text(
+            self.document, self.history, who_runs=self.who_runs, advice=self.advice, source_note=self.source_note
+        )
+
+
+def watch_journal(run: Run, *, was_named: bool = True) -> Generator[StatusReading, None, None]:
+    """Yield the status from the run's journal, again and again."""
+    while True:
+        yield read_local_status(run, was_named=was_named)
+        time.sleep(POLL_INTERVAL)
 
 
 def read_local_status(run: Run, *, was_named: bool = True) -> StatusReading:

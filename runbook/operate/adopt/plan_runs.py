@@ -1,4 +1,4 @@
-"""Find a plan's open run on its hosts, for ``status PLAN`` and ``adopt PLAN``.
+"""List and read the runs that a plan's hosts have.
 
 This changes nothing. Only the hosts in the responder's file are asked, whatever a host's copy of the plan names.
 """
@@ -7,21 +7,24 @@ from __future__ import annotations
 
 import contextlib
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from runbook.base.errors import Again, Halted, NextStep, UsageError
 from runbook.base.text import columns, listed, printable
 from runbook.guidance import plan_handle
+from runbook.model.command_lines import adopt_command
 from runbook.model.login_options import LoginOptions, format_destination
 from runbook.model.plan import Plan
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import Hosts
+from runbook.model.trouble import HostFailure
 from runbook.operate.adopt import host_copies, journal_choice
 from runbook.operate.adopt.host_copies import NO_RUN_DIRECTORY, PLAN_FILE, AdoptRequest, HostCopy, KnownRuns
 from runbook.operate.adopt.journal_choice import JournalChoice
 from runbook.planfile import load as planfile
+from runbook.runs import local_checks
 
 
 @dataclass(frozen=True)
@@ -34,7 +37,48 @@ class RunOnHosts:
     has_namesakes: bool
     """The hosts have other runs with the plan's name, so a command should name this one."""
     is_of_plan: bool
-    """False for another plan's run on the same hosts, which only ``status --run`` takes."""
+    """False for another plan's run on the same hosts."""
+
+    @property
+    def is_open_run_of_plan(self) -> bool:
+        """True if the plan's file can mean this run."""
+        return self.is_of_plan and not self.choice.history.is_over
+
+
+@dataclass(frozen=True)
+class RunListing:
+    """The runs that each of a plan's nodes has, or why it could not be asked."""
+
+    plan: Plan
+    answers: Mapping[str, KnownRuns | HostFailure]
+
+    @property
+    def known_runs(self) -> dict[str, KnownRuns]:
+        """The answers of the nodes that gave one."""
+        return {name: answer for name, answer in self.answers.items() if isinstance(answer, KnownRuns)}
+
+    def run_dirs(self, run_id: str) -> dict[str, str]:
+        """Return the run's directory on each host that has one."""
+        return host_copies.run_dirs_by_host(self.answers, run_id)
+
+    def list_run_ids(self) -> list[str]:
+        """Return the runs of all plans."""
+        run_dirs = [run_dir for answer in self.known_runs.values() for run_dir in answer.run_dirs]
+        return sorted({Path(run_dir).name for run_dir in run_dirs}, reverse=True)
+
+    def list_locked_hosts(self, run_id: str) -> list[str]:
+        """Return the hosts that this run has locked."""
+        return [name for name, answer in self.known_runs.items() if answer.locked_run_id == run_id]
+
+    def is_widespread(self, run_id: str) -> bool:
+        """Return False if most hosts lack the run: it may be left on a host that `finish` did not reach."""
+        lacking_count = len(self.known_runs) - len(self.run_dirs(run_id))
+        return lacking_count <= len(self.plan.nodes) / 2
+
+    def list_candidates(self) -> list[str]:
+        """Return the runs with the plan's name, newest first. If any is widespread, only those count."""
+        run_ids = [run_id for run_id in self.list_run_ids() if plan_handle.plan_name_in(run_id) == self.plan.name]
+        return [run_id for run_id in run_ids if self.is_widespread(run_id)] or run_ids
 
 
 def node_targets(plan: Plan) -> list[Target]:
@@ -59,32 +103,71 @@ def format_command(verb: str, plan: Plan, run_id: str = "") -> str:
     return shlex.join(arguments)
 
 
+def advise_takeover(plan: Plan, on_hosts: RunOnHosts) -> NextStep:
+    """Return the `adopt` for this run."""
+    if local_checks.is_kept_by_a_run(plan) or not on_hosts.is_of_plan:
+        command = adopt_command(answering_targets(plan, on_hosts)[0].host, on_hosts.id)
+    else:
+        command = format_command("adopt", plan, on_hosts.id if on_hosts.has_namesakes else "")
+    return NextStep(command, "takes the run over, and locks its owner out: ask first, if you can")
+
+
+def answering_targets(plan: Plan, on_hosts: RunOnHosts) -> list[Target]:
+    """Return the hosts that have given their copy of the run."""
+    return [target for target in node_targets(plan) if isinstance(on_hosts.copies.get(target.name), HostCopy)]
+
+
+def list_runs(
+    hosts: Hosts, plan: Plan, *, without: Collection[str] = (), other_workspaces: Collection[str] = ()
+) -> RunListing:
+    """Ask the plan's nodes for their locks and their runs."""
+    workspaces = sorted({*(node.paths.workspace for node in plan.nodes), *other_workspaces})
+    targets = [target for target in node_targets(plan) if target.name not in without]
+    return RunListing(plan, host_copies.list_runs(hosts, targets, workspaces))
+
+
+def read_run(hosts: Hosts, listing: RunListing, run_id: str) -> RunOnHosts:
+    """Fetch the hosts' copies of a run, and choose the best. Raises Halted or UsageError if none is usable."""
+    plan = listing.plan
+    missing_reasons = {
+        name: NO_RUN_DIRECTORY if isinstance(answer, KnownRuns) else str(answer)
+        for name, answer in listing.answers.items()
+    }
+    copies = {**missing_reasons, **host_copies.fetch_copies(hosts, listing.run_dirs(run_id))}
+    choice = journal_choice.choose_journal(copies, run_id, request_for(plan))
+    has_plan_name = plan_handle.plan_name_in(run_id) == plan.name
+    is_of_plan = has_plan_name and plan_handle.is_same_operation(plan, parse_run_plan(choice, plan))
+    has_namesakes = listing.list_candidates() != [run_id]
+    return RunOnHosts(run_id, copies, choice, has_namesakes, is_of_plan)
+
+
 def find_run(hosts: Hosts, plan: Plan, verb: str, run_id: str = "") -> RunOnHosts:
-    """Return the plan's one open run, or the one with this ID. Raises UsageError, Halted."""
-    request = request_for(plan)
-    workspaces = sorted({node.paths.workspace for node in plan.nodes})
-    answers = host_copies.list_runs(hosts, node_targets(plan), workspaces)
-    known_runs = {name: answer for name, answer in answers.items() if isinstance(answer, KnownRuns)}
-    missing_reasons = {name: NO_RUN_DIRECTORY if name in known_runs else str(answers[name]) for name in answers}
-    likely_ids = _list_candidates(known_runs, plan)
-    open_runs = []
-    with _advice_to_repeat(format_command(verb, plan, run_id)):
-        host_copies.require_any_answer(answers, request)
-        for candidate_id in _list_candidates(known_runs, plan, run_id):
-            fetched_copies = host_copies.fetch_copies(hosts, host_copies.run_dirs_by_host(known_runs, candidate_id))
-            copies = {**missing_reasons, **fetched_copies}
-            choice = journal_choice.choose_journal(copies, candidate_id, request)
-            if choice.history.was_refused:
-                continue
-            has_plan_name = plan_handle.plan_name_in(candidate_id) == plan.name
-            is_of_plan = has_plan_name and plan_handle.is_same_operation(plan, parse_run_plan(choice, plan))
-            if is_of_plan or (run_id and verb == "status"):
-                open_runs.append(RunOnHosts(candidate_id, copies, choice, likely_ids != [candidate_id], is_of_plan))
+    """Return the run with this ID, else the plan's that has locked the hosts, else its one open run.
+
+    Only ``status`` takes the ID of another plan's run. Raises UsageError, Halted.
+    """
+    listing = list_runs(hosts, plan)
+    with advice_to_repeat(format_command(verb, plan, run_id)):
+        host_copies.require_any_answer(listing.answers, request_for(plan))
+        if run_id:
+            return _find_named_run(hosts, listing, verb, run_id)
+        candidates = [read_run(hosts, listing, candidate_id) for candidate_id in listing.list_candidates()]
+    open_runs = [run for run in candidates if run.is_open_run_of_plan]
+    open_runs = [run for run in open_runs if listing.list_locked_hosts(run.id)] or open_runs
     if not open_runs:
-        raise _no_run_error(plan, run_id, known_runs)
+        raise no_run_error(listing)
     if len(open_runs) > 1:
         raise _several_runs_error(plan, verb, open_runs)
     return open_runs[0]
+
+
+def _find_named_run(hosts: Hosts, listing: RunListing, verb: str, run_id: str) -> RunOnHosts:
+    if not listing.run_dirs(run_id):
+        raise no_run_error(listing, run_id)
+    run = read_run(hosts, listing, run_id)
+    if run.choice.history.was_refused or not (run.is_of_plan or verb == "status"):
+        raise no_run_error(listing, run_id)
+    return run
 
 
 def parse_run_plan(choice: JournalChoice, file_plan: Plan) -> Plan:
@@ -101,29 +184,8 @@ def parse_run_plan(choice: JournalChoice, file_plan: Plan) -> Plan:
     return run_plan
 
 
-def _list_candidates(known_runs: Mapping[str, KnownRuns], plan: Plan, requested_id: str = "") -> list[str]:
-    """Return the requested ID, or else those with the plan's name, newest first.
-
-    A run that most hosts lack counts only if there is no other: it may be left on a host that `finish` did not reach.
-    """
-    if requested_id:
-        return [run_id for run_id in _list_run_ids(known_runs) if run_id == requested_id]
-    run_ids = [run_id for run_id in _list_run_ids(known_runs) if plan_handle.plan_name_in(run_id) == plan.name]
-    widespread_ids = []
-    for run_id in run_ids:
-        lacking_count = len(known_runs) - len(host_copies.run_dirs_by_host(known_runs, run_id))
-        if lacking_count <= len(plan.nodes) / 2:
-            widespread_ids.append(run_id)
-    return widespread_ids or run_ids
-
-
-def _list_run_ids(known_runs: Mapping[str, KnownRuns]) -> list[str]:
-    run_dirs = [run_dir for answer in known_runs.values() for run_dir in answer.run_dirs]
-    return sorted({Path(run_dir).name for run_dir in run_dirs}, reverse=True)
-
-
 @contextlib.contextmanager
-def _advice_to_repeat(command: str) -> Iterator[None]:
+def advice_to_repeat(command: str) -> Iterator[None]:
     """Replace the advice to name other hosts or logins: the plan has them all, and a look must not lead to `adopt`."""
     try:
         yield
@@ -133,11 +195,14 @@ def _advice_to_repeat(command: str) -> Iterator[None]:
         raise
 
 
-def _no_run_error(plan: Plan, run_id: str, known_runs: Mapping[str, KnownRuns]) -> UsageError:
+def no_run_error(listing: RunListing, run_id: str = "") -> UsageError:
+    """Return the error if the hosts lack the run with this ID, or any open run of the plan."""
+    plan = listing.plan
+    known_runs = listing.known_runs
     remarks = ["a run leaves the hosts once it is finished, or rolled back before its outage"]
     if silent_hosts := [node.name for node in plan.nodes if node.name not in known_runs]:
         remarks.append(f"{listed(silent_hosts)} did not answer, and may have the run")
-    if other_ids := _list_run_ids(known_runs):
+    if other_ids := listing.list_run_ids():
         remarks.append(f"the hosts have other runs: {', '.join(other_ids)}")
     subject = f"{run_id} is not" if run_id else f"no run of {plan.file} is"
     return UsageError(

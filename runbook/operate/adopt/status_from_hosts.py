@@ -5,31 +5,28 @@ from __future__ import annotations
 import contextlib
 import math
 import time
-from collections.abc import Generator, Sequence
+from collections.abc import Generator, Iterator, Sequence
 from dataclasses import replace
 
-from runbook.base.errors import NextStep, RunbookError, UsageError
+from runbook.base.errors import NextStep, Refused, RunbookError, UsageError
 from runbook.base.state_directory import state_path
 from runbook.base.text import duration, listed, stamp
-from runbook.guidance import run_selection
+from runbook.guidance import run_commands, run_selection
 from runbook.guidance.foreign_lock import read_lock_holders
-from runbook.model.command_lines import adopt_command
+from runbook.guidance.run_selection import LocalRun
 from runbook.model.events import Event
 from runbook.model.plan import Plan
-from runbook.model.step import Target
-from runbook.model.transport import READ_ONLY_CLAIM, Hosts
-from runbook.operate.adopt import host_copies, plan_runs
-from runbook.operate.adopt.command import connect_to_hosts
-from runbook.operate.adopt.host_copies import HostCopy
-from runbook.operate.adopt.plan_runs import RunOnHosts
+from runbook.model.transport import Hosts
+from runbook.operate.adopt import host_copies, meant_run, plan_runs
+from runbook.operate.adopt.meant_run import MeantRun
+from runbook.operate.adopt.plan_runs import RunListing, RunOnHosts
 from runbook.procedures.registry import procedure_of_run
 from runbook.procedures.replay import replay
-from runbook.runs import host_records, local_checks
+from runbook.runs import host_records
 from runbook.runs.directory import Run
-from runbook.runs.entries import EngineStart
 from runbook.runs.run_history import RunHistory
 from runbook.view import status
-from runbook.view.status_reading import StatusReading, read_local_status
+from runbook.view.status_reading import StatusReading, read_local_status, watch_journal
 
 POLL_INTERVAL = 5.0
 """Seconds between two looks of ``--follow``, each of which reads every host's journal."""
@@ -37,27 +34,100 @@ LONGEST_SILENCE = 300.0
 """Seconds without a change in its directories after which a run does not count as in progress."""
 
 
-def watch(plan: Plan, run_id: str = "") -> Generator[StatusReading, None, None]:
-    """Yield the status of the plan's open run, or of the named one, again and again. Raises UsageError, Halted."""
-    with contextlib.closing(connect_to_hosts(plan_runs.node_targets(plan), READ_ONLY_CLAIM)) as hosts:
-        while True:
-            try:
-                on_hosts = plan_runs.find_run(hosts, plan, "status", run_id)
-            except UsageError as error:
-                if error.reference == "no-run-known":
-                    error.next = (*_advise_to_close(plan, run_id), *error.next)
+def watch_plan(plan: Plan, *, needs_hosts: bool = False) -> Generator[StatusReading, None, None]:
+    """Yield the status of the run that the plan means, again and again. Raises UsageError, HostLocked, Halted.
+
+    Unless ``needs_hosts``, this machine's journals decide if no host answers.
+    """
+    open_runs = run_selection.list_open_runs_of_plan(plan)
+    may_use_journals = bool(open_runs) and not needs_hosts
+    with contextlib.ExitStack() as stack:
+        try:
+            hosts = stack.enter_context(meant_run.connect(plan))
+        except (UsageError, Refused):  # this machine has no way to the hosts
+            if not may_use_journals:
                 raise
-            run_id = on_hosts.id
-            reading = _read_if_owned_here(on_hosts) or _read_foreign_run(hosts, plan, on_hosts)
-            yield _with_sources(reading, on_hosts)
-            time.sleep(POLL_INTERVAL)
+            yield from _watch_without_hosts(plan)
+            return
+        listing = meant_run.list_runs(hosts, plan, open_runs)
+        if may_use_journals and not listing.known_runs:
+            yield from _watch_without_hosts(plan)
+            return
+        meant = _require_meant_run(hosts, listing, open_runs)
+        others = [local for local in open_runs if local.run.id != meant.id]
+        for reading in _watch_meant_run(hosts, plan, meant):
+            yield _with_runs_to_close(reading, others, listing)
+
+
+def watch_run(plan: Plan, run_id: str) -> Generator[StatusReading, None, None]:
+    """Yield the status of this run on the plan's hosts, again and again. Raises UsageError, Halted."""
+    with meant_run.connect(plan) as hosts:
+        yield from _watch_on_hosts(hosts, plan, run_id)
+
+
+def _watch_without_hosts(plan: Plan) -> Iterator[StatusReading]:
+    for reading in watch_journal(run_selection.select_by_plan(plan, "status")):
+        yield replace(reading, source_note="no host answers, so this is what this machine's journal said")
+
+
+def _require_meant_run(hosts: Hosts, listing: RunListing, open_runs: Sequence[LocalRun]) -> MeantRun:
+    plan = listing.plan
+    with plan_runs.advice_to_repeat(plan_runs.format_command("status", plan)):
+        host_copies.require_any_answer(listing.answers, plan_runs.request_for(plan))
+        meant = meant_run.find_meant_run(hosts, listing, open_runs)
+    if meant is None:
+        error = plan_runs.no_run_error(listing)
+        error.next = (*_advise_to_close(plan, ""), *error.next)
+        raise error
+    return meant
+
+
+def _watch_meant_run(hosts: Hosts, plan: Plan, meant: MeantRun) -> Iterator[StatusReading]:
+    """The responder must hear of a damaged journal on this machine, although the hosts have a copy."""
+    if meant.on_hosts and not (meant.local and meant.local.history is None):
+        yield _read(hosts, plan, meant.on_hosts)
+        time.sleep(POLL_INTERVAL)
+        yield from _watch_on_hosts(hosts, plan, meant.id)
+    elif meant.local:
+        for reading in watch_journal(meant.local.run):
+            yield replace(reading, source_note="the hosts gave no copy, so this is what this machine's journal said")
+
+
+def _watch_on_hosts(hosts: Hosts, plan: Plan, run_id: str) -> Iterator[StatusReading]:
+    while True:
+        try:
+            on_hosts = plan_runs.find_run(hosts, plan, "status", run_id)
+        except UsageError as error:
+            if error.reference == "no-run-known":
+                error.next = (*_advise_to_close(plan, run_id), *error.next)
+            raise
+        yield _read(hosts, plan, on_hosts)
+        time.sleep(POLL_INTERVAL)
+
+
+def _read(hosts: Hosts, plan: Plan, on_hosts: RunOnHosts) -> StatusReading:
+    reading = _read_if_owned_here(on_hosts) or _read_foreign_run(hosts, plan, on_hosts)
+    return _with_sources(reading, on_hosts)
+
+
+def _with_runs_to_close(reading: StatusReading, others: Sequence[LocalRun], listing: RunListing) -> StatusReading:
+    """Name the plan's other open runs on this machine, and how to close each."""
+    entries = []
+    for local in others:
+        entry = local.document()
+        if meant_run.is_gone(local, listing):
+            entry |= {"display_state": "ended by another machine", "close": f"runbook finish {local.run.id}"}
+        elif not local.is_unfinished:
+            entry |= {"close": f"runbook finish {local.run.id}"}
+        entries.append(entry)
+    return replace(reading, document=reading.document | {"others": entries})
 
 
 def _advise_to_close(plan: Plan, run_id: str) -> list[NextStep]:
     return [
         NextStep(f"runbook finish {local_run.run.id}", "if a colleague has ended that run: closes it on this machine")
-        for local_run in run_selection.list_runs_of_plan(plan)
-        if not local_run.is_closed and run_id in ("", local_run.run.id)
+        for local_run in run_selection.list_open_runs_of_plan(plan)
+        if run_id in ("", local_run.run.id)
     ]
 
 
@@ -76,7 +146,7 @@ def _read_if_owned_here(on_hosts: RunOnHosts) -> StatusReading | None:
 
 def _read_foreign_run(hosts: Hosts, plan: Plan, on_hosts: RunOnHosts) -> StatusReading:
     history = _replay_with_host_records(on_hosts)
-    holder = _last_holder(history)
+    holder = history.last_holder
     is_in_progress = False
     who_runs = f"Nobody is running this run. {holder} had it last, at {stamp(history.lines[-1]['at'])}."
     if status.needs_a_process(history) or _is_newly_claimed(on_hosts):
@@ -85,11 +155,9 @@ def _read_foreign_run(hosts: Hosts, plan: Plan, on_hosts: RunOnHosts) -> StatusR
         last_sign = stamp(history.lines[-1]["at"]) if silence is None else f"{duration(round(silence))} ago"
         who_runs = f"{holder} may still be running this run. Last sign of life: {last_sign}."
 
-    if local_checks.is_kept_by_a_run(plan) or not on_hosts.is_of_plan:
-        takeover_command = adopt_command(_answering_targets(plan, on_hosts)[0].host, on_hosts.id)
-    else:
-        takeover_command = plan_runs.format_command("adopt", plan, on_hosts.id if on_hosts.has_namesakes else "")
-    advice = [NextStep(takeover_command, "takes the run over, and locks its owner out: ask first, if you can")]
+    advice = [plan_runs.advise_takeover(plan, on_hosts)]
+    if run_selection.find_local_run(on_hosts.id):
+        advice.append(run_commands.close_here_command(on_hosts.id))
     document = status.document(history.lines, history) | status.next_fields(advice)
     document |= {"by_hand": [], "follow_up": []}  # commands from a host, and the owner's work
     return StatusReading(document, history, is_in_progress, who_runs, advice)
@@ -114,25 +182,16 @@ def _with_sources(reading: StatusReading, on_hosts: RunOnHosts) -> StatusReading
     sentences += [f"Not confirmed: {text}." for text in choice.unconfirmed]
     fields = {
         "from": choice.source,
-        "holder": _last_holder(reading.history),
+        "holder": reading.history.last_holder,
         "differs": list(choice.differences),
         "uncorroborated": list(choice.unconfirmed),
     }
     return replace(reading, document=reading.document | fields, who_runs=" ".join(sentences))
 
 
-def _last_holder(history: RunHistory) -> str:
-    lines = [history.header, *(engine.line for engine in history.entries(EngineStart))]
-    return str(lines[-1].get("holder", "an unknown user"))
-
-
-def _answering_targets(plan: Plan, on_hosts: RunOnHosts) -> list[Target]:
-    return [target for target in plan_runs.node_targets(plan) if isinstance(on_hosts.copies[target.name], HostCopy)]
-
-
 def _seconds_since_sign_of_life(hosts: Hosts, plan: Plan, on_hosts: RunOnHosts) -> float | None:
     """Each host measures it by its own clock. None if the run has no lock."""
-    locks = read_lock_holders(hosts, _answering_targets(plan, on_hosts)).values()
+    locks = read_lock_holders(hosts, plan_runs.answering_targets(plan, on_hosts)).values()
     silences = [lock.silent_seconds for lock in locks if lock.run == on_hosts.id and lock.silent_seconds is not None]
     return min((max(0.0, seconds) for seconds in silences if math.isfinite(seconds)), default=None)
 

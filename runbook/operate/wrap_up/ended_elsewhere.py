@@ -9,8 +9,8 @@ from runbook.engine.probing import ask_once
 from runbook.guidance.approved_plan import load_plan_and_inputs
 from runbook.hosts.connecting import find_missing_login_files, host_connector
 from runbook.model.events import Event
-from runbook.model.states import FINISHED, StepState, answers_other_than_yes
-from runbook.model.step import Effect, Target
+from runbook.model.states import answers_other_than_yes
+from runbook.model.step import Target
 from runbook.model.transport import READ_ONLY_CLAIM
 from runbook.procedures.registry import procedure_of_run
 from runbook.runs.directory import Run
@@ -20,8 +20,7 @@ from runbook.runs.run_history import RunHistory
 
 def close_if_ended_elsewhere(run: Run, journal: Journal, history: RunHistory) -> bool:
     """Close the run, and return True, if every node shows that nothing of it is left. This locks nobody out."""
-    had_files_on_hosts = history.steps.get(history.step_with_effect(Effect.LOCKS)) in (*FINISHED, StepState.UNDONE)
-    if history.closed or history.finishing or history.is_unsigned or not had_files_on_hosts:
+    if history.closed or history.finishing or history.is_unsigned or not history.has_had_files_on_hosts:
         return False
     try:
         plan, inputs = load_plan_and_inputs(run, history, "")

@@ -15,7 +15,7 @@ from runbook.base.text import duration, listed, printable, stamp
 from runbook.checks.preflight.data_loss import WhatIsLost
 from runbook.guidance import approved_plan, run_commands
 from runbook.guidance.findings import group_problems, problems_to_read
-from runbook.guidance.outage import describe_controller_stop
+from runbook.guidance.outage import describe_controller_stop, last_answer_time
 from runbook.guidance.repairs import NOT_MEASURED, stops_services
 from runbook.guidance.run_selection import ENDED_STATES
 from runbook.model.plan import Plan
@@ -110,7 +110,7 @@ def content(
         "plan": plan_name,
         "state": state,
         "why": "" if history.was_refused else _prose(history.why),
-        "note": OVER if over else f"As of {datetime.now(UTC):%H:%M:%S} UTC",
+        "note": OVER if over else _as_of(history, engine),
         "outage": outage,
         "outage-times": outage_times,
         "controllers": describe_controller_stop(history) if history.outages else "",
@@ -126,6 +126,14 @@ def content(
         "messages": messages[: -MESSAGES - 1 : -1],
     }
     return Content({name: _printable(part) for name, part in parts.items()}, over, bool(history.repairs))
+
+
+def _as_of(history: RunHistory, engine: EngineProcess | None) -> str:
+    """Without an engine, the page knows nothing later than the journal does."""
+    now = f"{datetime.now(UTC):%H:%M:%S} UTC"
+    if engine or not history.lines:
+        return f"As of {now}"
+    return f"As of {stamp(last_answer_time(history))}; it is {now} now"
 
 
 def _printable(part: str | Sequence[Item]) -> str | Sequence[Item]:

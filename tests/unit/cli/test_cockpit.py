@@ -70,7 +70,7 @@ def moving(desk: Desk) -> ExitStack:
 def test_status_follows_a_moving_run(desk: Desk) -> None:
     with moving(desk) as engine:
         desk.type("status", "--exit-code", code=5)
-        desk.patch.setattr("runbook.cli.status.time", SimpleNamespace(sleep=lambda _: engine.close()))
+        desk.patch.setattr("runbook.view.status_reading.time", SimpleNamespace(sleep=lambda _: engine.close()))
         typed = desk.type("status", "--follow", "--exit-code", "--output", "json")
     assert [json.loads(line)["state"] for line in typed.out.splitlines()] == ["outage", "complete"]
 
@@ -92,7 +92,7 @@ def test_a_followed_status_does_not_repeat_itself(desk: Desk, output: str) -> No
 
     with ExitStack() as engine:
         engine.enter_context(run.locked())
-        desk.patch.setattr("runbook.cli.status.time", SimpleNamespace(sleep=go_on))
+        desk.patch.setattr("runbook.view.status_reading.time", SimpleNamespace(sleep=go_on))
         shown = desk.type("status", "--follow", "--output", output).out
     if output == "json":
         assert len(shown.splitlines()) == 4

@@ -141,7 +141,7 @@ def test_a_halt_in_the_outage(monkeypatch: pytest.MonkeyPatch) -> None:
     error = told(life, Halted, 4)
     assert "bumpRevision" in str(error)
     assert replay(life.lines).halted_from == "outage"
-    golden(re.sub(r"\d[^)]*(?=\))", "<DURATION>", error.means))
+    golden(re.sub(r"(?<=so far )\d[^)]*(?=\))", "<DURATION>", error.means))
     assert life.session("backward") == "rolled-back"
     assert not life.faults(restored=False)
 

@@ -344,7 +344,7 @@ def wrong(life: Life) -> list[str]:
             IN_PLACE: in_place,
             KEPT: kept,
             EITHER: kept or in_place,
-            " UTC": restored and {"etcd", "kube-apiserver"} <= host.containers,  # when it was ready or verified
+            **dict.fromkeys(("ready at ", "verified at "), restored and {"etcd", "kube-apiserver"} <= host.containers),
             explanation.PUT_BACK: in_place and len(host.containers) == 4,
             explanation.UNCHANGED: in_place and len(host.containers) == 4,
         }

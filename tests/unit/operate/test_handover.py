@@ -41,6 +41,10 @@ class Colleagues(Team):
         self.patch.chdir(directory.parent)
         return directory
 
+    def raise_bump(self) -> None:
+        """For a second restore. No check does that on the fake hosts."""
+        self.plan_path.write_text(f"{self.plan_path.read_text()}  cluster: {{bumpRevision: 5000000000}}\n")
+
     def use_machine(self, name: str) -> None:
         self.patch.setenv("RUNBOOK_STATE_DIR", str(self.home / name))
 
@@ -67,7 +71,7 @@ def test_a_colleague_sees_takes_over_and_ends_a_run_with_another_snapshot(team: 
         "Ask the {team}.",
         [f"runbook adopt {FILE}"],
     )
-    assert team.ends("resume", FILE, code=2) == "no-run-known"
+    assert team.ends("resume", FILE, code=6) == "run-locked"
     assert not (team.home / "colleague").exists()
 
     adopted = team.type("adopt", FILE)
@@ -124,12 +128,15 @@ def test_refused_runs_do_not_count_and_several_are_listed(team: Colleagues) -> N
     team.findings["preflight"] = []
     team.check_out()
     assert team.document("status", FILE)["run"] == first.id
+    team.raise_bump()
     second = team.restore("--pause-at", "before-outage", code=4)
-    for machine, verbs in (("state", "status resume rollback report finish serve"), ("colleague", "adopt status")):
-        team.use_machine(machine)
-        for verb in verbs.split():
-            refused = team.type(verb, FILE, code=2)
-            assert all(text in refused.err for text in (first.id, second.id, "run-ambiguous"))
+    for verb in ("report", "finish", "serve"):
+        refused = team.type(verb, FILE, code=2)
+        assert all(text in refused.err for text in (first.id, second.id, "run-ambiguous"))
+    team.type("resume", FILE)
+    team.use_machine("colleague")
+    refused = team.type("adopt", FILE, code=2)
+    assert all(text in refused.err for text in (first.id, second.id, "run-ambiguous"))
     (advice,) = team.document("status", FILE, "--run", second.id)["next"]
     assert team.document(*shlex.split(advice)[1:])["run"] == second.id
 
@@ -138,6 +145,7 @@ def test_refused_runs_do_not_count_and_several_are_listed(team: Colleagues) -> N
 def test_another_cluster_with_the_same_name_has_other_runs(team: Colleagues, old: str, new: str) -> None:
     team.stops()
     team.check_out(old, new)
+    team.silent = set(team.world.hosts)  # the fake has one cluster, whatever the route
     assert team.ends("rollback", FILE, code=2) == "no-run-known"
 
 
@@ -167,8 +175,7 @@ def test_a_host_that_the_file_lacks_is_never_contacted(team: Colleagues) -> None
 
 def test_status_never_advises_a_takeover_for_hosts_that_are_silent(team: Colleagues) -> None:
     team.check_out()
-    for host in team.world.hosts.values():
-        host.reachable = False
+    team.silent = set(team.world.hosts)
     assert team.document("status", FILE, code=4)["next"] == [f"runbook status {FILE} --output json"]
 
 

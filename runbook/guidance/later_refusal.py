@@ -1,0 +1,58 @@
+"""After a refused run, ``rollback PLAN`` must not take an earlier restore back, as ``run || rollback`` would."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+
+from runbook.base.errors import HostLocked, NextStep, Refused, RunbookError, UsageError
+from runbook.base.text import stamp
+from runbook.guidance import run_commands, run_selection
+from runbook.guidance.run_selection import LocalRun
+from runbook.model.plan import Plan
+from runbook.model.run_status import RunStatus
+from runbook.runs.directory import Run
+
+
+@contextlib.contextmanager
+def noting_refusal(plan: Plan) -> Iterator[None]:
+    """Mark the plan's open runs if a new one is refused in here. That may happen before it has a journal."""
+    try:
+        yield
+    except (Refused, HostLocked, UsageError):
+        with contextlib.suppress(RunbookError, OSError):  # the refusal itself matters more
+            for local in run_selection.list_open_runs_of_plan(plan):
+                if _is_complete(local):
+                    local.run.later_refusal_path.touch(0o600)
+        raise
+
+
+def require_none(plan: Plan, run: Run) -> None:
+    """Raise UsageError if the run is complete, and a later run of the plan was refused."""
+    local = run_selection.find_local_run(run.id)
+    if local is None or local.history is None or not _is_complete(local):
+        return
+    if not (run.later_refusal_path.exists() or _has_later_refused_journal(plan, run)):
+        return
+    rollback = run_commands.rollback_command(local.history, run.id)
+    raise UsageError(
+        f"a later run of {plan.file} was refused, so name the run that you mean to roll back",
+        reference="run-ambiguous",
+        true="nothing was changed",
+        means=f"a refused run needs no rollback; {run.id} is complete, and began at "
+        f"{stamp(local.history.header['at'])}",
+        next=(NextStep(rollback, f"only if you mean that earlier run: {rollback.note}"), "runbook runs --all"),
+    )
+
+
+def _is_complete(local: LocalRun) -> bool:
+    return local.history is not None and local.history.status == RunStatus.COMPLETE
+
+
+def _has_later_refused_journal(plan: Plan, run: Run) -> bool:
+    for local in run_selection.list_runs_of_plan(plan, with_refused=True):
+        if local.run == run:
+            break
+        if local.history and local.history.was_refused:
+            return True
+    return False
