@@ -11,6 +11,7 @@ import contextlib
 import fcntl
 import os
 import re
+import sys
 import tempfile
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
@@ -24,6 +25,7 @@ RESERVE = 64 << 20
 PROC = Path("/proc")
 _NAMED: set[Path] = set()
 ROOT = Path("/")
+_MFD_CLOEXEC = 1
 _MEMORY_SHARE = 4
 """The file may take one of so many parts of the memory, because etcd may run on this machine."""
 
@@ -138,11 +140,24 @@ def write(pieces: Iterable[bytes], into: IO[bytes], where: str) -> None:
 def in_memory(size: int) -> IO[bytes] | None:
     """Return a file for ``size`` bytes; None unless there is plenty of memory."""
     with contextlib.suppress(OSError, ValueError):
-        if hasattr(os, "memfd_create") and _MEMORY_SHARE * size <= min(_memory_limits()):
-            fd = os.memfd_create("runbook")
+        if sys.platform == "linux" and _MEMORY_SHARE * size <= min(_memory_limits()):
+            fd = _create_memory_file()
             os.fchmod(fd, 0o600)
             return os.fdopen(fd, "w+b")
     return None
+
+
+def _create_memory_file() -> int:
+    """Return its descriptor. conda-forge's Python has no ``os.memfd_create``, but libc has. Raises OSError."""
+    if hasattr(os, "memfd_create"):
+        return os.memfd_create("runbook")
+    import ctypes  # noqa: PLC0415 # slow to import
+
+    memfd_create = getattr(ctypes.CDLL(None), "memfd_create", None)  # since glibc 2.27
+    fd: int = memfd_create(b"runbook", _MFD_CLOEXEC) if memfd_create else -1
+    if fd < 0:
+        raise OSError("this system creates no file in memory")
+    return fd
 
 
 def _memory_limits() -> Iterator[int]:

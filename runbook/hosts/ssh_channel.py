@@ -170,9 +170,13 @@ class SshChannel:
             self.process.kill()
 
 
+_F_SETPIPE_SZ = 1031
+"""Linux's number on all architectures. Some builds of Python lack the name in ``fcntl``."""
+
+
 def _enlarge_pipe(pipe: int) -> int:
     """Make a pipe as large as allowed, and return its size."""
     if sys.platform == "linux":
         with contextlib.suppress(OSError):
-            return fcntl.fcntl(pipe, fcntl.F_SETPIPE_SZ, PIPE_SIZE)
+            return fcntl.fcntl(pipe, _F_SETPIPE_SZ, PIPE_SIZE)
     return 1 << 16
