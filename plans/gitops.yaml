@@ -42,6 +42,7 @@ spec:
 
     # Put no pause between this step and the outage, and do not let a halt there last: a cluster that still serves
     # evicts the pods of a node that has been silent for five minutes.
+    # It stops only containers. To stop a pod's sandbox, a network plugin such as Calico needs the API.
     - name: stop the kubelets
       at: before-outage
       on: workers
@@ -50,7 +51,10 @@ spec:
         set -e
         systemctl stop kubelet
         pods=$(crictl pods -q --name '^(argocd-application-controller|argocd-applicationset-controller|cluster-autoscaler)-')
-        [ -z "$pods" ] || crictl stopp $pods
+        for pod in $pods; do
+          containers=$(crictl ps -q --pod "$pod")
+          [ -z "$containers" ] || crictl stop $containers
+        done
       undo: systemctl start kubelet
 
     # No controller-manager runs yet, so scaling alone would remove no pod. A rollback discards this data: no undo.

@@ -14,7 +14,7 @@ APPLICATION_SETS = "argocd-applicationset-controller"
 STAND_INS = {
     "kubectl": 'echo "$*" >> calls; printf %s "$LISTED"; exit "$CODE"',
     "systemctl": "",
-    "crictl": 'echo "$*" >> calls',
+    "crictl": 'echo "$*" >> calls; case $1 in pods) echo $LISTED ;; ps) echo "${4#pod}" ;; stopp) exit 1 ;; esac',
 }
 
 
@@ -52,6 +52,12 @@ def test_its_pods_are_stopped_with_the_kubelets(steps, shell):
     pattern = calls[0].removeprefix("pods -q --name ")
     assert re.search(pattern, f"{APPLICATION_SETS}-5b8d7c9f4-x2x7k")
     assert not re.search(pattern, "argocd-server-5b8d7c9f4-x2x7k")
+
+
+def test_containers_are_stopped_and_no_sandbox_whose_network_may_need_the_api(steps, shell):
+    done, calls = shell(steps["stop the kubelets"].run, "pod1 pod pod2")  # the second has no running container
+    assert done.returncode == 0
+    assert [call for call in calls if call.startswith("stop")] == ["stop 1", "stop 2"]
 
 
 def test_nothing_in_the_restored_data_can_start_it(steps, shell):
