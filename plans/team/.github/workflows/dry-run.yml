@@ -25,6 +25,7 @@ jobs:
           SLACK_WEBHOOK: ${{ secrets.SLACK_WEBHOOK }}
       - uses: actions/upload-artifact@v4
         if: always()
+        continue-on-error: true  # this action refuses GitHub Enterprise Server and Gitea
         with:
           name: dry-run
           path: dry-run.json
