@@ -31,6 +31,8 @@ class Address:
     transport: str = "auto"
     user_is_default: bool = False
     """The user may still change; see :mod:`runbook.hosts.default_user`."""
+    keys_only: bool = False
+    """Nobody is asked for the user's password, neither by sshd nor by sudo. A jump host may still ask."""
     named_by: str = "`host` in the plan"
     """The place where a person wrote ``host``, for messages."""
     node_file: str = field(default="", compare=False, repr=False)
@@ -88,6 +90,7 @@ class Address:
             user=user or None,
             port=int(port or 0) or None,
             jump="",
+            keys_only=False,
             named_by=named_by,
         )
 

@@ -68,19 +68,22 @@ class Link:
         self._was_dropped = False
         self.uses_ssh = address.transport == "openssh"
         """True once the system's ``ssh`` is known to be this host's transport."""
+        self._prefers_ssh = False
         self._master: ControlMaster | None = None
         self._last_master: ControlMaster | None = None
         self._ssh_argv: list[str] = []
         """The words before a command for the master."""
-        self._refusal: _Refusal | None = None
+        self._refusal: RefusalPause | None = None
 
-    def start_connecting(self) -> None:
+    def start_connecting(self, is_user_certain: Callable[[Address], bool] = lambda _: True) -> None:
         """Start connecting before the connection is needed. The first caller that needs it gets any error."""
         pending_login = self._pending_login = Future[None]()
+        address = self.address
 
         def connect() -> None:
             try:
-                self._connect()
+                if is_user_certain(address):
+                    self._connect()
                 if self._was_dropped:  # drop() may have been called before there was anything to cut
                     self.drop()
                 pending_login.set_result(None)
@@ -89,15 +92,18 @@ class Link:
 
         threading.Thread(target=connect, name=f"dial-{self.address.name}", daemon=True).start()
 
-    def log_in_as(self, user: str) -> None:
-        """Use this login from now on. A connection of another user ends, and a refusal of that user is forgotten."""
-        if user != self.address.user:
+    def log_in_as(self, address: Address, *, prefers_ssh: bool = False) -> None:
+        """Use this login from now on. A connection of another user ends, and a refusal of another login is void."""
+        if address.keys_only != self.address.keys_only:
+            self._refusal = None
+        if address.user != self.address.user:
             if self._pending_login:
                 with contextlib.suppress(Unreachable):
                     self._pending_login.result()
             self._disconnect()
             self._pending_login = self._refusal = self._last_master = None
-        self.address = replace(self.address, user=user, user_is_default=False)
+        self.address = address
+        self._prefers_ssh = prefers_ssh
         self.extend_deadline()
 
     @property
@@ -130,7 +136,7 @@ class Link:
 
     def start(self, command: str) -> Channel:
         """Start ``command`` in a new channel. Raises :class:`Unreachable`; then nothing was started."""
-        if not sudo.may_ask(command):
+        if self.address.keys_only or not sudo.may_ask(command):
             return self._open_channel(command)
 
         def open_channel(line: str) -> Channel:
@@ -153,7 +159,7 @@ class Link:
             return self._start_locally(command)
         for attempt in (1, 2):
             is_new_connection = not self._pending_login and not self.is_alive
-            self._ensure_connected()
+            self.ensure_connected()
             if self._master:
                 return self._start_over_ssh(command)
             connections = self._connections
@@ -199,8 +205,8 @@ class Link:
         except OSError as error:
             raise Unreachable(self.address, HostFailure(f"cannot start ssh: {error}", Cause.SETTINGS)) from error
 
-    def _ensure_connected(self) -> None:
-        """Ensure a connection.
+    def ensure_connected(self) -> None:
+        """Ensure a connection. Raises :class:`Unreachable`.
 
         Wait for one that :meth:`start_connecting` started; if that failed some time ago, try once more.
         """
@@ -285,14 +291,13 @@ class Link:
     def _connect(self) -> None:
         """Connect. After a refused login, pause: callers poll, and hosts ban a machine that keeps trying."""
         refusal = self._refusal
-        if refusal and time.monotonic() < refusal.retry_at:
+        if refusal and not refusal.is_over:
             raise refusal.error.with_traceback(None)
         try:
             self._log_in(find_route(self.address))
         except Unreachable as error:
-            if error.retry is Retry.NEVER and error.trouble.cause in (Cause.LOGIN_REFUSED, Cause.PROXY):
-                pause = min(2 * refusal.pause, MAX_REFUSAL_PAUSE) if refusal else FIRST_REFUSAL_PAUSE
-                self._refusal = _Refusal(error, pause, time.monotonic() + pause)
+            if error.is_refusal:
+                self._refusal = RefusalPause.after(error, refusal)
             raise
         self._refusal = None
 
@@ -307,6 +312,8 @@ class Link:
             why_fabric = why_no_ssh or "the transport is fabric"
             trouble = HostFailure(f"only ssh can check RevokedHostKeys, but {why_fabric}", Cause.SETTINGS)
             raise Unreachable(self.address, trouble, Retry.NEVER)
+        if self._prefers_ssh and not fabric_only:
+            self.uses_ssh = True
         if not self.uses_ssh:
             try:
                 if not fabric_only:
@@ -380,12 +387,23 @@ class _IdleShell:
 
 
 @dataclass(frozen=True)
-class _Refusal:
+class RefusalPause:
     """A refused login, which is not tried again for ``pause`` seconds, until a time of ``time.monotonic``."""
 
     error: Unreachable
     pause: float
     retry_at: float
+
+    @classmethod
+    def after(cls, error: Unreachable, previous: RefusalPause | None) -> RefusalPause:
+        """Begin the pause after a refusal. ``previous`` is the same login's last pause."""
+        pause = min(2 * previous.pause, MAX_REFUSAL_PAUSE) if previous else FIRST_REFUSAL_PAUSE
+        return cls(error, pause, time.monotonic() + pause)
+
+    @property
+    def is_over(self) -> bool:
+        """True if the login may be tried again."""
+        return time.monotonic() >= self.retry_at
 
 
 def _retry_while_busy(hop: Hop, attempt: Callable[[float], T]) -> T:
@@ -427,11 +445,11 @@ def _require_fabric_suffices(hops: Sequence[Hop]) -> None:
 _PRECONNECTED: dict[Address, Link] = {}
 
 
-def start_connecting(address: Address) -> None:
-    """Start connecting to a host that will soon be needed."""
+def start_connecting(address: Address, is_user_certain: Callable[[Address], bool]) -> None:
+    """Start connecting to a host that will soon be needed, unless its user must be chosen first."""
     if not address.is_local:
         _PRECONNECTED[address] = Link(address)
-        _PRECONNECTED[address].start_connecting()
+        _PRECONNECTED[address].start_connecting(is_user_certain)
 
 
 def keep_open(link: Link) -> None:

@@ -36,6 +36,14 @@ class Unreachable(Exception):
             trouble = replace(trouble, text=f"{address.label}: {trouble.text}", cause=cause)
         self.trouble = trouble
         self.retry = retry
+        self.is_of_jump_host = address.is_jump_host
+        self.password_may_help = False
+        """The host has refused the keys, but offers a password that somebody could type."""
+
+    @property
+    def is_refusal(self) -> bool:
+        """True if a host or a proxy has counted a failed login."""
+        return self.retry is Retry.NEVER and self.trouble.cause in (Cause.LOGIN_REFUSED, Cause.PROXY)
 
 
 class NeedsSsh(Exception):
@@ -106,7 +114,10 @@ def not_forwarded(address: Address, jump_host: str, reason: str) -> Unreachable:
 def sshd_busy(address: Address, reason: str, retry: Retry = Retry.AT_ONCE) -> Unreachable:
     """Return the error for an sshd that closes the connection or is slow, without having refused the login."""
     text = f"no login within {duration(address.connect_timeout)}: {reason.rstrip('.')}"
-    check = "sshd on the host: its log, the host's load, and MaxStartups"
+    check = (
+        "sshd on the host: its log, the host's load, MaxStartups, and PerSourcePenalties "
+        "(after a few failed logins, OpenSSH 9.8 and newer drop an address's connections for up to 10 minutes)"
+    )
     return Unreachable(address, HostFailure(text, Cause.SSH_UNAVAILABLE, check), retry)
 
 

@@ -26,6 +26,7 @@ from runbook.hosts import (
 )
 from runbook.hosts.address import Address
 from runbook.hosts.connection import MAX_JUMP_LOGINS, Link, keep_open, link_to, start_connecting
+from runbook.hosts.default_user import is_user_certain
 from runbook.model.plan import Worker
 from runbook.model.sequels import fill_upload
 from runbook.model.step import Action, Command, Result, Target, Upload
@@ -427,4 +428,4 @@ def preconnect(targets: Sequence[Target]) -> None:
     workers = [target for target in targets if isinstance(target.host, Worker)]
     nodes = [target for target in targets if not isinstance(target.host, Worker)]
     for target in nodes + workers[:MAX_JUMP_LOGINS]:
-        start_connecting(Address.from_target(target))
+        start_connecting(Address.from_target(target), is_user_certain)

@@ -49,11 +49,15 @@ def why_ssh_is_needed(hop: Hop) -> str | None:
 
 def can_use_other_method(hop: Hop, offered_methods: frozenset[str]) -> bool:
     """Return True if ``ssh`` can log in with one of the methods that a host still offers after the keys."""
+    if "gssapi-with-mic" in offered_methods and hop.settings.is_on("gssapiauthentication"):
+        return True
+    return not hop.address.keys_only and can_use_password(hop, offered_methods)
+
+
+def can_use_password(hop: Hop, offered_methods: frozenset[str]) -> bool:
+    """Return True if one of the methods asks a question that ``ssh`` can pass on to a person."""
     settings = hop.settings
-    can_prompt = prompts.can_ask() and not settings.is_on("batchmode")
-    is_usable = {
-        "gssapi-with-mic": settings.is_on("gssapiauthentication"),
-        "password": can_prompt and settings.is_on("passwordauthentication"),
-        "keyboard-interactive": can_prompt and settings.is_on("kbdinteractiveauthentication"),
-    }
-    return any(is_usable.get(method) for method in offered_methods)
+    if not prompts.can_ask() or settings.is_on("batchmode"):
+        return False
+    keywords = {"password": "passwordauthentication", "keyboard-interactive": "kbdinteractiveauthentication"}
+    return any(settings.is_on(keyword) for method, keyword in keywords.items() if method in offered_methods)

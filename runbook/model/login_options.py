@@ -20,7 +20,7 @@ OPTION_BY_SSH_KEY = {
 }
 """The option for each key of ``spec.ssh`` that has one."""
 CHOSEN_USERS: dict[tuple[str, int | None, str | None], str] = {}
-"""By host, port and jump host: who this process logs in as where the plan names nobody. So root is tried only once."""
+"""By host, port and jump host: who this process logs in as where the plan names nobody."""
 
 
 def effective_login(host: Node | Worker) -> Ssh:

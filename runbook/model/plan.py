@@ -43,7 +43,7 @@ class Ssh:
     machine_id: str = field(default="", metadata=key("machineID"))
     """With the transport ``local``: the /etc/machine-id of the only machine that may use the plan; "" for any."""
     user_is_default: bool = field(default=False, compare=False, metadata=derived_from("user"))
-    """The plan names no user. If the host refuses root, the ``User`` of the SSH configuration logs in."""
+    """The plan names no user. The ``User`` of the SSH configuration logs in, or root."""
 
     @property
     def is_local(self) -> bool:

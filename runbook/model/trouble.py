@@ -49,7 +49,8 @@ MEANINGS: Mapping[Cause, CauseAndRemedy] = {
     ),
     Cause.SSH_UNAVAILABLE: CauseAndRemedy(
         "The host is up, but its SSH server refuses connections or is too busy.",
-        "On the host's console, start sshd or read its log.",
+        "On the host's console, start sshd or read its log. After failed logins from your address, wait for up to "
+        "10 minutes, until sshd's `PerSourcePenalties` end.",
     ),
     Cause.JUMP_HOST: CauseAndRemedy(
         "The jump host does not answer, or cannot reach the host.", "Check the jump host first."

@@ -87,8 +87,9 @@ DRAWS: dict[str, tuple[Draw | Some, ...]] = {
         Draw("lab/test_snapshot_save", ("it_is_taken", "a_restore_that_is_under")),
         Draw("lab/test_snapshot_schedule", ("by_hand_from_etcd",)),
         Draw("lab/test_source"),
-        Draw("lab/test_ssh_configurations", most=6),
+        Draw("lab/test_ssh_configurations"),
         Draw("lab/test_ssh_transports", most=15),
+        Draw("lab/test_stock_sshd"),
         Draw("lab/test_wal_etcd", ("every_acknowledged_write_is_in_the_snapshot",), most=1),
     ),
     # The stacked layout and the repair `readdress` have only IPv6.

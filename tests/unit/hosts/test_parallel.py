@@ -113,7 +113,7 @@ def test_what_failed_ahead_some_time_ago_is_tried_once_more(monkeypatch: pytest.
 
     monkeypatch.setattr(Link, "_connect", dial)
     address = Address("m1", "m1")
-    connection.start_connecting(address)
+    connection.start_connecting(address, lambda _: True)
     link = connection.link_to(address)
     assert connection.link_to(address) is not link, "it is given once"
     while not (link._pending_login and link._pending_login.done()):

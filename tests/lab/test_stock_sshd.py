@@ -1,0 +1,94 @@
+"""A plan without ``ssh.user``, against a current OpenSSH with its defaults: passwords, penalties, no key for root."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from runbook.lab import Lab
+from tests.lab import systems
+from tests.lab.conftest import eventually
+from tests.lab.kit import BUMP, Desk
+
+pytestmark = pytest.mark.lab
+PASSWORD = "only-for-this-test"
+STOCK = """\
+HostKey /etc/ssh/ssh_host_ed25519_key
+AuthorizedKeysFile /etc/ssh/keys.%u
+"""
+
+
+class Person:
+    """Has ``User ops`` in the SSH configuration, and answers each question with the same password."""
+
+    def __init__(self, lab: Lab, home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.lab = lab
+        self.questions = home / "questions"
+        self.questions.touch()
+        (home / ".ssh").mkdir()
+        (home / ".ssh/config").write_text("User ops\n")
+        askpass = home / "askpass"
+        askpass.write_text(f'#!/bin/sh\necho "$1" >> {self.questions}\necho {PASSWORD}\n')
+        askpass.chmod(0o755)
+        monkeypatch.setenv("HOME", str(home))
+        monkeypatch.setenv("SSH_ASKPASS", str(askpass))
+        monkeypatch.setenv("SSH_ASKPASS_REQUIRE", "force")
+
+    def on_host(self, script: str) -> str:
+        return self.lab.exec("m1", ["sh", "-ec", script], check=True).stdout
+
+    def give_password(self, user: str) -> None:
+        self.on_host(f'sed -i "s|^{user}:[^:]*|{user}:$(openssl passwd -5 {PASSWORD})|" /etc/shadow')
+
+    def asked_for(self) -> list[str]:
+        """Return the users whose passwords were asked for since the last call."""
+        lines = self.questions.read_text().splitlines()
+        self.questions.write_text("")
+        return [line.partition("@")[0] for line in lines]
+
+    def failed_logins(self) -> int:
+        return self.on_host("cat /var/log/sshd.log").count("authenticating user")
+
+
+def test_a_restore_asks_nothing_and_repeats_no_failed_login(
+    fresh_lab: Callable[..., Lab], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lab = fresh_lab(nodes=1, layers=[systems.layer("sshd")])
+    desk = Desk(lab, tmp_path)
+    desk.write_plan()
+    revision = desk.take_snapshot()
+    person = Person(lab, tmp_path, monkeypatch)
+    person.on_host("cp /etc/ssh/lab_authorized_keys /etc/ssh/keys.ops")
+    lab.exec("m1", ["sh", "-c", 'printf %s "$0" > /etc/ssh/sshd_config; systemctl restart ssh', STOCK], check=True)
+    eventually("sshd listens", lambda: person.on_host("ss -Hltn sport = :22"))
+    settings = person.on_host("sshd -T")
+    assert "persourcepenalties crash" in settings
+    assert "passwordauthentication yes" in settings
+
+    desk.runbook("run", desk.plan, "--yes")
+    desk.assert_restored(revision + BUMP)
+    desk.runbook("finish", "--yes")
+    assert person.failed_logins() == 0
+
+    # Only root works, as for a plan of 0.5.0: the first command finds that out for all later ones.
+    person.on_host("mv /etc/ssh/keys.ops /etc/ssh/keys.root")
+    for _ in range(3):
+        desk.runbook("preview", "--check", desk.plan)
+    assert person.failed_logins() == 1
+    assert person.asked_for() == []
+
+    # Nobody has a key, and ops has a password.
+    person.on_host("mv /etc/ssh/keys.root /etc/ssh/keys.nobody")
+    person.give_password("ops")
+    for _ in range(2):
+        desk.runbook("preview", "--check", desk.plan)
+        assert (person.asked_for(), person.failed_logins()) == (["ops"], 3)
+
+    # Colleagues behind the same address have a key that the host does not take.
+    wrong_login = f"ssh -F /dev/null -i {lab.identity} -o BatchMode=yes -o UserKnownHostsFile={lab.known_hosts}"
+    lab.exec("operator", ["sh", "-c", f"for _ in `seq 9`; do {wrong_login} ops@{lab.hosts[0].ip} & done; wait"])
+    refusal = desk.runbook("preview", "--check", desk.plan, "--output", "json", code=3).stdout
+    assert "PerSourcePenalties" in json.dumps(json.loads(refusal)["findings"])
