@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
+from runbook.model.trouble import Cause
 from tests.lab import ssh_kit
 from tests.lab.ssh_kit import BASTION, KEY, KNOWN, NODE, Laptop, ask
 
@@ -200,6 +201,12 @@ def prepare(laptop: Laptop, name: str) -> Case:
     return case
 
 
+def uses_later_proxy_command(laptop: Laptop) -> bool:
+    """After ``ProxyJump none``, OpenSSH 9.9 ignores it. 10.5 and Debian's patched 9.2 do not, so no version tells."""
+    printed = subprocess.run([*laptop.ssh(), "-G", "cp1"], capture_output=True, text=True, check=True).stdout
+    return "proxycommand false" in printed.splitlines()
+
+
 @pytest.mark.parametrize("name", [pytest.param(n, marks=() if n in SAMPLE else pytest.mark.long) for n in CASES])
 def test_it_logs_in_as_ssh_does(laptop: Laptop, name: str) -> None:
     case = prepare(laptop, name)
@@ -212,6 +219,11 @@ def test_it_logs_in_as_ssh_does(laptop: Laptop, name: str) -> None:
         check=False,
         start_new_session=True,
     )
+    if name == "proxy jump none" and uses_later_proxy_command(laptop):
+        assert (theirs.returncode, theirs.stdout) == (255, "")
+        for transport in ("auto", "openssh"):
+            assert laptop.who(case.word, transport=transport).trouble.cause is Cause.PROXY
+        return
     assert theirs.stdout == f"{case.user}\n", theirs.stderr
 
     before = laptop.asked()
