@@ -15,7 +15,7 @@ from typing import Any, ClassVar, NoReturn
 import click
 
 from runbook import __version__
-from runbook.base import invocation, process, state_directory, terminal
+from runbook.base import invocation, manual_pages, process, state_directory, terminal
 from runbook.base.errors import Again, Interrupted, NextStep, RunbookError
 from runbook.cli.errors import (
     exit_with_error,
@@ -66,6 +66,11 @@ class _RootGroup(LazyGroup):
         "backup": "snapshot save",
         "version": "--version",
     }
+
+    def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        super().format_epilog(ctx, formatter)
+        page = manual_pages.find_page("on-call.md") or "docs/on-call.md in runbook's repository"
+        formatter.write(f"\n  On call? What to type when the cluster is down:\n  {page}\n")  # a path is never wrapped
 
     @_exit_on_ctrl_c()
     def make_context(

@@ -11,6 +11,7 @@ from tests.compat.releases import ROOT, run
 pytestmark = pytest.mark.slow
 NEEDED = ("pyproject.toml", "setup.py", ".gitattributes", "README.md", "LICENSE", "docs/runbook.1")
 NEEDED += (
+    "plans/team/.gitignore",
     "runbook/__init__.py",
     "runbook/runs/commit.txt",
     "runbook/runs/__init__.py",
@@ -25,7 +26,7 @@ def test_an_installation_names_its_commit(source, tmp_path):
     for name in ("schemas", "runbook/base"):
         shutil.copytree(ROOT / name, clone / name, ignore=shutil.ignore_patterns("__pycache__"))
     for name in NEEDED:
-        (clone / name).parent.mkdir(exist_ok=True)
+        (clone / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / name, clone / name)
     (clone / "runbook/runs/commit.txt").write_text("$Format:%H$\n")  # these tests may run in an archive
     git = ("git", "-C", clone, "-c", "user.name=Test", "-c", "user.email=test@example.org")

@@ -85,10 +85,24 @@ def test_the_wheel_has_the_program_its_schemas_the_plans_and_the_manual(wheel: z
     data, info = (f"etcd_runbook-{__version__}.{kind}/" for kind in ("data", "dist-info"))
     names = {name for name in wheel.namelist() if not name.startswith(info)}
     schemas = {f"runbook/{name}" for name in files("schemas")}
-    plans = {f"{data}data/share/doc/etcd-runbook/{name}" for name in files("plans")}
+    plans = {f"{data}data/share/doc/etcd-runbook/{name}" for name in (*files("plans"), "plans/team/.gitignore")}
+    pages = [*ROOT.glob("docs/*.md"), *ROOT.glob("docs/reference/*.md")]
+    manual = {f"{data}data/share/doc/etcd-runbook/{page.relative_to(ROOT)}" for page in pages}
     assert schemas
     assert plans
-    assert names == files("runbook") | schemas | plans | {f"{data}data/share/man/man1/runbook.1"}
+    assert names == files("runbook") | schemas | plans | manual | {f"{data}data/share/man/man1/runbook.1"}
+
+
+@pytest.mark.slow
+def test_help_names_the_installed_page_for_the_person_on_call(wheel: zipfile.ZipFile, tmp_path: Path) -> None:
+    install = ("install", "--no-deps", "--no-index", "--no-compile", "--ignore-installed", "--prefix", tmp_path)
+    subprocess.run([sys.executable, "-m", "pip", *install, str(wheel.filename)], capture_output=True, check=True)
+    packages = next(tmp_path.glob("lib*/*/site-packages"))
+    argv = [sys.executable, "-m", "runbook", "--help"]
+    shown = subprocess.run(argv, cwd=packages, capture_output=True, text=True, check=True).stdout
+    page = Path(shown.splitlines()[-1].strip())
+    assert page.is_relative_to(tmp_path)
+    assert page.read_text() == (ROOT / "docs/on-call.md").read_text()
 
 
 @pytest.mark.slow

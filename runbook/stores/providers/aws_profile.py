@@ -17,7 +17,7 @@ from typing import Any
 
 from runbook.stores.base import StoreTrouble, server_message
 
-INSTALL = 'install runbook with botocore, in its source directory: pip install ".[aws]"'
+INSTALL = 'add botocore: `pipx inject etcd-runbook botocore`, or in a clone of runbook: pip install ".[aws]"'
 _INDIRECT = ("role_arn", "sso_session", "sso_start_url", "login_session", "credential_process")
 """Settings with which a profile gets its keys from elsewhere."""
 _VALID = timedelta(minutes=6)
