@@ -39,6 +39,8 @@ class Waits:
     delay the plan."""
     source_look: float = 3.0
     """For a store to show whether it still has a staged snapshot. The answer is only for a warning."""
+    source_proof: float = 8.0
+    """For a source to show a rollback that it still has the staged snapshot. Otherwise a host keeps its copy."""
     store_first_request: float = 10.0
     """How long the first request of an operation is retried: short, so that the responder soon sees an error."""
     store_transfer: float = 60.0

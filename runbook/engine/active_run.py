@@ -112,6 +112,8 @@ class ActiveRun:
         inputs = replace(self._approved_inputs, absent=history.non_participants, generation=generation)
         if generation.is_rollback:
             inputs = replace(inputs, sha256=generation.sha256 or RunInputs.sha256)
+        if history.kept_snapshot:
+            inputs = replace(inputs, snapshot_keeper=history.kept_snapshot.host)
         self._inputs: RunInputs = inputs
 
     def load_generation(self) -> None:

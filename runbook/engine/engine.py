@@ -313,6 +313,8 @@ class Engine(ActiveRun):
         preparation = list(takewhile(lambda step_run: step_run.step.phase is Phase.PREPARE, steps))
         undoing.undo_in_reverse(self, steps[len(preparation) :])
         undoing.undo_own_steps(self)  # the old cluster runs again, and the hosts still have the run's directory
+        if reason != PREPARING_FAILED:
+            self.operation.keep_last_snapshot()
         undoing.undo_in_reverse(self, preparation)
         self._remove_run_if_nothing_was_stopped()
         self.machine.fire(Trigger.END_SWAP_BACK)
@@ -359,14 +361,15 @@ class Engine(ActiveRun):
         """Such a run has no data to keep, so it is closed at once.
 
         It stays while an absent node may still have something of it: releasing that node's lock needs this journal.
-        So does another attempt at a failed undo.
+        So does another attempt at a failed undo, and the removal of a kept snapshot.
         """
         history = self.history
         has_stopped_services = any(
             step_run.step.phase.changes_cluster and step_run.state is StepState.UNDONE for step_run in self.steps
         )
         is_on_absent_node = any(history.was_lock_begun_on(name) for name in history.absent)
-        if not (has_stopped_services or history.closed or is_on_absent_node or history.can_retry_undos):
+        has_work_left = is_on_absent_node or history.can_retry_undos or history.kept_snapshot is not None
+        if not (has_stopped_services or history.closed or has_work_left):
             self.operation.remove_run()
 
     # Absent nodes.

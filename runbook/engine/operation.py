@@ -84,6 +84,9 @@ class Operation(Protocol):
     def require_snapshot_survives_undo(self, failure: str) -> None:
         """Before the engine undoes a preparation unasked, raise Halted if that might remove the approved data."""
 
+    def keep_last_snapshot(self) -> None:
+        """Before a rollback undoes the preparation, let one host keep the approved data, unless it is elsewhere."""
+
     def explain_failure(self, step: Step, answers: HostAnswers, message: str) -> Halted | None:
         """Return a better error than this message for a step that has halted the run, if there is one."""
 

@@ -149,6 +149,22 @@ def describe_meaning(history: RunHistory) -> str:
 
 def list_statements(history: RunHistory) -> list[str]:
     """Return what the run's state means for the cluster, for a view that shows one statement on each line."""
+    lines = _statements_with_own_steps(history)
+    kept_snapshot = describe_kept_snapshot(history)
+    return [*lines, kept_snapshot] if kept_snapshot else lines
+
+
+def describe_kept_snapshot(history: RunHistory) -> str:
+    """Name the copy that a rollback has left, in the form of a source; "" if there is none."""
+    kept = history.kept_snapshot
+    if kept is None or history.finishing or history.closed:
+        return ""
+    return (
+        f"{kept.host} keeps the approved snapshot, which its source may no longer have: host://{kept.host}{kept.path}"
+    )
+
+
+def _statements_with_own_steps(history: RunHistory) -> list[str]:
     not_undone = own_steps.describe_not_undone(history) if history.status == RunStatus.ROLLED_BACK else ""
     if not any(record.is_in_effect for record in history.own_steps.values()):
         return _statements_by_state(history)
@@ -175,7 +191,7 @@ def _statements_by_state(history: RunHistory) -> list[str]:
         return [*ended, *_describe_uncleaned_hosts(history), *_describe_pending_nodes(history)]
     if history.generation.is_rollback and not history.has_effect_begun(Effect.BEGINS_OUTAGE):
         lines = [
-            *list_statements(history.before_generation),
+            *_statements_with_own_steps(history.before_generation),
             "a rollback is being prepared, and has not stopped anything",
         ]
     elif not has_stopped(history, history.step_with_effect(Effect.BEGINS_OUTAGE)) and has_stopped(
@@ -224,8 +240,8 @@ def _describe_ended_run(history: RunHistory) -> list[str]:
         discarded = f"the discarded data is kept until `runbook finish`, as {location}"
         return [put_back, discarded] if history.discarded_data_host else [put_back]
     if history.status == RunStatus.ROLLED_BACK:
-        was_prepared = history.has_effect_begun(Effect.LOCKS)
-        return [UNCHANGED, "the prepared files were removed"] if was_prepared else [UNCHANGED]
+        were_files_removed = history.has_effect_begun(Effect.LOCKS) and not describe_kept_snapshot(history)
+        return [UNCHANGED, "the prepared files were removed"] if were_files_removed else [UNCHANGED]
     if (history.closed or history.finishing) and had_outage and had_no_data(history):
         return [describe_last_seen(history), NO_DATA, *([] if history.closed else [REMOVING])]
     if history.closed and had_outage:

@@ -18,7 +18,7 @@ from runbook.model import check_ids
 from runbook.model.command_lines import accept_arguments, ignore_arguments
 from runbook.model.generation import OLD_DATA, RESTORED_DATA
 from runbook.model.plan import Paths
-from runbook.model.reason import BUMP_TOO_SMALL, LAST_COPY, MORE_AT_STAKE, NEWER_WRITES
+from runbook.model.reason import BUMP_TOO_SMALL, MORE_AT_STAKE, NEWER_WRITES
 from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus
 from runbook.model.states import StepState
 from runbook.model.step import Effect
@@ -175,7 +175,10 @@ def _rolled_back_advice(history: RunHistory, run_id: str, report: NextStep) -> t
     leftovers = "the run's files"
     if history.discarded_data_host or history.generation.is_rollback or history.is_on_fresh_hosts:
         leftovers = f"the discarded data and {leftovers}"
-    finish_step = NextStep(f"runbook finish {run_id}", f"removes {leftovers} from the hosts")
+    finish_note = f"removes {leftovers} from the hosts"
+    if history.kept_snapshot:
+        finish_note = f"once you no longer need that snapshot: removes it, and {leftovers}"
+    finish_step = NextStep(f"runbook finish {run_id}", finish_note)
     steps = [*_retry_advice(history, run_id), report, finish_step]
     if history.generation.is_rollback:
         steps.append(rollback_command(history, run_id))
@@ -327,8 +330,6 @@ def rollback_command(history: RunHistory, run_id: str) -> NextStep:
     """The rollback command, with the consent that it needs if the restored cluster has taken writes."""
     if history.repairs:
         return repairs.rollback_command(history, run_id)
-    if history.reason == LAST_COPY:
-        return NextStep(f"runbook rollback {run_id}", "removes the prepared files, also that copy: save it first")
     if history.is_on_fresh_hosts:
         return fresh_hosts.rollback_command(history, run_id)
     if history.generation.data_to_restore == OLD_DATA:

@@ -53,6 +53,11 @@ class LocalRun(NamedTuple):
         return self.history is not None and self.history.was_refused
 
     @property
+    def is_left_for_snapshot(self) -> bool:
+        """True if the journal says so."""
+        return self.history is not None and self.history.is_left_for_snapshot
+
+    @property
     def is_unfinished(self) -> bool:
         """True if the run can be resumed, or if its journal is damaged, so that it may be the one."""
         return not self.is_closed and (
@@ -101,7 +106,7 @@ def select_run(name: str | None, verb: str) -> Run:
     if name is not None:
         return _select_by_name(name, verb)
     all_runs = _drop_invalid_runs(list_local_runs())
-    open_runs = [local_run for local_run in all_runs if not local_run.is_closed]
+    open_runs = _keep_open_runs(all_runs)
     unfinished = [local_run for local_run in open_runs if local_run.is_unfinished]
     if verb == "report" and (
         with_outage := [local_run for local_run in all_runs if local_run.history and local_run.history.outages]
@@ -117,9 +122,16 @@ def select_run(name: str | None, verb: str) -> Run:
         _require_no_run_of_sudo_user("", verb)
     if not all_runs:
         raise _no_run_error(verb)
+    keepers = [local_run for local_run in all_runs if local_run.is_left_for_snapshot]
+    if not open_runs and keepers and verb == "finish":
+        raise _ambiguous_run_error("no run is open; to remove the snapshot that a run keeps, name it", keepers, verb)
     if not open_runs:
         prefix = f"there is nothing to {verb}: " if verb in ("resume", "finish") else ""
-        raise _ambiguous_run_error(f"{prefix}all runs are closed; name the run that you mean", all_runs, "report")
+        raise _ambiguous_run_error(
+            f"{prefix}{'no run is open' if keepers else 'all runs are closed'}; name the run that you mean",
+            all_runs,
+            "report",
+        )
     candidates = unfinished if verb in ("resume", "rollback") and unfinished else _runs_accepting(open_runs, verb)
     if not candidates:
         raise _ambiguous_run_error(f"`runbook {verb}` is not possible for any open run", open_runs, "status")
@@ -190,7 +202,10 @@ def find_running_run(plan: Plan) -> Run | None:
 
 
 def _keep_open_runs(local_runs: Sequence[LocalRun]) -> list[LocalRun]:
-    return [local_run for local_run in local_runs if not local_run.is_closed]
+    """A run that is left for its snapshot needs its ID. After an outage, it also has data for a plain `finish`."""
+    unclosed = [local_run for local_run in local_runs if not local_run.is_closed]
+    open_runs = [local_run for local_run in unclosed if not local_run.is_left_for_snapshot]
+    return open_runs or [local_run for local_run in unclosed if local_run.history and not local_run.history.is_over]
 
 
 def _counts_for_plan(local_run: LocalRun, plan: Plan) -> bool:

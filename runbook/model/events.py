@@ -28,6 +28,7 @@ class Event(StrEnum):
     FINDING = "finding"
     FINISHING = "finishing"
     GENERATION = "generation"
+    SNAPSHOT_KEPT = "kept"
     LOCAL_APPROVED = "local"
     LOSS = "loss"
     LOST = "lost"

@@ -291,6 +291,8 @@ class RunInputs:
     joining: str = ""
     generation: Generation = FIRST_GENERATION
     crictl_sha256: str = ""
+    snapshot_keeper: str = ""
+    """The node on which a rollback leaves the staged snapshot."""
     gathers_tools: bool = False
     """The run has etcdctl and etcdutl in its own directory. Runs of 0.2.0 have only uploaded tools there."""
     records_nodes: bool = True

@@ -6,7 +6,8 @@ import sys
 from collections.abc import Callable
 
 from runbook.base.errors import UsageError
-from runbook.guidance import own_steps, preconditions, unaccepted_loss
+from runbook.base.text import visible
+from runbook.guidance import explanation, own_steps, preconditions, unaccepted_loss
 from runbook.guidance.approved_plan import load_plan_and_inputs
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back
 from runbook.model.command_lines import repeat_command
@@ -51,6 +52,8 @@ def finish(run: runs.Run, accept: bool, confirm: Callable[[str], None], progress
     # The warnings are not part of the question, because --yes skips that.
     if steps_never_run := own_steps.describe_never_run(history):
         print(steps_never_run, file=sys.stderr)
+    if kept_snapshot := explanation.describe_kept_snapshot(history):
+        print(visible(f"warning: this removes what may be the only copy. {kept_snapshot}"), file=sys.stderr)
     for warning in unaccepted_loss.list_warnings(history):
         print(warning, file=sys.stderr)
     confirm(_format_question(plan, history))

@@ -159,6 +159,9 @@ class EtcdOperation(Operation):
     def require_snapshot_survives_undo(self, failure: str) -> None:
         last_copy.require_snapshot_survives_undo(self.active_run, failure)
 
+    def keep_last_snapshot(self) -> None:
+        last_copy.keep_if_last(self.active_run)
+
     def explain_failure(self, step: Step, answers: HostAnswers, message: str) -> Halted | None:
         if step.phase is not Phase.OUTAGE:
             return None

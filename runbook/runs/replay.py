@@ -16,7 +16,7 @@ from runbook.model.step import Effect
 from runbook.runs import first_release
 from runbook.runs.journal import Line
 from runbook.runs.own_steps import initial_records
-from runbook.runs.run_history import EarlierGeneration, Outage, RunHistory, line_time
+from runbook.runs.run_history import EarlierGeneration, KeptSnapshot, Outage, RunHistory, line_time
 
 
 def replay_with_effects(effects: Mapping[Effect, str], lines: Sequence[Line]) -> RunHistory:
@@ -92,6 +92,8 @@ def apply_line(history: RunHistory, line: Line) -> None:
             history.consented = True
         case Event.LOSS | Event.DISCARDED:
             _apply_loss_count(history, line)
+        case Event.SNAPSHOT_KEPT:
+            history.kept_snapshot = KeptSnapshot(line["host"], line["path"])
         case Event.MANUAL_COMMANDS:
             history.manual_instructions = tuple(line["lines"])
         case Event.SUPERSEDED:

@@ -45,6 +45,13 @@ class Outage(NamedTuple):
     end: datetime | None = None
 
 
+class KeptSnapshot(NamedTuple):
+    """The copy of the approved snapshot that a rollback has left, because it may be the only one."""
+
+    host: str
+    path: str
+
+
 @dataclass(frozen=True)
 class Pause:
     """The pause at which a run waits. Its name and message are a plan's text, and may have come from a host."""
@@ -122,6 +129,7 @@ class RunHistory:
     """The responder has agreed to discard the writes to the restored cluster, or to give a repair up."""
     manual_instructions: tuple[str, ...] = ()
     """Manual instructions for the hosts on which a rollback is stuck."""
+    kept_snapshot: KeptSnapshot | None = None
     take_back_command: str = ""
     """If the hosts refused this engine for a newer one: the command that takes the run back; else ""."""
     superseded_at: datetime | None = None
@@ -364,7 +372,18 @@ class RunHistory:
     @property
     def is_over(self) -> bool:
         """True if a plan's file no longer means this run."""
-        return self.closed or self.was_refused
+        return self.closed or self.was_refused or (self.is_left_for_snapshot and not self.has_begun_to_replace_data)
+
+    @property
+    def is_left_for_snapshot(self) -> bool:
+        """True if the rollback is done everywhere, and has kept the snapshot."""
+        has_work = self.finishing or self.can_retry_undos or any(map(self.was_lock_begun_on, self.absent))
+        return self.kept_snapshot is not None and self.status == RunStatus.ROLLED_BACK and not has_work
+
+    @property
+    def has_begun_to_replace_data(self) -> bool:
+        """True if a restore has got beyond its preparation."""
+        return self.has_effect_begun(Effect.BEGINS_OUTAGE) or self.has_effect_begun(Effect.REPLACES_DATA)
 
     @property
     def has_had_files_on_hosts(self) -> bool:

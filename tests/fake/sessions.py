@@ -93,6 +93,9 @@ class FakeOperation(EtcdOperation):
     def require_snapshot_survives_undo(self, failure: str) -> None:
         """The fake's source never changes."""
 
+    def keep_last_snapshot(self) -> None:
+        """Likewise."""
+
     def run_local_command(self, command: Command, directory: Path) -> Result:
         return self.ledger.run_here(command, self.active_run.hosts.fuse)
 

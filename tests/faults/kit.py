@@ -117,8 +117,9 @@ class Row(Desk):
         self.lab.wait_healthy(120)
         self.assert_old(self.least)
         self.outcome = self.outcome or "rolled back"
-        if not self.status()["closed"]:
-            self.runbook("finish", "--yes")
+        status = self.status()
+        if not status["closed"]:  # a run that only keeps its snapshot needs its ID
+            self.runbook("finish", status["run"], "--yes")
 
     def untouched(self) -> None:
         """Nothing was changed at all."""

@@ -15,6 +15,8 @@ from runbook.sources.selection import NoneFits, find
 from runbook.stores.base import StoreTrouble
 from runbook.stores.registry import open_store
 
+_STAMP_OF_NO_FILE = "unknown"
+
 
 def describe_change(plan: RestorePlan, history: RunHistory, run_sha256: str) -> str:
     """Return what has become of the file that the plan names, or of its base; "" if nothing shows a change."""
@@ -33,6 +35,19 @@ def describe_change(plan: RestorePlan, history: RunHistory, run_sha256: str) -> 
     except (StoreTrouble, RunbookError, OSError):
         change = "cannot be read now"
     return f"the source {source.display_name} {change}" if change else ""
+
+
+def is_unchanged(plan: RestorePlan, history: RunHistory, sha256: str) -> bool:
+    """Return True only if the store shows in time that the file is the one that the run has read."""
+    source = plan.snapshot
+    if not (source.store and source.name):
+        return False
+    stamp = str(history.header.get(SNAPSHOT_STAMP) or _STAMP_OF_NO_FILE)
+    look = beside(partial(_compare, plan, source.store, source.name, sha256, stamp))
+    try:
+        return ends(look, WAITS.source_proof) and not look.result()
+    except (NoneFits, StoreTrouble, RunbookError, OSError):
+        return False
 
 
 def _compare(plan: RestorePlan, location: StoreLocation, name: str, sha256: str, stamp: str) -> str:

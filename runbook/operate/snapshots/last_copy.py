@@ -1,13 +1,20 @@
-"""The rule that no refusal removes the last copy of the approved snapshot."""
+"""The rule that no refusal and no rollback removes the last copy of the approved snapshot."""
 
 from __future__ import annotations
 
+from dataclasses import replace
+from functools import partial
+
+from runbook.base.background import beside, ends
 from runbook.base.errors import Halted, NextStep
+from runbook.base.waits import WAITS
 from runbook.engine.run_handle import RunHandle
 from runbook.guidance import run_commands
+from runbook.model.events import Event
 from runbook.model.plan import RestorePlan
 from runbook.model.reason import LAST_COPY
 from runbook.model.run_status import RunStatus
+from runbook.model.step import Effect
 from runbook.operate.snapshots import approved_data, snapshot_supply
 
 
@@ -37,3 +44,33 @@ def _is_still_in_source(plan: RestorePlan, active_run: RunHandle) -> bool:
         return snapshot_supply.can_fetch_again(plan, active_run.history, active_run.inputs.sha256)
     source_sha256 = approved_data.source_sha256(plan, active_run.inputs, active_run.history, active_run.hosts)
     return source_sha256 == active_run.inputs.sha256
+
+
+def keep_if_last(active_run: RunHandle) -> None:
+    """Choose a host that keeps its copy in a rollback, unless the source quickly shows that it has the snapshot."""
+    plan = active_run.plan
+    history = active_run.history
+    if not isinstance(plan, RestorePlan) or not history.has_effect_begun(Effect.STAGES_SNAPSHOT):
+        return
+    if _shows_snapshot_quickly(plan, active_run):
+        return
+    holders = approved_data.find_holders(plan, active_run.inputs, history, active_run.hosts)
+    if not holders or active_run.inputs.snapshot_keeper in (holder.name for holder in holders):
+        return
+    keeper = holders[0]
+    path = active_run.generation.snapshot_path(keeper.run_dir)
+    active_run.journal.append(Event.SNAPSHOT_KEPT, {"path": str(path)}, host=keeper.name)
+    active_run.rebind()
+
+
+def _shows_snapshot_quickly(plan: RestorePlan, active_run: RunHandle) -> bool:
+    """Nothing is downloaded or built, so a snapshot that was built from a log is never shown."""
+    inputs = active_run.inputs
+    if plan.snapshot.needs_supply:
+        return snapshot_supply.is_shown_by_store(plan, active_run.history, inputs.sha256)
+    hurried_plan = replace(plan, timeouts=replace(plan.timeouts, restore=WAITS.source_proof))
+    read_sha256 = partial(approved_data.source_sha256, hurried_plan, inputs, active_run.history, active_run.hosts)
+    if plan.snapshot.node:  # the host enforces the timeout
+        return read_sha256() == inputs.sha256
+    reading = beside(read_sha256)
+    return ends(reading, WAITS.source_proof) and reading.result() == inputs.sha256

@@ -358,6 +358,11 @@ def can_fetch_again(plan: RestorePlan, history: RunHistory, sha256: str) -> bool
         return False
 
 
+def is_shown_by_store(plan: RestorePlan, history: RunHistory, sha256: str) -> bool:
+    """Return True if a brief look proves that the store still has the run's snapshot."""
+    return not plan.snapshot.recovery and changed_source.is_unchanged(_pin_to_run(plan, history), history, sha256)
+
+
 def _pin_to_run(plan: RestorePlan, history: RunHistory) -> RestorePlan:
     """Return the plan with the snapshot that its selector meant when the run began."""
     source = plan.snapshot

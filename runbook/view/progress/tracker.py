@@ -56,6 +56,7 @@ SENTENCES: Mapping[str, str] = {
     Event.OUTCOME_CHECKED: "the hosts were asked how the run ended",
     Event.PAUSES_ADDED: "`resume --pause-at` has added a pause",
     Event.SKIP: "",  # each of these steps says so in its turn
+    Event.SNAPSHOT_KEPT: "the source does not show that it still has the snapshot, so {host} keeps {path}",
     Event.SUPERSEDED: "the hosts refuse commands from this machine: {said}",
 }
 

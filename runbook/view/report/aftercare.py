@@ -275,7 +275,15 @@ def document(history: RunHistory, plan: Plan | None) -> dict[str, Any]:
         "stakes": stakes.latest_stakes(history).to_stored(),
         "follow_up": to_do(history, plan),
         "open_warnings": warnings(history),
+        "kept_snapshot": _kept_snapshot(history),
     }
+
+
+def _kept_snapshot(history: RunHistory) -> dict[str, str] | None:
+    kept = history.kept_snapshot
+    if kept is None or history.closed:
+        return None
+    return {"host": kept.host, "path": kept.path, "remove": f"runbook finish {history.run_id}"}
 
 
 def text(history: RunHistory, plan: Plan | None) -> list[str]:

@@ -1,16 +1,24 @@
-"""Approved data that is staged is what runs, and no refusal removes its last copy."""
+"""Approved data that is staged is what runs, and no refusal or rollback removes its last copy."""
 
 from __future__ import annotations
 
+import json
+import threading
 from unittest import mock
 
 import pytest
 
 from runbook.engine import undoing
+from runbook.engine.executor import Executor
 from runbook.model.reason import LAST_COPY
+from runbook.model.transport import HOST_LOCK_PATH
+from runbook.operate.snapshots import approved_data
 from tests.fake.desk import Desk
+from tests.fake.takeover import reachable_by_address
+from tests.support.errors import next_steps
 from tests.support.staging import interrupt_staging, staged_on
 from tests.support.waiting_cluster import WaitingCluster
+from tests.waits import set_waits
 
 pytestmark = pytest.mark.slow
 
@@ -62,14 +70,14 @@ def test_a_host_that_still_needs_a_changed_source_halts_the_run(desk, cluster):
 
 
 @each_loss
-def test_a_failing_check_keeps_the_copy_until_a_rollback(desk, cluster, lose):
+def test_a_failing_check_keeps_the_copy(desk, cluster, lose):
     pause(desk)
     lose(cluster.source)
     cluster.revision = 10**7
     assert_halts_and_names_a_copy(desk, "resume")
     assert_halts_and_names_a_copy(desk, "resume")
     desk.type("rollback")
-    assert not staged_on(desk)
+    assert len(staged_on(desk)) == 1
 
 
 @each_loss
@@ -93,7 +101,7 @@ def test_an_interrupted_undo_does_not_go_on_once_the_source_has_changed(desk, cl
     cluster.source.write_text("another")
     assert_halts_and_names_a_copy(desk, "resume")
     desk.type("rollback")
-    assert not staged_on(desk)
+    assert len(staged_on(desk)) == 1
 
 
 def test_a_run_is_not_undone_for_a_second_question_that_may_be_declined(desk):
@@ -109,3 +117,102 @@ def test_a_run_is_not_undone_for_a_second_question_that_may_be_declined(desk):
     desk.type("run", str(desk.plan_path), code=4)
     desk.type("resume", code=2)
     assert (cluster.history.reason, len(staged_on(desk))) == (LAST_COPY, 3)
+
+
+def halt_in_the_outage(desk):
+    with mock.patch.object(Executor, "act", interrupting("StartEtcd")):
+        desk.restore(code=130)
+
+
+def interrupting(step_id):
+    act = Executor.act
+
+    def act_or_interrupt(executor, step, *rest):
+        if step.id() == step_id:
+            raise KeyboardInterrupt
+        return act(executor, step, *rest)
+
+    return act_or_interrupt
+
+
+each_wait = pytest.mark.parametrize("wait", [pause, interrupt_staging, halt_in_the_outage])
+
+
+@each_loss
+@each_wait
+def test_a_rollback_keeps_one_copy_and_names_it(desk, cluster, wait, lose):
+    wait(desk)
+    lose(cluster.source)
+    run_id = cluster.history.run_id
+    result = desk.type("rollback")
+    ((host, path),) = staged_on(desk).items()
+    assert path in result.out
+    assert any(step.startswith(f"runbook finish {run_id}") for step in next_steps(result.out))
+    assert not any(machine.exists(HOST_LOCK_PATH) for machine in desk.world.hosts.values())
+    kept = json.loads(desk.type("status", run_id, "--output=json").out)["kept_snapshot"]
+    assert (kept["host"], kept["path"]) == (host, path)
+
+    assert path in desk.type(*kept["remove"].split()[1:], "--yes").err
+    assert not any(machine.exists(path.rpartition("/")[0]) for machine in desk.world.hosts.values())
+
+
+@each_wait
+def test_a_rollback_keeps_no_copy_of_what_the_source_has(desk, cluster, wait):
+    wait(desk)
+    (result,) = desk.results(desk.type("rollback", "--output=json"))
+    assert (staged_on(desk), result["kept_snapshot"]) == ({}, None)
+
+
+def test_the_copy_stays_on_a_host_that_has_it(desk, cluster):
+    interrupt_staging(desk, lacking="m1")
+    cluster.source.unlink()
+    desk.type("rollback")
+    assert list(staged_on(desk)) == ["m2"]
+
+
+def test_a_rollback_does_not_wait_for_a_slow_source(desk, cluster):
+    pause(desk)
+    released = threading.Event()
+    desk.patch.setattr(approved_data, "source_sha256", lambda *_: released.wait(60))
+    set_waits(desk.patch, source_proof=0.1)
+    desk.type("rollback")
+    released.set()
+    assert len(staged_on(desk)) == 1
+
+
+def test_an_interrupted_rollback_keeps_the_copy_although_the_source_is_back(desk, cluster):
+    pause(desk)
+    cluster.source.unlink()
+    with mock.patch.object(Executor, "undo", side_effect=KeyboardInterrupt):
+        desk.type("rollback", code=130)
+    cluster.source.write_text("s")
+    desk.type("resume")
+    assert list(staged_on(desk)) == [cluster.history.kept_snapshot.host]
+
+
+@pytest.mark.parametrize("wait", [pause, halt_in_the_outage])
+def test_a_run_that_keeps_a_copy_gives_way_to_the_next(desk, cluster, wait):
+    reachable_by_address(desk.world)
+    wait(desk)
+    cluster.source.unlink()
+    desk.type("rollback")
+    ((host, path),) = staged_on(desk).items()
+    cluster.source.write_text("s")
+    desk.restore()
+    desk.type("finish", "--yes")
+    assert cluster.history.closed
+    assert desk.world.hosts[host].exists(path)
+
+
+def test_only_its_id_means_a_run_that_has_nothing_but_the_copy(desk, cluster):
+    reachable_by_address(desk.world)
+    pause(desk)
+    cluster.source.unlink()
+    desk.type("rollback")
+    plan = str(desk.plan_path)
+    assert desk.type("finish", "--yes", code=2).next[0].startswith(f"runbook finish {cluster.history.run_id}")
+    for command in (("finish", plan, "--yes"), ("status", plan), ("resume", plan), ("rollback", plan)):
+        assert "no-run-known" in desk.type(*command, code=2).err
+    assert len(staged_on(desk)) == 1
+    desk.patch.setenv("RUNBOOK_STATE_DIR", str(desk.home / "colleague"))
+    assert "no-run-known" in desk.type("status", plan, code=2).err

@@ -246,9 +246,7 @@ def resume_warns(desk):
     return approved_data.CONTINUES_WITH_STAGED_COPY in " ".join(desk.type("resume").err.split())
 
 
-@pytest.mark.parametrize("change", ["none", "overwritten", "pruned"])
-@pytest.mark.parametrize("is_packed_file", [False, True])
-def test_a_staged_run_says_that_its_source_has_changed(desk, shelf, is_packed_file, change):
+def pause_and_change_source(desk, shelf, is_packed_file, change):
     other = SAMPLE.with_name("etcd-3.5.16-snapshot.db").read_bytes()
     if is_packed_file:
         (source := shelf.path / "etcd.db.gz").write_bytes(gzip.compress(SAMPLE.read_bytes()))
@@ -262,7 +260,33 @@ def test_a_staged_run_says_that_its_source_has_changed(desk, shelf, is_packed_fi
         source.write_bytes(gzip.compress(other))
     elif change == "overwritten":
         shelf.write(replace(shelf.put(other, now=datetime.now(UTC)), name=source.name))
+
+
+@pytest.mark.parametrize("change", ["none", "overwritten", "pruned"])
+@pytest.mark.parametrize("is_packed_file", [False, True])
+def test_a_staged_run_says_that_its_source_has_changed(desk, shelf, is_packed_file, change):
+    pause_and_change_source(desk, shelf, is_packed_file, change)
     assert resume_warns(desk) == (change != "none")
+
+
+@pytest.mark.parametrize("change", ["none", "overwritten", "pruned"])
+@pytest.mark.parametrize("is_packed_file", [False, True])
+def test_a_rollback_keeps_what_the_store_has_lost_and_downloads_nothing(desk, shelf, is_packed_file, change):
+    pause_and_change_source(desk, shelf, is_packed_file, change)
+    desk.patch.setattr("runbook.operate.snapshots.snapshot_supply._fetch_snapshot", None)
+    desk.type("rollback")
+    assert len(staged_on(desk)) == (change != "none")
+
+
+def test_a_silent_store_does_not_hold_up_a_rollback(desk, shelf, monkeypatch):
+    put(shelf)
+    paused(desk)
+    has_ended = threading.Event()
+    monkeypatch.setattr(Files, "entries", lambda _: has_ended.wait() and [])
+    set_waits(monkeypatch, source_proof=0.1)
+    desk.type("rollback")
+    has_ended.set()
+    assert len(staged_on(desk)) == 1
 
 
 def test_a_silent_store_does_not_hold_up_a_staged_run(desk, shelf, monkeypatch):

@@ -173,10 +173,15 @@ class StageSnapshot(Step, id="StageSnapshot"):
         return host.probe_large_file(target, "snapshot.db", target.inputs.sha256) & data.probe_snapshot_has_keys(target)
 
     def undo(self, target: Target) -> Sequence[Action]:
-        return [host.remove_files(target, *STAGED_FILES)]
+        return [host.remove_files(target, *_files_to_unstage(target))]
 
     def undone(self, target: Target) -> Probe:
-        return host.probe_files_absent(target, *STAGED_FILES)
+        return host.probe_files_absent(target, *_files_to_unstage(target))
+
+
+def _files_to_unstage(target: Target) -> tuple[str, ...]:
+    keeps_snapshot = target.name == target.inputs.snapshot_keeper
+    return tuple(name for name in STAGED_FILES if not (keeps_snapshot and name == "snapshot.db"))
 
 
 class RestoreAside(Step, id="RestoreAside"):
