@@ -157,6 +157,8 @@ class Engine(ActiveRun):
         if reason == NOT_APPROVED:
             self.halt(reason, message)
             raise Halted(message, reference="local-not-approved", **self.describe_situation())
+        if not any(answer.is_unknown for answer in current.answers.values()):
+            self.claim_hosts()  # a colleague who has taken the run over may have ended the step
         logs = StepLogs(self.journal.path.parent, record.step)
         output_hints = logs.describe_newest(answers_other_than_yes(current.answers), "run")
         if is_after_verify and current.state is StepState.FAILED:

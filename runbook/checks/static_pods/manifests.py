@@ -80,7 +80,7 @@ class Manifests(OnManifests, id="Manifests"):
 
     advice = "Put kubeadm's manifests back, or correct `spec.paths.manifests`."
     if_ignored = "the run cannot stop or start that pod, and halts, possibly with the cluster down"
-    guards = "etcd could start with settings that nobody has read, and that destroy its data"
+    guards = "the run could not save a manifest, or etcd could start with unread settings that destroy its data"
 
     def host(self, plan: Plan, node: Node, found: Mapping[str, File]) -> Iterator[Finding]:
         """Each must run its program: the steps move these files away and back."""
@@ -108,7 +108,9 @@ class Manifests(OnManifests, id="Manifests"):
             elif etcd_name in own and etcd_name not in found:
                 do = _unless_moved(do)
             # With only etcd's manifest here, the API servers may run on hosts that the plan does not stop.
-            say = self.blocks if etcd_name in bad or other == [etcd_name] else self.predicts
+            endangers_data = etcd_name in bad or other == [etcd_name]
+            can_be_saved = all(name in found and found[name].kind in ("file", "link") for name in own)
+            say = self.predicts if can_be_saved and not endangers_data else self.blocks
             yield say(node.name, f"{node.paths.manifests}: {'; '.join(bad.values())}", do)
         else:
             which = "all four manifests" if len(own) == len(FOUR) else f"the host's manifests, {listed(own)},"

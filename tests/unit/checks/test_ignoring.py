@@ -161,6 +161,10 @@ def test_a_guard_refuses_with_its_way_out(desk: Desk, reference: str) -> None:
     assert "cannot be ignored" in result["error"]
 
 
+def test_a_manifest_that_cannot_be_saved_is_not_offered_to_be_ignored() -> None:
+    assert blocks_with(fault_of_case(CASES / "manifests/missing.yaml"), ignorable=False)
+
+
 @pytest.mark.slow
 def test_which_cases_can_be_ignored_if_a_check_does_both() -> None:
     lines = []

@@ -6,6 +6,7 @@ import json
 import shlex
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 
@@ -14,6 +15,9 @@ from runbook.guidance.approved_plan import try_load_plan
 from runbook.guidance.run_selection import list_other_open_runs
 from runbook.model.finding import Finding, Severity
 from runbook.model.host_lock import LockHolder
+from runbook.model.step import Step
+from runbook.model.transport import Claim
+from runbook.operate.own_steps.step_runner import OwnStepRunner
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import Run, all_runs
 from tests.fake.takeover import reachable_by_address
@@ -289,3 +293,24 @@ def test_no_retry_of_a_local_command_is_advised_without_its_approval(team: Colle
     approval = f"{run.id} --approve-local {team.adopt()['local_checks_digest']}"
     assert f"runbook resume {approval}" in team.status["next"]
     assert f"runbook resume {run.id}" not in team.status["next"]
+
+
+@pytest.mark.parametrize(("is_swept", "reference"), [(False, "run-taken-over"), (True, "run-ended-elsewhere")])
+def test_a_step_that_a_colleague_has_ended_is_not_called_a_failure(
+    team: Colleagues, is_swept: bool, reference: str
+) -> None:
+    team.write(step("a", run="exit 143") | {"on": "m1"})
+    act = OwnStepRunner.act
+
+    def act_and_lose_the_run(runner: OwnStepRunner, own_step: Step) -> None:
+        act(runner, own_step)
+        run = runner.active_run
+        for target in run.executor.nodes:
+            team.world.hosts[target.name].put(f"{target.run_dir}/epoch", "9")
+        if is_swept:
+            colleague = team.connect_to(run.executor.nodes, Claim(9, "colleague"))
+            sweeps = {target.name: run.procedure.sweep(target) for target in run.executor.nodes}
+            colleague.act(sweeps, "sweep", mock.Mock())
+
+    team.patch.setattr(OwnStepRunner, "act", act_and_lose_the_run)
+    assert team.stops(code=6) == reference
