@@ -127,11 +127,8 @@ def select_run(name: str | None, verb: str) -> Run:
         raise _ambiguous_run_error("no run is open; to remove the snapshot that a run keeps, name it", keepers, verb)
     if not open_runs:
         prefix = f"there is nothing to {verb}: " if verb in ("resume", "finish") else ""
-        raise _ambiguous_run_error(
-            f"{prefix}{'no run is open' if keepers else 'all runs are closed'}; name the run that you mean",
-            all_runs,
-            "report",
-        )
+        reason = "no run is open" if keepers else "all runs are closed"
+        raise _ambiguous_run_error(f"{prefix}{reason}; name the run that you mean", all_runs, "report")
     candidates = unfinished if verb in ("resume", "rollback") and unfinished else _runs_accepting(open_runs, verb)
     if not candidates:
         raise _ambiguous_run_error(f"`runbook {verb}` is not possible for any open run", open_runs, "status")
