@@ -17,6 +17,7 @@ from runbook.cli.colour import colourise
 from runbook.cli.log_options import is_verbose
 from runbook.guidance import explanation, next_steps, outage, run_commands
 from runbook.guidance.approved_plan import try_load_plan
+from runbook.guidance.repair_outcome import STILL_DOWN, leaves_cluster_down
 from runbook.operate.outcome import NothingToDo, Outcome
 from runbook.runs import crash_log
 from runbook.runs.directory import Run, state_dir
@@ -75,6 +76,8 @@ def _format_headline(outcome: Outcome, status_text: str) -> str:
     history = outcome.history
     if isinstance(outcome, NothingToDo):
         return f"{history.run_id}: {outcome.reason.value}"
+    if not status_text and leaves_cluster_down(history):
+        return f"{history.run_id}: {STILL_DOWN}; the repair is {history.status}"
     return f"{history.run_id}: {status_text or history.status}"
 
 

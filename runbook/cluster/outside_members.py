@@ -18,8 +18,8 @@ from functools import cached_property
 
 from runbook.base.ip_versions import with_port
 from runbook.base.shell import load
-from runbook.base.text import listed
-from runbook.base.untrusted import ParseError, whole
+from runbook.base.text import listed, printable
+from runbook.base.untrusted import ParseError, Untrusted, whole
 from runbook.cluster import clients, etcd, member_database, ports
 from runbook.cluster.host_config import HostConfig, MemberConfig
 from runbook.model.network_address import Address, host_and_port, is_self_address, is_self_url, normalize_host
@@ -96,6 +96,38 @@ class Known:
         """Return possible client URLs: its own, and its peer addresses with etcd's usual port and with this node's."""
         own = [url for url in self.client_urls if not is_self_url(url)]
         return _words([*own, *self.at(USUAL_CLIENT_PORT), *self.at(clients.client_port(node))])
+
+
+def store_members(members: Iterable[Known]) -> list[dict[str, object]]:
+    """Return the form for a journal. It has room for the plan's members beside those that are asked."""
+    return [
+        {
+            "name": member.name,
+            "peer_urls": list(member.peer_urls),
+            "client_urls": list(member.client_urls),
+            "by": member.by,
+            "source": member.source.name.lower(),
+        }
+        for member in list(dict.fromkeys(members))[: 3 * LIMIT]
+    ]
+
+
+def recall_members(stored: object) -> list[Known]:
+    """Read the result of :func:`store_members`. A journal may be from a host, so all else gives no member."""
+    try:
+        entries = Untrusted({"members": stored}, "the journal").children("members")
+        return [
+            Known(
+                printable(entry.text("name")),
+                tuple(entry.texts("peer_urls")),
+                tuple(entry.texts("client_urls")),
+                printable(entry.text("by")),
+                Source[entry.text("source").upper()],
+            )
+            for entry in entries
+        ]
+    except (ParseError, KeyError):
+        return []
 
 
 def url_of(scheme: str, host: str, port: int) -> str:

@@ -109,7 +109,12 @@ class ActiveRun:
         history = self.history
         generation = history.generation
         self._plan: Plan = generation.adapt_plan(self._approved_plan, self.context.run_id)
-        inputs = replace(self._approved_inputs, absent=history.non_participants, generation=generation)
+        inputs = replace(
+            self._approved_inputs,
+            absent=history.non_participants,
+            generation=generation,
+            was_revived=history.was_revived,
+        )
         if generation.is_rollback:
             inputs = replace(inputs, sha256=generation.sha256 or RunInputs.sha256)
         if history.kept_snapshot:

@@ -18,23 +18,45 @@ from runbook.engine.lifecycle import StepRun, is_outage_unfinished
 from runbook.engine.locking import describe_unreleased_locks
 from runbook.engine.operation import CannotPrepareRollback
 from runbook.model.check import CheckStep
-from runbook.model.finding import Finding, Severity
+from runbook.model.events import Event
+from runbook.model.finding import Severity
 from runbook.model.generation import OLD_DATA
 from runbook.model.reason import CHECK_FAILED, HOST_LOCKED, NOT_APPROVED, PAUSED, PREPARING_FAILED, Reason
 from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus, Trigger
 from runbook.model.states import HostAnswers, StepState, answers_other_than_yes, describe_objections, main_reason_code
-from runbook.model.step import Phase, Scope, Step
+from runbook.model.step import Effect, Phase, Scope, Step
 from runbook.runs.step_logs import StepLogs
 
 
 class Engine(ActiveRun):
     """One run, driven by this process, which has locked the run's local directory."""
 
+    _has_looked_at_outage = False
+
+    def look_at_outage(self) -> None:
+        """Once for each engine, ask the hosts whether an outage still holds. Journal it if it does not.
+
+        That line tells which data clients may have used, and opens the stops that must be made again.
+        """
+        if self._has_looked_at_outage:
+            return
+        self._has_looked_at_outage = True
+        if self.operation.find_revival() is None:
+            return
+        # It may be the work of another run, or of a later engine of this one. An earlier one may still be acting.
+        self.lock.require_no_foreign_lock()
+        self.claim_hosts()
+        revival = self.operation.find_revival()
+        if revival is not None:
+            self.journal.append(Event.REVIVED, {**revival, **self.executor.generation_field()})
+            self.load_generation()
+
     def resume(self) -> None:
         """Continue in the direction in which the run was going.
 
         A rollback that restores runs its steps forward, like any restore. Only a swap back undoes steps.
         """
+        self.look_at_outage()
         if self.status not in UNFINISHED_ROLLBACK or self.generation.is_rollback:
             self.run_forward()
             return
@@ -62,6 +84,7 @@ class Engine(ActiveRun):
         self.lock.reacquire()
         history = self.history
         if history.is_undoing_generation:
+            self._require_never_served()
             generations.abandon_and_refuse(self, history.why or "resumed", "the rollback was cancelled")
         adopted_outcome.require_resumable(self)
         self._run_pending_steps()
@@ -75,7 +98,7 @@ class Engine(ActiveRun):
                 continue
             if step.is_own and worker_failures:
                 break  # own steps follow only a verification that has passed
-            self._repeat_stale_checks(current)
+            self._look_before(current)
             self._enter_phase(step.phase)
             self._prepare_for(step)
             if step.is_own:
@@ -91,23 +114,20 @@ class Engine(ActiveRun):
             worker_failures.append(current.failure_text)
         self._release_locks_and_end(worker_failures)
 
-    def _repeat_stale_checks(self, upcoming: StepRun) -> None:
-        """Under the lock, renew what was seen before a wait. Undo the run if a finding blocks."""
-        after_lock = self.steps.index(self.lock.step_run) + 1
-        steps_under_lock = self.steps[after_lock:]
-        if upcoming not in steps_under_lock:
+    def _look_before(self, upcoming: StepRun) -> None:
+        """Under the lock, let the operation look at the hosts again. Undo the preparation if a finding blocks."""
+        if self.steps.index(upcoming) <= self.steps.index(self.lock.step_run):
             return
-        if not self.generation.is_rollback and not any(step_run.has_begun for step_run in steps_under_lock):
-            for step_run in self.steps[:after_lock]:
-                if isinstance(step_run.step, CheckStep):
-                    self.operation.checks.repeat_stale(step_run.step)
-                    self._require_nothing_blocks(self.operation.checks.findings)
-        self._require_nothing_blocks(self.operation.recheck_consent(upcoming.step))
-
-    def _require_nothing_blocks(self, findings: Sequence[Finding]) -> None:
+        findings = self.operation.look_before(upcoming.step)
         obstacles = self.advice.describe_blocking_findings(findings)
-        if obstacles:
-            self._undo_preparation("; ".join(obstacles), self.advice.format_refusal("checks failed", findings))
+        if not obstacles:
+            return
+        summary = "; ".join(obstacles)
+        message = self.advice.format_refusal("checks failed", findings)
+        if self.generation.is_rollback:
+            self.lock.require_no_foreign_lock()
+            generations.abandon_and_refuse(self, summary, message)
+        self._undo_preparation(summary, message)
 
     def _enter_phase(self, phase: Phase) -> None:
         """Move the run to the state of this phase. Raises Halted at the barrier before the outage."""
@@ -280,15 +300,32 @@ class Engine(ActiveRun):
             self.lock.require_no_foreign_lock()
             self.claim_hosts(is_rollback=True)
             adopted_outcome.reopen_unconfirmed_steps(self)
+        self.look_at_outage()
         if self.generation.is_rollback and self.generation.data_to_restore == data_to_restore:
             self.run_forward()
-        elif self.history.is_data_exposed:
+            return
+        if self.history.was_served_amid_swap:
+            self._complete_swap()
+        if self.history.is_data_exposed:
             generations.begin(self, data_to_restore, why, source_host)
             self._run_pending_steps()
         elif self.generation.is_rollback:
             self._cancel_rollback(why)
         else:
             self.undo_steps(why)
+
+    def _complete_swap(self) -> None:
+        """Only a restore can replace data that clients have used, and that needs the data in place on all hosts."""
+        self.lock.require_no_foreign_lock()
+        self.claim_hosts(is_rollback=True)
+        self.operation.require_manifests_unchanged(self.executor.nodes, is_rollback=True)
+        if self.status in (RunStatus.HALTED, RunStatus.STUCK):
+            self.machine.fire(Trigger.RESUME)
+        for current in self.built_in_steps:
+            if not (current.is_finished or current.try_to_finish()):
+                self._raise_step_failure(current)
+            if Effect.REPLACES_DATA in current.step.effects:
+                return
 
     def undo_steps(self, why: str, reason: str = "", message: str = "") -> None:
         """Swap back: undo all begun steps in reverse order. Raises Refused, Halted.
@@ -351,7 +388,7 @@ class Engine(ActiveRun):
         The hosts may show this only now. A copied journal may end before an API server was started, on a host that did
         not answer until now.
         """
-        if self.history.is_data_exposed:
+        if self.history.is_data_exposed or self.history.was_served_amid_swap:
             raise Halted(
                 "the hosts report that an API server was started with the current data: clients may have written to "
                 "it, so the rollback needs --discard-writes",

@@ -25,6 +25,7 @@ from runbook.model.plan import Plan
 from runbook.model.reason import Reason
 from runbook.model.run_status import Trigger
 from runbook.model.states import (
+    FINISHED,
     READY,
     HostAnswer,
     HostAnswers,
@@ -427,7 +428,7 @@ class Executor:
         step_key = f"{step.id()}@{number}" if number else step.id()
         key = f"{step_key}.{purpose}.{self.journal.epoch}.{len(self.journal.lines)}"
         recorder = JournalRecorder(
-            self.journal, step.id(), self.idle_hosts, self._generation_field(), self.operation.unjournalled_hosts
+            self.journal, step.id(), self.idle_hosts, self.generation_field(), self.operation.unjournalled_hosts
         )
         results = (send or self.hosts.act)(self.operation.prepare_for_sending(actions), key, recorder)
         for host, result in results.items():
@@ -439,7 +440,7 @@ class Executor:
         self._require_not_superseded(results)
         return results
 
-    def _generation_field(self) -> dict[str, int]:
+    def generation_field(self) -> dict[str, int]:
         """Return the journal field that marks lines of a rollback's generation; empty for the original restore."""
         return {"generation": self.inputs.generation.number} if self.inputs.generation.is_rollback else {}
 
@@ -455,4 +456,6 @@ class Executor:
         fields: dict[str, object] = {"from": source, "to": dest, "trigger": trigger, "saw": journalled_answers}
         if self.inputs.joining:
             fields["joining"] = self.inputs.joining
-        self.journal.append(Event.STEP, {**fields, **self._generation_field()}, step=step.id())
+        elif dest in FINISHED:
+            fields |= self.operation.describe_outcome(step)
+        self.journal.append(Event.STEP, {**fields, **self.generation_field()}, step=step.id())

@@ -22,9 +22,6 @@ class Checks(Protocol):
     def run_step(self, step: CheckStep) -> HostAnswers:
         """Run the step's checks, journal their findings, and return the hosts' answers."""
 
-    def repeat_stale(self, step: CheckStep) -> None:
-        """Bring the findings of a step before the lock up to date, now that the hosts are locked. Raises Halted."""
-
     def run_for_absent_node(
         self, checks: CheckList, plan: Plan, inputs: RunInputs, targets: Sequence[Target]
     ) -> list[Finding]:
@@ -48,11 +45,17 @@ class Operation(Protocol):
     unjournalled_hosts: frozenset[str]
     """Hosts whose commands are recorded only on their own disks."""
 
-    def recheck_consent(self, step: Step) -> Sequence[Finding]:
-        """Before a step under the lock, make sure that the run still does what was accepted. Raises Halted.
+    def look_before(self, step: Step) -> Sequence[Finding]:
+        """Before a step under the lock, make sure that the run is still safe, and does what was accepted.
 
-        If one of the returned findings blocks, the preparation is undone.
+        If one of the returned findings blocks, the preparation is undone. Raises Halted.
         """
+
+    def find_revival(self) -> Mapping[str, object] | None:
+        """Return the fields of the journal's line ``revived``, if somebody else has ended the run's outage."""
+
+    def describe_outcome(self, step: Step) -> Mapping[str, object]:
+        """Return further fields for the line that records this step as done on all hosts."""
 
     def prepare_for(self, step: Step) -> None:
         """Find out and journal what the step needs to know. Raises CannotPrepareRollback, Halted."""

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from runbook.guidance.before_the_run import had_no_data
+from runbook.guidance.repair_outcome import leaves_cluster_down
 from runbook.model import check_ids
 from runbook.model.check import CheckStep
 from runbook.model.events import Event
@@ -18,7 +19,7 @@ from runbook.model.services import API_SERVER, ETCD
 from runbook.model.states import FINISHED, StepState, parse_journalled_answer
 from runbook.model.step import Effect, Phase, Scope
 from runbook.procedures.registry import procedure_of_run
-from runbook.runs.entries import CheckResult, Entry, HostCommand, Serving, StateChange, StepChange, entry_of
+from runbook.runs.entries import CheckResult, Entry, HostCommand, Revival, Serving, StateChange, StepChange, entry_of
 from runbook.runs.journal import Line
 from runbook.runs.run_history import RunHistory
 
@@ -101,6 +102,10 @@ def gather_facts(lines: Sequence[Line], history: RunHistory) -> dict[str, HostFa
         for fact in facts.values():
             if fact.confirmed_by_step == history.step_with_effect(Effect.VERIFIES):
                 fact.state_text = template.format(achieved=procedure.past_participle)
+    if leaves_cluster_down(history):
+        for fact in facts.values():
+            if fact.confirmed_by_step == history.step_with_effect(Effect.VERIFIES):
+                fact.state_text = "the repair's steps are done, but the cluster is down"
     _mention_own_steps(facts, history, procedure)
     if history.closed and lines:
         left_out_template = "the run was closed without this host ({why}); the run's files are still on it"
@@ -168,6 +173,9 @@ class _FactCollector:
             facts[entry.host].confirm(HostState("", AS_BEFORE_THE_RUN, ""))
         elif isinstance(entry, CheckResult) and entry.check == check_ids.WORKERS and entry.host in facts:
             facts[entry.host] = HostFact("the kubelet was not restarted; that is work by hand")
+        elif isinstance(entry, Revival):
+            for host, sign in entry.saw.items():
+                facts[host] = HostFact(sign, answered_at=entry.at)
         elif isinstance(entry, Serving):
             _apply_serving(entry, facts)
         elif isinstance(entry, HostCommand) and ".sweep." in entry.key and entry.host:

@@ -5,13 +5,15 @@ from __future__ import annotations
 from datetime import datetime
 
 from runbook.base.clock import between
-from runbook.base.text import duration, stamp
+from runbook.base.text import duration, listed, stamp
 from runbook.guidance import host_facts
 from runbook.model.run_status import RunStatus
 from runbook.model.states import FINISHED, ProbeVerdict, StepState
 from runbook.model.step import Effect
+from runbook.runs.entries import Revival
 from runbook.runs.run_history import RunHistory
 
+_API_EFFECTS = (Effect.BEGINS_OUTAGE, Effect.ENDS_OUTAGE)
 _POSITIONS = {
     RunStatus.PLANNED: "before the first step",
     RunStatus.PREPARING: "while preparing",
@@ -98,6 +100,8 @@ def describe_last_seen(history: RunHistory) -> str:
 
 def describe_service(history: RunHistory) -> str:
     """Describe whether the API answers and the controllers run, after this run has stopped them."""
+    if revival := _find_lasting_revival(history):
+        return _describe_revival(revival)
     if is_api_down(history):
         ready_hosts = _partly_ready_hosts(history)
         status_text = f"was last seen ready on {', '.join(ready_hosts)} only" if ready_hosts else "is down"
@@ -118,6 +122,23 @@ def last_answer_time(history: RunHistory) -> str:
     """Return how old the journal's knowledge is (RFC 3339): when a host last answered, else its last line."""
     answer_times = [fact.answered_at for fact in host_facts.gather_facts(history.lines, history).values()]
     return max(answer_times, default="") or str(history.lines[-1]["at"] if history.lines else "")
+
+
+def _find_lasting_revival(history: RunHistory) -> Revival | None:
+    """Return what somebody else has done to the API, unless this run has since stopped or started it itself."""
+    if history.generation.is_rollback and not history.has_effect_begun(Effect.BEGINS_OUTAGE):
+        return _find_lasting_revival(history.before_generation)
+    revival = next((revival for revival in reversed(history.revivals) if revival.served), None)
+    changes = (history.last_change(history.step_with_effect(effect)) for effect in _API_EFFECTS)
+    if revival and all(change.seq < revival.seq for change in changes):
+        return revival
+    return None
+
+
+def _describe_revival(revival: Revival) -> str:
+    state = "was ready" if revival.api_ready else "was not ready"
+    started = f"somebody else has started the cluster on the {listed(revival.served)} data during the outage"
+    return f"{started}; the Kubernetes API {state} at {stamp(revival.at)}"
 
 
 def format_outage_so_far(history: RunHistory) -> str:

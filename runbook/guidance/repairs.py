@@ -9,8 +9,9 @@ from runbook.base.errors import NextStep
 from runbook.base.text import listed, stamp
 from runbook.guidance import before_the_run, host_facts
 from runbook.guidance.approved_plan import try_load_plan
+from runbook.guidance.repair_outcome import STILL_DOWN, last_verification, leaves_cluster_down
 from runbook.model import check_ids, command_lines, repair_order
-from runbook.model.finding import NOT_BACK, Finding
+from runbook.model.finding import NOT_BACK
 from runbook.model.reason import LEARNER_DIFFERS
 from runbook.model.repairs import repairs_in_header
 from runbook.model.run_status import UNFINISHED_ROLLBACK, RunStatus
@@ -22,6 +23,7 @@ from runbook.runs.entries import StepChange
 from runbook.runs.run_history import RunHistory
 
 UNCHANGED = "the cluster was not changed"
+
 SERVICES_KEEP_RUNNING = "services that it has started may keep running; `runbook triage` shows what runs"
 SERVICE_UNKNOWN = "etcd may have no quorum now; `kubectl get nodes` shows whether the cluster serves"
 NOT_MEASURED = "A repair stops services on one host at a time, and does not measure whether clients notice."
@@ -103,8 +105,10 @@ def list_statements(history: RunHistory) -> list[str]:
                 f"the fence on {fenced} outlasts a reboot and `finish`; `replace`, `add` or a restore lifts it"
             )
         repair_names = listed(str(repair) for repair in history.repairs)
-        if any(finding.data.get(NOT_BACK) for finding in _last_verification(history)):
+        if any(finding.data.get(NOT_BACK) for finding in last_verification(history)):
             return [f"the repair has ended, but not every object is as it was: {repair_names}", *kept_notes]
+        if leaves_cluster_down(history):
+            return [f"{STILL_DOWN}, although the repair's steps are done: {repair_names}", *kept_notes]
         verified_at = stamp(history.done_at(history.step_with_effect(Effect.VERIFIES)))
         return [f"the repair was verified at {verified_at}: {repair_names}", *kept_notes]
     if not has_changed_cluster(history):
@@ -123,7 +127,8 @@ def list_statements(history: RunHistory) -> list[str]:
             lines.append(SERVICES_KEEP_RUNNING)
         return [*lines, *kept_notes]
     if all(history.steps.get(step.id()) in FINISHED for step in _repair_steps(history)):
-        return ["all steps of the repair are done, but it is not verified", *kept_notes]
+        down = ["the cluster is down"] if leaves_cluster_down(history) else []
+        return [*down, "all steps of the repair are done, but it is not verified", *kept_notes]
     consequence = (
         "services on its hosts may be stopped" if touches_services else "objects may be missing, but nothing is stopped"
     )
@@ -193,15 +198,11 @@ def _leaves_a_fault(history: RunHistory) -> bool:
     joined = repair_order.newcomers(history.repairs)
     if any(repair.leaves_stopped and repair.target not in joined for repair in history.repairs):
         return True
+    if leaves_cluster_down(history):
+        return True
     return any(
-        finding.check == check_ids.REPAIRED and finding.severity != "ok" for finding in _last_verification(history)
+        finding.check == check_ids.REPAIRED and finding.severity != "ok" for finding in last_verification(history)
     )
-
-
-def _last_verification(history: RunHistory) -> list[Finding]:
-    return [
-        result.finding for result in history.check_results if result.step == history.step_with_effect(Effect.VERIFIES)
-    ]
 
 
 def _triage_command(history: RunHistory, note: str) -> NextStep:

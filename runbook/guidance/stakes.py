@@ -63,6 +63,24 @@ def accepted_stakes(history: RunHistory) -> Stakes | None:
     return replace(stakes, service=None) if history.header.get("etcdctl_sha256") else stakes
 
 
+def count_revivals(history: RunHistory) -> int:
+    """Return how often somebody else has let clients use the data that the newest generation replaces."""
+    return sum(history.generation.outgoing_data in revival.served for revival in history.revivals)
+
+
+def accepted_before_revival(history: RunHistory) -> Stakes | None:
+    """Return what was accepted before somebody else revived the outgoing data; all that was accepted if nobody has.
+
+    Whoever goes on then has agreed to replace that data, but hardly knows what clients have written to it.
+    """
+    revivals = [*history.before_generation.revivals, *history.revivals]
+    of_outgoing_data = [revival for revival in revivals if history.generation.outgoing_data in revival.served]
+    if not of_outgoing_data:
+        return accepted_stakes(history)
+    earlier_lines = [line for line in history.lines if line["seq"] < of_outgoing_data[0].seq]
+    return accepted_stakes(replace(history, lines=earlier_lines))
+
+
 def _recorded_stakes(history: RunHistory, key: str) -> Stakes | None:
     for line in reversed(history.lines):
         if line["event"] == Event.STAKES and line.get("generation", 0) == history.generation.number:

@@ -44,13 +44,16 @@ def _describe_loss_beyond_consent(history: RunHistory) -> list[str]:
             f"{data_label} on {hosts} may be the only copy of writes that runbook could not count: "
             f"{count.why_incomplete}."
         ]
-    accepted = stakes.accepted_stakes(history) or Stakes()
+    accepted = stakes.accepted_before_revival(history) or Stakes()
     sentences = []
     only_copy = f"{data_label}, as counted on {count.member}, may be the only copy of"
     # An object that is back is not in the kept data, so nothing of it is removed.
     loss_in_kept_data = Loss(count.loss.created, count.loss.changed) if count.loss else Loss()
     if count.unaccepted is None and loss_in_kept_data.exceeds(accepted.loss):
-        sentences.append(f"{only_copy} {loss_in_kept_data}. That is more than was counted when you agreed.")
+        why = "That is more than was counted when you agreed."
+        if history.was_revived or history.before_generation.was_revived:
+            why = "Somebody else had started the cluster during the outage."
+        sentences.append(f"{only_copy} {loss_in_kept_data}. {why}")
     elif count.unaccepted and count.unaccepted.count:
         objects = plural(count.unaccepted.count, "object")
         names = some(count.unaccepted.names, MAX_NAMES, total=count.unaccepted.count)

@@ -64,11 +64,9 @@ class Check(ABC):
 
     guards_lock: ClassVar[bool] = False
     """Locking a host relies on it, so it is also repeated between the prompt and the lock."""
-    goes_stale: ClassVar[bool] = False
-    """Its answer ages while a person waits, so it is repeated after every wait until the outage, even if it only
-    warns. It must not mind the files that the run has prepared."""
     why_unchanging: ClassVar[str] = ""
-    """Why its answer cannot change while the prompt waits. It is then not repeated under the lock."""
+    """Why its answer cannot change during a run. Without that, a guard is repeated directly before the outage, and a
+    prediction after a wait. Neither may mind the files that the run has prepared by then."""
     _id: ClassVar[str]
 
     def __init_subclass__(cls, id: str = "") -> None:
@@ -96,10 +94,6 @@ class Check(ABC):
     def applies(self, plan: Plan) -> bool:
         """Return True if the plan needs this check."""
         return True
-
-    def is_repeated(self) -> bool:
-        """Return True if the check runs again under the lock."""
-        return self.goes_stale or not (self.severity is Severity.WARNS or self.why_unchanging)
 
     def retry_seconds(self, plan: Plan) -> float:
         """Return for how many seconds a blocking check is repeated; 0 means once."""

@@ -51,6 +51,8 @@ REVISION_UNKNOWN = "snapshot-revision-unknown"
 """The code of the finding that the snapshot's revision could not be read."""
 NOT_BACK = "not_back"
 """In the data of a finding: the objects that are not as they were."""
+CLUSTER_DOWN: Mapping[str, Any] = {"cluster_down": True}
+"""The ``data`` of the findings after a repair, if no host of its plan serves clients."""
 TASK = "task"
 """In the data of a finding: the reason and the command of work by hand that is left after the run."""
 KUBE_PROXY, CNI, GITOPS, OLD_ADDRESSES = "kube_proxy", "cni", "gitops", "old_addresses"

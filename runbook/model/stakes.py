@@ -55,6 +55,12 @@ class OldData:
     directory: str = ""
     files: str = ""
     """Changes if other files are put into the directory. It is known only while etcd is stopped."""
+    written: str = ""
+    """Likewise if the files are written in place, as also by each start of a crashing etcd. So it proves nothing."""
+
+    def has_same_files_as(self, earlier: OldData) -> bool:
+        """Return True if nothing suggests that the data has changed, apart from what a running etcd writes."""
+        return (self.directory, self.files, self.written) == (earlier.directory, earlier.files, earlier.written)
 
     def is_new_since(self, earlier: OldData) -> bool:
         """Return True if data was put back, mended or exchanged."""
@@ -138,6 +144,8 @@ class Stakes:
     checksums: tuple[str, ...] = ()
     """Of the objects' keys and revisions, for each etcd that has listed them all. etcd's own revision would not do:
     Leases raise it all the time, and another history can have the same one."""
+    revivals: int = 0
+    """How often somebody else has let clients use the data that is to be replaced, after the run had stopped it."""
 
     @property
     def is_final(self) -> bool:
@@ -148,7 +156,10 @@ class Stakes:
         """Return the serving cluster and the data that were not there."""
         worsenings = []
         proven_service = None if self.service is ServiceLevel.NO_API else self.service
-        if proven_service and accepted.service and _rank(proven_service) > _rank(accepted.service):
+        if self.revivals > accepted.revivals:
+            text = "Somebody else has started the cluster since this run stopped it, and the run replaces its data."
+            worsenings.append(Worsening("revived", text))
+        elif proven_service and accepted.service and _rank(proven_service) > _rank(accepted.service):
             text = "The cluster serves again." if self.service is ServiceLevel.API else "etcd serves again."
             worsenings.append(Worsening("serves-again", text))
         if hosts := self._hosts_with_new_data(accepted):
@@ -215,6 +226,7 @@ class Stakes:
             rollback=self.rollback or accepted.rollback,
             revision=self.revision or earlier_revision,
             checksums=tuple(dict.fromkeys((*accepted.checksums, *self.checksums))),
+            revivals=max(self.revivals, accepted.revivals),
         )
 
     def to_stored(self) -> dict[str, Any]:
@@ -233,8 +245,9 @@ class Stakes:
 
 FORMS: Forms = {
     Stakes: Form(
-        "hosts source service old_data loss uncompared outdated_by newer_copies rollback", when_set="revision checksums"
+        "hosts source service old_data loss uncompared outdated_by newer_copies rollback",
+        when_set="revision checksums revivals",
     ),
-    OldData: Form("state directory", when_set="files"),
+    OldData: Form("state directory", when_set="files written"),
     Loss: Form("created changed deleted"),
 }

@@ -17,6 +17,7 @@ from typing import ClassVar
 from runbook.base.redaction import Secret, redact
 from runbook.base.shell import Script
 from runbook.base.tool_output import readable
+from runbook.model.earlier_look import EarlierLook
 from runbook.model.generation import FIRST_GENERATION, Generation, generation_directory, generation_tag
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.reason import Reason
@@ -298,16 +299,20 @@ class RunInputs:
     records_nodes: bool = True
     """Locking records each node's name on its host. A run of 0.5.0 or earlier cannot begin with that when it locks
     again, because an address may have moved by then."""
+    was_revived: bool = False
+    """Somebody else has started services during this generation's outage, so the steps may find them running."""
     workers: WorkersBefore = field(default_factory=WorkersBefore)
     """Filled in only for the checks."""
     alarms: frozenset[str] | None = None
     """Likewise: etcd's alarms before a repair. None in a run of 0.4.0 or earlier, which has not noted them."""
     skipped_steps: tuple[str, ...] = ()
     """Likewise: the names of the plan's steps that ``--skip-step`` leaves out."""
+    earlier_look: EarlierLook | None = None
+    """Likewise, for all but a run's first checks."""
     expected_size: int | None = None
     """Only for triage's checks: the bytes of a snapshot that is not fetched yet, or of the largest database."""
     without_snapshot: bool = False
-    """Likewise: it would have to be downloaded, so only the hosts are judged."""
+    """For those, and for the last look: the snapshot is not read, so only the hosts are judged."""
     stored_sha256: str = ""
     """Only for the digest: of a file on this machine from which the snapshot has to be unpacked or built."""
     content_sha256: str = ""

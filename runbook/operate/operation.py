@@ -21,8 +21,8 @@ from runbook.model.plan import Snapshot
 from runbook.model.states import HostAnswers, answers_other_than_yes
 from runbook.model.step import Action, Command, Effect, Phase, Result, Step, Target
 from runbook.model.workers import workers_beyond_limit
-from runbook.operate.consent import newer_writes
-from runbook.operate.consent.checking import EarlyChecks, RunChecks, record_findings
+from runbook.operate.consent import newer_writes, revival
+from runbook.operate.consent.checking import RunChecks, record_findings
 from runbook.operate.consent.guard import Guard
 from runbook.operate.consent.prompt import Consent
 from runbook.operate.late_rollback.rollback_data import RollbackData
@@ -48,7 +48,8 @@ class ResponderChoices:
     accepted_manifests: Sequence[str] = ()
     """Nodes whose changed manifests are accepted."""
     generation_options: GenerationOptions = field(default_factory=GenerationOptions)
-    early_checks: EarlyChecks | None = None
+    early_findings: Sequence[Finding] | None = None
+    """Those of the first checks, if they ran before the run was created."""
 
 
 @dataclass
@@ -62,13 +63,21 @@ class EtcdOperation(Operation):
     """The run's directory on this machine, if hosts can be reached over further connections to copy files."""
 
     def __post_init__(self) -> None:
-        self.checks = checks = RunChecks(self.active_run, self.choices.early_checks, self.choices.consent)
+        self.checks = checks = RunChecks(self.active_run, self.choices.early_findings, self.choices.consent)
         self._guard = Guard(self.active_run, checks, self.choices.consent)
         self.unjournalled_hosts = workers_beyond_limit(self.active_run.approved_plan)
         self._loss_counter = LossCounter(self.active_run, self.directory)
 
-    def recheck_consent(self, step: Step) -> Sequence[Finding]:
+    def look_before(self, step: Step) -> Sequence[Finding]:
         return self._guard.reconsider(step)
+
+    def find_revival(self) -> Mapping[str, object] | None:
+        return revival.find_revival(self.active_run)
+
+    def describe_outcome(self, step: Step) -> Mapping[str, object]:
+        if Effect.BEGINS_OUTAGE not in step.effects:
+            return {}
+        return {"log_positions": revival.read_log_positions(self.active_run)}
 
     def prepare_for(self, step: Step) -> None:
         run = self.active_run

@@ -12,6 +12,7 @@ from runbook.base.text import listed
 from runbook.base.untrusted import shown
 from runbook.checks.preflight import cluster_api
 from runbook.cluster.cluster_api import clusters_in
+from runbook.engine.engine import Engine
 from runbook.guidance import own_steps, preconditions
 from runbook.guidance.approved_plan import load_plan_and_inputs
 from runbook.guidance.ignored_checks import OPTION, require_ignorable
@@ -107,12 +108,33 @@ def rollback(run: runs.Run, options: RollbackOptions, progress: Progress, consen
         choices = ResponderChoices(consent, options.without, options.accepted_manifests, options.generation_options)
         session = Session("rollback", run, journal, plan, inputs.ignoring(options.ignored_checks), command)
         with open_engine(session, progress, choices) as engine:
+            _require_consent_after_revival(engine, options, consent)
             _record_options(journal, plan, options)
             with shared_copy.meanwhile(engine.plan):
                 source_host = options.generation_options.source_host
                 engine.roll_back(options.data_to_restore, "requested by the user", source_host)
 
         return Finished(replay(journal.lines))
+
+
+def _require_consent_after_revival(engine: Engine, options: RollbackOptions, consent: Consent) -> None:
+    """The journal has allowed this rollback, but somebody else may have let clients use the data that it discards."""
+    had_served = engine.history.may_have_served
+    engine.look_at_outage()
+    history = engine.history
+    is_same_direction = history.generation.data_to_restore == options.data_to_restore
+    if had_served or is_same_direction or not history.may_have_served:
+        return
+    preconditions.require_rollback_allowed(
+        history, history.run_id, discard=options.discard_writes, data_to_restore=options.data_to_restore
+    )
+    if not consent.ask:
+        return
+    with terminal.reserved_for_question():
+        if history.is_on_fresh_hosts:
+            consent.ask(EMPTY_MACHINES_QUESTION)
+        else:
+            consent.request(assess_rollback(engine.approved_plan, engine.inputs, history, engine.hosts))
 
 
 def _ask_or_warn(run: runs.Run, history: RunHistory, options: RollbackOptions, consent: Consent) -> None:

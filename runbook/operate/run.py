@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
@@ -14,9 +14,9 @@ from runbook.checks.undelete.beforehand import NOTHING_TO_UNDELETE
 from runbook.guidance import stakes
 from runbook.guidance.findings import blocking_groups
 from runbook.hosts.connecting import host_connector
+from runbook.model.finding import Finding
 from runbook.model.plan import Plan
 from runbook.model.transport import READ_ONLY_CLAIM
-from runbook.operate.consent.checking import EarlyChecks
 from runbook.operate.consent.prompt import Assessment, Consent
 from runbook.operate.nodes.absent_hosts import exclude_silent_hosts
 from runbook.operate.operation import ResponderChoices
@@ -58,13 +58,13 @@ def start_run(
     with snapshot_supply.local_snapshot(prepared.plan, f"runbook run {prepared.arguments}", sys.stderr) as plan:
         prepared = approval.require_approved_content(prepared, plan)
         consent = Consent(confirm, yes=yes and confirm is None)
-        early_checks = None
+        early_findings = None
         if confirm or prepared.inputs.missing_at_preview:
-            early_checks = _check_and_ask(prepared, plan, consent)
-        return _create_and_run(prepared, plan, make_progress(), consent, early_checks)
+            early_findings = _check_and_ask(prepared, plan, consent)
+        return _create_and_run(prepared, plan, make_progress(), consent, early_findings)
 
 
-def _check_and_ask(prepared: PreparedRun, plan: Plan, consent: Consent) -> EarlyChecks:
+def _check_and_ask(prepared: PreparedRun, plan: Plan, consent: Consent) -> Sequence[Finding]:
     """Run all checks, and return their findings once the responder or the approved digest has accepted them."""
     inputs = replace(prepared.inputs, skipped_steps=prepared.step_options.skip)
     verdict = run_first_checks(plan, inputs, measure_rate=bool(consent.ask), before_run=True)
@@ -79,13 +79,13 @@ def _check_and_ask(prepared: PreparedRun, plan: Plan, consent: Consent) -> Early
         consent.request(Assessment(at_stake, verdict.findings, summary))
     else:
         consent.accept(at_stake)
-    return EarlyChecks(verdict.findings, verdict.host_states)
+    return verdict.findings
 
 
 def _start_repair(
     prepared: PreparedRun, make_progress: Callable[[], Progress], confirm: Callable[[str], None] | None
 ) -> Finished | NoRunNeeded:
-    """With ``confirm``, the checks run before the question, and again under the lock.
+    """With ``confirm``, the checks run before the question.
 
     Those of an undelete always run first, because its objects may exist.
     """
@@ -93,8 +93,8 @@ def _start_repair(
     prepared = approval.require_approved_content(prepared, plan)
     previewed_digest = prepared.digest
     prepared = replace(prepared, inputs=exclude_silent_hosts(plan, prepared.inputs))
-    consent = Consent()
-    early_checks = None
+    consent = Consent(confirm)
+    early_findings = None
     if confirm or plan.deleted_objects:
         verdict = run_first_checks(plan, prepared.inputs, before_run=bool(confirm))
         if refusal := verdict.build_refusal(prepared.retry_command):
@@ -104,10 +104,10 @@ def _start_repair(
             notes = deleted_copies.release_copies_without_run(verdict.findings)
             return NoRunNeeded("\n".join([explanation, *notes]))
         if confirm:
-            confirm(repair_view.question(plan, prepared.inputs, prepared.procedure, verdict.findings))
-            consent.shown = verdict.findings
-            early_checks = EarlyChecks(verdict.findings)
-    return _create_and_run(prepared, plan, make_progress(), consent, early_checks, previewed_digest)
+            question = repair_view.question(plan, prepared.inputs, prepared.procedure, verdict.findings)
+            consent.put_question(question, verdict.findings)
+            early_findings = verdict.findings
+    return _create_and_run(prepared, plan, make_progress(), consent, early_findings, previewed_digest)
 
 
 def _create_and_run(
@@ -115,7 +115,7 @@ def _create_and_run(
     plan: Plan,
     progress: Progress,
     consent: Consent,
-    early_checks: EarlyChecks | None,
+    early_findings: Sequence[Finding] | None,
     previewed_digest: str | None = None,
 ) -> Finished:
     """Create the run's journal, and run the engine on it.
@@ -124,9 +124,9 @@ def _create_and_run(
     out since the preview.
     """
     inputs = prepared.inputs
-    if early_checks and not inputs.is_sha256_known and plan.restore.snapshot.node:
+    if early_findings and not inputs.is_sha256_known and plan.restore.snapshot.node:
         # The consent is for the file that was checked.
-        inputs = replace(inputs, sha256=snapshot_sha256_from(early_checks.findings) or inputs.sha256)
+        inputs = replace(inputs, sha256=snapshot_sha256_from(early_findings) or inputs.sha256)
     connect = host_connector(plan, READ_ONLY_CLAIM)
     require_login_files(plan, inputs)
     if prepared.unattended and is_sha256_deferred(plan, inputs):
@@ -141,7 +141,7 @@ def _create_and_run(
     with run.locked() as journal:
         point_in_time_copy.hold_for_resume(plan, run.id)
         # The nodes that a repair leaves out have no steps to catch up on.
-        choices = ResponderChoices(consent, without=() if plan.repair else inputs.absent, early_checks=early_checks)
+        choices = ResponderChoices(consent, without=() if plan.repair else inputs.absent, early_findings=early_findings)
         session = Session("run", run, journal, plan, inputs, prepared.retry_command)
         with open_engine(session, progress, choices) as engine:
             try:

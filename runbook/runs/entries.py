@@ -69,6 +69,19 @@ class StepChange(Entry):
     saw: dict[str, str] = field(default_factory=dict)
     joining: str = ""
     generation: int = 0
+    log_positions: dict[str, str] = field(default_factory=dict)
+    """Once the API servers are stopped: where each member's log ended then."""
+
+
+@dataclass
+class Revival(Entry):
+    """Somebody else has started services during the outage. ``served`` names the data that clients may have used."""
+
+    saw: dict[str, str] = field(default_factory=dict)
+    served: list[str] = field(default_factory=list)
+    api_ready: bool = False
+    repeats: list[str] = field(default_factory=list)
+    generation: int = 0
 
 
 @dataclass
@@ -145,6 +158,7 @@ ENTRY_CLASSES: Mapping[str, type[Entry]] = {
     Event.FINDING: CheckResult,
     Event.ABSENT: Absence,
     Event.SERVING: Serving,
+    Event.REVIVED: Revival,
 }
 EntryType = TypeVar("EntryType", bound=Entry)
 

@@ -100,6 +100,7 @@ REQUIRED_FIELDS: Mapping[str, Mapping[str, TypeCheck]] = {
     Event.SOURCE: {"source": _is_text, "cut": _is_mapping},
     Event.GENERATION: {"sha256": _is_text, "revision": _is_count, "bump": _is_count, "token": _is_text},
     Event.SERVING: {"saw": _is_text_mapping},
+    Event.REVIVED: {"saw": _is_text_mapping, "served": _is_text_list, "repeats": _is_text_list},
     Event.MANIFEST: {"host": _is_text, "file": _is_text, "was": _is_text, "is": _is_text},
     Event.EVIDENCE: {"step": _is_text, "hosts": _is_text_list},
     Event.LOCAL_APPROVED: {"digest": _is_sha256},

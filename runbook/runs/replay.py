@@ -79,6 +79,8 @@ def apply_line(history: RunHistory, line: Line) -> None:
         case Event.EVIDENCE:
             # Too few hosts report the step, so it does not count as started; but there may be writes.
             history.may_have_served |= line["step"] == history.step_with_effect(Effect.EXPOSES_DATA)
+        case Event.REVIVED:
+            _apply_revival(history, line)
         case Event.CLOSED:
             _apply_closed(history, line)
         case Event.ACCEPTED:
@@ -128,6 +130,14 @@ def _apply_step(history: RunHistory, line: Line) -> None:
         _close_outage(history, line)
     if _has_started(history, line, Effect.STARTS_CONTROLLERS):
         _close_controller_stop(history, line)
+
+
+def _apply_revival(history: RunHistory, line: Line) -> None:
+    history.may_have_served |= history.generation.incoming_data in line["served"]
+    for step in history.steps.keys() & line["repeats"]:
+        history.steps[step] = StepState.UNKNOWN
+    if history.in_outage and line.get("api_ready") is True:
+        _close_outage(history, line)
 
 
 def _apply_loss_count(history: RunHistory, line: Line) -> None:

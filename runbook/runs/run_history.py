@@ -20,7 +20,7 @@ from runbook.model.run_status import RunStatus
 from runbook.model.states import FINISHED, NOT_BEGUN, StepState, parse_journalled_answer
 from runbook.model.step import Effect
 from runbook.runs import first_release
-from runbook.runs.entries import CheckResult, EngineStart, EntryType, StepChange, entries_of, entry_of
+from runbook.runs.entries import CheckResult, EngineStart, EntryType, Revival, StepChange, entries_of, entry_of
 from runbook.runs.journal import Line
 from runbook.runs.own_steps import OwnStepRecord
 
@@ -407,6 +407,26 @@ class RunHistory:
     def has_effect_begun(self, effect: Effect) -> bool:
         """Return True if the step with this effect has :meth:`has_begun`."""
         return self.has_begun(self.step_with_effect(effect))
+
+    def state_of_effect(self, effect: Effect) -> StepState:
+        """Return the state of the step with this effect in the newest generation."""
+        return self.steps.get(self.step_with_effect(effect), StepState.PENDING)
+
+    @property
+    def revivals(self) -> list[Revival]:
+        """Each time that somebody else was found to have started services in the newest generation's outage."""
+        return [revival for revival in self.entries(Revival) if revival.generation == self.generation.number]
+
+    @property
+    def was_revived(self) -> bool:
+        """True if there are :attr:`revivals`."""
+        return bool(self.revivals)
+
+    @property
+    def was_served_amid_swap(self) -> bool:
+        """True if somebody else has let clients use the incoming data, although its swap is not finished."""
+        was_served = any(self.generation.incoming_data in revival.served for revival in self.revivals)
+        return was_served and self.state_of_effect(Effect.REPLACES_DATA) not in FINISHED and not self.is_on_fresh_hosts
 
     @property
     def is_given_up(self) -> bool:

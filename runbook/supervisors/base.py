@@ -34,10 +34,6 @@ class Supervisor(ABC):
     def parse_config(self, result: Result) -> HostConfig:
         """Parse the answer to :meth:`read_config`; whatever cannot be read is left out."""
 
-    def settings_in(self, result: Result) -> list[str]:
-        """Return the parts of the answer to :meth:`read_config` that stay the same when a service restarts."""
-        return [result.out]
-
     @abstractmethod
     def config_files(self, *services: str) -> tuple[str, ...]:
         """Return the names of the files that configure these services, or all services of the host."""

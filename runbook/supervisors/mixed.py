@@ -63,10 +63,6 @@ class Mixed(Supervisor):
         pods, units = self.clients.parse_config(of_pods(result)), self.etcd.parse_config(result)
         return replace(pods, member=units.member, fenced=pods.fenced or units.fenced)
 
-    def settings_in(self, result: Result) -> list[str]:
-        """Those of the units, and the manifests."""
-        return [*self.etcd.settings_in(result), *self.clients.settings_in(of_pods(result))]
-
     def observe(self, config: HostConfig, failing: Collection[str] = ()) -> Observing[Observation]:
         """Look at etcd, and then at the pods."""
         units = yield from self.etcd.observe(config, failing)

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import hashlib
 import random
 from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
 
 from runbook.model.sequels import fill_upload
 from runbook.model.step import Action, Command, Result, Target, Upload
@@ -93,6 +95,9 @@ class Job:
             if self.host.world.sha(text) != upload.sha256:
                 self.err.append(f"{upload.source} on {upload.source_node} has another sha256")
                 return 1
+        elif upload.content is None and _has_another_checksum(upload):
+            self.err.append(f"{upload.source} has another sha256\n")
+            return 1
         self.host.world.sums[text] = upload.sha256
         part = f"{upload.dest}.0a1b.part"
         self.host.put(part, text[:3], synced=False)
@@ -122,6 +127,12 @@ class Job:
 
     def result(self) -> Result:
         return Result(self.code, "".join(self.out), "".join(self.err))
+
+
+def _has_another_checksum(upload: Upload) -> bool:
+    """Most tests make their source up. One that exists is verified, as on a real host."""
+    source = Path(upload.source)
+    return source.is_file() and hashlib.sha256(source.read_bytes()).hexdigest() != upload.sha256
 
 
 LOST = Result(None, err="no answer: the connection was lost")

@@ -239,6 +239,8 @@ class FakeHost(Files):
             scripts.AWAIT: self._await,
             scripts.CLEAR_ALARMS: self._clear_alarms,
             scripts.LEADER_LAST: self._pace,
+            scripts.LOG_POSITION: self._log_position,
+            scripts.LOG_WRITES: self._log_writes,
             scripts.SNAPSHOT_REVISION: self._at_revision,
             scripts.REVISION_NOW: self._now,
             READ_LOCK: self._who_holds_it,
@@ -269,6 +271,21 @@ class FakeHost(Files):
         out += shell.out
         err += shell.err
         return code
+
+    def _log_position(self, args: list[str], out: list[str], err: list[str]) -> Step:
+        yield from ()
+        if data := self.read(f"{args[0]}/0.wal"):
+            out.append(f"{data.replace(' ', '-')}:{self.world.client_writes[data]}\n")
+        return 0
+
+    def _log_writes(self, args: list[str], out: list[str], err: list[str]) -> Step:
+        yield from ()
+        wal_dir, *positions = args
+        data = self.read(f"{wal_dir}/0.wal") or ""
+        noted = dict(position.rsplit(":", 1) for position in positions)
+        if self.world.client_writes[data] > int(noted.get(data.replace(" ", "-"), 0)):
+            out.append("written\n")
+        return 0
 
     def _who_holds_it(self, args: list[str], out: list[str], err: list[str]) -> Step:
         yield from ()

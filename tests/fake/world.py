@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -31,6 +32,8 @@ class World:
     def __init__(self, plan: Plan) -> None:
         self.new_objects = 0
         """Objects that clients have created in the data in place."""
+        self.client_writes: Counter[str] = Counter()
+        """By the text of a member's data, the writes of clients that its log has."""
         self.plan = plan
         self.violations: list[str] = []
         self.sums: dict[str, str] = {}

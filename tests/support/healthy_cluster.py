@@ -48,7 +48,7 @@ from runbook.checks.preflight import (
 )
 from runbook.checks.runner import inspect
 from runbook.checks.static_pods import kubelets, listeners, manifests, new_directory
-from runbook.checks.verify import etcd, workloads
+from runbook.checks.verify import etcd, restored_data, workloads
 from runbook.cluster import (
     add_ons,
     below_prefix,
@@ -75,7 +75,6 @@ from runbook.model.plan import Cluster, Node, Plan, RestorePlan, Snapshot, Ssh, 
 from runbook.model.services import CONTROLLERS
 from runbook.model.step import Action, Command, Result, RunInputs, Target
 from runbook.model.transport import CommandRecorder
-from runbook.operate.consent import host_state
 from runbook.sources.copies.search import SEARCH
 from runbook.sources.opening.on_node import Fetched, There
 from runbook.supervisors import access, flag_trial, observing
@@ -322,6 +321,10 @@ def disk_line(figures: str = "66305 4096 2621440 2000000 655360 600000") -> str:
     return "\t".join([*figures.split(), "rw", "", "/", "/dev/sda1", ""]) + "\n"
 
 
+SERVED = 3_000_000_000
+"""The revision at which the API serves a restored cluster."""
+
+
 def _container(target: Target, name: str) -> dict[str, object]:
     labels = {"io.kubernetes.pod.namespace": "kube-system", "io.kubernetes.pod.name": f"{name}-{kube_name(target)}"}
     since = {"id": "f" * 64, "createdAt": (NOW - 9000) * 10**9}
@@ -358,7 +361,6 @@ def _script(target: Target, text: str, arguments: Sequence[str]) -> str:
             workspace_programs.NOEXEC,
             rollback_requirements.FAULT,
             host_locks.JOBS,
-            host_state.STATE,
             observer.scripts.UNCONTAINED,
             observer.LAST_EXIT,
             kubelet.ERRORS,
@@ -523,6 +525,8 @@ def _kubectl(target: Target, words: tuple[str, ...]) -> str:
     if words[-1] in (add_ons.DAEMON_SETS, add_ons.GITOPS_DEPLOYMENTS):
         kind = "DaemonSetList" if words[-1] == add_ons.DAEMON_SETS else "DeploymentList"
         return json.dumps({"kind": kind, "items": []})
+    if words[-1] == restored_data.SHORT_LIST:
+        return json.dumps({"kind": "NamespaceList", "metadata": {"resourceVersion": str(SERVED)}, "items": []})
     if words[-1].endswith("kubeadm-config"):
         return kubeadm_json()
     if words[-1].partition("?")[0].endswith("/leases"):
@@ -557,6 +561,8 @@ def _etcd(target: Target, words: tuple[str, ...]) -> str | None:
             return "".join(f"/registry/masterleases/{urlsplit(o.peer_urls[0]).hostname}\n\n" for o in target.plan.nodes)
         case ["get", key, "-w", "json"] if key.endswith((identity.KUBE_SYSTEM, identity.KUBEADM_CONFIG)):
             return json.dumps({"header": {}, "kvs": [{"key": b64(key)}]})
+        case ["get", "runbook", "-w", "json"]:
+            return json.dumps({"header": {"revision": SERVED + 1}})
         case ["alarm", "list", *_]:
             return sample("etcd-3.5.16-alarm-empty.json")
     return None

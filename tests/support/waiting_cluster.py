@@ -10,11 +10,14 @@ from unittest import mock
 
 from runbook.base.errors import UsageError
 from runbook.checks.preflight import rollback_requirements
+from runbook.checks.preflight.data_in_place import DataInPlace
+from runbook.checks.preflight.restore_needed import RestoreNeeded
+from runbook.checks.preflight.revision_bump import Bump
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
 from runbook.checks.runner import inspect
 from runbook.cluster import key_listing
 from runbook.model.step import Phase, Result, Target
-from runbook.operate.consent import host_state, prompt, signs
+from runbook.operate.consent import last_look, prompt
 from runbook.operate.operation import EtcdOperation
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
@@ -25,6 +28,7 @@ from tests.support import healthy_cluster as healthy
 from tests.support.patching import everywhere
 
 TARGETS = [Target(healthy.PLAN, healthy.BOUND, node) for node in healthy.NODES]
+AGEING = (Bump, RestoreNeeded, DataInPlace, *last_look.WHAT_DATA_THERE_IS)
 REAL = SimpleNamespace(inspect=inspect)
 """A desk replaces that function in every module."""
 
@@ -50,7 +54,7 @@ class WaitingCluster:
     thinks: float = 2.0
     """Seconds for each answer."""
     uptime: float = 0.0
-    boot: str = "first"
+
     failing_check: str = ""
     """The ID of a check that blocks."""
     passes: list[set[str]] = field(default_factory=list)
@@ -64,11 +68,7 @@ class WaitingCluster:
         desk.plan_path.write_text(desk.plan_path.read_text().replace("/s.db", str(self.source)))
         desk.world.new_objects = 20
         everywhere(desk.patch, "runbook.operate.consent.checking.inspect", self._inspect)
-        self.signs = healthy.FakeHosts(healthy.PLAN, [self._reply])
-        is_more_at_stake = signs.is_more_at_stake
-        desk.patch.setattr(
-            signs, "is_more_at_stake", lambda _, __, *known: is_more_at_stake(self.signs, TARGETS, *known)
-        )
+
         desk.patch.setattr(prompt, "uptime", lambda: self.uptime)
         list_keys = FakeHost._list_keys
 
@@ -120,10 +120,12 @@ class WaitingCluster:
         self.meanwhile()
 
     def _inspect(self, checks, plan, inputs, *_, **__):
-        if checks.name != "preflight" or not (plan.snapshot.node or self.source.exists()):
+        if checks.name not in ("preflight", "return"):
+            return []
+        if not (plan.snapshot.node or self.source.exists() or inputs.without_snapshot):
             return []
         hosts = healthy.FakeHosts(healthy.PLAN, [self._reply])
-        ageing = checks.only(lambda check: check.goes_stale or isinstance(check, host_state.HostState))
+        ageing = checks.only(lambda check: isinstance(check, AGEING))
         self.passes.append({check.id() for check in checks})
         bound = replace(healthy.BOUND, run=inputs.run)  # its own journal is not that of an earlier run
         findings = REAL.inspect(ageing, healthy.bumped(healthy.PLAN, 10**6), bound, hosts, TARGETS, healthy.FakeClock())
@@ -136,17 +138,14 @@ class WaitingCluster:
 
     def _reply(self, _, command, usual):
         words = healthy.plain(command)
-        if host_state.STATE in words:
-            return Result(0, self.boot)
-        if "stat" in words and words[-1].endswith("/member/snap/db"):
-            written_at = self.uptime if self.serves else int(self.is_damaged)
-            return Result(0, f"db 7 4096 {written_at}")
+
         if rollback_requirements.FAULT in words and self.is_damaged and words[-1] != "true":
             return Result(0, "the database is damaged")
         if rollback_requirements.FAULT in words:
             return Result(0, "" if self.directory else rollback_requirements.NO_DATA)
         if rollback_requirements.LOOK in words or rollback_requirements.IDENTITY in words:
-            return Result(0, f"{usual.out}directory {self.directory}\nfiles {self.files}\n")
+            identity = f"directory {self.directory}\nfiles {self.files}\nwritten {self.is_damaged:016}\n"
+            return Result(0, usual.out + identity if self.directory else usual.out)
         if key_listing.LIST in words:
             rows = [f"configmaps 99 99 default/{self.prefix}-{number}" for number in range(self.desk.world.new_objects)]
             rows.append(f"minions 9 {self.node_revision} m1")

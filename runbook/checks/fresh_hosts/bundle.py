@@ -31,6 +31,7 @@ class BundleFits(Check, id=check_ids.BUNDLE_FITS):
 
     advice = "Use another snapshot, or write the plan again."
     guards = "the cluster could get CAs and keys that do not belong to its data"
+    why_unchanging = "It compares the bundle with the snapshot, and the run is bound to the snapshot's checksum."
     slow = True
 
     def look(self, plan: Plan, inputs: RunInputs) -> tuple[fit.Fit, dict[str, bool]] | Unread:

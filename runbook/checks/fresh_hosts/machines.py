@@ -50,7 +50,9 @@ class NewMachines(Check, id="NewMachines"):
 
 
 def _used(target: Target, files: Result, pods: Result, sockets: Result) -> Iterator[tuple[str, str]]:
-    if names := files.out.splitlines():
+    earlier_look = target.inputs.earlier_look
+    has_own_files = bool(earlier_look and earlier_look.has_own_files)
+    if (names := files.out.splitlines()) and not has_own_files:
         do = "if the cluster's hosts still exist, type `runbook triage`; to empty this one, type `kubeadm reset` there"
         yield f"this is not a new machine: it has {printable(listed(names[:3]))}{' and more' * bool(names[3:])}", do
     elif not files.ok:

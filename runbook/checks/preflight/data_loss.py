@@ -98,7 +98,6 @@ class _Source:
 class WhatIsLost(OfContent, id=check_ids.WHAT_IS_LOST):
     """Writes since the snapshot, which a restore loses."""
 
-    goes_stale = True
     advice = "Ask `runbook triage` for an option that loses less, or save the new objects first."
     severity = Severity.WARNS
 

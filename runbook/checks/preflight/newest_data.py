@@ -54,7 +54,6 @@ class FollowedLogEnd(Surveyed, id="FollowedLogEnd"):
     advice = "Find out why the log ends early. If the members' disks are intact, restore from `member://freshest`."
     skip_on_catch_up = True
     severity = Severity.WARNS
-    goes_stale = True
     collectors = (STATUS,)
 
     def applies(self, plan: Plan) -> bool:
@@ -98,6 +97,7 @@ class BackupsCluster(OfContent, id="BackupsCluster"):
 
     advice = "Name one file in `spec.snapshot.from`. `runbook triage` finds the newest backup of this cluster."
     guards = "the data of another cluster could replace this one's"
+    why_unchanging = "The run is bound to the snapshot's checksum, and another cluster on the hosts shows as new data."
 
     def applies(self, plan: Plan) -> bool:
         """A file that a person has named may be of another cluster on purpose, so other checks only warn of it."""

@@ -34,7 +34,6 @@ class RestoreNeeded(Surveyed, id=check_ids.RESTORE_NEEDED):
         "`runbook undelete`. If only one member is broken, ask `runbook triage`."
     )
     skip_on_catch_up = True
-    goes_stale = True
     slow, fetches_snapshot = True, True
     severity = Severity.WARNS
     collectors = (CONFIG, STATUS, MEMBER_LIST, CONTROL_PLANE_NODES)

@@ -93,17 +93,20 @@ class Bump(Surveyed, id=check_ids.BUMP):
     advice = "Set `spec.cluster.bumpRevision` to the number in the message."
     guards = "revisions would be used twice, and clients would silently keep outdated objects"
     skip_on_catch_up = True
-    goes_stale = True
     always_recorded = True
     slow, fetches_snapshot = True, True
     collectors = (STATUS,)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The revision of a snapshot on this host."""
+        if _known_snapshot_revision(target.inputs) is not None:
+            return ()
         return [status_there(target)] if is_member(target) and target.plan.restore.snapshot.node == target.name else ()
 
     def look(self, plan: Plan, inputs: RunInputs) -> int | None:
         """The snapshot's revision; for a snapshot on a node, that of the downloaded copy."""
+        if (revision := _known_snapshot_revision(inputs)) is not None:
+            return revision
         if not plan.restore.snapshot.node:
             return local_revision(plan.restore.snapshot.path)
         try:
@@ -242,11 +245,18 @@ class Bump(Surveyed, id=check_ids.BUMP):
         return self.warns("", saw, do)
 
 
+def _known_snapshot_revision(inputs: RunInputs) -> int | None:
+    """Return the revision of the approved snapshot, whose source may have been overwritten since."""
+    return inputs.earlier_look.snapshot_revision if inputs.earlier_look else None
+
+
 def _reached_by_earlier_runs(plan: Plan, inputs: RunInputs, snapshot: int) -> Reached:
     """Return the highest revision at which another run on this machine has found or started the cluster.
 
     If a journal lacks it, the run's bump is added to what the cluster had reached, unless the snapshot is newer.
     """
+    if inputs.earlier_look and inputs.earlier_look.is_data_unchanged:
+        return Reached()
     restores = [restore for restore in earlier_restores(plan.name, plan.members) if restore.run != inputs.run]
     if not restores:
         return Reached()

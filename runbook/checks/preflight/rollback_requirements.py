@@ -46,7 +46,6 @@ class WayBack(Surveyed, id=check_ids.WAY_BACK):
 
     advice = "Install an etcd server of the same version, free disk space, or use a workspace without noexec."
     severity = Severity.WARNS
-    goes_stale = True
     collectors = (DISKS,)
 
     def host_commands(self, target: Target) -> Sequence[Command]:
@@ -126,21 +125,25 @@ class WayBack(Surveyed, id=check_ids.WAY_BACK):
         return DiskSpace().look(plan, inputs)
 
 
-def quick_questions(target: Target) -> list[Command]:
-    """Return questions for :func:`old_data_in` that leave the database's pages unread."""
-    paths = target.node.paths
-    return [
-        read_only_script(IDENTITY, paths.data_dir, paths.wal_dir),
-        read_only_script(FAULT, paths.data_dir, paths.wal_dir, "true"),
-    ]
-
-
 def old_data_in(look: Result, fault: Result) -> OldData:
     """Return a member's data, from its answers to :data:`LOOK` and :data:`FAULT`."""
     state = {"": DataState.READABLE, NO_DATA: DataState.NONE}.get(fault.out.strip(), DataState.DAMAGED)
-    directory = re.search(r"^directory ([0-9.]{1,50})$", look.out, re.MULTILINE)
-    files = re.search(r"^files ([0-9a-f]{16})", look.out, re.MULTILINE)
-    return OldData(state, directory[1] if directory else "", files[1] if files else "")
+    return identify_data(look, state)
+
+
+def identify_data(identity: Result, state: DataState) -> OldData:
+    """Return a member's data, from an answer that has the lines of :data:`IDENTITY`."""
+
+    def find(pattern: str) -> str:
+        match = re.search(pattern, identity.out, re.MULTILINE)
+        return match[1] if match else ""
+
+    return OldData(
+        state,
+        directory=find(r"^directory ([0-9.]{1,50})$"),
+        files=find(r"^files ([0-9a-f]{16})"),
+        written=find(r"^written ([0-9a-f]{16})"),
+    )
 
 
 def _short(target: Target, room: Mapping[str, Disk] | None, snapshot: int, database: int, data: int) -> str:

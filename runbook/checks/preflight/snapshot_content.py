@@ -159,6 +159,7 @@ class SnapshotContent(OfContent, id=check_ids.SNAPSHOT_CONTENT):
     advice = "Use another snapshot."
     if_ignored = "etcd does not start on the restored data, and the run halts with the cluster down"
     guards = "a file without a usable cluster could replace the cluster's data"
+    why_unchanging = "It judges the snapshot, and the run is bound to the snapshot's checksum."
     collectors = (CONFIG, STATUS)
 
     def unread(self, plan: Plan, inputs: RunInputs, unread: Unread | None) -> Iterator[Finding]:

@@ -87,6 +87,7 @@ class SnapshotWhole(Check, id=check_ids.SNAPSHOT_WHOLE):
 
     advice = "Use another copy, or another snapshot."
     guards = "damaged data, or data that nobody has approved, could replace the cluster's"
+    why_unchanging = "The run is bound to the snapshot's checksum, and each host verifies its copy."
     skip_on_catch_up = True
     slow, fetches_snapshot = True, True
 

@@ -7,6 +7,7 @@ hosts is no such case, although its snapshot names running members.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import Any, ClassVar
 
 from runbook.base.text import listed
@@ -17,12 +18,22 @@ from runbook.checks.preflight.members import ADD_MEMBER, COMPARE_MEMBERS, NEVER_
 from runbook.checks.preflight.snapshot_content import Obstacle, Unread
 from runbook.checks.surveyed import Fact, Surveyed, looked
 from runbook.cluster import member_database
-from runbook.cluster.outside_members import LIMIT, Outsider, Search, Source, named_on_host, outsiders
+from runbook.cluster.outside_members import (
+    LIMIT,
+    Outsider,
+    Search,
+    Source,
+    named_on_host,
+    outsiders,
+    recall_members,
+    store_members,
+)
 from runbook.etcd_files.format.content import Content
 from runbook.etcd_files.objects.kept import members_named_in
-from runbook.hosts.commands import is_member, read_only_script
+from runbook.hosts.commands import is_member, read_only_command, read_only_script
 from runbook.model import check_ids, data_directories
 from runbook.model.check import Answers, hosts_that_answered
+from runbook.model.earlier_look import NAMED_MEMBERS
 from runbook.model.finding import Finding, TriageAdvice
 from runbook.model.ignoring import ignores_any
 from runbook.model.plan import Plan
@@ -57,14 +68,16 @@ def _may_be_locked_out(plan: Plan, inputs: RunInputs, answers: Answers) -> bool:
 
 
 def _search(target: Target, answers: Answers) -> Search:
-    """Return a host's search, from its answers to :meth:`Peers.host_commands` and from the snapshot."""
+    """Return a host's search, from its answer to :meth:`Peers.host_commands`, the snapshot, and the earlier looks."""
     config = CONFIG.of(answers)[target.node]
     data = answers[target.name][0]
     content = snapshot_content.content_in(answers)
     stored = members_named_in(content, target.node) if content else []
     listing = (CLUSTER_VIEW if target.plan.repair else MEMBER_LIST).of(answers)[target.node]
     on_host = named_on_host(config, data.out.splitlines(), listing.members)
-    return Search(target, [*on_host, *stored], config.member)
+    earlier_look = target.inputs.earlier_look
+    recalled = recall_members(earlier_look.named_members.get(target.name)) if earlier_look else []
+    return Search(target, [*recalled, *on_host, *stored], config.member)
 
 
 def _remembers_peers(search: Search) -> bool:
@@ -85,6 +98,8 @@ class Peers(Surveyed, id=check_ids.PEERS):
         """The members that the host's data names."""
         if not is_member(target):
             return ()
+        if target.inputs.earlier_look and target.inputs.earlier_look.is_data_unchanged:
+            return [read_only_command("true")]
         db = f"{data_directories.data_dir_before_swap(target)}/member/snap/db"
         return [read_only_script(member_database.NAMED, db, str(READING), timeout=READING + 5)]
 
@@ -117,10 +132,18 @@ class Peers(Surveyed, id=check_ids.PEERS):
             said.append(self.warns("", saw, KEEP_APART, COPY))
         content = looked(self.look, answers)
         unread = isinstance(content, Unread) and content.obstacle is Obstacle.UNREADABLE
-        if unread and searches and not any(_remembers_peers(search) for search, _ in searches):
+        if (
+            unread
+            and searches
+            and not inputs.earlier_look
+            and not any(_remembers_peers(search) for search, _ in searches)
+        ):
             saw = "the snapshot was not read, and no host's data shows whether the cluster has other members"
             said.append(self.blocks("", saw, READ_IT))
-        yield from said or [self.ok("", "no member of this cluster is known outside the plan")]
+        first, *others = said or [self.ok("", "no member of this cluster is known outside the plan")]
+        named = {search.target.name: store_members(search.known) for search, _ in searches if search.unplanned}
+        yield replace(first, data={**first.data, NAMED_MEMBERS: named}) if named else first
+        yield from others
 
     def _unfinished(self, search: Search, data: Result, replies: Sequence[Result]) -> Iterator[Finding]:
         """Report what a host's search has left out."""

@@ -123,7 +123,6 @@ class NewerData(Surveyed, id=check_ids.NEWER_DATA):
     guards = "the only copy of some writes could be replaced"
     collectors = (CONFIG, CLUSTER_VIEW)
     needs_download = True
-    goes_stale = True
 
     def applies(self, plan: Plan) -> bool:
         """Only `add` and `replace` set data aside."""

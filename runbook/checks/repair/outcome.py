@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 
 from runbook.base.text import listed
 from runbook.base.untrusted import ParseError
@@ -19,7 +20,7 @@ from runbook.members import remote_database
 from runbook.members.remote_reader import Unreadable
 from runbook.model import check_ids, repair_order
 from runbook.model.check import UNVERIFIED_RESULT, Answers, Check, hosts_that_answered
-from runbook.model.finding import Finding
+from runbook.model.finding import CLUSTER_DOWN, Finding, Severity
 from runbook.model.plan import Node, Plan, Worker
 from runbook.model.repairs import CORRUPT
 from runbook.model.services import API_AND_CONTROLLERS
@@ -61,6 +62,21 @@ class Repaired(Surveyed, id=check_ids.REPAIRED):
         return [ready, _clients_run(target).command, node_listing.ask(target, 30, early=not has_moved)]
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """A cluster that is down only warns if the first checks have found it so: it has another fault."""
+        findings = list(self._judge_hosts(plan, inputs, answers))
+        has_leader = any(status.leader for status in answering(answers).values())
+        readiness = [ready.ok for _, (ready, *_) in hosts_that_answered(answers, plan.api_hosts)]
+        is_api_down = bool(readiness) and len(readiness) == len(plan.api_hosts) and not any(readiness)
+        has_lost_etcd = not has_leader and bool(inputs.earlier_look and inputs.earlier_look.did_etcd_serve)
+        for finding in findings:
+            if finding.severity is Severity.OK or (has_leader and not is_api_down):
+                yield finding
+            else:
+                yield replace(
+                    finding, severity=Severity.BLOCKS if has_lost_etcd else finding.severity, data=CLUSTER_DOWN
+                )
+
+    def _judge_hosts(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
         """A witness must still serve. Other hosts are only compared."""
         replies = STATUS.of(answers)
         asked = dict.fromkeys(replies, ()) | dict(hosts_that_answered(answers, plan.nodes))

@@ -1,6 +1,7 @@
 # Arguments: data directory, WAL directory or "". Read-only. Prints what changes if a member's data is exchanged: the inode
 # and birth of its directory, and a checksum of those of the database and the newest log, with the IDs in that log's head.
-# Sizes and dates are left out, because each start of a crashing etcd may change them. So are the files of a running etcd.
+# Sizes and dates have a checksum of their own, because each start of a crashing etcd may change them. The files of a
+# running etcd are left out.
 
 set -u
 [ -d "$1/member" ] || exit 0
@@ -11,3 +12,5 @@ newest=
 for file in "${2:-$1/member/wal}"/*.wal; do [ ! -f "$file" ] || newest=$file; done
 sum=$({ stat -L -c '%n %i.%W' -- "$db" "$newest"; od -An -t x1 -N 56 -- "$newest"; } 2> /dev/null | sha256sum)
 echo "files ${sum%% *}"
+sum=$(stat -L -c '%s %z' -- "$db" "$newest" 2> /dev/null | sha256sum)
+echo "written ${sum%% *}"

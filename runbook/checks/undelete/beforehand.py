@@ -67,6 +67,7 @@ class Undeletable(Check, id=check_ids.UNDELETABLE):
     advice = "Read each warning before you answer. docs/repairs.md explains them."
     if_ignored = "the API server refuses those objects, and the run stops before all are back"
     guards = "objects could be created without knowing what the cluster has in their place"
+    why_unchanging = "Each step of an undelete lists the objects itself, before it creates one."
 
     def host_commands(self, target: Target) -> Sequence[Command]:
         """The objects that exist, the versions that are served, and the scripts' programs."""

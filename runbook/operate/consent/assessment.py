@@ -1,4 +1,4 @@
-"""Find out what a run puts at stake now, after it has waited for a person. Everything here only reads."""
+"""Ask a person before a run goes on that has waited before its outage. No engine has started yet."""
 
 from __future__ import annotations
 
@@ -10,41 +10,44 @@ from functools import partial
 
 from runbook.base.clock import RealClock
 from runbook.base.errors import Interrupted, TerminalClosed, UsageError
-from runbook.checks.preflight.rollback_requirements import WayBack
-from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
 from runbook.guidance import next_steps, stakes
 from runbook.hosts.connecting import find_missing_login_files, host_connector
-from runbook.model.finding import SETTLED_BY_RESTORE, Finding
-from runbook.model.plan import Plan, RestorePlan
+from runbook.model.plan import Plan
 from runbook.model.reason import NEWER_WRITES
 from runbook.model.run_status import ROLLBACK_STATUSES
 from runbook.model.states import NOT_BEGUN, StepState
 from runbook.model.step import Effect, RunInputs
 from runbook.model.transport import READ_ONLY_CLAIM, Hosts
-from runbook.operate.consent import checking, discarded_writes
+from runbook.operate.consent import discarded_writes
+from runbook.operate.consent.last_look import LastLook
 from runbook.operate.consent.prompt import Assessment, Consent
-from runbook.operate.snapshots import approved_data
 from runbook.procedures.registry import procedure_of_run
 from runbook.runs.entries import StateChange
 from runbook.runs.run_history import RunHistory
-from runbook.view.preview import consent as consent_view
 from runbook.view.progress import waiting
 
 Assessor = Callable[[Plan, RunInputs, RunHistory, Hosts], Assessment]
-_SOURCE_LOST = {**SETTLED_BY_RESTORE, "source_lost": True}
+
+
+def has_begun_changing(history: RunHistory) -> bool:
+    """Return True if the newest generation may have changed the cluster, or is being undone."""
+    if history.is_undoing_generation:
+        return True
+    if not history.generation.is_rollback and history.status in ROLLBACK_STATUSES:
+        return True
+    for step in procedure_of_run(history.header).steps_of(history.generation):
+        state = history.steps.get(step.id(), StepState.PENDING)
+        is_about_to_stop = Effect.BEGINS_OUTAGE in step.effects and state == StepState.ACTING
+        has_sent_nothing = is_about_to_stop and not (history.in_outage or history.was_revived)
+        if step.phase.changes_cluster and state not in NOT_BEGUN and not has_sent_nothing:
+            return True
+    return False
 
 
 def is_before_outage(history: RunHistory) -> bool:
     """Return True if the newest generation is on its way to an outage that has not begun."""
-    if history.in_outage or history.is_undoing_generation:
+    if history.in_outage or has_begun_changing(history):
         return False
-    if not history.generation.is_rollback and history.status in ROLLBACK_STATUSES:
-        return False
-    for step in procedure_of_run(history.header).steps_of(history.generation):
-        state = history.steps.get(step.id(), StepState.PENDING)
-        has_sent_nothing = Effect.BEGINS_OUTAGE in step.effects and state == StepState.ACTING
-        if step.phase.changes_cluster and state not in NOT_BEGUN and not has_sent_nothing:
-            return False
     # No consent lets a run go on that has found newer writes than `member://freshest` promises.
     return history.generation.is_rollback or all(
         change.reason != NEWER_WRITES for change in history.entries(StateChange)
@@ -61,7 +64,7 @@ def ask_before_continuing(
         return
     consent.accepted = stakes.accepted_stakes(history)
     try:
-        consent.ask_until_covered(partial(connect_and_assess, assess, plan, inputs, history, without))
+        consent.ask_until_covered(partial(connect_and_assess, _look_after_wait, plan, inputs, history, without))
     except TerminalClosed:
         return  # the guard records a halt, of which the webhooks are told
     except (UsageError, Interrupted) as error:
@@ -86,50 +89,7 @@ def connect_and_assess(
         return assessor(plan, inputs, history, hosts)
 
 
-def assess(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts) -> Assessment:
-    """Return what the newest generation puts at stake now. ``plan`` is the approved one."""
-    if history.generation.is_rollback:
+def _look_after_wait(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: Hosts) -> Assessment:
+    if history.generation.is_rollback:  # its checks need the inputs that only an engine derives
         return discarded_writes.assess_rollback(plan, inputs, history.before_generation, hosts)
-    readable = plan
-    earlier = [finding for finding in checking.first_findings(history) if not finding.has_mark(_SOURCE_LOST)]
-    if isinstance(plan, RestorePlan):
-        source = plan.snapshot
-        sha256 = approved_data.source_sha256(plan, inputs, history, hosts)
-        is_lost = not source.needs_supply and sha256 != inputs.sha256
-        if is_lost and approved_data.is_staged_everywhere(plan, inputs, history, hosts):
-            earlier.append(_warn_of_lost_source(plan, sha256))
-        elif sha256 and (changed := SnapshotWhole().changed(inputs, source.node or "", source.display_name, sha256)):
-            return Assessment(replace(stakes.latest_stakes(history), source=sha256), [changed])
-        if plan.fresh_hosts:  # new machines have no data to lose
-            return Assessment(stakes.latest_stakes(history), _merge_findings(earlier, ()))
-        if sha256 != inputs.sha256 and not source.is_fetched:
-            readable = approved_data.with_staged_copy(plan, inputs, history)
-    renewed = checking.repeat_ageing_checks(
-        procedure_of_run(history.header).first_checks, readable, inputs, hosts, RealClock()
-    )
-    findings = _merge_findings(earlier, renewed)
-    at_stake = stakes.stakes_of_plan(plan, inputs, findings)
-    if not stakes.find_loss_finding(renewed):  # the snapshot could not be read, so the counts are from before the wait
-        at_stake = replace(at_stake, loss=None)
-    return Assessment(at_stake, findings, partial(consent_view.to_resume, plan, inputs, findings))
-
-
-def _warn_of_lost_source(plan: RestorePlan, sha256: str) -> Finding:
-    """Say that the run goes on without its source file. ``sha256`` is the file's, or "" if it cannot be read."""
-    source = plan.snapshot
-    state = f"has changed, and now has the sha256 {sha256}" if sha256 else "cannot be read now"
-    saw = f"the source {source.display_name} {state}; {approved_data.CONTINUES_WITH_STAGED_COPY}"
-    return SnapshotWhole().warns(source.node or "", saw, "no action needed", _SOURCE_LOST)
-
-
-def _merge_findings(earlier: Sequence[Finding], renewed: Sequence[Finding]) -> list[Finding]:
-    """A check that could not look keeps its findings."""
-    renewed = [finding for finding in renewed if not _is_about_room(finding)]
-    repeated = {finding.check for finding in renewed}
-    kept = [finding for finding in earlier if finding.check not in repeated or _is_about_room(finding)]
-    return [*renewed, *(finding for finding in kept if finding.severity in ("ok", "warns"))]
-
-
-def _is_about_room(finding: Finding) -> bool:
-    """These findings must not be renewed: they would count the run's own files twice."""
-    return finding.check == WayBack.id() and bool(finding.host) and not finding.silent
+    return LastLook(plan, inputs, history, hosts, RealClock()).after_wait()

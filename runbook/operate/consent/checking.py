@@ -1,26 +1,20 @@
 """The checks of a run; see :class:`runbook.engine.operation.Checks`.
 
 All first checks run once. If that was before the run was created, their step repeats only those that make it safe to
-lock. Under the lock, a new run then asks each node whether anything has changed. Only after a change or a wait does it
-repeat the checks (``Check.is_repeated``).
+lock. ``last_look.py`` has the rule by which they are repeated before the outage.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Sequence
+from dataclasses import replace
 
 from runbook.base.clock import Clock
 from runbook.base.errors import Halted
 from runbook.checks.preflight.connectivity import SILENT
-from runbook.checks.preflight.data_disk import DataDisk, DisksWork
 from runbook.checks.preflight.data_loss import WhatIsLost
-from runbook.checks.preflight.disk_space import DiskSpace
-from runbook.checks.preflight.host_locks import OtherJobs
-from runbook.checks.preflight.revision_bump import Bump
-from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
+from runbook.checks.preflight.earlier_restores import SNAPSHOT_REVISION
 from runbook.checks.runner import inspect
-from runbook.checks.static_pods.listeners import Listeners
 from runbook.engine.run_handle import RunHandle
 from runbook.guidance import before_the_run
 from runbook.guidance.findings import (
@@ -29,55 +23,44 @@ from runbook.guidance.findings import (
     drop_follow_on_findings,
     format_refusal,
 )
-from runbook.model.check import Check, CheckList, CheckStep
+from runbook.model.check import CheckList, CheckStep
+from runbook.model.earlier_look import NAMED_MEMBERS, EarlierLook
 from runbook.model.events import Event
 from runbook.model.finding import Finding, Severity, reference_of_check
 from runbook.model.plan import Plan
 from runbook.model.reason import CHECK_FAILED, NO_ANSWER, Reason
-from runbook.model.states import NOT_BEGUN, YES, HostAnswer, HostAnswers, ProbeVerdict, StepState
-from runbook.model.step import Phase, RunInputs, Step, Target
+from runbook.model.states import YES, HostAnswer, HostAnswers, ProbeVerdict
+from runbook.model.step import Effect, Phase, RunInputs, Step, Target
 from runbook.model.transport import Hosts
 from runbook.model.workers import workers_beyond_limit
-from runbook.operate.consent.host_state import HostStates, split_off_states, with_host_state
 from runbook.operate.consent.prompt import Consent
 from runbook.operate.nodes import workers
 from runbook.procedures.registry import procedure_of_run
+from runbook.runs.entries import CheckResult
+from runbook.runs.grown_bump import journalled_numbers
 from runbook.runs.run_history import RunHistory
-
-ALWAYS_REPEATED = (SnapshotWhole, Bump, OtherJobs, DisksWork, DataDisk, DiskSpace, Listeners)
-"""The source, the bump, other jobs, the room and who holds the ports can change without a trace in a node's state."""
-
-
-@dataclass(frozen=True)
-class EarlyChecks:
-    """The first checks, if they ran before a new run was created. Without ``host_states``, they are repeated."""
-
-    findings: Sequence[Finding]
-    host_states: HostStates = field(default_factory=dict)
 
 
 class RunChecks:
     """The checks of one engine."""
 
-    def __init__(self, active_run: RunHandle, early_checks: EarlyChecks | None, consent: Consent) -> None:
+    def __init__(self, active_run: RunHandle, early_findings: Sequence[Finding] | None, consent: Consent) -> None:
+        """``early_findings`` are those of the first checks, if they ran before a new run was created."""
         self.active_run = active_run
-        self.findings: Sequence[Finding] = early_checks.findings if early_checks else ()
-        self.began_before_run = early_checks is not None
-        self._host_states = early_checks.host_states if early_checks else {}
+        self.findings: Sequence[Finding] = early_findings or ()
+        self.began_before_run = early_findings is not None
         self._consent = consent
         self.has_run_all = False
-        """This engine has run all checks of a step."""
-        self.is_current = False
-        """It has run or renewed them, and nobody has waited since."""
+        """This engine has run all of the first checks."""
 
     def run_step(self, step: CheckStep) -> HostAnswers:
         active_run = self.active_run
         if self.began_before_run and step.checks is active_run.procedure.first_checks:
             if not blocking_groups(self.findings):  # a refusal may have ended the checks early, so it must stand
-                self._renew(step, lambda check: check.guards_lock, active_run.executor.nodes)
+                self._repeat_lock_guards(step)
         else:
             self.findings = drop_follow_on_findings(self._inspect(step, step.checks, self._hosts_to_ask(step)))
-            self.has_run_all = self.is_current = True
+            self.has_run_all |= step is first_check_step(active_run.history)
         record_findings(active_run, step, _select_notable(self.findings), self._consent.shown)
         answers = {target.name: YES for target in self._hosts_to_ask(step)}
         # Once hosts are prepared, a silent host only halts the run (UNKNOWN). The responder waits for it or excludes
@@ -94,71 +77,41 @@ class RunChecks:
                 answers[f.host] = HostAnswer(verdict, (*before, Reason(CHECK_FAILED, f.saw, {"check": f.check})))
         return answers
 
-    def repeat_stale(self, step: CheckStep) -> None:
-        """Repeat the checks that can block, or whose answer ages, unless nothing has changed."""
-        if self.has_run_all:
-            return
-        before = self.findings = self.findings or first_findings(self.active_run.history)
-        if not self._renew_if_unchanged(step):
-            self._renew(step, Check.is_repeated, self._hosts_to_ask(step))
-        self.is_current = True
-        self._record_changes(step, before)
-
-    def _renew_if_unchanged(self, step: CheckStep) -> bool:
-        """Take the short way. Return False if the long one is needed."""
-        nodes = self.active_run.executor.nodes
-        if self._consent.has_waited or set(self._host_states) != {target.name for target in nodes}:
-            return False
-        checks = step.checks.only(lambda check: isinstance(check, ALWAYS_REPEATED))
-        renewed, host_states = split_off_states(self._inspect(step, with_host_state(checks), nodes))
-        if host_states != self._host_states or blocking_groups(renewed):
-            return False
-        self._take_renewed(checks, nodes, renewed)
-        return True
-
-    def repeat_after_answer(self) -> None:
-        """Repeat the checks that can block, after a further question. The guard's assessment has those that age.
-
-        Once the preparation has begun, most of them would find the run's own files.
-        """
-        step = _first_step(self.active_run.history)
-        before = self.findings = self.findings or first_findings(self.active_run.history)
-        if self._has_begun_preparing():
-            self._renew(step, lambda check: isinstance(check, OtherJobs), self.active_run.executor.nodes)
-        else:
-            self._renew(step, lambda check: check.is_repeated() and not check.goes_stale, self._hosts_to_ask(step))
-        self._record_changes(step, before)
-
-    def _has_begun_preparing(self) -> bool:
-        procedure = self.active_run.procedure
-        states = self.active_run.history.steps
-        steps_under_lock = procedure.steps[procedure.steps.index(procedure.lock_step) + 1 :]
-        return any(states.get(step.id(), StepState.PENDING) not in NOT_BEGUN for step in steps_under_lock)
+    def _repeat_lock_guards(self, step: CheckStep) -> None:
+        """The findings of the other checks stay, and so do those of the workers, which are not asked."""
+        checks = step.checks.only(lambda check: check.guards_lock)
+        renewed = self._inspect(step, checks, self.active_run.executor.nodes)
+        repeated = {check.id() for check in checks}
+        unasked = {worker.name for worker in self.active_run.plan.workers}
+        kept = [finding for finding in self.findings if finding.check not in repeated or finding.host in unasked]
+        self.findings = drop_follow_on_findings([*renewed, *kept])
 
     def replace_findings(self, renewed: Sequence[Finding]) -> None:
-        """Take the first checks' findings from a look after a wait. Raises Halted if a host did not answer."""
-        self.findings = renewed
-        self._record_changes(_first_step(self.active_run.history), first_findings(self.active_run.history))
+        """Take the first checks' findings from a later look. Raises Halted if a host did not answer.
 
-    def _record_changes(self, step: Step, before: Sequence[Finding]) -> None:
-        """Only a check with another result is journalled again, also if it passes now."""
+        Only a check with another result is journalled again, also if it passes now.
+        """
         active_run = self.active_run
-        silent = blocking_groups(f for f in self.findings if f.silent or f.code in SILENT)
-        if silent and not self.began_before_run:
+        history = active_run.history
+        self.findings = drop_follow_on_findings(renewed)
+        silent = blocking_groups(finding for finding in self.findings if finding.silent or finding.code in SILENT)
+        if silent:
             active_run.halt(NO_ANSWER, "; ".join(group.text for group in silent))
             raise Halted(
                 format_refusal("the checks cannot be repeated", silent),
                 reference="step-failed",
                 **active_run.describe_situation(),
             )
-        old, new = _select_notable(before), _select_notable(self.findings)
-        for check in dict.fromkeys(f.check for f in (*new, *old)):
-            if _outcome(old, check) != _outcome(new, check):
-                passed = Finding(
-                    check, "", Severity.OK, f"the finding of {reference_of_check(check)} no longer applies"
-                )
-                passes = [] if blocking_groups(new) else [passed]  # a refusal may have ended the checks early
-                record_findings(active_run, step, [f for f in new if f.check == check] or passes, self._consent.shown)
+        old = _select_notable(first_findings(history))
+        new = _select_notable(self.findings)
+        for check in dict.fromkeys(finding.check for finding in (*new, *old)):
+            if _outcome(old, check) == _outcome(new, check):
+                continue
+            changed = [finding for finding in new if finding.check == check]
+            if not (changed or blocking_groups(new)):  # a refusal may have ended the checks early
+                saw = f"the finding of {reference_of_check(check)} no longer applies"
+                changed = [Finding(check, "", Severity.OK, saw)]
+            record_findings(active_run, first_check_step(history), changed, self._consent.shown)
 
     def run_for_absent_node(
         self, checks: CheckList, plan: Plan, inputs: RunInputs, on: Sequence[Target]
@@ -168,23 +121,14 @@ class RunChecks:
         inputs = replace(inputs, joining="", workers=workers.workers_before_outage(self.active_run.history))
         return drop_follow_on_findings(inspect(asked, plan, inputs, self.active_run.hosts, on, self.active_run.clock))
 
-    def _renew(self, step: CheckStep, wanted: Callable[[Check], bool], on: Sequence[Target]) -> None:
-        checks = step.checks.only(wanted)
-        self._take_renewed(checks, on, self._inspect(step, checks, on))
-
-    def _take_renewed(self, checks: CheckList, on: Sequence[Target], renewed: Sequence[Finding]) -> None:
-        """The findings of the other checks stay, and so do those of workers that were not asked."""
-        repeated = {check.id() for check in checks}
-        unasked = {worker.name for worker in self.active_run.plan.workers} - {target.name for target in on}
-        kept = [f for f in self.findings if f.check not in repeated or f.host in unasked]
-        self.findings = drop_follow_on_findings([*renewed, *kept])
-
     def _inspect(self, step: Step, checks: CheckList, on: Sequence[Target]) -> list[Finding]:
-        active_run, history = self.active_run, self.active_run.history
-        before = replace(workers.workers_before_outage(history), required=step.phase is Phase.VERIFY)
-        alarms = before_the_run.alarms_before_repair(history)
-        skipped_steps = tuple(record.step.name for record in history.own_steps.values() if record.is_to_skip)
-        inputs = replace(active_run.inputs, workers=before, alarms=alarms, skipped_steps=skipped_steps)
+        active_run = self.active_run
+        history = active_run.history
+        inputs = add_journalled_inputs(active_run.inputs, history)
+        if step.phase is Phase.VERIFY:
+            inputs = replace(inputs, workers=replace(inputs.workers, required=True))
+        if step is not active_run.procedure.steps[0]:
+            inputs = replace(inputs, earlier_look=recall_earlier_look(history))
         return inspect(checks, active_run.plan, inputs, active_run.hosts, on, active_run.clock)
 
     def _hosts_to_ask(self, step: Step) -> list[Target]:
@@ -195,26 +139,63 @@ class RunChecks:
         return [target for target in self.active_run.executor.targets_of(step) if target.name not in spared]
 
 
-def repeat_ageing_checks(checks: CheckList, plan: Plan, inputs: RunInputs, hosts: Hosts, clock: Clock) -> list[Finding]:
-    """Repeat those of the checks whose answer ages, on the nodes that take part."""
+def inspect_nodes(checks: CheckList, plan: Plan, inputs: RunInputs, hosts: Hosts, clock: Clock) -> list[Finding]:
+    """Run the checks on the nodes that take part, but on no worker."""
     nodes = [Target(plan, inputs, node) for node in plan.nodes if node.name not in inputs.absent]
-    return inspect(checks.only(lambda check: check.goes_stale), plan, inputs, hosts, nodes, clock)
+    return inspect(checks, plan, inputs, hosts, nodes, clock)
+
+
+def add_journalled_inputs(inputs: RunInputs, history: RunHistory) -> RunInputs:
+    """Return the inputs with what only the checks need from the journal."""
+    return replace(
+        inputs,
+        workers=workers.workers_before_outage(history),
+        alarms=before_the_run.alarms_before_repair(history),
+        skipped_steps=tuple(record.step.name for record in history.own_steps.values() if record.is_to_skip),
+    )
+
+
+def recall_earlier_look(history: RunHistory) -> EarlierLook:
+    """Return what the journal has of the run's checks so far."""
+    named_members: dict[str, object] = {}
+    for result in history.entries(CheckResult):
+        if isinstance(by_host := result.data.get(NAMED_MEMBERS), dict):
+            named_members |= by_host
+    revisions = journalled_numbers(history, SNAPSHOT_REVISION)
+    voters = before_the_run.voters_before_repair(history)
+    return EarlierLook(
+        snapshot_revision=revisions[-1] if revisions else None,
+        named_members=named_members,
+        did_etcd_serve=bool(voters and voters.serving),
+        has_own_files=has_own_files(history),
+    )
+
+
+def has_own_files(history: RunHistory) -> bool:
+    """Return True if the run may have put more on the hosts than its lock."""
+    return history.has_effect_begun(Effect.SAVES_CONFIG)
 
 
 def first_findings(history: RunHistory) -> list[Finding]:
-    """Return the journalled findings of the first checks."""
-    step = _first_step(history).id()
+    """Return the journalled findings of the newest generation's first checks."""
+    step = first_check_step(history).id()
     return [result.finding for result in history.check_results if result.step == step]
 
 
-def _first_step(history: RunHistory) -> CheckStep:
-    return next(step for step in procedure_of_run(history.header).steps if isinstance(step, CheckStep))
+def first_check_step(history: RunHistory) -> CheckStep:
+    """Return the step with the newest generation's first checks."""
+    steps = procedure_of_run(history.header).steps_of(history.generation)
+    return next(step for step in steps if isinstance(step, CheckStep))
 
 
 def _select_notable(findings: Sequence[Finding]) -> list[Finding]:
-    """Return the problems, and the findings that a view or the result shows."""
-    worth = always_recorded_check_ids()
-    return [f for f in findings if f.severity is not Severity.OK or f.check in worth]
+    """Return the problems, and the findings that a view, the result or a later check needs."""
+    always_recorded = always_recorded_check_ids()
+    return [
+        finding
+        for finding in findings
+        if finding.severity is not Severity.OK or finding.check in always_recorded or NAMED_MEMBERS in finding.data
+    ]
 
 
 def _outcome(findings: Sequence[Finding], check: str) -> list[object]:

@@ -83,7 +83,9 @@ def count_discarded(plan: Plan, inputs: RunInputs, history: RunHistory, hosts: H
 
 def _rollback_question(history: RunHistory, writes: DiscardedWrites) -> str:
     data_label = history.generation.outgoing_data
-    since = stamp(history.outage_end.isoformat()) if history.outage_end else "the API servers were started"
+    since = "the API servers were started"
+    if history.outage_end and not history.was_revived:  # nobody knows when somebody else has started them
+        since = stamp(history.outage_end.isoformat())
     lines = [
         f"{'Roll back' if data_label == OLD_DATA else 'Return'} to the {data_label} data?",
         f"All writes to the cluster since {since} will be discarded, up to the outage.",

@@ -1,8 +1,9 @@
-"""The guard before data is given up: apply the rule of consent under the lock, and journal its decision."""
+"""The guard before data is given up: take the last look, apply the rule of consent, and journal its decision."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from functools import partial
 
 from runbook.base import terminal
@@ -15,10 +16,11 @@ from runbook.model.events import Event
 from runbook.model.finding import Finding
 from runbook.model.reason import MORE_AT_STAKE
 from runbook.model.stakes import COPY_OUTDATED, Stakes
-from runbook.model.step import Effect, Step
-from runbook.operate.consent import newer_writes, signs
-from runbook.operate.consent.assessment import assess, is_before_outage
-from runbook.operate.consent.checking import RunChecks
+from runbook.model.step import Step
+from runbook.operate.consent import newer_writes
+from runbook.operate.consent.assessment import has_begun_changing, is_before_outage
+from runbook.operate.consent.checking import RunChecks, first_check_step
+from runbook.operate.consent.last_look import LastLook
 from runbook.operate.consent.prompt import Assessment, Consent
 from runbook.operate.consent.rule import Action, Decision
 from runbook.runs.entries import CheckResult
@@ -26,13 +28,14 @@ from runbook.view.preview import consent as consent_view
 
 
 class Guard:
-    """The guard of one engine. It acts at its first step and at the end of the preparation, never in an outage."""
+    """The guard of one engine. It acts at its first step under the lock, and directly before the cluster changes."""
 
     def __init__(self, active_run: RunHandle, checks: RunChecks, consent: Consent) -> None:
         self._active_run = active_run
         self._checks = checks
         self._consent = consent
         self._has_acted = False
+        self._latest = Assessment(Stakes())
 
     def before_locking(self, step: Step) -> None:
         """Journal at once what a run without a prompt has accepted, in case it is cut off under the lock."""
@@ -41,50 +44,86 @@ class Guard:
 
     def reconsider(self, step: Step) -> Sequence[Finding]:
         """Return findings; if one blocks, the preparation must be undone. Raises Halted if consent is missing."""
-        if not self._has_acted:
-            self._has_acted = True
-            if is_before_outage(self._active_run.history):
-                return self._require_consent(self._first_assessment())
-        elif Effect.BEGINS_OUTAGE in step.effects and self._has_changed_while_preparing():
-            return self._require_consent(self._assess_again())
-        return ()
+        is_first_step = not self._has_acted
+        self._has_acted = True
+        if is_first_step and self._has_unaccepted_revival():
+            return self._require_consent(self._look_closely())
+        if has_begun_changing(self._active_run.history):
+            return ()
+        if is_first_step:
+            known = self._find_current_assessment()
+            findings = self._require_consent(known or self._look_closely(after_wait=True))
+            if known is None or blocking_groups(findings):
+                return findings
+        return self._look_before_outage() if step.phase.changes_cluster else ()
 
-    def _has_changed_while_preparing(self) -> bool:
-        """The preparation can take long enough for a colleague to bring the cluster back."""
+    def _find_current_assessment(self) -> Assessment | None:
+        """Return what this command has seen already, unless a wait has followed."""
         run = self._active_run
-        accepted = self._consent.accepted
-        if self._consent.yes or accepted is None or run.plan.repair or run.plan.fresh_hosts:
-            return False
-        if not is_before_outage(run.history):
-            return False
-        return signs.is_more_at_stake(run.hosts, run.executor.nodes, run.history, accepted)
+        checks = self._checks
+        consent = self._consent
+        if run.generation.is_rollback:
+            has_checks_ahead = not run.history.has_begun(first_check_step(run.history).id())
+            return consent.latest if has_checks_ahead else None
+        if checks.has_run_all or (checks.began_before_run and not consent.has_waited):
+            stakes = run_stakes.stakes_of_plan(run.plan, run.inputs, checks.findings)
+            question = partial(consent_view.to_resume, run.plan, run.inputs, checks.findings)
+            return Assessment(stakes, checks.findings, question)
+        # Before the engine has waited for them, the run's own commands may look like another job.
+        if consent.latest is None or blocking_groups(consent.latest.findings):
+            return None
+        checks.replace_findings(consent.latest.findings)
+        return consent.latest
+
+    def _look_before_outage(self) -> Sequence[Finding]:
+        """The preparation can take long enough for hosts to boot, or for a colleague to bring the cluster back."""
+        assessment = self._last_look().without_wait(self._latest)
+        self._checks.replace_findings(assessment.findings)
+        if assessment.stakes == self._latest.stakes:
+            return assessment.findings
+        return self._require_consent(assessment)
+
+    def _look_closely(self, *, after_wait: bool = False) -> Assessment:
+        last_look = self._last_look()
+        if self._active_run.history.was_revived:
+            assessment = last_look.after_revival()
+        else:
+            assessment = last_look.after_wait() if after_wait else last_look.after_change()
+        self._checks.replace_findings(assessment.findings)
+        return assessment
+
+    def _last_look(self) -> LastLook:
+        run = self._active_run
+        return LastLook(run.approved_plan, run.inputs, run.history, run.hosts, run.clock)
+
+    def _has_unaccepted_revival(self) -> bool:
+        history = self._active_run.history
+        accepted = run_stakes.accepted_stakes(history) or Stakes()
+        return run_stakes.count_revivals(history) > accepted.revivals
 
     def _require_consent(self, assessment: Assessment) -> Sequence[Finding]:
         run = self._active_run
         consent = self._consent
-        if run.plan.repair or blocking_groups(assessment.findings):
+        stakes = replace(assessment.stakes, revivals=run_stakes.count_revivals(run.history))
+        assessment = self._latest = replace(assessment, stakes=stakes)
+        is_consent_due = is_before_outage(run.history) or stakes.revivals
+        if run.plan.repair or blocking_groups(assessment.findings) or not is_consent_due:
             return assessment.findings
         if consent.accepted is None and not self._is_unprompted_start():
             consent.accepted = run_stakes.accepted_stakes(run.history)
 
-        decision = consent.decide(assessment.stakes)
+        decision = consent.decide(stakes)
         if decision.action is Action.GO_ON and (consent.yes or consent.accepted is None):
-            consent.accept(assessment.stakes)
-        self._record(assessment.stakes, decision)
+            consent.accept(stakes)
+        self._record(stakes, decision)
         if decision.action is Action.GO_ON or self._will_outage_refuse(decision):
             consent.has_waited = False
             return ()
         if decision.action is Action.HALT:
             raise self._halt(decision)
-        return self._ask(assessment, decision) or self._check_after_answer()
-
-    def _check_after_answer(self) -> Sequence[Finding]:
-        """The question may have stood for hours."""
-        if not self._active_run.generation.is_rollback:
-            self._checks.repeat_after_answer()
-            if blocking_groups(self._checks.findings):
-                return self._checks.findings
-        return self._require_consent(self._assess_again())
+        refusal = self._ask(assessment, decision)
+        # The question may have stood for hours.
+        return refusal or self._require_consent(self._look_closely(after_wait=consent.has_waited))
 
     def _will_outage_refuse(self, decision: Decision) -> bool:
         """No answer lets a restore from plain ``member://freshest`` lose a write."""
@@ -116,27 +155,6 @@ class Guard:
             return False
         return all(result.epoch == self._active_run.journal.epoch for result in history.entries(CheckResult))
 
-    def _first_assessment(self) -> Assessment:
-        """Ask the hosts only if nothing else has done that since the last wait."""
-        run = self._active_run
-        latest = self._consent.latest
-        if self._checks.is_current and (latest is None or blocking_groups(latest.findings)):
-            findings = self._checks.findings
-            question = partial(consent_view.to_resume, run.plan, run.inputs, findings)
-            return Assessment(run_stakes.stakes_of_plan(run.plan, run.inputs, findings), findings, question)
-        if latest is None:
-            return self._assess_again()
-        if not (run.generation.is_rollback or self._checks.is_current):
-            self._checks.replace_findings(latest.findings)
-        return latest
-
-    def _assess_again(self) -> Assessment:
-        run = self._active_run
-        assessment = assess(run.approved_plan, run.inputs, run.history, run.hosts)
-        if not run.generation.is_rollback:
-            self._checks.replace_findings(assessment.findings)
-        return assessment
-
     def _record(self, stakes: Stakes, decision: Decision) -> None:
         fields: dict[str, object] = {
             "stakes": stakes.to_stored(),
@@ -151,7 +169,8 @@ class Guard:
         run = self._active_run
         why = _describe(decision)
         run.halt(MORE_AT_STAKE, why)
-        return Halted(f"halted before the outage, because {why}", reference="more-at-stake", **run.describe_situation())
+        halted = "halted" if run.history.was_revived else "halted before the outage"
+        return Halted(f"{halted}, because {why}", reference="more-at-stake", **run.describe_situation())
 
 
 def _describe(decision: Decision) -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from runbook.base.clock import uptime
 from runbook.base.errors import UsageError
@@ -53,7 +53,7 @@ class Consent:
 
     def decide(self, stakes: Stakes) -> Decision:
         """Apply the rule. Without a record, a script accepts what it finds, and a person has accepted nothing."""
-        accepted = self.accepted or (Stakes() if self.ask else stakes)
+        accepted = self.accepted or (Stakes() if self.ask else replace(stakes, revivals=0))
         return decide(accepted, stakes, self.responder, after_wait=self.has_waited)
 
     def accept(self, stakes: Stakes) -> None:
@@ -63,17 +63,21 @@ class Consent:
 
     def request(self, assessment: Assessment, worsenings: Sequence[Worsening] = ()) -> None:
         """Ask the person. With ``worsenings``, it is a further question."""
-        if not self.ask:
-            raise AssertionError("nobody can be asked")
         lines = [assessment.question()]
         if worsenings:
             # What has changed comes last, because the beginning may have left the screen.
             changes = " ".join(change.short_text or change.text for change in worsenings)
             lines = [MORE_AT_STAKE, "", *lines, "", *Screen.current().wrapped(changes)]
+        self.put_question(visible("\n".join(lines)), assessment.findings)
+        self.accepted = assessment.stakes.merged_with(self.accepted or Stakes())
+
+    def put_question(self, question: str, findings: Sequence[Finding]) -> None:
+        """Ask the person a question that shows these findings, and note whether the answer follows a wait."""
+        if not self.ask:
+            raise AssertionError("nobody can be asked")
         asked_at = uptime()
-        self.ask(visible("\n".join(lines)))
-        self.shown = assessment.findings
-        self.accept(assessment.stakes)
+        self.ask(question)
+        self.shown = findings
         self.has_waited = uptime() - asked_at >= WAIT_SECONDS
 
     def ask_until_covered(self, assess: Callable[[], Assessment]) -> None:

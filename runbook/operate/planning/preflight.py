@@ -36,7 +36,6 @@ from runbook.model.plan import Plan, RestorePlan
 from runbook.model.reason import HOST_LOCKED, Reason
 from runbook.model.step import RunInputs, Target
 from runbook.model.transport import READ_ONLY_CLAIM, Hosts
-from runbook.operate.consent.host_state import HostStates, split_off_states, with_host_state
 from runbook.operate.nodes.absent_hosts import exclude_silent_hosts
 from runbook.operate.planning.run_inputs import check_command
 from runbook.operate.planning.webhook_ports import find_unreachable_webhooks
@@ -64,7 +63,6 @@ class PreflightResult:
     were_hosts_asked: bool = True
     upload_rate: float | None = None
     """Bytes per second from this machine to the slowest node, if measured."""
-    host_states: HostStates = field(default_factory=dict)
 
     @property
     def snapshot_sha256(self) -> str:
@@ -195,8 +193,6 @@ def run_first_checks(
     hosts = connect(inputs)
     participants = _participating_targets(plan, inputs)
     checks = procedure_for_plan(plan).first_checks
-    if before_run and not (plan.repair or plan.fresh_hosts):
-        checks = with_host_state(checks)
     try:
         say = partial(waiting.say, sys.stderr)
         is_snapshot_on_node = isinstance(plan, RestorePlan) and plan.snapshot.node
@@ -205,7 +201,6 @@ def run_first_checks(
         stages = ["checking the hosts"]
         with caching, waiting.busy(sys.stderr, lambda: stages[-1]):
             findings = inspect(checks, plan, inputs, hosts, participants, RealClock(), tell=stages.append)
-            findings, host_states = split_off_states(findings)
             upload_rate = None
             if measure_rate and isinstance(hosts, SshHosts) and not finding_text.blocking_groups(findings):
                 upload_rate = hosts.measure_upload_rate(
@@ -218,9 +213,7 @@ def run_first_checks(
         error = _find_blocking_error(plan, inputs, hosts, participants, findings)
         if before_run and not error and isinstance(hosts, SshHosts):
             hosts.hand_over()
-        return PreflightResult(
-            plan, inputs, findings, unasked_hosts, error, upload_rate=upload_rate, host_states=host_states
-        )
+        return PreflightResult(plan, inputs, findings, unasked_hosts, error, upload_rate=upload_rate)
     finally:
         hosts.close()
 

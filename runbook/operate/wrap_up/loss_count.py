@@ -23,7 +23,7 @@ from runbook.base.text import duration, listed
 from runbook.engine.run_handle import RunHandle
 from runbook.etcd_files import changes
 from runbook.etcd_files.changes import Changes
-from runbook.guidance.stakes import accepted_stakes
+from runbook.guidance.stakes import accepted_before_revival
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery import at_the_stop
 from runbook.members.recovery.disks import HostDisk
@@ -97,7 +97,7 @@ def count_final_loss(directory: Path, members: Sequence[Target], history: RunHis
         fields["doubt"] = loss.doubt
     if loss.changes is None:
         return fields
-    accepted = accepted_stakes(history)
+    accepted = accepted_before_revival(history)
     if accepted and accepted.revision and accepted.loss:  # without a count, the revision may be another cluster's
         fields["unaccepted"] = changes.named(loss.written_after(accepted.revision))
     summary = loss.changes.summary()

@@ -65,6 +65,8 @@ from runbook.checks.step_syntax import StepSyntax
 from runbook.checks.systemd.units import EtcdUnit, UnitsUsable
 from runbook.checks.verify.endpoint import EndpointAnswers
 from runbook.checks.verify.etcd import EtcdHealthy
+from runbook.checks.verify.restored_data import ServesRestoredData
+from runbook.checks.verify.second_cluster import NoSecondCluster
 from runbook.checks.verify.work_by_hand import WorkByHand
 from runbook.checks.verify.workloads import HeldBack, NodesReady, OwnChecks, Pods, Rbac, Secrets
 from runbook.model.check import CheckList
@@ -156,6 +158,8 @@ VERIFY = CheckList(
     (
         StillReachable(),
         EtcdHealthy(),
+        ServesRestoredData(),
+        NoSecondCluster(),
         EndpointAnswers(),
         NodesReady(),
         Pods(),

@@ -72,8 +72,8 @@ def _command_at_restored_revision(
 
 
 def _all_hashes_command(target: Target) -> Command:
-    # When an absent member catches up, the others have compacted the restored revision. Use one that all of them have.
-    if target.inputs.joining:
+    # API servers that have run for a while have compacted the restored revision. Use one that all members have.
+    if target.inputs.joining or target.inputs.was_revived:
         return _command_at_restored_revision(target, scripts.REVISION_NOW, everyone=True)
     return _command_at_restored_revision(
         target, scripts.SNAPSHOT_REVISION, "endpoint", "hashkv", "-w", "json", everyone=True

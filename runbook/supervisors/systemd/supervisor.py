@@ -53,10 +53,6 @@ class Units(Editor):
         found = unit.units(result.out)
         return host_config.of_units(*(found.get("".join(self._units([name]))) for name in (ETCD, API_SERVER)))
 
-    def settings_in(self, result: Result) -> list[str]:
-        """Leave out the units' states and processes."""
-        return [line for service in unit.units(result.out).values() for line in service.list_settings()]
-
     def observe(self, config: HostConfig, failing: Collection[str] = ()) -> Observing[Observation]:
         """Look at each unit. One that is held without a run was left so when its member was removed."""
         units = {

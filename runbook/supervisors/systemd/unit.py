@@ -86,17 +86,6 @@ class Unit:
         """The properties of ``systemctl show``."""
         return self._lines("begin", "=")
 
-    def list_settings(self) -> list[str]:
-        """Return its properties and files, without what a start or a crash changes."""
-        properties = [
-            f"{key}={value.partition(' ; start_time=')[0]}"
-            for key, value in self.facts.items()
-            if key not in ("ActiveState", "MainPID")
-        ]
-        of_process = ("begin", "environment", "arguments", "same-program")
-        files = [" ".join(part) for part in self.parts if part[0] not in of_process]
-        return [*properties, *files]
-
     @property
     def is_loaded(self) -> bool:
         """Whether the unit exists, and is neither masked nor invalid."""

@@ -12,6 +12,7 @@ from typing import Any
 
 from runbook.base.text import duration
 from runbook.guidance.outage import describe_controller_stop
+from runbook.guidance.repair_outcome import STILL_DOWN, leaves_cluster_down
 from runbook.model.run_status import RunStatus
 from runbook.model.step import Effect
 from runbook.model.webhook import Webhook
@@ -154,6 +155,8 @@ def _describe_event(event: str, history: RunHistory) -> str:
         messages["rolled-back"] = "the new machines were emptied again"
     if history.status == RunStatus.ROLLING_BACK:
         messages[OUTAGE] = "the outage begins: the control plane is being stopped for a rollback"
+    if leaves_cluster_down(history):
+        messages["complete"] = f"{STILL_DOWN}, although the repair's steps are done"
     messages |= _with_own_steps(history, messages)
     return messages[event]
 

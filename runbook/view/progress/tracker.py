@@ -28,6 +28,7 @@ from runbook.runs.entries import (
     EngineStart,
     Entry,
     HostCommand,
+    Revival,
     Serving,
     StateChange,
     StepChange,
@@ -147,7 +148,9 @@ class Tracker:
         self.has_moved |= isinstance(entry, StateChange | StepChange)
         findings = [] if isinstance(entry, CheckResult) else self._findings()
         words = getattr(self, f"_{entry.event}", self._other)(entry)
-        messages = [*findings, *words, *of_outage(self.history, outages, down=down)]
+        messages = [*findings, *words]
+        if not isinstance(entry, Revival):  # that outage has ended, but not by this run, and nobody knows when
+            messages += of_outage(self.history, outages, down=down)
         if were_controllers_stopped and not self.history.are_controllers_stopped:
             messages.append(of_controllers_back(self.history))
         return [_indented(message) for message in messages]
@@ -406,6 +409,10 @@ class Tracker:
     def _present(self, entry: Entry) -> list[str]:
         self.joining = ""
         return [f"{entry.host} is back, and its pending steps are done"]
+
+    def _revived(self, entry: Revival) -> list[str]:
+        self._take_up()
+        return [f"  ! {sign}" for sign in group_hosts_by_message(entry.saw.items())]
 
     def _stakes(self, entry: Entry) -> list[str]:
         worse = entry.line.get("worse")

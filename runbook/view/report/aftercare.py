@@ -19,6 +19,7 @@ from runbook.guidance import explanation, own_steps, stakes
 from runbook.guidance.before_the_run import had_no_data, has_no_way_back, was_salvaged
 from runbook.guidance.findings import ROLLBACK_CHECK_IDS
 from runbook.guidance.outage import describe_last_seen
+from runbook.guidance.repair_outcome import leaves_cluster_down
 from runbook.guidance.unaccepted_loss import listing_command
 from runbook.model import check_ids
 from runbook.model.counted_loss import SALVAGED
@@ -316,7 +317,8 @@ def _to_read(history: RunHistory) -> list[dict[str, str]]:
 
 def summary(history: RunHistory) -> list[str]:
     """Return what the verification saw working, and what neither the loss nor the next commands say."""
-    works = verified(history) if restored(history) or history.status == RunStatus.COMPLETE else []
+    has_ended_well = restored(history) or history.status == RunStatus.COMPLETE
+    works = verified(history) if has_ended_well and not leaves_cluster_down(history) else []
     told = [
         explanation.describe_discarded_data(history),
         *([describe_last_seen(history), explanation.OLD_DATA_KEPT] if works else []),

@@ -12,6 +12,7 @@ from runbook.guidance import explanation, host_facts, own_steps, repairs, run_co
 from runbook.guidance.before_the_run import had_no_data, was_salvaged
 from runbook.guidance.host_facts import NOT_FOUND
 from runbook.guidance.outage import describe_position
+from runbook.guidance.repair_outcome import leaves_cluster_down
 from runbook.model import data_directories
 from runbook.model.events import Event
 from runbook.model.generation import generation_tag
@@ -75,6 +76,7 @@ def contents(lines: Sequence[Line], history: RunHistory, plan: Plan | None = Non
             "closed": history.closed,
             "accepted": history.failures_accepted,
             "superseded": history.is_outdated,
+            **({"cluster_down": True} if leaves_cluster_down(history) else {}),
             "means": explanation.describe_meaning(history),
             "statements": explanation.list_statements(history),
             "purpose": repairs.describe_purpose(history),

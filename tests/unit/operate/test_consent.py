@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 from collections.abc import Sequence
 from dataclasses import replace
@@ -17,7 +18,8 @@ from runbook.model.check import CheckList
 from runbook.model.finding import Finding, Severity
 from runbook.model.step import RunInputs
 from runbook.model.trouble import Cause
-from runbook.operate.consent.checking import RunChecks
+from runbook.operate.consent import prompt
+from runbook.operate.consent.guard import Guard
 from runbook.procedures.registry import RESTORE
 from runbook.procedures.replay import replay_run
 from runbook.runs.directory import all_runs
@@ -36,6 +38,12 @@ LOST = Finding("WhatIsLost", "", Severity.WARNS, "created 310 (pods 300, secrets
 @pytest.fixture
 def desk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Desk:
     return Desk(tmp_path, monkeypatch)
+
+
+@pytest.fixture
+def long_prompt(desk: Desk) -> None:
+    """Each answer follows a wait."""
+    desk.patch.setattr(prompt, "uptime", itertools.count(step=prompt.WAIT_SECONDS).__next__)
 
 
 @pytest.fixture
@@ -96,6 +104,7 @@ def test_a_greater_loss_under_the_lock_asks_nothing(desk: Desk) -> None:
     assert (len(asked), len(all_runs())) == (1, 1)
 
 
+@pytest.mark.usefixtures("long_prompt")
 def test_a_blocker_under_the_lock_undoes_the_run(desk: Desk) -> None:
     under_the_lock(desk, loss(310), FULL)
     desk.type("run", str(desk.plan_path), code=3)
@@ -178,16 +187,15 @@ def while_the_prompt_waits(desk: Desk, *then: Finding, before: Sequence[Finding]
     return passes
 
 
-def test_without_the_states_of_the_hosts_the_checks_are_repeated_under_the_lock(desk: Desk) -> None:
+def test_after_a_short_prompt_the_guards_are_repeated_once(desk: Desk) -> None:
     late = Finding("Clocks", "m2", Severity.WARNS, "9 s behind")
     passes = while_the_prompt_waits(desk, late, LOST, before=[late, LOST])
     desk.type("run", str(desk.plan_path))
-    blocking = ids(RESTORE.first_checks.only(lambda check: check.severity is not Severity.WARNS))
+    guards = ids(RESTORE.first_checks.only(lambda check: bool(check.guards)))
     assert passes == [
-        ids(RESTORE.first_checks) | {"HostState"},
+        ids(RESTORE.first_checks),
         {"Reachable", "Locks", "WorkspaceOwner"},
-        blocking - {"KnownObjects", "LoginAddress", "StepSyntax"}
-        | {"WhatIsLost", "RestoreNeeded", "WayBack", "FollowedLogEnd"},
+        guards - {"SnapshotWhole", "SnapshotContent", "BackupsCluster"} | {"RestoreNeeded", "Listeners", "DataInPlace"},
     ]
     first = [line for line in all_runs()[0].read_lines() if line.get("step") == "CheckEverything"]
     assert [line.get("to") or line["check"] for line in first] == ["ACTING", "Clocks", "WhatIsLost", "DONE"]
@@ -196,7 +204,8 @@ def test_without_the_states_of_the_hosts_the_checks_are_repeated_under_the_lock(
 @pytest.mark.parametrize(
     ("check", "locked"), [("Reachable", False), ("WorkspaceOwner", False), ("DiskSpace", True), ("Members", True)]
 )
-def test_a_fault_that_arises_during_the_prompt_refuses_the_run(desk: Desk, check: str, locked: bool) -> None:
+@pytest.mark.usefixtures("long_prompt")
+def test_a_fault_that_arises_during_a_long_prompt_refuses_the_run(desk: Desk, check: str, locked: bool) -> None:
     while_the_prompt_waits(desk, Finding(check, "m2", Severity.BLOCKS, "a new fault", "mend it"))
     assert "m2: a new fault" in desk.type("run", str(desk.plan_path), code=3).err
     (history,) = map(replay_run, all_runs())
@@ -207,6 +216,7 @@ def test_a_fault_that_arises_during_the_prompt_refuses_the_run(desk: Desk, check
     )
 
 
+@pytest.mark.usefixtures("long_prompt")
 def test_a_warning_that_is_mended_during_the_prompt_no_longer_counts(desk: Desk) -> None:
     while_the_prompt_waits(desk, before=[Finding("DiskSpace", "m2", Severity.WARNS, "little room", "free some")])
     desk.type("run", str(desk.plan_path))
@@ -216,7 +226,7 @@ def test_a_warning_that_is_mended_during_the_prompt_no_longer_counts(desk: Desk)
 @pytest.mark.parametrize(("silent", "code"), [(False, 3), (True, 4)])
 def test_an_interrupt_under_the_lock_skips_no_check(desk: Desk, silent: bool, code: int) -> None:
     while_the_prompt_waits(desk, replace(FULL, silent=silent))
-    with mock.patch.object(RunChecks, "repeat_stale", side_effect=KeyboardInterrupt):
+    with mock.patch.object(Guard, "reconsider", side_effect=KeyboardInterrupt):
         desk.type("run", str(desk.plan_path), code=130)
     desk.type("resume", code=code)
     assert not replay_run(all_runs()[0]).has_begun("SaveManifests")
@@ -241,12 +251,14 @@ def test_a_doubtful_way_back_is_not_promised(desk: Desk, questions: list[str]) -
     assert [DOUBTFUL in question for question in questions] == [False, True]
 
 
+@pytest.mark.usefixtures("long_prompt")
 def test_a_run_that_is_refused_under_the_lock_says_to_resume_cluster_api(desk: Desk) -> None:
     cluster = {"cluster_api": {"namespace": "eu", "name": "prod"}}
     under_the_lock(desk, Finding("ClusterApiRestore", "", Severity.WARNS, "managed", "pause it", data=cluster), FULL)
     assert '"paused":false' in desk.type("run", str(desk.plan_path), code=3).err
 
 
+@pytest.mark.usefixtures("long_prompt")
 def test_a_warning_of_the_prompt_is_not_printed_again(desk: Desk) -> None:
     late = Finding("Clocks", "m2", Severity.WARNS, "9 s behind")
     tight = Finding("DiskSpace", "m2", Severity.WARNS, "little room", "free some")

@@ -10,21 +10,18 @@ import json
 
 import pytest
 
-from runbook.checks.runner import inspect
 from runbook.guidance import stakes
-from runbook.model.check import Check
-from runbook.model.finding import Severity
 from runbook.model.reason import MORE_AT_STAKE
-from runbook.model.step import Result, Target
+from runbook.model.step import Result
 from runbook.operate.consent.checking import RunChecks
 from runbook.operate.consent.guard import Guard
+from runbook.operate.consent.last_look import LastLook
 from runbook.operate.consent.prompt import WAIT_SECONDS
 from runbook.operate.operation import EtcdOperation
 from runbook.procedures.registry import RESTORE
 from runbook.runs.directory import all_runs
 from tests.fake.desk import Desk
 from tests.fake.hosts import FakeHosts
-from tests.support import healthy_cluster as healthy
 from tests.support.waiting_cluster import WaitingCluster
 
 pytestmark = pytest.mark.slow
@@ -222,27 +219,61 @@ def test_the_short_way_has_the_answer_of_the_long_way(tmp_path, change):
             beginning, happen = CHANGES[change]
             cluster = WaitingCluster(Desk(tmp_path / way, patch), agrees=1, **beginning)
             if way == "long":
-                patch.setattr(RunChecks, "_renew_if_unchanged", lambda *_: False)
+                patch.setattr(LastLook, "_shows_change", lambda *_: True)
             cluster.meanwhile = lambda: happen(cluster)
             cluster.give_a_terminal()
             code = cluster.desk.type(*prompt(cluster), code=None).code
             history = cluster.history
-            worse = [line["worse"] for line in history.lines if line["event"] == "stakes"]
-            return code, len(cluster.prompts), worse, history.status, history.has_begun("SaveManifests")
+            worse = [change for line in history.lines if line["event"] == "stakes" for change in line["worse"]]
+            return code, len(cluster.prompts), worse, history.status
 
     assert answer("short") == answer("long")
 
 
-@pytest.mark.parametrize(
-    ("thinks", "boot", "passes"), [(WAIT_SECONDS - 1, "first", 1), (WAIT_SECONDS, "first", 2), (2, "second", 2)]
-)
-def test_the_checks_are_repeated_only_after_a_wait_or_a_change(desk, thinks, boot, passes):
+@pytest.mark.parametrize(("thinks", "passes"), [(WAIT_SECONDS - 1, 1), (WAIT_SECONDS, 2)])
+def test_predictions_and_readings_are_repeated_only_after_a_wait(desk, thinks, passes):
     cluster = WaitingCluster(desk, agrees=2, thinks=thinks)
-    cluster.meanwhile = lambda: setattr(cluster, "boot", boot)
     cluster.give_a_terminal()
     desk.type(*prompt(cluster))
-    assert sum("Members" in checks for checks in cluster.passes) == passes
-    assert sum({"SnapshotWhole", "Bump", "DiskSpace", "OtherJobs"} <= checks for checks in cluster.passes) >= 2
+    for check in ("KubeletActive", "DiskSpace", "WayBack", "WhatIsLost"):
+        assert sum(check in checks for checks in cluster.passes) == passes
+
+
+GUARDS = [check.id() for check in RESTORE.first_checks if check.guards and not check.why_unchanging]
+
+
+@pytest.mark.parametrize("guard", GUARDS)
+def test_each_guard_is_repeated_directly_before_the_outage_also_with_yes(desk, guard):
+    cluster = WaitingCluster(desk)
+    cluster.while_preparing(lambda: setattr(cluster, "failing_check", guard))
+    assert "it fails" in desk.type(*prompt(cluster), "--yes", code=3).err
+    history = cluster.history
+    assert (history.was_refused, history.steps["RestoreAside"], history.outages) == (True, "UNDONE", [])
+
+
+@pytest.mark.parametrize(("check", "code"), [("Peers", 3), ("KubeletActive", 3), ("DiskSpace", 0)])
+def test_after_a_pause_only_the_room_for_the_preparation_is_not_checked_again(desk, check, code):
+    cluster = WaitingCluster(desk)
+    pause(cluster)
+    cluster.failing_check = check
+    desk.type("resume", "--yes", code=code)
+    assert bool(cluster.history.outages) == (code == 0)
+
+
+def test_a_guard_that_blocks_before_the_outage_of_a_rollback_leaves_the_run_as_it_was(desk):
+    cluster = WaitingCluster(desk)
+    desk.restore()
+    data = data_in_place(desk)
+    prepare_for = EtcdOperation.prepare_for
+
+    def booting(operation, step):
+        if step.id() == "RestoreAside":
+            cluster.failing_check = "Peers"
+        prepare_for(operation, step)
+
+    desk.patch.setattr(EtcdOperation, "prepare_for", booting)
+    assert "it fails" in desk.type(*ROLLBACK, "--yes", code=3).err
+    assert (cluster.history.status, len(cluster.history.outages), data_in_place(desk)) == ("complete", 1, data)
 
 
 @pytest.mark.parametrize(("was_damaged", "is_damaged"), [(True, False), (False, True), (True, True)])
@@ -265,7 +296,7 @@ def test_a_busy_cluster_causes_one_question(desk, wait):
     desk.type(*command)
     assert (len(cluster.prompts), len(all_runs())) == (1, 1)
     assert "up to the outage" in cluster.prompts[0]
-    assert wait is not prompt or sum("Members" in checks for checks in cluster.passes) == 1
+    assert wait is not prompt or sum("WhatIsLost" in checks for checks in cluster.passes) == 1
 
 
 def test_a_port_that_is_taken_during_the_prompt_stops_the_run(desk):
@@ -273,7 +304,7 @@ def test_a_port_that_is_taken_during_the_prompt_stops_the_run(desk):
     cluster.meanwhile = lambda: setattr(cluster, "failing_check", "Listeners")
     cluster.give_a_terminal()
     desk.type(*prompt(cluster), code=3)
-    assert not cluster.history.has_begun("SaveManifests")
+    assert not cluster.history.outages
 
 
 def approved_run(cluster):
@@ -353,16 +384,16 @@ def test_an_own_step_that_starts_the_cluster_during_the_preparation_runs_once(de
     assert cluster.prompts[1].startswith("More is at stake")
 
 
-@pytest.mark.parametrize(("serves", "yes", "trips"), [(False, False, 1), (False, True, 0), (True, False, 1)])
-def test_the_look_after_the_preparation_takes_at_most_one_round_trip(desk, serves, yes, trips):
+@pytest.mark.parametrize(("serves", "yes"), [(False, False), (False, True), (True, False)])
+def test_the_last_look_is_one_pass_that_reads_no_data(desk, serves, yes):
     cluster = WaitingCluster(desk, serves=serves, agrees=1)
-    desk.patch.setattr("runbook.operate.consent.guard.assess", lambda *_: pytest.fail("the checks were repeated"))
     if yes:
         desk.restore()
     else:
         cluster.give_a_terminal()
         desk.type(*prompt(cluster))
-    assert len(cluster.signs.asked) == trips
+    first, last = (checks for checks in cluster.passes if "Peers" in checks)
+    assert {"WayBack", "WhatIsLost", "SnapshotWhole", "SnapshotContent"} <= first - last
 
 
 def test_data_that_appears_after_the_second_question_still_needs_consent(desk):
@@ -468,7 +499,7 @@ def test_the_result_offers_a_rollback_if_the_data_came_back(desk, comes_back):
     assert "damaged" not in result
 
 
-def test_the_guard_adds_no_round_trip_to_a_run_and_two_to_a_rollback(desk, monkeypatch):
+def test_the_guard_adds_one_pass_to_a_run_and_two_round_trips_more_to_a_rollback(desk, monkeypatch):
     ask = FakeHosts.ask
     reconsider = Guard.reconsider
     trips = []
@@ -484,16 +515,6 @@ def test_the_guard_adds_no_round_trip_to_a_run_and_two_to_a_rollback(desk, monke
     monkeypatch.setattr("runbook.operate.consent.checking.inspect", lambda *_: trips.append("checks") or [])
     monkeypatch.setattr(Guard, "reconsider", counting)
     desk.restore()
-    assert added == []
+    assert added == [False]
     desk.type(*ROLLBACK)
-    assert added == [False, False]
-
-
-def test_the_checks_that_age_share_the_round_trips_under_the_lock():
-    def round_trips(wanted):
-        hosts = healthy.FakeHosts(healthy.PLAN)
-        targets = [Target(healthy.PLAN, healthy.BOUND, node) for node in healthy.NODES]
-        inspect(RESTORE.first_checks.only(wanted), healthy.PLAN, healthy.BOUND, hosts, targets, healthy.FakeClock())
-        return len(hosts.asked)
-
-    assert round_trips(Check.is_repeated) == round_trips(lambda check: check.severity is not Severity.WARNS)
+    assert added == [False] * 4

@@ -65,7 +65,8 @@ class StopApiServers(Step, id="StopApiServers"):
         return prepared & supervisor(target).enabled(*COMPONENTS)
 
     def probe_other_hosts_ready(self, target: Target) -> Probe:
-        return self.ready(target)
+        # After a revival, the step is repeated, and a member may have swapped its restored data in already.
+        return host.probe_locked(target) if target.inputs.was_revived else self.ready(target)
 
     def do(self, target: Target) -> Sequence[Action]:
         return [cluster.record_api_readiness(target), *supervisor(target).stop(API_SERVER, *CONTROLLERS)]
@@ -209,15 +210,18 @@ class StartEtcd(Step, id="StartEtcd"):
     undoing_text = "runbook was stopping etcd"
 
     def ready(self, target: Target) -> Probe:
+        if target.inputs.was_revived:  # what somebody else has started on this data may go on running
+            return data.probe_swapped(target)
         api_port_closed = ports.api_closed(target) if target.runs_service(API_SERVER) else EMPTY_PROBE
         return data.probe_swapped(target) & supervisor(target).stopped(ETCD, API_SERVER) & api_port_closed
 
     def probe_other_hosts_ready(self, target: Target) -> Probe:
-        return _probe_api_server_stopped(target)
+        return EMPTY_PROBE if target.inputs.was_revived else _probe_api_server_stopped(target)
 
     def do(self, target: Target) -> Sequence[Action]:
         wake_kubelet = [editor(target).wake()] if target.plan.restore.start_kubelet else []
-        return [supervisor(target).start(ETCD, unless=API_SERVER, lift=True), *wake_kubelet]
+        must_be_stopped = "" if target.inputs.was_revived else API_SERVER
+        return [supervisor(target).start(ETCD, unless=must_be_stopped, lift=True), *wake_kubelet]
 
     def probe_before_next_host(self, target: Target) -> Probe:
         return supervisor(target).etcd_serves_peers().within(5)

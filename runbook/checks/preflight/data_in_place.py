@@ -1,0 +1,40 @@
+"""See which data each member has, without reading it. The last look before an outage asks this; no list has it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from runbook.checks.facts.cluster import STATUS, answering
+from runbook.checks.preflight.rollback_requirements import IDENTITY, identify_data
+from runbook.checks.surveyed import Surveyed
+from runbook.hosts.commands import is_member, read_only_script
+from runbook.model.check import Answers, hosts_that_answered
+from runbook.model.finding import Finding, Severity
+from runbook.model.plan import Plan
+from runbook.model.stakes import DataState, ServiceLevel, Stakes
+from runbook.model.step import Command, RunInputs, Target
+
+
+class DataInPlace(Surveyed, id="DataInPlace"):
+    """Which data each member has, and whether etcd serves it."""
+
+    severity = Severity.WARNS
+    collectors = (STATUS,)
+
+    def host_commands(self, target: Target) -> Sequence[Command]:
+        """The identity of the data's directory and files."""
+        if not is_member(target):
+            return ()
+        paths = target.node.paths
+        return [read_only_script(IDENTITY, paths.data_dir, paths.wal_dir)]
+
+    def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """Yield one finding with the stakes. Data that exists counts as readable, because nothing was read."""
+        old_data = {}
+        for node, (identity,) in hosts_that_answered(answers, plan.members):
+            if identity.ok:
+                old_data[node.name] = identify_data(identity, DataState.READABLE if identity.out else DataState.NONE)
+        has_leader = any(status.leader for status in answering(answers).values())
+        stakes = Stakes(service=ServiceLevel.ETCD if has_leader else ServiceLevel.DOWN, old_data=old_data)
+        yield replace(self.ok("", "the members' data was identified"), stakes=stakes)

@@ -1,0 +1,119 @@
+"""After the restore, check that clients get the restored data: an API server may use another etcd than the plan's."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+
+from runbook.base.untrusted import ParseError, Untrusted, from_json
+from runbook.checks.preflight.members import is_down
+from runbook.checks.surveyed import Fact, Surveyed, on_api_hosts, on_members
+from runbook.checks.verify.workloads import CHECK_API_SERVERS, GRACE, QUICK
+from runbook.cluster import clients, etcd
+from runbook.hosts.commands import is_member, read_only_command
+from runbook.model.check import UNVERIFIED_RESULT, Answers, hosts_that_answered
+from runbook.model.finding import Finding
+from runbook.model.plan import Plan
+from runbook.model.step import Command, Result, RunInputs, Target
+from runbook.survey.collecting import Collecting, Cost, Visit
+
+SHORT_LIST = "/api/v1/namespaces?limit=1"
+UNPROVEN = "it is unproven that the API serves the restored data"
+LOOK_FOR_YOURSELF = "look at an object that the restore should have changed"
+OTHER_ETCD = (
+    "find the etcd that `--etcd-servers` leads to; correct that flag and type `runbook resume`, or roll back and "
+    "restore that etcd"
+)
+
+
+@dataclass(frozen=True)
+class ServedRevision:
+    """The revision of a list, which is etcd's at that moment; or why the API server gave none."""
+
+    revision: int | None = None
+    error: str = ""
+
+
+def _ask_api_server(visit: Visit) -> Collecting[ServedRevision]:
+    answer = (yield {"list": clients.kubectl(visit.target, "get", "--raw", SHORT_LIST, timeout=QUICK)})["list"]
+    if not answer.ok:
+        return ServedRevision(error=answer.tail(1))
+    try:
+        listing = Untrusted(from_json(answer.out, "a list"), "a list")
+        return ServedRevision(listing.child("metadata").number("resourceVersion"))
+    except ParseError as error:
+        return ServedRevision(error=str(error))
+
+
+def _read_snapshot_revision(visit: Visit) -> Collecting[int | None]:
+    path = f"{visit.target.generation_dir}/snapshot.json"
+    answer = (yield {"figures": read_only_command("cat", "--", path)})["figures"]
+    with suppress(ParseError):
+        return etcd.snapshot_status(answer.out).revision
+    return None
+
+
+SERVED_REVISION = Fact("served_revision", "the API's revision", Cost.REQUEST, _ask_api_server, on_api_hosts)
+STAGED_REVISION = Fact("staged_revision", "the snapshot's revision", Cost.LOCAL, _read_snapshot_revision, on_members)
+
+
+class ServesRestoredData(Surveyed, id="ServesRestoredData"):
+    """Every API server serves the restored data.
+
+    The bump shows it: the revision of a list must lie between the restored one and the one that the plan's etcd has
+    a moment later.
+    """
+
+    advice = "Make the API server's `--etcd-servers` lead to the members of the plan, then resume the run."
+    guards = UNVERIFIED_RESULT
+    proves = "the API serves the restored data"
+    collectors = (SERVED_REVISION, STAGED_REVISION)
+
+    def retry_seconds(self, plan: Plan) -> float:
+        """An API server may be busy for a moment. One that uses another etcd stays with it."""
+        return GRACE
+
+    def follow_up_commands(self, target: Target, answers: Answers) -> Sequence[Command]:
+        """Read from each member, now that the API servers have answered."""
+        return self.possible_follow_ups(target)
+
+    def possible_follow_ups(self, target: Target) -> Sequence[Command]:
+        """A read goes through Raft, so its revision is the cluster's newest."""
+        return [clients.etcdctl(target, "get", "runbook", "--keys-only", "-w", "json")] if is_member(target) else ()
+
+    def unknown(self, plan: Plan, place: object, why: str) -> None:
+        """:meth:`judge` reports a question that has failed."""
+
+    def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
+        """Without a bump, or without an answer from an API server that runs, it only warns."""
+        bump = plan.restore.cluster.bump_revision
+        snapshot_revision = max(filter(None, STAGED_REVISION.of(answers).values()), default=None)
+        if not (bump and snapshot_revision):
+            why = "no host has the snapshot's revision" if bump else "the plan has no revision bump"
+            yield self.warns("", f"{why}, so {UNPROVEN}", LOOK_FOR_YOURSELF)
+            return
+        restored = snapshot_revision + bump
+        reads = (_parse_revision(read) for _, (read,) in hosts_that_answered(answers, plan.members))
+        newest = max(filter(None, reads), default=None)
+        for node, served in SERVED_REVISION.of(answers).items():
+            yield self._judge_api_server(node.name, served, restored, newest)
+
+    def _judge_api_server(self, host: str, served: ServedRevision, restored: int, newest: int | None) -> Finding:
+        if served.revision is None and is_down(served.error):
+            return self.blocks(host, f"the API server does not answer: {served.error}", CHECK_API_SERVERS)
+        if served.revision is None:
+            warning = self.warns(host, f"{UNPROVEN}: {served.error}", LOOK_FOR_YOURSELF)
+            return replace(warning, retry_seconds=GRACE)
+        saw = f"the API server does not serve the restored data: it is at revision {served.revision}"
+        if served.revision < restored:
+            return self.blocks(host, f"{saw}, below the restored revision {restored}", OTHER_ETCD)
+        if newest is not None and served.revision > newest:
+            return self.blocks(host, f"{saw}, which the restored etcd has not reached ({newest})", OTHER_ETCD)
+        return self.ok(host, f"the API server's revision is the restored etcd's, which began at {restored}")
+
+
+def _parse_revision(read: Result) -> int | None:
+    with suppress(ParseError):
+        return Untrusted(from_json(read.out, "etcd's answer"), "etcd's answer").child("header").number("revision")
+    return None

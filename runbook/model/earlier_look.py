@@ -1,0 +1,24 @@
+"""What a run's first checks have found out, for the checks that are repeated or that verify the run."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+NAMED_MEMBERS = "named_members"
+"""In the data of a finding of ``Peers``: by host, the members that its files and the snapshot have named."""
+
+
+@dataclass(frozen=True)
+class EarlierLook:
+    """It spares a second reading of the databases, and outlasts them: after the swap, the old one is gone."""
+
+    snapshot_revision: int | None = None
+    named_members: Mapping[str, object] = field(default_factory=dict, hash=False)
+    """As the journal has them under :data:`NAMED_MEMBERS`. An adopted journal is from a host, so this is untrusted."""
+    did_etcd_serve: bool = False
+    """Before a repair, a member was seen to serve."""
+    is_data_unchanged: bool = False
+    """Nothing suggests that a member's data has changed, so no check reads a database or the snapshot."""
+    has_own_files: bool = False
+    """The run has begun to put its files on the hosts."""

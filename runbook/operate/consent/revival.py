@@ -1,0 +1,197 @@
+"""Find out whether an outage still holds, or somebody else has revived the cluster. Everything here only reads.
+
+A journal says that the run has stopped the API servers. A colleague, or configuration management, may have started them
+since, and even stopped them again. So there are two signs: an API server whose stop was proven is enabled or runs, or a
+member's log has a client's write after the position that was noted with that proof. Only a yes counts: a silent host, a
+failed question and an unfinished stop are no sign.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass
+
+from runbook.cluster.commands import path_in_run_dir, script
+from runbook.engine.probing import ask_once
+from runbook.engine.run_handle import RunHandle
+from runbook.model import data_directories
+from runbook.model.services import API_SERVER, ETCD
+from runbook.model.states import FINISHED, ProbeVerdict, StepState
+from runbook.model.step import Command, Effect, Probe, Target, probe
+from runbook.procedures.etcd import cluster, data, scripts
+from runbook.procedures.kept_data import current_wal_dir
+from runbook.runs.entries import HostCommand
+from runbook.runs.host_records import COMMAND_KEY, UNDO_STATES
+from runbook.runs.run_history import RunHistory
+from runbook.supervisors.registry import supervisor
+
+STOPS = (Effect.BEGINS_OUTAGE, Effect.STOPS_ETCD)
+API_STARTED = "somebody else has started the API server"
+ETCD_STARTED = "somebody else has started etcd"
+CLIENTS_WROTE = "clients have written to etcd during the outage"
+MAX_LOG_FILES = 100
+"""The newest files of a member's log that the journal notes. etcd keeps five, and more only until its next snapshot."""
+
+
+@dataclass(frozen=True)
+class Signs:
+    """The hosts that show each sign, and the members that have the incoming data in place."""
+
+    api_started: Collection[str]
+    etcd_started: Collection[str]
+    written: Collection[str]
+    swapped: Collection[str]
+
+    def describe_hosts(self) -> dict[str, str]:
+        """Return each host's gravest sign."""
+        return {
+            **dict.fromkeys(self.etcd_started, ETCD_STARTED),
+            **dict.fromkeys(self.written, CLIENTS_WROTE),
+            **dict.fromkeys(self.api_started, API_STARTED),
+        }
+
+
+def read_log_positions(run: RunHandle) -> dict[str, str]:
+    """Return where each member's log ends now, for the line that proves the stop of the API servers."""
+    commands = {
+        target.name: [_log_question(target, scripts.LOG_POSITION, current_wal_dir(target))]
+        for target in run.executor.members
+    }
+    answers = run.hosts.ask(commands)
+    return {host: " ".join(answer.out.split()[-MAX_LOG_FILES:]) for host, (answer,) in answers.items() if answer.ok}
+
+
+def find_revival(run: RunHandle) -> dict[str, object] | None:
+    """Return the fields of the journal's line ``revived``; None if the outage holds, or there is none."""
+    if not _is_within_outage(run.history):
+        return None
+    signs = _ask_for_signs(run)
+    if not signs.describe_hosts():
+        return None
+    api_hosts = [target for target in run.executor.nodes if target.name in signs.api_started]
+    return {
+        "saw": signs.describe_hosts(),
+        "served": _name_served_data(run, signs),
+        "api_ready": bool(_find_confirming(run, api_hosts, cluster.probe_api_ready)),
+        "repeats": _list_steps_to_repeat(run, signs),
+    }
+
+
+def _is_within_outage(history: RunHistory) -> bool:
+    """Return True from the run's first stop until it may have started an API server itself."""
+    if history.repairs or history.may_have_served:
+        return False
+    has_begun = history.has_effect_begun(Effect.BEGINS_OUTAGE) or history.has_effect_begun(Effect.REPLACES_DATA)
+    is_starting_again = any(history.state_of_effect(effect) in UNDO_STATES for effect in STOPS)
+    is_swapped_back = history.state_of_effect(Effect.REPLACES_DATA) is StepState.UNDONE
+    return has_begun and not (is_starting_again or is_swapped_back)
+
+
+def _ask_for_signs(run: RunHandle) -> Signs:
+    history = run.history
+    members = run.executor.members
+    swapped = []
+    if history.has_effect_begun(Effect.REPLACES_DATA):
+        swapped = _find_confirming(run, members, data.probe_swapped)
+
+    etcd_started = []
+    if history.state_of_effect(Effect.STOPS_ETCD) in FINISHED and not history.has_effect_begun(Effect.STARTS_ETCD):
+        etcd_started = _find_started(run, members, ETCD)
+
+    positions = {}
+    if history.state_of_effect(Effect.BEGINS_OUTAGE) in FINISHED:
+        positions = history.last_change(history.step_with_effect(Effect.BEGINS_OUTAGE)).log_positions
+    # Restored data begins a new log, so every write in it counts.
+    comparable = [target for target in members if target.name in swapped or target.name in positions]
+    written = _find_confirming(
+        run,
+        comparable,
+        lambda target: _probe_written(target, str(positions.get(target.name, "")), is_swapped=target.name in swapped),
+    )
+    return Signs(_find_started(run, _find_proven_stops(run), API_SERVER), etcd_started, written, swapped)
+
+
+def _find_proven_stops(run: RunHandle) -> list[Target]:
+    """Return the hosts on which the API server was seen to be gone. On new machines, none has ever run."""
+    history = run.history
+    api_hosts = [target for target in run.executor.nodes if target.runs_service(API_SERVER)]
+    step_id = history.step_with_effect(Effect.BEGINS_OUTAGE)
+    if not step_id or history.steps[step_id] in FINISHED:
+        return api_hosts
+    answers = history.last_change(step_id).saw
+    proven = {host for host, answer in answers.items() if answer == ProbeVerdict.YES}
+
+    # A stop waits until its services are gone, and outlives the engine that has sent it.
+    last_keys = {}
+    for command in history.entries(HostCommand):
+        if command.step == step_id and command.seq > _last_revival_seq(history):
+            last_keys[command.host] = command.key
+    stop = run.procedure.step(step_id)
+    fully_sent = [
+        target
+        for target in api_hosts
+        if _is_last_command(last_keys.get(target.name, ""), history, command_count=len(stop.do(target)))
+    ]
+    proven.update(_find_confirming(run, fully_sent, lambda target: _probe_succeeded(target, last_keys[target.name])))
+    return [target for target in api_hosts if target.name in proven]
+
+
+def _last_revival_seq(history: RunHistory) -> int:
+    return max((revival.seq for revival in history.revivals), default=0)
+
+
+def _is_last_command(key: str, history: RunHistory, *, command_count: int) -> bool:
+    """Return True for the key of the last command of a step's ``do`` in the newest generation."""
+    parts = COMMAND_KEY.fullmatch(key)
+    if not parts or parts["direction"] != "do":
+        return False
+    return int(parts["generation"] or 0) == history.generation.number and key.endswith(f".{command_count - 1}")
+
+
+def _probe_succeeded(target: Target, key: str) -> Probe:
+    read_exit_code = Command(("cat", "--", path_in_run_dir(target, f"commands/{key}.rc")), target.plan.timeouts.command)
+    return probe("the stop has ended well", read_exit_code, lambda result: "" if result.out == "0\n" else "it has not")
+
+
+def _find_started(run: RunHandle, targets: Sequence[Target], service: str) -> list[str]:
+    """An enabled service may be between two crashes, and a running one may have another manifest."""
+    enabled = _find_confirming(run, targets, lambda target: supervisor(target).enabled(service))
+    others = [target for target in targets if target.name not in enabled]
+    return [*enabled, *_find_confirming(run, others, lambda target: supervisor(target).running(service))]
+
+
+def _probe_written(target: Target, position: str, *, is_swapped: bool) -> Probe:
+    wal_dir = current_wal_dir(target)
+    if is_swapped:
+        wal_dir = target.node.paths.wal_dir or f"{data_directories.data_dir_after_swap(target)}/member/wal"
+    question = _log_question(target, scripts.LOG_WRITES, wal_dir, *position.split())
+    return probe("clients have written", question, lambda result: "" if result.out == "written\n" else "they have not")
+
+
+def _log_question(target: Target, script_text: str, *arguments: str) -> Command:
+    return script(script_text, *arguments, timeout=target.plan.timeouts.command, changes=False)
+
+
+def _find_confirming(run: RunHandle, targets: Sequence[Target], build_probe: Callable[[Target], Probe]) -> list[str]:
+    answers = ask_once(run.hosts, {target.name: build_probe(target) for target in targets})
+    return [host for host, answer in answers.items() if answer.is_yes]
+
+
+def _name_served_data(run: RunHandle, signs: Signs) -> list[str]:
+    """Return which data clients may have used. In the middle of a swap, an API server gets that of the majority."""
+    generation = run.generation
+    served = {generation.incoming_data if host in signs.swapped else generation.outgoing_data for host in signs.written}
+    if signs.api_started:
+        is_majority_swapped = 2 * len(signs.swapped) > len(run.plan.members)
+        served.add(generation.incoming_data if is_majority_swapped else generation.outgoing_data)
+    return sorted(served)
+
+
+def _list_steps_to_repeat(run: RunHandle, signs: Signs) -> list[str]:
+    """The stops must be made again before any more data moves. A swap that was being undone is open again."""
+    history = run.history
+    if history.state_of_effect(Effect.REPLACES_DATA) in FINISHED:
+        return []
+    is_swapped_everywhere = len(signs.swapped) == len(run.executor.members)
+    effects = [Effect.REPLACES_DATA] if is_swapped_everywhere else [*STOPS, Effect.REPLACES_DATA]
+    return [history.step_with_effect(effect) for effect in effects if history.has_effect_begun(effect)]

@@ -1,0 +1,14 @@
+# Arguments: WAL directory. Read-only. Prints NAME:INODE:BYTES for each file of the log. etcd fills a file with zeros in
+# advance, and only appends to the newest, so its BYTES are those that are not zero. For the other files, they are `all`.
+
+set -u
+export LC_ALL=C
+newest=
+for file in "$1"/*.wal; do [ ! -f "$file" ] || newest=$file; done
+for file in "$1"/*.wal; do
+  [ -f "$file" ] || continue
+  bytes=all
+  if [ "$file" = "$newest" ]; then bytes=$(must tr -d '\000' < "$file" | must wc -c); fi
+  inode=$(must stat -L -c %i -- "$file")
+  echo "${file##*/}:$inode:$bytes"
+done

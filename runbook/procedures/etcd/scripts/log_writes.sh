@@ -1,0 +1,22 @@
+# Arguments: WAL directory, then the words of ``log_position.sh``. Read-only. Prints `written` if the log has a write to
+# Kubernetes' keys after that position. An expired lease, an election and a compaction name no key. Under a prefix other
+# than /registry, the leases show it, which every API server writes.
+
+set -u
+export LC_ALL=C
+wal=$1
+shift
+for file in "$wal"/*.wal; do
+  [ -f "$file" ] || continue
+  known=${file##*/}:$(must stat -L -c %i -- "$file"):
+  skipped=0
+  for position in "$@"; do
+    case $position in "$known"*) skipped=${position#"$known"} ;; esac
+  done
+  case $skipped in '' | *[!0-9]*) continue ;; esac
+  lines=$(must tr -d '\000' < "$file" | must tail -c "+$((skipped + 1))" | must grep -acE '/(registry|masterleases|leases)/')
+  if [ "$lines" != 0 ]; then
+    echo written
+    exit 0
+  fi
+done
