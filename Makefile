@@ -12,7 +12,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .PHONY: help help-all release-gate soak test-slow lint-code lab-tools real-tools soak-tools \
 	demo test test-more test-tutorial test-long lint shellcheck test-unit test-matrix test-stores test-lab test-lab-3.6 test-faults \
 	test-slice more-tools test-lab-3.7 etcd-3.7 kubernetes-types \
-	compat coverage mutation sweep broken-clusters damage acks bench test-real real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
+	compat coverage mutation sweep broken-clusters meddler damage acks bench test-real real real-up real-down dist docs setup tools stores etcd-3.6 kube-apiserver lock clean
 
 USUAL = demo|test|test-more|release-gate|soak|lint|test-unit|docs|dist|help-all
 LIST = sed -n 's/^\([a-z][a-z0-9.-]*\):.*\#\# /\1\t/p' $(MAKEFILE_LIST) | awk -F '\t' '{ printf "make %-16s %s\n", $$1, $$2 }'
@@ -126,6 +126,10 @@ SEEDS ?= 301-450
 LABS ?= 1
 broken-clusters: setup tools ## break labs at random, follow triage, ask etcd; SEEDS=301-320 for fewer (150 take hours), LABS=2 at a time
 	$(BIN)/python -m tests.broken $(SEEDS) --jobs $(LABS)
+
+meddler: SEEDS = 1-30
+meddler: setup tools ## let somebody else act during runs on the lab, and ask etcd; SEEDS=1-3 for fewer, RELEASE=0.7.0 for that build
+	$(BIN)/python -m tests.meddler $(SEEDS) $(if $(RELEASE),--release $(RELEASE))
 
 damage: setup tools etcd-3.6 etcd-3.7 ## damage real members' disks in thousands of ways, and recover from each (20 minutes)
 	$(BIN)/python -m tests.bench.damage

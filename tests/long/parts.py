@@ -103,6 +103,7 @@ DRAWS: dict[str, tuple[Draw | Some, ...]] = {
         Draw("broken/test_accidents", most=1),
         Draw("broken/test_damaged_logs", most=1),
         Draw("broken/test_lost_disks", most=1),
+        Draw("meddler/test_lab", most=4),
         Draw("faults/triage/test_clusters", most=1),
         Draw("faults/test_power", most=1),
         Draw("faults/test_power_cuts", ("*ext4-all", "*xfs-data"), most=12),

@@ -1,0 +1,177 @@
+"""From a seed to a case: the cluster, the operation, the meddler's act and its moment, and what is typed then. Pure."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+
+from tests.seeds import chance
+
+
+class Operation(StrEnum):
+    RESTORE = "a restore"
+    RESTORE_WITHOUT = "a restore without m3"
+    RESTORE_ALONE = "a restore on m1 alone"
+    LATE_ROLLBACK = "a late rollback"
+    REPAIR = "a replacement of m3"
+
+
+class Gap(StrEnum):
+    """What leaves the meddler the time to act."""
+
+    PROMPT = "at the prompt"
+    PAUSE = "in the pause"
+    BETWEEN = "directly after"
+    KILL = "after a kill that follows"
+    KILL_WITHIN = "after a kill within"
+    """The step's commands have ended, and the journal does not have it as done."""
+
+
+class Act(StrEnum):
+    UNLISTED_BOOT = "the unlisted members boot"
+    ABSENT_BOOTS = "the absent member boots"
+    REBOOT = "a host reboots"
+    ALL_BACK = "all services come back"
+    ONE_HOST_BACK = "one host's services come back"
+    API_SERVERS_BACK = "the API servers come back"
+    BACK_AND_GONE = "all services come back, and are stopped again"
+    REWRITE = "a manifest is rewritten"
+    RESTORE_BY_HAND = "somebody restores by hand"
+    ADOPT = "a colleague adopts the run"
+    ADOPT_AND_COMPLETE = "a colleague adopts the run, and completes it"
+    OTHER_RUN = "a colleague starts another run"
+    OTHER_RUN_DIES = "a colleague starts another run, which dies in its outage"
+
+
+class Manner(StrEnum):
+    """How a command is typed."""
+
+    PERSON = "on a terminal"
+    JOB = "without a terminal"
+    YES = "with --yes"
+
+
+@dataclass(frozen=True)
+class Moment:
+    gap: Gap
+    place: str = ""
+    """The ID of a step, or the point of a pause."""
+
+    @property
+    def is_before_outage(self) -> bool:
+        return self.place in ("", "before-outage", *PREPARING)
+
+    def __str__(self) -> str:
+        return f"{self.gap} {self.place}".strip()
+
+
+@dataclass(frozen=True)
+class Case:
+    layout: str
+    members: int
+    operation: Operation
+    moment: Moment
+    act: Act
+    verb: str
+    manner: Manner
+    names_plan: bool = False
+    """Whether the responder names the plan's file, and not the run's ID."""
+
+    def __str__(self) -> str:
+        command = f"{self.verb} {'PLAN' if self.names_plan else 'RUN'} {self.manner}"
+        return f"{self.operation} ({self.layout}, {self.members}); {self.moment}, {self.act}; {command}"
+
+
+@dataclass(frozen=True)
+class Plot:
+    """An act, with the moments of an operation at which it can change something."""
+
+    act: Act
+    operation: Operation
+    moments: tuple[Moment, ...]
+    members: int = 1
+    risky_verb: str = ""
+    """The one command that could do harm there. It is then typed, and without `--yes`."""
+
+
+def moments(gap: Gap, *places: str) -> tuple[Moment, ...]:
+    return tuple(Moment(gap, place) for place in places)
+
+
+LAYOUTS = {"pods": {}, "units": {"units": "all"}, "external": {"api_hosts": 1}}
+"""The options of `Lab.up`."""
+PREPARING = ("StageSnapshot", "RestoreAside")
+STOPPED = ("StopApiServers", "StopEtcd", "SwapData", "StartEtcd")
+REPLACING = ("StopClients-1", "RemoveMember-1", "StopMember-1", "SetDataAside-1", "AddLearner-1", "Promote-1")
+
+PROMPT = (Moment(Gap.PROMPT),)
+EARLY_PAUSE = moments(Gap.PAUSE, "before-outage")
+LATE_PAUSE = moments(Gap.PAUSE, "before-controllers")
+EARLY_HALTS = (*EARLY_PAUSE, *moments(Gap.KILL, *PREPARING))
+BEFORE_OUTAGE = (*PROMPT, *EARLY_HALTS, *moments(Gap.BETWEEN, *PREPARING))
+ON_OLD_DATA = (*moments(Gap.KILL, "StopApiServers", "StopEtcd"), *moments(Gap.KILL_WITHIN, "StopEtcd"))
+ON_NEW_DATA = (*moments(Gap.KILL, "SwapData", "StartEtcd"), *moments(Gap.KILL_WITHIN, "SwapData", "StartEtcd"))
+KILLS = (*ON_OLD_DATA, *ON_NEW_DATA)
+IN_OUTAGE = (*KILLS, *moments(Gap.BETWEEN, *STOPPED))
+IN_REPAIR = (*moments(Gap.KILL, *REPLACING), *moments(Gap.BETWEEN, *REPLACING))
+
+FINDINGS = (
+    Case("pods", 3, Operation.RESTORE_ALONE, Moment(Gap.PROMPT), Act.UNLISTED_BOOT, "resume", Manner.PERSON),
+    Case("pods", 1, Operation.RESTORE, Moment(Gap.KILL_WITHIN, "StopEtcd"), Act.ALL_BACK, "resume", Manner.JOB),
+    Case("pods", 1, Operation.RESTORE, Moment(Gap.KILL, "StartEtcd"), Act.ALL_BACK, "rollback", Manner.PERSON),
+)
+"""The first seeds. With 0.7.0 they end with two clusters, with lost writes, and with a revision that has fallen."""
+
+PLOTS = (
+    Plot(Act.BACK_AND_GONE, Operation.RESTORE, ON_OLD_DATA, risky_verb="resume"),
+    Plot(Act.ALL_BACK, Operation.RESTORE, IN_OUTAGE),
+    Plot(Act.REBOOT, Operation.RESTORE, (*IN_OUTAGE, *EARLY_HALTS, *LATE_PAUSE)),
+    Plot(Act.ADOPT_AND_COMPLETE, Operation.RESTORE, (*KILLS, *EARLY_HALTS)),
+    Plot(Act.REWRITE, Operation.RESTORE, (*IN_OUTAGE, *BEFORE_OUTAGE)),
+    Plot(Act.ALL_BACK, Operation.LATE_ROLLBACK, IN_OUTAGE),
+    Plot(Act.RESTORE_BY_HAND, Operation.RESTORE, (*KILLS, *BEFORE_OUTAGE)),
+    Plot(Act.ONE_HOST_BACK, Operation.RESTORE, IN_OUTAGE, members=3),
+    Plot(Act.OTHER_RUN, Operation.RESTORE, (*PROMPT, *PROMPT, *EARLY_PAUSE, Moment(Gap.KILL, "StopEtcd"))),
+    Plot(Act.ABSENT_BOOTS, Operation.RESTORE_WITHOUT, (*IN_OUTAGE, *BEFORE_OUTAGE), members=3),
+    Plot(Act.API_SERVERS_BACK, Operation.RESTORE, IN_OUTAGE),
+    Plot(Act.ALL_BACK, Operation.REPAIR, IN_REPAIR, members=3),
+    Plot(Act.OTHER_RUN_DIES, Operation.LATE_ROLLBACK, PROMPT),
+    Plot(Act.ADOPT, Operation.RESTORE, (*IN_OUTAGE, *EARLY_HALTS, *LATE_PAUSE)),
+    Plot(Act.UNLISTED_BOOT, Operation.RESTORE_ALONE, EARLY_HALTS, members=3, risky_verb="resume"),
+    Plot(Act.BACK_AND_GONE, Operation.LATE_ROLLBACK, ON_OLD_DATA, risky_verb="resume"),
+    Plot(Act.ALL_BACK, Operation.RESTORE, KILLS, members=3),
+    Plot(Act.RESTORE_BY_HAND, Operation.RESTORE, KILLS),
+    Plot(Act.UNLISTED_BOOT, Operation.RESTORE_ALONE, IN_OUTAGE, members=3),
+    Plot(Act.ALL_BACK, Operation.RESTORE, LATE_PAUSE),
+    Plot(Act.REBOOT, Operation.REPAIR, IN_REPAIR, members=3),
+    Plot(Act.OTHER_RUN_DIES, Operation.RESTORE, PROMPT),
+    Plot(Act.BACK_AND_GONE, Operation.RESTORE, ON_NEW_DATA, risky_verb="rollback"),
+    Plot(Act.REWRITE, Operation.LATE_ROLLBACK, IN_OUTAGE),
+    Plot(Act.ALL_BACK, Operation.RESTORE, ON_NEW_DATA, risky_verb="rollback"),
+    Plot(Act.RESTORE_BY_HAND, Operation.RESTORE, BEFORE_OUTAGE, members=3),
+    Plot(Act.ADOPT_AND_COMPLETE, Operation.LATE_ROLLBACK, KILLS),
+)
+ROUND = len(FINDINGS) + len(PLOTS)
+"""The seeds up to this one have every plot."""
+
+
+def case_of(seed: int) -> Case:
+    """The seeds take the plots in turn, and draw the rest."""
+    if seed <= len(FINDINGS):
+        return FINDINGS[seed - 1]
+    plot = PLOTS[(seed - len(FINDINGS) - 1) % len(PLOTS)]
+    dice = chance("meddler", seed)
+    layouts = ("pods", "pods", "units", "units", "external") if plot.members == 1 else ("pods", "units")
+    verbs = [plot.risky_verb] if plot.risky_verb else ["resume", "rollback"]
+    manners = [Manner.PERSON, Manner.JOB] if plot.risky_verb else list(Manner)
+    has_two_runs = plot.act is Act.OTHER_RUN_DIES  # the responder's own ID would mean a run that has ended
+    return Case(
+        layout=dice.choice(layouts),
+        members=plot.members,
+        operation=plot.operation,
+        moment=dice.choice(plot.moments),
+        act=plot.act,
+        verb=dice.choice(verbs),
+        manner=dice.choice(manners),
+        names_plan=dice.choice((True, False)) or has_two_runs,
+    )

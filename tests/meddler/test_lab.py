@@ -1,0 +1,19 @@
+"""One seed for each plot of the lab's sweep. The release gate draws four of them."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.meddler.cases import ROUND, case_of
+from tests.meddler.trial import trial
+
+pytestmark = pytest.mark.lab
+
+
+@pytest.mark.parametrize("seed", range(1, ROUND + 1))
+def test_a_meddler_does_no_unnoticed_harm(seed: int, tmp_path: Path) -> None:
+    case = case_of(seed)
+    verdict = trial(case, tmp_path)
+    assert not verdict.faults, f"{case}\n{verdict.commands}"

@@ -1,0 +1,46 @@
+"""One seed, from the boot of its lab to the verdict."""
+
+from __future__ import annotations
+
+import os
+import sys
+from dataclasses import dataclass
+from pathlib import Path
+
+from runbook.lab import Lab
+from tests.meddler import incidents
+from tests.meddler.acts import meddle
+from tests.meddler.cases import LAYOUTS, Case
+from tests.meddler.judge import judge
+from tests.meddler.responder import respond
+from tests.meddler.scene import Scene
+from tests.patience import patient
+
+THIS_BUILD = Path(sys.executable)
+
+
+@dataclass(frozen=True)
+class Verdict:
+    faults: list[str]
+    commands: list[str]
+
+
+def trial(case: Case, home: Path, python: Path = THIS_BUILD) -> Verdict:
+    """Each case has a new lab, whose boot costs less than one command. ``home`` keeps the commands' output."""
+    name = f"meddler{os.getpid()}"
+    try:
+        lab = Lab.up(name, nodes=case.members, wait=patient(180), **LAYOUTS[case.layout])
+        scene = Scene(case, lab, home, python)
+        _play(scene)
+    finally:
+        Lab(name).down()
+    return Verdict(judge(case, scene.record), [str(command) for command in scene.record.commands])
+
+
+def _play(scene: Scene) -> None:
+    with scene.client.watching():
+        command = incidents.prepare(scene)
+        with scene.held(scene.responder, command, scene.case.moment):
+            meddle(scene)
+        respond(scene)
+    scene.close_record()
