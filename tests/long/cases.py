@@ -61,7 +61,8 @@ def collect(files: Sequence[str] | None = None) -> list[Case]:
     """Return the cases of these files, or all."""
     # All need two sessions: beside their directory, pytest would ignore the scenarios' files.
     sessions = (["tests"], SCENARIOS) if files is None else (files,)
-    return [case for paths in sessions if paths for test in _listed(paths) for case in cases_of(test)]
+    found = (case for paths in sessions if paths for test in _listed(paths) for case in cases_of(test))
+    return list(dict.fromkeys(found))  # both list a scenario whose file begins with test_
 
 
 def by_file(cases: Sequence[Case]) -> list[list[Case]]:

@@ -21,6 +21,7 @@ FILES = (
     "helm.py",
     "gitops.py",
     "before_the_outage.py",
+    "test_meddler.py",
     "on_the_host.py",
     "upgrades.py",
     "histories.py",
