@@ -9,7 +9,8 @@ import pytest
 
 from runbook.checks.facts.cluster import STATUS
 from runbook.checks.repair.outcome import Repaired
-from runbook.model.finding import Severity
+from runbook.model.earlier_look import EarlierLook
+from runbook.model.finding import CLUSTER_DOWN, Severity
 from runbook.model.services import API_AND_CONTROLLERS, ETCD
 from runbook.model.step import Result, RunInputs
 from tests.support.check_facts import surveyed
@@ -44,3 +45,11 @@ def test_a_renewal_does_not_wait_for_an_api_server_whose_external_etcd_is_down(l
     answers = {"m1": (Result(0, json.dumps(status)),), "m2": (Result(0), *[Result(1)] * 3)}
     (found,) = Repaired().judge(made, RunInputs(run="r"), surveyed(made, answers, STATUS))
     assert found.severity is severity
+
+
+@pytest.mark.parametrize(("did_serve", "severity"), [(False, Severity.WARNS), (True, Severity.BLOCKS)])
+def test_a_cluster_that_is_down_after_a_renewal_only_warns_if_it_was_down_before(did_serve, severity):
+    made = plan("renewCertificates: m1", 1)
+    inputs = RunInputs(run="r", earlier_look=EarlierLook(did_etcd_serve=did_serve))
+    (found,) = Repaired().judge(made, inputs, surveyed(made, {"m1": (Result(1),) * 4}, STATUS))
+    assert (found.severity, found.has_mark(CLUSTER_DOWN)) == (severity, True)

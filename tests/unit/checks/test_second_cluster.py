@@ -12,10 +12,11 @@ from runbook.checks.facts.host import CONFIG
 from runbook.checks.preflight.members import NEVER_START
 from runbook.checks.preflight.snapshot_content import Obstacle, Unread
 from runbook.checks.preflight.unlisted_members import KEEP_APART, READ_IT, Peers
-from runbook.cluster import outside_members
+from runbook.cluster import member_database, outside_members
+from runbook.model.earlier_look import NAMED_MEMBERS, EarlierLook
 from runbook.model.step import Result
 from tests.support.check_facts import surveyed
-from tests.support.healthy_cluster import BOUND, PLAN, Fetching, bad, findings, says, where
+from tests.support.healthy_cluster import BOUND, PLAN, FakeHosts, Fetching, bad, findings, says, where
 from tests.support.snapshot_file import text
 from tests.unit.checks.test_snapshot_content import POD, planned
 from tests.unit.checks.test_unlisted_members import CLIENT, LISTENS, M4, PEER, data, knocks, told
@@ -107,3 +108,16 @@ def test_an_unread_snapshot_blocks_only_where_no_host_remembers_the_members() ->
     plan = replace(PLAN, snapshot=replace(PLAN.snapshot, node="m2"))
     found = findings(plan=plan, fetching=Fetching(fails=OSError("no room")))
     assert [f.severity for f in found if f.check == "Peers"] == ["ok"]
+
+
+@pytest.mark.parametrize(("group", "check"), [("preflight", "Peers"), ("verify", "NoSecondCluster")])
+@pytest.mark.parametrize(("changes", "blocks"), [([], False), ([lists(OURS)], True), ([lists(ELSEWHERE)], False)])
+def test_a_later_look_asks_the_members_that_the_first_has_found(tmp_path, group, check, changes, blocks) -> None:
+    (silent,) = told(plan=with_members(tmp_path, OURS, OUTSIDE))
+    earlier_look = EarlierLook(named_members=json.loads(json.dumps(silent.data[NAMED_MEMBERS])), is_data_unchanged=True)
+    inputs = replace(BOUND, earlier_look=earlier_look, without_snapshot=True)
+    hosts = FakeHosts(PLAN, changes)
+    later = [finding for finding in findings(group=group, inputs=inputs, hosts=hosts) if finding.check == check]
+    assert any(finding.is_blocking for finding in later) == blocks
+    commands = [command for asked in hosts.asked for on_host in asked.values() for command in on_host]
+    assert not any(member_database.NAMED in command.argv for command in commands)

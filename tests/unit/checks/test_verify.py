@@ -10,8 +10,9 @@ from typing import Any
 import pytest
 
 from runbook.checks.facts.host import SERVER
-from runbook.checks.verify import etcd, workloads
+from runbook.checks.verify import etcd, restored_data, workloads
 from runbook.checks.verify.workloads import api_path
+from runbook.cluster.member_questions import own_status
 from runbook.guidance.findings import group_problems
 from runbook.model.finding import Severity
 from runbook.model.plan import OwnCheck, Plan, Verify
@@ -22,9 +23,11 @@ from tests.support.healthy_cluster import (
     BOUND,
     NODES,
     PLAN,
+    SERVED,
     Change,
     FakeHosts,
     bad,
+    bumped,
     findings,
     hash_json,
     member_json,
@@ -69,6 +72,8 @@ def test_a_plan_may_do_without() -> None:
     assert {f.check for f in findings(group="verify", plan=plan)} == {
         "StillReachable",
         "EtcdHealthy",
+        "ServesRestoredData",
+        "NoSecondCluster",
         "EndpointAnswers",
         "ManifestLinks",
         "WorkByHand",
@@ -102,11 +107,12 @@ def test_absent_nodes_are_not_missed() -> None:
     found = findings(group="verify", inputs=inputs, hosts=hosts)
     assert bad(found) == []
     golden(*(f.saw for f in found if f.check == "NodesReady"))
+    m1 = Target(PLAN, inputs, NODES[0])
     words = [
         c.unmasked_argv()
         for asks in hosts.asked
         for c in asks["m1"]
-        if "status" in c.unmasked_argv() or etcd.HASHES in c.unmasked_argv()
+        if ("status" in c.unmasked_argv() and c != own_status(m1)) or etcd.HASHES in c.unmasked_argv()
     ]
     assert all("--cluster" not in w and "--endpoints=https://10.0.1.10:2379,https://10.0.1.12:2379" in w for w in words)
     assert len(words) == 2
@@ -270,3 +276,18 @@ def test_a_pod_that_the_kubelet_has_yet_to_probe_is_asked_itself(host, passes, c
     if not crashed:
         changes.append(where("ps", without_exits, on="m1"))
     assert [(f.check, f.host) for f in bad(findings(*changes, group="verify"))] == ([] if ready else [("Pods", "m1")])
+
+
+def served(revision: int) -> Change:
+    return where(restored_data.SHORT_LIST, says(json.dumps({"metadata": {"resourceVersion": str(revision)}})))
+
+
+@pytest.mark.parametrize("revision", [500, SERVED + 2], ids=["never bumped", "beyond the restored etcd"])
+def test_an_api_server_that_uses_another_etcd_is_not_verified(revision: int) -> None:
+    (finding,) = told(served(revision))
+    assert (finding.check, finding.host, finding.severity) == ("ServesRestoredData", "m2", BLOCKS)
+
+
+def test_without_a_bump_the_served_data_is_unproven() -> None:
+    (finding,) = told(served(500), plan=bumped(PLAN, 0))
+    assert (finding.check, finding.severity) == ("ServesRestoredData", WARNS)

@@ -6,6 +6,8 @@ import pytest
 
 from runbook.base.errors import UsageError
 from runbook.guidance import explanation, preconditions, repairs, run_commands
+from runbook.guidance.repair_outcome import STILL_DOWN
+from runbook.model.finding import CLUSTER_DOWN
 from runbook.model.repairs import Renew, repairs_for_journal
 from runbook.procedures.registry import procedure_for_plan
 from runbook.procedures.replay import replay
@@ -134,3 +136,12 @@ def test_a_learner_that_differs_leads_back_and_to_a_restore() -> None:
     halt = line("state", 3, to="halted", reason="learner-differs", **{"from": "repairing"})
     back, restore = run_commands.advice_for_run(replay([*at("add: m1", "Promote-1", to="BLOCKED").lines, halt]), "r")
     assert (back.command, restore.verb, "member://m2?" in restore) == ("runbook rollback r", "init", True)
+
+
+@pytest.mark.parametrize("is_down", [False, True])
+def test_a_repair_that_leaves_the_cluster_down_is_not_called_verified(is_down) -> None:
+    data = dict(CLUSTER_DOWN) if is_down else {}
+    finding = line("finding", 3, step="VerifyRepair", host="m1", check="Repaired", severity="warns", data=data)
+    lines = at("renewCertificates: m1", "VerifyRepair", "complete").lines
+    first, *_ = repairs.list_statements(replay([*lines, finding, step(4, "VerifyRepair", "DONE")]))
+    assert (first.startswith(STILL_DOWN), "verified" in first) == (is_down, not is_down)

@@ -1,0 +1,130 @@
+"""Within an outage, `resume` and `rollback` first ask whether it still holds."""
+
+from __future__ import annotations
+
+import pytest
+
+from runbook.guidance import unaccepted_loss
+from runbook.procedures.replay import replay
+from tests.fake.desk import Desk
+from tests.fake.machine import MANIFEST
+from tests.support.waiting_cluster import WaitingCluster
+
+pytestmark = pytest.mark.slow
+
+ALL = ("m1", "m2", "m3")
+
+
+@pytest.fixture
+def cluster(tmp_path, monkeypatch):
+    return WaitingCluster(Desk(tmp_path, monkeypatch))
+
+
+def halt_before(cluster, step):
+    cluster.interrupt(step, "run", str(cluster.desk.plan_path), "--yes")
+
+
+def put_back(world, hosts=ALL, only=""):
+    for host in map(world.hosts.get, hosts):
+        for name in [only] if only else host.static_pods:
+            host.put(f"{host.node.paths.manifests}/{name}", MANIFEST.format(name=name))
+    for host in world.hosts.values():
+        host.reconcile()
+    world.violations.clear()  # they are not the run's doing
+
+
+def write(world):
+    for host in world.members:
+        world.client_writes[host.lineage()] += 1
+
+
+def kinds_of_data(world):
+    return {world.origin(host.lineage()) for host in world.members}
+
+
+@pytest.mark.parametrize("step", ["StopEtcd", "SwapData"])
+@pytest.mark.parametrize("meddle", [put_back, lambda world: put_back(world, ["m2"]), write])
+def test_over_the_old_data_resume_needs_consent(cluster, step, meddle):
+    desk = cluster.desk
+    halt_before(cluster, step)
+    meddle(desk.world)
+    for _ in range(2):
+        (result,) = desk.results(desk.type("resume", "--output=json", code=4))
+        assert (result["reference"], kinds_of_data(desk.world)) == ("more-at-stake", {"old"})
+    desk.type(*result["next"][1].split()[1:])
+    assert (kinds_of_data(desk.world), desk.world.violations) == ({"the plan's snapshot"}, [])
+
+
+@pytest.mark.parametrize(("agrees", "code"), [(0, 2), (1, 0)])
+def test_a_person_is_asked_once(cluster, agrees, code):
+    halt_before(cluster, "SwapData")
+    put_back(cluster.desk.world)
+    cluster.agrees = agrees
+    cluster.meanwhile = cluster.write
+    cluster.give_a_terminal()
+    cluster.desk.type("resume", code=code)
+    (question,) = cluster.prompts
+    assert question.startswith("More is at stake")
+
+
+def test_the_bump_is_checked_again(cluster):
+    halt_before(cluster, "SwapData")
+    put_back(cluster.desk.world)
+    cluster.revision = 10**7
+    cluster.desk.type("resume", "--yes", code=3)
+    assert kinds_of_data(cluster.desk.world) == {"old"}
+
+
+def test_over_the_old_data_a_rollback_asks_nothing_and_starts_the_rest(cluster):
+    desk = cluster.desk
+    halt_before(cluster, "SwapData")
+    put_back(desk.world, ["m1", "m2"])
+    desk.type("resume", code=4)
+    desk.type("rollback")
+    assert all("kube-apiserver" in host.containers for host in desk.world.members)
+
+
+@pytest.mark.parametrize("step", ["StartEtcd", "StartApiServers"])
+@pytest.mark.parametrize("meddle", [put_back, lambda world: put_back(world, ["m2"]), write])
+@pytest.mark.parametrize("command", ["resume", "rollback"])
+def test_over_the_restored_data_only_a_rollback_needs_consent(cluster, step, meddle, command):
+    desk = cluster.desk
+    halt_before(cluster, step)
+    meddle(desk.world)
+    if command == "resume":
+        desk.type("resume")
+        assert (kinds_of_data(desk.world), len(cluster.prompts)) == ({"the plan's snapshot"}, 0)
+        return
+    (result,) = desk.results(desk.type("rollback", "--yes", "--output=json", code=2))
+    assert (result["reference"], kinds_of_data(desk.world)) == ("consent-needed", {"the plan's snapshot"})
+    desk.type(*result["next"][0].split()[1:])
+    assert (kinds_of_data(desk.world), cluster.history.generation.number) == ({"old"}, 1)
+    assert not [violation for violation in desk.world.violations if "serves revision" in violation]
+
+
+@pytest.mark.parametrize("step", ["SwapData", "StartEtcd"])
+def test_an_etcd_that_was_started_alone_needs_no_consent_and_no_work_by_hand(cluster, step):
+    halt_before(cluster, step)
+    put_back(cluster.desk.world, ["m2"], only="etcd.yaml")
+    cluster.desk.type("resume")
+    assert cluster.desk.world.violations == []
+
+
+@pytest.mark.parametrize("step", ["StopEtcd", "SwapData", "StartEtcd", "StartApiServers"])
+def test_writes_from_before_the_stop_and_a_reboot_are_no_sign(cluster, step):
+    write(cluster.desk.world)
+    halt_before(cluster, step)
+    cluster.desk.world.hosts["m1"].reboot()
+    cluster.desk.type("resume")
+    assert not cluster.history.was_revived
+
+
+def test_finish_names_the_writes_although_the_responder_has_agreed(cluster):
+    halt_before(cluster, "SwapData")
+    put_back(cluster.desk.world)
+    cluster.write()
+    cluster.desk.type("resume", "--yes")
+    lines = cluster.history.lines
+    loss = {**lines[-1], "event": "loss", "why": "", "member": "m1", "created": 70, "changed": 0, "deleted": 0}
+    (warning,) = unaccepted_loss.list_warnings(replay([*lines, loss]))
+    assert "70 objects" in warning

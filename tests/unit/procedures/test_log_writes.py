@@ -1,0 +1,71 @@
+"""The scripts that tell from a member's log whether clients have written since a position."""
+
+import subprocess
+
+import pytest
+
+from runbook.procedures.etcd import scripts
+from tests.support.wal import Files, proto, put
+
+PREALLOCATED = 1 << 16
+REVOKE = proto((9, proto((1, 0x1234))))
+OBJECT = "/registry/configmaps/default/a"
+
+
+def ask(script, *arguments):
+    return subprocess.check_output(["sh", "-c", script, "runbook", *arguments], text=True).split()
+
+
+def save(log, directory):
+    """Write in place, as etcd does, so that each file keeps its inode."""
+    for name, data in log.files.items():
+        (directory / name).write_bytes(data.ljust(PREALLOCATED, b"\0"))
+
+
+@pytest.fixture
+def log(tmp_path):
+    files = Files().cut().entry(1, 1, put(OBJECT)).cut(2).entry(2, 1, put(OBJECT, "\0" * 300))
+    save(files, tmp_path)
+    return files
+
+
+@pytest.mark.parametrize(
+    ("happen", "is_written"),
+    [
+        pytest.param(lambda log: log, False, id="nothing"),
+        pytest.param(lambda log: log.entry(3, 1, REVOKE), False, id="a lease expires"),
+        pytest.param(lambda log: log.entry(3, 2).state(2, 1, 3), False, id="an election"),
+        pytest.param(lambda log: log.cut(3).entry(3, 1, REVOKE), False, id="a new file without a write"),
+        pytest.param(lambda log: log.entry(3, 1, put("/calico/a")), False, id="another program's key"),
+        pytest.param(lambda log: log.entry(3, 1, put(OBJECT)), True, id="an object"),
+        pytest.param(lambda log: log.entry(3, 1, put("/own/masterleases/a")), True, id="below another prefix"),
+        pytest.param(lambda log: log.cut(3).entry(3, 1, put(OBJECT)), True, id="in a new file"),
+        pytest.param(lambda log: log.entry(3, 1, put(OBJECT)).cut(4), True, id="before a new file"),
+    ],
+)
+def test_only_a_write_after_the_position_counts(tmp_path, log, happen, is_written):
+    position = ask(scripts.LOG_POSITION, tmp_path)
+    save(happen(log), tmp_path)
+    assert ask(scripts.LOG_WRITES, tmp_path, *position) == ["written"] * is_written
+
+
+def test_without_a_position_the_whole_log_counts(tmp_path, log):
+    assert ask(scripts.LOG_WRITES, tmp_path) == ["written"]
+
+
+def test_a_log_that_is_half_moved_away_shows_no_write(tmp_path, log):
+    position = ask(scripts.LOG_POSITION, tmp_path)
+    (tmp_path / log.name).unlink()
+    assert ask(scripts.LOG_WRITES, tmp_path, *position) == []
+
+
+def test_another_log_with_the_same_names_counts_whole(tmp_path, log):
+    position = ask(scripts.LOG_POSITION, tmp_path)
+    other = tmp_path / "other"
+    other.mkdir()
+    save(log, other)
+    assert ask(scripts.LOG_WRITES, other, *position) == ["written"]
+
+
+def test_a_member_without_data_has_no_position_and_no_write(tmp_path):
+    assert ask(scripts.LOG_POSITION, tmp_path / "gone") == ask(scripts.LOG_WRITES, tmp_path / "gone") == []
