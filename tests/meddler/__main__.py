@@ -25,10 +25,10 @@ def passes(seed: int, logs: Path, python: Path) -> bool:
     try:
         verdict = trial(case, home, python)
     except Exception:
-        word, commands, reasons = "ERROR", [], traceback.format_exc().splitlines()[-12:]
+        word, story, reasons = "ERROR", "", traceback.format_exc().splitlines()[-12:]
     else:
-        word, commands, reasons = "FAULT" if verdict.faults else "good", verdict.commands, verdict.faults
-    print(f"{seed:3} {word:5} {time.monotonic() - began:4.0f} s  {case} [{'; '.join(commands)}]", flush=True)
+        word, story, reasons = "FAULT" if verdict.faults else "good", verdict.story, verdict.faults
+    print(f"{seed:3} {word:5} {time.monotonic() - began:4.0f} s  {case} [{story}]", flush=True)
     if not reasons:
         shutil.rmtree(home)
         return True

@@ -25,6 +25,8 @@ class Gap(StrEnum):
     KILL = "after a kill that follows"
     KILL_WITHIN = "after a kill within"
     """The step's commands have ended, and the journal does not have it as done."""
+    KILL_AMID = "after a kill amid"
+    """The last host has not got the step's first command. Only the fake hosts keep such a moment."""
 
 
 class Act(StrEnum):
@@ -32,6 +34,8 @@ class Act(StrEnum):
     ABSENT_BOOTS = "the absent member boots"
     REBOOT = "a host reboots"
     ALL_BACK = "all services come back"
+    ALL_BACK_UNUSED = "all services come back, but no client writes"
+    """Only on the fake hosts: a real API server writes by itself."""
     ONE_HOST_BACK = "one host's services come back"
     API_SERVERS_BACK = "the API servers come back"
     BACK_AND_GONE = "all services come back, and are stopped again"
@@ -59,7 +63,7 @@ class Moment:
 
     @property
     def is_before_outage(self) -> bool:
-        return self.place in ("", "before-outage", *PREPARING)
+        return self.gap is Gap.PROMPT or self.place in ("before-outage", *PREPARING, *PREPARING_THE_WAY_BACK)
 
     def __str__(self) -> str:
         return f"{self.gap} {self.place}".strip()
@@ -100,15 +104,17 @@ def moments(gap: Gap, *places: str) -> tuple[Moment, ...]:
 
 LAYOUTS = {"pods": {}, "units": {"units": "all"}, "external": {"api_hosts": 1}}
 """The options of `Lab.up`."""
-PREPARING = ("StageSnapshot", "RestoreAside")
+STAGING = ("StageSnapshot", "RestoreAside")
+PREPARING = ("LockHosts", "SaveManifests", *STAGING, "CheckPrepared")
+PREPARING_THE_WAY_BACK = ("SnapshotKeptData", "CheckWayBack", *STAGING)
 STOPPED = ("StopApiServers", "StopEtcd", "SwapData", "StartEtcd")
 REPLACING = ("StopClients-1", "RemoveMember-1", "StopMember-1", "SetDataAside-1", "AddLearner-1", "Promote-1")
 
 PROMPT = (Moment(Gap.PROMPT),)
 EARLY_PAUSE = moments(Gap.PAUSE, "before-outage")
 LATE_PAUSE = moments(Gap.PAUSE, "before-controllers")
-EARLY_HALTS = (*EARLY_PAUSE, *moments(Gap.KILL, *PREPARING))
-BEFORE_OUTAGE = (*PROMPT, *EARLY_HALTS, *moments(Gap.BETWEEN, *PREPARING))
+EARLY_HALTS = (*EARLY_PAUSE, *moments(Gap.KILL, *STAGING))
+BEFORE_OUTAGE = (*PROMPT, *EARLY_HALTS, *moments(Gap.BETWEEN, *STAGING))
 ON_OLD_DATA = (*moments(Gap.KILL, "StopApiServers", "StopEtcd"), *moments(Gap.KILL_WITHIN, "StopEtcd"))
 ON_NEW_DATA = (*moments(Gap.KILL, "SwapData", "StartEtcd"), *moments(Gap.KILL_WITHIN, "SwapData", "StartEtcd"))
 KILLS = (*ON_OLD_DATA, *ON_NEW_DATA)

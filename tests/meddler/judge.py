@@ -4,16 +4,28 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from dataclasses import dataclass
 
 from tests.lab.kit import BUMP
-from tests.meddler.cases import Act, Case, Operation
+from tests.meddler.cases import STOPPED, Act, Case, Gap, Operation
 from tests.meddler.record import OLD_ERA, SNAPSHOT_ERA, Command, Record, Sight, Write
 
 ON_A_RUN = ("run", "resume", "rollback")
 SAYS_DOWN = re.compile(r"\bAPI (is|stays) down")
 SAYS_ITS_AGE = re.compile(r"\bago\b|\bas of\b")
 REPLACE_THE_OLD_DATA = (Act.RESTORE_BY_HAND, Act.OTHER_RUN, Act.OTHER_RUN_DIES)
+COLLEAGUES = (Act.ADOPT, Act.ADOPT_AND_COMPLETE, Act.OTHER_RUN, Act.OTHER_RUN_DIES)
 LEAVE_THE_OUTAGE = (Act.REBOOT, Act.ADOPT, Act.ABSENT_BOOTS)
+
+
+@dataclass(frozen=True)
+class Verdict:
+    faults: list[str]
+    commands: list[Command]
+
+    @property
+    def story(self) -> str:
+        return "; ".join(map(str, self.commands))
 
 
 def judge(case: Case, record: Record) -> list[str]:
@@ -21,6 +33,7 @@ def judge(case: Case, record: Record) -> list[str]:
         "two clusters": no_success_with_two_clusters,
         "no consent": no_loss_without_consent,
         "unnamed loss": no_loss_without_its_name,
+        "finish": finish_warns_of_the_only_copy,
         "revision": no_revision_falls,
         "screen": screens_agree_with_a_client,
         "no way out": the_advice_leads_out,
@@ -53,9 +66,21 @@ def no_loss_without_its_name(_: Case, record: Record) -> Iterator[str]:
     """Only a run that has ended has a result."""
     if record.locked_hosts:
         return
-    lost = {write.name for _, writes in _losses(record) for write in writes} - record.turns[-1].sight.names
-    if unnamed := sorted(name for name in lost if name not in record.loss_reports):
+    if unnamed := [write.name for write in _lost_for_good(record) if write.name not in record.loss_reports]:
         yield f"no result lists {', '.join(unnamed)}"
+
+
+def has_discarded_writes_of_the_outage(case: Case, record: Record) -> bool:
+    """Then `finish` would remove their only copy, and must say so."""
+    was_revived = case.moment.place in STOPPED and case.moment.gap is not Gap.BETWEEN and case.act not in COLLEAGUES
+    has_ended_well = record.commands[-1].code == 0
+    return was_revived and has_ended_well and not all(write.is_accepted for write in _lost_for_good(record))
+
+
+def finish_warns_of_the_only_copy(_: Case, record: Record) -> Iterator[str]:
+    for command in record.commands:
+        if command.verb == "finish" and (command.code or "only copy" not in " ".join(command.shown.split())):
+            yield f"`{command}` does not warn of the discarded writes, or fails"
 
 
 def no_revision_falls(_: Case, record: Record) -> Iterator[str]:
@@ -103,6 +128,11 @@ def _losses(record: Record) -> Iterator[tuple[Command, list[Write]]]:
             yield turn.command, lost
 
 
+def _lost_for_good(record: Record) -> list[Write]:
+    lost = {write for _, writes in _losses(record) for write in writes}
+    return [write for write in record.writes if write in lost and write.name not in record.turns[-1].sight.names]
+
+
 def _consents(case: Case, record: Record, command: Command, write: Write) -> bool:
     if case.operation is Operation.REPAIR:
         return False
@@ -118,7 +148,7 @@ def _untrue(case: Case, record: Record, command: Command, sight: Sight) -> str:
     if SAYS_DOWN.search(means) and not SAYS_ITS_AGE.search(means) and sight.api_servers.keys() >= _api_hosts(case):
         return f'every API server answers, and it says "{means[:100]}"'
     state = command.result.get("state") if command.code == 0 else ""
-    if state not in ("complete", "rolled-back") or command.verb == "adopt":
+    if state not in ("complete", "rolled-back") or command.verb in ("adopt", "finish"):
         return ""
     if state == "rolled-back" and case.operation is Operation.RESTORE_ALONE:
         return ""  # the old data never served

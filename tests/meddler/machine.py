@@ -100,7 +100,7 @@ class Running:
 
     def so_far(self) -> Command:
         out, err = self.out.read_text(), self.err.read_text(errors="replace")
-        return Command(self.words, self.process.returncode, self.answered, _result(out), out + err)
+        return Command(self.words, self.process.returncode, self.answered, result_in(out), out + err)
 
     def kill(self) -> Command:
         self.process.kill()
@@ -108,7 +108,7 @@ class Running:
         return self.end()
 
 
-def _result(out: str) -> dict[str, Any]:
+def result_in(out: str) -> dict[str, Any]:
     """The one document, or the last event if that is a result."""
     with contextlib.suppress(ValueError):
         return json.loads(out)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 
 from tests.meddler.cases import Manner
+from tests.meddler.fake.scene import FakeScene
 from tests.meddler.record import Command
 from tests.meddler.scene import Scene
 
@@ -13,13 +14,13 @@ CHANGING = ("resume", "rollback", "adopt", "run")
 Words = tuple[str, ...]
 
 
-def respond(scene: Scene) -> None:
+def respond(scene: Scene | FakeScene) -> None:
     case, machine = scene.case, scene.responder
     interrupted = scene.record.commands[-1]
     scene.type(machine, ["status", str(scene.plan)], Manner.JOB)
     if interrupted.verb == "run" and interrupted.code == 3:
         return  # a run that was refused has nothing to resume or to roll back
-    run = str(scene.plan) if case.names_plan else machine.journal()[0]["run"]
+    run = str(scene.plan) if case.names_plan else scene.own_run()
     last = scene.type(machine, [case.verb, run], case.manner)
     followed: set[tuple[str, Words]] = set()
     while not _has_ended(last) and len(followed) < MOST_COMMANDS:

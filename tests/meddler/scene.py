@@ -30,6 +30,9 @@ class Scene:
         self.client = Client(lab)
         self.record = Record(falls=self.client.falls)
 
+    def own_run(self) -> str:
+        return self.responder.journal()[0]["run"]
+
     def type(self, machine: Machine, words: Sequence[str], manner: Manner) -> Command:
         with machine.start(words, manner) as running:
             return self.note(running.end())

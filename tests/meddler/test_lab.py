@@ -16,4 +16,4 @@ pytestmark = pytest.mark.lab
 def test_a_meddler_does_no_unnoticed_harm(seed: int, tmp_path: Path) -> None:
     case = case_of(seed)
     verdict = trial(case, tmp_path)
-    assert not verdict.faults, f"{case}\n{verdict.commands}"
+    assert not verdict.faults, f"{case}\n{verdict.story}"

@@ -4,25 +4,18 @@ from __future__ import annotations
 
 import os
 import sys
-from dataclasses import dataclass
 from pathlib import Path
 
 from runbook.lab import Lab
 from tests.meddler import incidents
 from tests.meddler.acts import meddle
-from tests.meddler.cases import LAYOUTS, Case
-from tests.meddler.judge import judge
+from tests.meddler.cases import LAYOUTS, Case, Manner
+from tests.meddler.judge import Verdict, has_discarded_writes_of_the_outage, judge
 from tests.meddler.responder import respond
 from tests.meddler.scene import Scene
 from tests.patience import patient
 
 THIS_BUILD = Path(sys.executable)
-
-
-@dataclass(frozen=True)
-class Verdict:
-    faults: list[str]
-    commands: list[str]
 
 
 def trial(case: Case, home: Path, python: Path = THIS_BUILD) -> Verdict:
@@ -34,7 +27,7 @@ def trial(case: Case, home: Path, python: Path = THIS_BUILD) -> Verdict:
         _play(scene)
     finally:
         Lab(name).down()
-    return Verdict(judge(case, scene.record), [str(command) for command in scene.record.commands])
+    return Verdict(judge(case, scene.record), scene.record.commands)
 
 
 def _play(scene: Scene) -> None:
@@ -44,3 +37,5 @@ def _play(scene: Scene) -> None:
             meddle(scene)
         respond(scene)
     scene.close_record()
+    if has_discarded_writes_of_the_outage(scene.case, scene.record):
+        scene.type(scene.responder, ["finish", scene.own_run()], Manner.PERSON)

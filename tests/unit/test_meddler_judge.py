@@ -23,10 +23,10 @@ def record(command: Command = COMPLETE, sight: Sight = RESTORED, **changes) -> R
 
 def test_the_first_round_has_every_choice():
     cases = [case_of(seed) for seed in range(1, ROUND + 1)]
-    assert {case.act for case in cases} == set(Act)
+    assert {case.act for case in cases} == set(Act) - {Act.ALL_BACK_UNUSED}
     assert {case.layout for case in cases} == set(LAYOUTS)
     assert {case.operation for case in cases} == set(Operation)
-    assert {case.moment.gap for case in cases} == set(Gap)
+    assert {case.moment.gap for case in cases} == set(Gap) - {Gap.KILL_AMID}
     assert len({(case.verb, case.manner) for case in cases}) == 2 * len(Manner)
 
 

@@ -1,0 +1,40 @@
+"""One case on the fake hosts, from the first command to the verdict."""
+
+from __future__ import annotations
+
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from runbook.model.transport import HOST_LOCK_PATH
+from tests.meddler.cases import Case, Manner, Operation
+from tests.meddler.fake.acts import meddle
+from tests.meddler.fake.scene import FakeScene
+from tests.meddler.judge import Verdict, judge
+from tests.meddler.responder import respond
+
+
+def trial(case: Case, home: Path) -> Verdict:
+    """Beside the judge, the fake hosts have their own rules, such as that no data moves under a running etcd."""
+    with pytest.MonkeyPatch.context() as patch:
+        scene = FakeScene(case, home, patch)
+        scene.interrupt(_prepare(scene), case.moment, partial(meddle, scene))
+        respond(scene)
+    record, world = scene.record, scene.world
+    record.locked_hosts = [host.name for host in world.members if host.exists(HOST_LOCK_PATH)]
+    record.loss_reports = " ".join(write.name for write in record.writes)  # without etcd, no list has real names
+    broken_rules = [f"rule: {violation}" for violation in dict.fromkeys(world.violations)]
+    return Verdict([*judge(case, record), *broken_rules], record.commands)
+
+
+def _prepare(scene: FakeScene) -> list[str]:
+    """Return the operation's command."""
+    restore = ["run", str(scene.plan)]
+    scene.write(is_accepted=True)
+    if scene.case.operation is Operation.RESTORE:
+        return restore
+    restored = scene.type(scene.responder, restore, Manner.YES)
+    assert restored.code == 0, restored.shown[-2000:]
+    scene.write(is_accepted=True)
+    return ["rollback", scene.own_run(), "--discard-writes"]
