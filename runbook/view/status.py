@@ -349,7 +349,7 @@ def _seen(fact: host_facts.HostFact, history: RunHistory) -> str:
 
 
 def _other_run(other: Mapping[str, str]) -> str:
-    command = f"to close it, type: {other['close']}" if "close" in other else f"runbook status {other['run']}"
+    command = f"once all is well, close it with {other['close']}" if "close" in other else f"runbook status {other['run']}"
     return f"{other['run']} ({other['display_state']}): {command}"
 
 
