@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
@@ -28,7 +29,20 @@ from runbook.undelete import sight
 from runbook.view.preview.own_steps import announcement
 
 
-@click.command(epilog="Example: runbook run plan.yaml")
+class _RunCommand(click.Command):
+    """A wrong option refuses the run too, such as a `--snapshot` from a variable that is not set."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        words = list(args)
+        try:
+            return super().parse_args(ctx, args)
+        except click.UsageError:
+            for word in filter(os.path.isfile, words):
+                later_refusal.note_refusal(Path(word))
+            raise
+
+
+@click.command(cls=_RunCommand, epilog="Example: runbook run plan.yaml")
 @PLAN
 @YES
 @SNAPSHOT
@@ -86,10 +100,10 @@ def run_plan(
     ignored_checks: tuple[str, ...] = (),
 ) -> None:
     """Load the plan, ask, and carry it out. ``retry_command`` is the command that was typed, if that is not `run`."""
-    loaded_plan, warnings = planfile.load_with_warnings(plan, repairs=True, snapshot=snapshot)
-    for warning in warnings:
-        click.echo(visible(str(warning)), err=True)
-    with later_refusal.noting_refusal(loaded_plan):
+    with later_refusal.noting_refusal(plan):
+        loaded_plan, warnings = planfile.load_with_warnings(plan, repairs=True, snapshot=snapshot)
+        for warning in warnings:
+            click.echo(visible(str(warning)), err=True)
         options.require_usable(loaded_plan, has_approved_digest=approve is not None)
         unattended = yes and approve is None
         prepared = prepare_run(loaded_plan, without, unattended=unattended, ignored_checks=ignored_checks)

@@ -319,6 +319,7 @@ class Engine(ActiveRun):
         self.lock.require_no_foreign_lock()
         self.claim_hosts(is_rollback=True)
         self.operation.require_manifests_unchanged(self.executor.nodes, is_rollback=True)
+        self.operation.require_swap_completable()
         if self.status in (RunStatus.HALTED, RunStatus.STUCK):
             self.machine.fire(Trigger.RESUME)
         for current in self.built_in_steps:

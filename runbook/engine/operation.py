@@ -54,6 +54,9 @@ class Operation(Protocol):
     def find_revival(self) -> Mapping[str, object] | None:
         """Return the fields of the journal's line ``revived``, if somebody else has ended the run's outage."""
 
+    def require_swap_completable(self) -> None:
+        """Before a rollback completes a swap whose data was served, raise Halted if a host cannot take part."""
+
     def describe_outcome(self, step: Step) -> Mapping[str, object]:
         """Return further fields for the line that records this step as done on all hosts."""
 

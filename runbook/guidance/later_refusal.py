@@ -4,27 +4,34 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Iterator
+from pathlib import Path
 
-from runbook.base.errors import HostLocked, NextStep, Refused, RunbookError, UsageError
+from runbook.base.errors import NextStep, RunbookError, UsageError
 from runbook.base.text import stamp
 from runbook.guidance import run_commands, run_selection
 from runbook.guidance.run_selection import LocalRun
 from runbook.model.plan import Plan
 from runbook.model.run_status import RunStatus
+from runbook.planfile import load as planfile
 from runbook.runs.directory import Run
 
 
 @contextlib.contextmanager
-def noting_refusal(plan: Plan) -> Iterator[None]:
-    """Mark the plan's open runs if a new one is refused in here. That may happen before it has a journal."""
+def noting_refusal(plan_path: Path) -> Iterator[None]:
+    """Mark the plan's complete runs if a new one fails in here. That may happen before it has a journal."""
     try:
         yield
-    except (Refused, HostLocked, UsageError):
-        with contextlib.suppress(RunbookError, OSError):  # the refusal itself matters more
-            for local in run_selection.list_open_runs_of_plan(plan):
-                if _is_complete(local):
-                    local.run.later_refusal_path.touch(0o600)
+    except RunbookError:
+        note_refusal(plan_path)
         raise
+
+
+def note_refusal(plan_path: Path) -> None:
+    """Mark the complete runs of the plan in this file. If it is no plan, `rollback` will not take it either."""
+    with contextlib.suppress(RunbookError, OSError):  # the refusal itself matters more
+        for local in run_selection.list_open_runs_of_plan(planfile.load(plan_path, repairs=True)):
+            if _is_complete(local):
+                local.run.later_refusal_path.touch(0o600)
 
 
 def require_none(plan: Plan, run: Run) -> None:

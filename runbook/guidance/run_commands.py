@@ -162,6 +162,8 @@ def _open_run_advice(history: RunHistory, run_id: str) -> tuple[NextStep, ...]:
         )
     if history.status == RunStatus.ROLLED_BACK:
         return _rolled_back_advice(history, run_id, report)
+    if history.status == RunStatus.ROLLING_BACK and history.was_revived and history.may_have_served:
+        return (rollback_command(history, run_id),)  # the swap back cannot go on
     if history.status == RunStatus.ROLLING_BACK:
         return (NextStep(f"runbook resume {run_id}", "continues the rollback"),)
     if history.status == RunStatus.STUCK:

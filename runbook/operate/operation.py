@@ -74,6 +74,9 @@ class EtcdOperation(Operation):
     def find_revival(self) -> Mapping[str, object] | None:
         return revival.find_revival(self.active_run)
 
+    def require_swap_completable(self) -> None:
+        revival.require_swap_completable(self.active_run)
+
     def describe_outcome(self, step: Step) -> Mapping[str, object]:
         if Effect.BEGINS_OUTAGE not in step.effects:
             return {}

@@ -89,7 +89,8 @@ def rollback(run: runs.Run, options: RollbackOptions, progress: Progress, consen
             data_to_restore=options.data_to_restore,
             give_up=options.give_up,
         )
-        _require_usable_source(history, options, run.id)
+        if not history.in_outage:  # within one, only the hosts know whether clients have used the data
+            _require_usable_source(history, options, run.id)
         if options.approve_local:
             local_checks.accept_approval(history, options.approve_local, run.id)
 
@@ -109,6 +110,7 @@ def rollback(run: runs.Run, options: RollbackOptions, progress: Progress, consen
         session = Session("rollback", run, journal, plan, inputs.ignoring(options.ignored_checks), command)
         with open_engine(session, progress, choices) as engine:
             _require_consent_after_revival(engine, options, consent)
+            _require_usable_source(engine.history, options, run.id)
             _record_options(journal, plan, options)
             with shared_copy.meanwhile(engine.plan):
                 source_host = options.generation_options.source_host

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from runbook.base.untrusted import ParseError, Untrusted, from_json
-from runbook.checks.preflight.members import is_down
 from runbook.checks.surveyed import Fact, Surveyed, on_api_hosts, on_members
 from runbook.checks.verify.workloads import CHECK_API_SERVERS, GRACE, QUICK
 from runbook.cluster import clients, etcd
@@ -86,7 +85,7 @@ class ServesRestoredData(Surveyed, id="ServesRestoredData"):
         """:meth:`judge` reports a question that has failed."""
 
     def judge(self, plan: Plan, inputs: RunInputs, answers: Answers) -> Iterator[Finding]:
-        """Without a bump, or without an answer from an API server that runs, it only warns."""
+        """Without a bump, nothing can show it, so that only warns."""
         bump = plan.restore.cluster.bump_revision
         snapshot_revision = max(filter(None, STAGED_REVISION.of(answers).values()), default=None)
         if not (bump and snapshot_revision):
@@ -100,11 +99,8 @@ class ServesRestoredData(Surveyed, id="ServesRestoredData"):
             yield self._judge_api_server(node.name, served, restored, newest)
 
     def _judge_api_server(self, host: str, served: ServedRevision, restored: int, newest: int | None) -> Finding:
-        if served.revision is None and is_down(served.error):
-            return self.blocks(host, f"the API server does not answer: {served.error}", CHECK_API_SERVERS)
         if served.revision is None:
-            warning = self.warns(host, f"{UNPROVEN}: {served.error}", LOOK_FOR_YOURSELF)
-            return replace(warning, retry_seconds=GRACE)
+            return self.blocks(host, f"{UNPROVEN}: cannot list the namespaces: {served.error}", CHECK_API_SERVERS)
         saw = f"the API server does not serve the restored data: it is at revision {served.revision}"
         if served.revision < restored:
             return self.blocks(host, f"{saw}, below the restored revision {restored}", OTHER_ETCD)

@@ -13,13 +13,17 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from runbook.base.clock import Clock
+from runbook.checks.preflight.api_servers import ApiServersListed
 from runbook.checks.preflight.data_in_place import DataInPlace
 from runbook.checks.preflight.data_loss import WhatIsLost
+from runbook.checks.preflight.host_locks import OtherJobs
+from runbook.checks.preflight.members import ControlPlaneNodes, Members
 from runbook.checks.preflight.newest_data import FollowedLogEnd
 from runbook.checks.preflight.restore_needed import RestoreNeeded
 from runbook.checks.preflight.revision_bump import Bump
 from runbook.checks.preflight.rollback_requirements import WayBack
 from runbook.checks.preflight.snapshot_integrity import SnapshotWhole
+from runbook.checks.preflight.unlisted_members import Peers
 from runbook.checks.static_pods.listeners import Listeners
 from runbook.guidance import stakes
 from runbook.model import check_ids
@@ -39,6 +43,7 @@ from runbook.view.preview import consent as consent_view
 WHAT_SERVES = (RestoreNeeded, Listeners)
 WHAT_DATA_THERE_IS = (WayBack, WhatIsLost, FollowedLogEnd)
 """These read the members' databases, or the snapshot."""
+WHO_ELSE_ACTS = (Members, Peers, ControlPlaneNodes, ApiServersListed, OtherJobs)
 _SOURCE_LOST = {**SETTLED_BY_RESTORE, "source_lost": True}
 
 
@@ -77,8 +82,9 @@ class LastLook:
         return self._look_closely(_is_guard_or_sees_stakes)
 
     def after_revival(self) -> Assessment:
-        """The same within an outage that somebody else has ended. Most guards would mind the run's own stops."""
-        return self._look_closely(lambda check: isinstance(check, (Bump, RestoreNeeded, *WHAT_DATA_THERE_IS)))
+        """The same within an outage that somebody else has ended. The other guards would mind the run's own stops."""
+        wanted = (*WHO_ELSE_ACTS, Bump, RestoreNeeded, *WHAT_DATA_THERE_IS)
+        return self._look_closely(lambda check: isinstance(check, wanted))
 
     @property
     def _replaces_data(self) -> bool:

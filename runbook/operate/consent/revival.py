@@ -1,4 +1,4 @@
-"""Find out whether an outage still holds, or somebody else has revived the cluster. Everything here only reads.
+"""Find out whether an outage still holds, or somebody else has revived the cluster. Nothing here changes a host.
 
 A journal says that the run has stopped the API servers. A colleague, or configuration management, may have started them
 since, and even stopped them again. So there are two signs: an API server whose stop was proven is enabled or runs, or a
@@ -11,16 +11,19 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 
+from runbook.base.errors import Halted
+from runbook.base.text import listed
 from runbook.cluster.commands import path_in_run_dir, script
 from runbook.engine.probing import ask_once
 from runbook.engine.run_handle import RunHandle
+from runbook.guidance import run_commands
 from runbook.model import data_directories
 from runbook.model.services import API_SERVER, ETCD
 from runbook.model.states import FINISHED, ProbeVerdict, StepState
 from runbook.model.step import Command, Effect, Probe, Target, probe
 from runbook.procedures.etcd import cluster, data, scripts
 from runbook.procedures.kept_data import current_wal_dir
-from runbook.runs.entries import HostCommand
+from runbook.runs.entries import HostCommand, StepChange
 from runbook.runs.host_records import COMMAND_KEY, UNDO_STATES
 from runbook.runs.run_history import RunHistory
 from runbook.supervisors.registry import supervisor
@@ -77,6 +80,30 @@ def find_revival(run: RunHandle) -> dict[str, object] | None:
     }
 
 
+def require_swap_completable(run: RunHandle) -> None:
+    """Raise Halted if a member has swapped back already: it cannot get the data that the others have served."""
+    history = run.history
+    swap_id = history.step_with_effect(Effect.REPLACES_DATA)
+    changes = [change for change in history.entries(StepChange) if change.generation == run.generation.number]
+    if not any(change.step == swap_id and change.to in UNDO_STATES for change in changes):
+        return
+    members = run.executor.members
+    swapped = _find_confirming(run, members, data.probe_swapped)
+    swapped_back = [target.name for target in members if target.name not in swapped]
+    if not swapped_back:
+        return
+    sentences = run.describe_situation()
+    rollback = run_commands.rollback_command(history, history.run_id).command
+    note = "rolls the other hosts back; these join at the next `runbook resume`"
+    sentences["next"] = tuple(run_commands.advice_without_hosts(history, rollback, swapped_back, note))
+    raise Halted(
+        f"clients may have used the {run.generation.incoming_data} data, which {listed(swapped_back)} no longer "
+        "has in place; nothing was stopped",
+        reference="data-was-served",
+        **sentences,
+    )
+
+
 def _is_within_outage(history: RunHistory) -> bool:
     """Return True from the run's first stop until it may have started an API server itself."""
     if history.repairs or history.may_have_served:
@@ -98,9 +125,8 @@ def _ask_for_signs(run: RunHandle) -> Signs:
     if history.state_of_effect(Effect.STOPS_ETCD) in FINISHED and not history.has_effect_begun(Effect.STARTS_ETCD):
         etcd_started = _find_started(run, members, ETCD)
 
-    positions = {}
-    if history.state_of_effect(Effect.BEGINS_OUTAGE) in FINISHED:
-        positions = history.last_change(history.step_with_effect(Effect.BEGINS_OUTAGE)).log_positions
+    proof = _find_proof_of_stop(history)
+    positions = proof.log_positions if proof else {}
     # Restored data begins a new log, so every write in it counts.
     comparable = [target for target in members if target.name in swapped or target.name in positions]
     written = _find_confirming(
@@ -111,12 +137,28 @@ def _ask_for_signs(run: RunHandle) -> Signs:
     return Signs(_find_started(run, _find_proven_stops(run), API_SERVER), etcd_started, written, swapped)
 
 
+def _find_proof_of_stop(history: RunHistory) -> StepChange | None:
+    """Return the line that has all API servers as stopped. It counts until the run sends that stop again."""
+    step_id = history.step_with_effect(Effect.BEGINS_OUTAGE)
+    proofs = [
+        change
+        for change in history.entries(StepChange)
+        if change.step == step_id and change.generation == history.generation.number and not change.joining
+        if change.to in FINISHED
+    ]
+    if not proofs:
+        return None
+    commands = history.entries(HostCommand)
+    was_sent_again = any(command.step == step_id and command.seq > proofs[-1].seq for command in commands)
+    return proofs[-1] if history.steps[step_id] in FINISHED or not was_sent_again else None
+
+
 def _find_proven_stops(run: RunHandle) -> list[Target]:
     """Return the hosts on which the API server was seen to be gone. On new machines, none has ever run."""
     history = run.history
     api_hosts = [target for target in run.executor.nodes if target.runs_service(API_SERVER)]
     step_id = history.step_with_effect(Effect.BEGINS_OUTAGE)
-    if not step_id or history.steps[step_id] in FINISHED:
+    if not step_id or _find_proof_of_stop(history):
         return api_hosts
     answers = history.last_change(step_id).saw
     proven = {host for host, answer in answers.items() if answer == ProbeVerdict.YES}

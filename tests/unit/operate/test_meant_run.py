@@ -143,7 +143,11 @@ def refuse_before_any_journal(team: Colleagues) -> None:
         team.restore(code=3)
 
 
-@pytest.mark.parametrize("refuse", [refuse_by_a_check, refuse_before_any_journal])
+def refuse_an_option(team: Colleagues) -> None:
+    team.restore("--snapshot", "", code=2)
+
+
+@pytest.mark.parametrize("refuse", [refuse_by_a_check, refuse_before_any_journal, refuse_an_option])
 def test_a_rollback_after_a_refused_run_wants_the_id(team: Colleagues, refuse) -> None:
     old = team.restore()
     refuse(team)

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from unittest import mock
+
 import pytest
 
+from runbook.engine.executor import Executor
 from runbook.guidance import unaccepted_loss
 from runbook.procedures.replay import replay
 from tests.fake.desk import Desk
@@ -73,6 +76,65 @@ def test_the_bump_is_checked_again(cluster):
     cluster.revision = 10**7
     cluster.desk.type("resume", "--yes", code=3)
     assert kinds_of_data(cluster.desk.world) == {"old"}
+
+
+def test_the_guards_about_outside_hosts_are_repeated(cluster):
+    halt_before(cluster, "SwapData")
+    put_back(cluster.desk.world)
+    cluster.failing_check = "Peers"
+    cluster.desk.type("resume", "--yes", code=3)
+    assert kinds_of_data(cluster.desk.world) == {"old"}
+
+
+@pytest.mark.parametrize(("only", "options"), [("etcd.yaml", ()), ("", ("--yes",))])
+def test_a_repeated_stop_that_has_sent_nothing_leaves_the_first_proof_in_force(cluster, only, options):
+    desk = cluster.desk
+    halt_before(cluster, "SwapData")
+    put_back(desk.world, only=only)
+    with mock.patch.object(Executor, "act", side_effect=KeyboardInterrupt):
+        desk.type("resume", *options, code=130)
+    put_back(desk.world)
+    desk.type("resume", code=4)
+    assert kinds_of_data(desk.world) == {"old"}
+
+
+def swap_only(hosts, purpose):
+    """Press Ctrl-C once the swap, or its undo, has run on these hosts alone."""
+    run_actions = Executor.run_actions
+
+    def cut_off(executor, step, actions, wanted, *more):
+        if (step.id(), wanted) != ("SwapData", purpose):
+            return run_actions(executor, step, actions, wanted, *more)
+        run_actions(executor, step, {host: actions[host] for host in hosts}, wanted, *more)
+        raise KeyboardInterrupt
+
+    return mock.patch.object(Executor, "run_actions", cut_off)
+
+
+def test_a_rollback_completes_a_swap_whose_data_a_majority_has_served(cluster):
+    desk = cluster.desk
+    with swap_only(["m1", "m2"], "do"):
+        desk.type("run", str(desk.plan_path), "--yes", code=130)
+    put_back(desk.world)
+    desk.type("rollback", code=2)
+    desk.type("rollback", "--discard-writes", "--from", "m3")
+    assert (kinds_of_data(desk.world), desk.world.violations) == ({"old"}, [])
+
+
+def test_a_rollback_does_without_a_member_that_has_swapped_back_while_the_others_served(cluster):
+    desk = cluster.desk
+    halt_before(cluster, "StartEtcd")
+    with swap_only(["m1"], "undo"):
+        desk.type("rollback", code=130)
+    put_back(desk.world)
+    advised = ["runbook", "rollback"]
+    for code in (2, 4):
+        (result,) = desk.results(desk.type(*advised[1:], "--output=json", code=code))
+        advised = result["next"][0].split()
+        assert all("kube-apiserver" in host.containers for host in desk.world.members)
+    desk.type(*advised[1:])
+    assert kinds_of_data(desk.world) == {"old"}
+    assert not [violation for violation in desk.world.violations if "serves revision" in violation]
 
 
 def test_over_the_old_data_a_rollback_asks_nothing_and_starts_the_rest(cluster):
