@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import html
 import re
+from dataclasses import dataclass
+from types import ModuleType
 
 from runbook.stores.base import FULL, StoreTrouble, server_message
 from runbook.stores.bucket import PROVIDERS
@@ -41,6 +43,33 @@ _UNREACHABLE = (
     "error reading a body",
     "connection",
 )
+_CHECK_BUCKET = "check the bucket with the provider's own tools"
+
+
+@dataclass(frozen=True)
+class _Response:
+    """The error code, the HTTP status and the server's own message; "" for what the server did not send."""
+
+    code: str
+    status: str
+    message: str
+
+    @property
+    def text(self) -> str:
+        return f"{self.code} {self.message}"
+
+    @property
+    def is_bare_conflict(self) -> bool:
+        return self.status == "409" and not self.code
+
+
+@dataclass(frozen=True)
+class _Diagnosis:
+    """The ``reason`` of a StoreTrouble, the same in words, and what to do."""
+
+    reason: str
+    why: str
+    do: str = _CHECK_BUCKET
 
 
 def is_missing(said: str) -> bool:
@@ -55,66 +84,112 @@ def _bucket_missing(said: str) -> bool:
     return any(code in said for code in _NO_BUCKET) or "specified container does not exist" in said
 
 
-def is_taken(said: str) -> bool:
+def is_taken(error_text: str) -> bool:
     """Return True if a write was refused because of another writer. A store has many other reasons for status 409."""
-    code, number, _ = _answer(said)
+    response = _answer(error_text)
     return (
-        number in ("304", "412") or code in ("BlobAlreadyExists", "InvalidBlockList") or (number, code) == ("409", "")
+        response.status in ("304", "412")
+        or response.code in ("BlobAlreadyExists", "InvalidBlockList")
+        or response.is_bare_conflict
     )
 
 
-def _answer(said: str) -> tuple[str, str, str]:
-    """Return the error code, the HTTP status and the server's own message; "" for what it did not send."""
-    code, status, message = _CODE.search(said), _STATUS.search(said), _MESSAGE.search(said)
-    text = message[1] if message else re.sub(r"<[^>]*>", " ", status[2]) if status and not code else ""
-    return code[1] if code else "", status[1] if status else "", html.unescape(text).strip(" :\n")
-
-
-def trouble(url: str, what: str, said: str, *, removing: bool = False) -> StoreTrouble:
-    """Return the error "cannot ``what`` ``url``" with reason and fix, derived from ``said``, the library's message."""
-    provider = PROVIDERS[url.partition(":")[0]]
-    said = said.partition("Debug source")[0]
-    code, number, message = _answer(said)
-    words = f"{code} {message}"
-    own = re.sub(r"<Error>.*|\S*/\S*", "", said, flags=re.DOTALL)  # the library's words, without names and the response
-    do = "check the bucket with the provider's own tools"
-    if any(word in own for word in _NO_CREDENTIALS) or any(path in said for path in _METADATA):
-        reason, why, do = "no-credentials", "no working credentials found", f"set {provider.CREDENTIALS}"
-        message = message or said.partition("get-access-token' command failed:")[2]
-    elif _bucket_missing(said) or (number == "404" and not code):
-        reason, why, do = "no-bucket", "no such bucket", "create the bucket, or correct the URL"
-    elif code in _ARCHIVED:
-        reason, why = "archived", "the object is archived"
-        do = "bring it back from the archive with the provider's own tools, which can take hours"
-    elif number == "400" and not removing and _CHECKSUM.search(words):
-        reason, why = "checksum", "the store refuses the upload's checksum, or its absence"
-    elif number == "501" or code == "NotImplemented" or (number == "400" and _CONDITION.search(words)):
-        reason, why = "not-implemented", "the store does not support this request"
-    elif number == "507" or code.endswith(("QuotaExceeded", "StorageFull")):
-        reason, why, do = FULL, "the store is full", "raise its quota, or lower spec.keep or spec.follow.keep"
-    elif number.startswith("5") or number in ("408", "429", "499") or code in _BUSY:
-        reason, why, do = "server-error", "the store reports an internal error", "try again later"
-    elif code in _REGION or "incorrectly configured region" in said:
-        reason, why = "wrong-region", "the bucket is in another region"
-        do = "set the bucket's region: --region, or region in the plan"
-    elif code in _WRONG_KEY or number == "401":
-        reason, why = "wrong-credentials", f"{provider.NAME} rejects these credentials"
-        do = f"check {provider.CREDENTIALS}"
-    elif _LOCKED.search(re.sub(r"\S*[/:]\S*", "", words)) or (removing and (number, code) == ("409", "")):
-        reason, why, do = "locked", "the object is locked", "wait until its retention period or legal hold has ended"
-    elif "kms" in code.lower():
-        reason, why, do = (
-            "kms-key",
-            "the KMS key cannot be used",
-            "check that it is enabled, and allowed for these credentials",
-        )
-    elif code in _DENIED or number == "403" or "necessary privileges" in said:
-        reason, why = "denied", "access denied"
-        do = f"allow this for the credentials in use, which come from {provider.CREDENTIALS}"
-    elif not number and not code and any(word in own for word in _UNREACHABLE):
-        reason, why = "unreachable", "the store does not answer"
-        do = "check the endpoint, the network, the proxy and the certificate"
+def _answer(error_text: str) -> _Response:
+    code = _CODE.search(error_text)
+    status = _STATUS.search(error_text)
+    message = _MESSAGE.search(error_text)
+    if message:
+        text = message[1]
+    elif status and not code:
+        text = re.sub(r"<[^>]*>", " ", status[2])
     else:
-        reason, why = "", "the store refuses" if code or number else server_message(said)
-    answer = ": ".join(filter(None, (code or number, server_message(message))))
-    return StoreTrouble(f"cannot {what} {url}: {why}{f' ({answer})' if answer else ''}", do, reason)
+        text = ""
+    return _Response(code[1] if code else "", status[1] if status else "", html.unescape(text).strip(" :\n"))
+
+
+def trouble(url: str, action: str, error_text: str, *, removing: bool = False) -> StoreTrouble:
+    """Return the error "cannot ``action`` ``url``" with reason and fix, derived from the library's message."""
+    provider = PROVIDERS[url.partition(":")[0]]
+    error_text = error_text.partition("Debug source")[0]
+    response = _answer(error_text)
+    message = response.message
+    if _lacks_credentials(error_text):
+        diagnosis = _Diagnosis("no-credentials", "no working credentials found", f"set {provider.CREDENTIALS}")
+        message = message or error_text.partition("get-access-token' command failed:")[2]
+    else:
+        diagnosis = (
+            _diagnose_request(error_text, response, removing=removing)
+            or _diagnose_server(response)
+            or _diagnose_access(error_text, response, provider, removing=removing)
+            or _diagnose_other(error_text, response)
+        )
+    answer = ": ".join(filter(None, (response.code or response.status, server_message(message))))
+    detail = f" ({answer})" if answer else ""
+    return StoreTrouble(f"cannot {action} {url}: {diagnosis.why}{detail}", diagnosis.do, diagnosis.reason)
+
+
+def _library_words(error_text: str) -> str:
+    """Return the library's own words, without names and the response."""
+    return re.sub(r"<Error>.*|\S*/\S*", "", error_text, flags=re.DOTALL)
+
+
+def _lacks_credentials(error_text: str) -> bool:
+    library_words = _library_words(error_text)
+    return any(word in library_words for word in _NO_CREDENTIALS) or any(path in error_text for path in _METADATA)
+
+
+def _diagnose_request(error_text: str, response: _Response, *, removing: bool) -> _Diagnosis | None:
+    """Recognise a request for something that the store does not have, or cannot do."""
+    if _bucket_missing(error_text) or (response.status == "404" and not response.code):
+        return _Diagnosis("no-bucket", "no such bucket", "create the bucket, or correct the URL")
+    if response.code in _ARCHIVED:
+        do = "bring it back from the archive with the provider's own tools, which can take hours"
+        return _Diagnosis("archived", "the object is archived", do)
+    is_bad_request = response.status == "400"
+    if is_bad_request and not removing and _CHECKSUM.search(response.text):
+        return _Diagnosis("checksum", "the store refuses the upload's checksum, or its absence")
+    is_not_implemented = response.status == "501" or response.code == "NotImplemented"
+    if is_not_implemented or (is_bad_request and _CONDITION.search(response.text)):
+        return _Diagnosis("not-implemented", "the store does not support this request")
+    return None
+
+
+def _diagnose_server(response: _Response) -> _Diagnosis | None:
+    """Recognise a store that is full, busy or broken."""
+    if response.status == "507" or response.code.endswith(("QuotaExceeded", "StorageFull")):
+        return _Diagnosis(FULL, "the store is full", "raise its quota, or lower spec.keep or spec.follow.keep")
+    if response.status.startswith("5") or response.status in ("408", "429", "499") or response.code in _BUSY:
+        return _Diagnosis("server-error", "the store reports an internal error", "try again later")
+    return None
+
+
+def _diagnose_access(
+    error_text: str, response: _Response, provider: ModuleType, *, removing: bool
+) -> _Diagnosis | None:
+    """Recognise a wrong region or key, a locked object, and a missing permission."""
+    if response.code in _REGION or "incorrectly configured region" in error_text:
+        do = "set the bucket's region: --region, or region in the plan"
+        return _Diagnosis("wrong-region", "the bucket is in another region", do)
+    if response.code in _WRONG_KEY or response.status == "401":
+        why = f"{provider.NAME} rejects these credentials"
+        return _Diagnosis("wrong-credentials", why, f"check {provider.CREDENTIALS}")
+    text_without_names = re.sub(r"\S*[/:]\S*", "", response.text)
+    if _LOCKED.search(text_without_names) or (removing and response.is_bare_conflict):
+        return _Diagnosis("locked", "the object is locked", "wait until its retention period or legal hold has ended")
+    if "kms" in response.code.lower():
+        do = "check that it is enabled, and allowed for these credentials"
+        return _Diagnosis("kms-key", "the KMS key cannot be used", do)
+    if response.code in _DENIED or response.status == "403" or "necessary privileges" in error_text:
+        do = f"allow this for the credentials in use, which come from {provider.CREDENTIALS}"
+        return _Diagnosis("denied", "access denied", do)
+    return None
+
+
+def _diagnose_other(error_text: str, response: _Response) -> _Diagnosis:
+    if response.code or response.status:
+        return _Diagnosis("", "the store refuses")
+    library_words = _library_words(error_text)
+    if any(word in library_words for word in _UNREACHABLE):
+        do = "check the endpoint, the network, the proxy and the certificate"
+        return _Diagnosis("unreachable", "the store does not answer", do)
+    return _Diagnosis("", server_message(error_text))
