@@ -48,7 +48,9 @@ class StoreTrouble(Exception):
 
     def __init__(self, what: str, do: str, reason: str = "") -> None:
         super().__init__(f"{what}; {do}" if do else what)
-        self.what, self.do, self.reason = what, do, reason
+        self.what = what
+        self.do = do
+        self.reason = reason
 
     @property
     def transient(self) -> bool:

@@ -89,7 +89,8 @@ class Bucket:
 def as_configured(place: StoreLocation) -> StoreLocation:
     """Add this shell's endpoint and region, for a plan: a service or a colleague would ask the provider's own store."""
     try:
-        options = PROVIDERS[parts(place.url)[0]].access(place, os.environ).options
+        scheme, _, _ = parts(place.url)
+        options = PROVIDERS[scheme].access(place, os.environ).options
     except StoreTrouble:  # no bucket, or settings whose first use says what is wrong
         return place
     endpoint = options.get("endpoint") or options.get("base_url") or ""

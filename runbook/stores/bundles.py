@@ -25,7 +25,10 @@ from runbook.stores.sidecar import BUNDLE, Sidecar, StoredBundle, is_signed
 
 MAX_BYTES = 16 << 20
 """Of the stored file. kubeadm's own files take about 60 KiB."""
-_ABOUT, _CLUSTER, _KUBELET, _FILES = "bundle.json", "ClusterConfiguration.yaml", "KubeletConfiguration.yaml", "files"
+_ABOUT = "bundle.json"
+_CLUSTER = "ClusterConfiguration.yaml"
+_KUBELET = "KubeletConfiguration.yaml"
+_FILES = "files"
 
 
 class NoBundle(StoreTrouble):
@@ -67,17 +70,28 @@ def nearest(store: Store, sidecar: Sidecar | None, signed_by: Sequence[str] = ()
     """
     if sidecar and sidecar.bundle:
         return sidecar.bundle
-    items = catalogue.read(store, datetime.now(UTC)).items if sidecar else ()
-    others = [
-        ((one.bundle.is_incomplete, abs(one.taken - sidecar.taken)), one.bundle)
-        for item in items
-        if sidecar and item.good and (one := item.sidecar) and one.bundle and one.cluster == sidecar.cluster
-        if not signed_by or is_signed(one, signed_by)
-    ]
-    if not others:
+    closest = _find_nearest_of_others(store, sidecar, signed_by) if sidecar else None
+    if closest is None:
         do = "only a backup plan with `bundle: true` stores one; without it, new machines need the CAs from elsewhere"
-        raise NoBundle(f"{store.url} has no {'signed ' * bool(signed_by)}bundle of this snapshot's cluster", do)
-    return min(others, key=lambda pair: pair[0])[1]
+        kind = "signed bundle" if signed_by else "bundle"
+        raise NoBundle(f"{store.url} has no {kind} of this snapshot's cluster", do)
+    return closest
+
+
+def _find_nearest_of_others(store: Store, sidecar: Sidecar, signed_by: Sequence[str]) -> StoredBundle | None:
+    candidates: list[tuple[tuple[bool, timedelta], StoredBundle]] = []
+    for item in catalogue.read(store, datetime.now(UTC)).items:
+        other = item.sidecar
+        if not (item.good and other and other.bundle and other.cluster == sidecar.cluster):
+            continue
+        if signed_by and not is_signed(other, signed_by):
+            continue
+        rank = (other.bundle.is_incomplete, abs(other.taken - sidecar.taken))
+        candidates.append((rank, other.bundle))
+    if not candidates:
+        return None
+    _, bundle = min(candidates, key=lambda candidate: candidate[0])
+    return bundle
 
 
 def along_log(store: Store, base: Sidecar, revision: int, end: float, signed_by: Sequence[str] = ()) -> list[Sidecar]:
@@ -113,11 +127,13 @@ def _archive(bundle: Bundle) -> bytes:
     }
     texts = {_ABOUT: json.dumps(about), _CLUSTER: bundle.cluster_configuration, _KUBELET: bundle.kubelet_configuration}
     own = (File(name, text.encode()) for name, text in texts.items())
+    host_files = (File(_FILES + file.path, file.content, file.mode) for file in bundle.files)
     out = io.BytesIO()
     with tarfile.open(fileobj=out, mode="w") as archive:
-        for file in (*own, *(File(_FILES + one.path, one.content, one.mode) for one in bundle.files)):
+        for file in (*own, *host_files):
             entry = tarfile.TarInfo(file.path)
-            entry.size, entry.mode = len(file.content), file.mode
+            entry.size = len(file.content)
+            entry.mode = file.mode
             archive.addfile(entry, io.BytesIO(file.content))
     return out.getvalue()
 
@@ -146,11 +162,17 @@ def _bundle(name: str, about: Mapping[str, Any], found: Mapping[str, File]) -> B
     if odd := next((file for file in files if file.mode not in FILE_MODES), None):
         raise ValueError(f"{odd.path} has the mode {odd.mode:o}")
     cluster, kubelet = (found[key].content.decode() for key in (_CLUSTER, _KUBELET))
-    more, flags = Untrusted(about, _ABOUT), Untrusted(about, _ABOUT).maybe("kubelet_flags")
+    more = Untrusted(about, _ABOUT)
+    flags = Untrusted(about, _ABOUT).maybe("kubelet_flags")
     # A bundle of 0.3.0 has none of the further keys, but always etcd's CA.
     of_etcd = [posixpath.dirname(file.path) for file in files if file.path.endswith("/etcd/ca.key")]
     return Bundle(
-        *(str(about["host"]), about["manifests"], files, cluster, kubelet, name),
+        str(about["host"]),
+        about["manifests"],
+        files,
+        cluster,
+        kubelet,
+        name,
         etcd_pki=more.text("etcd_pki", min(of_etcd, key=len, default=Bundle.etcd_pki)),
         kubelet_flags=tuple((flag, flags.text(flag)) for flag in flags),
         not_files=more.texts("not_files"),

@@ -94,9 +94,9 @@ class Catalogue:
 
         Only the names show the cluster, and whether a snapshot is in the period.
         """
-        own = [(_dated(i.name), i) for i in self.items if i.trouble and cluster in ("", cluster_of(i.name))]
-        own.sort(key=lambda pair: pair[0], reverse=True)
-        return [item for at, item in own if (since or at) <= at <= (until or at)]
+        items = [item for item in self.items if item.trouble and cluster in ("", cluster_of(item.name))]
+        items.sort(key=lambda item: _dated(item.name), reverse=True)
+        return [item for item in items if _is_in_period(_dated(item.name), since, until)]
 
     def followed(self, cluster: str) -> Item | None:
         """Return the cluster's newest snapshot that has a log, even if the snapshot is damaged."""
@@ -111,15 +111,16 @@ class Catalogue:
 
     def unread(self, cluster: str, since: datetime | None = None, until: datetime | None = None) -> list[Item]:
         """Return a later release's snapshots of ``cluster`` ("": of any) in a period, newest first, by their names."""
-        own = [(named_time(i.name), i) for i in self._not_good if i.later and cluster in ("", cluster_of(i.name))]
-        return [item for at, item in own if at is None or (since or at) <= at <= (until or at)]
+        items = [item for item in self._not_good if item.later and cluster in ("", cluster_of(item.name))]
+        dated = [(named_time(item.name), item) for item in items]
+        return [item for at, item in dated if at is None or _is_in_period(at, since, until)]
 
     def faulty(self, cluster: str, after: datetime, until: datetime | None = None) -> list[Item]:
         """Return the incomplete, damaged or unverified snapshots of ``cluster`` in a period, newest first."""
-        bad = (i for i in self._not_good if i.misdated or not (i.suspect or i.ahead or i.later or i.trouble))
-        own = [(_dated(i.name), i) for i in bad if cluster_of(i.name) == cluster]
-        own.sort(key=lambda pair: pair[0], reverse=True)
-        return [item for at, item in own if after < at <= (until or at)]
+        items = (item for item in self._not_good if _is_at_fault(item) and cluster_of(item.name) == cluster)
+        dated = [(_dated(item.name), item) for item in items]
+        dated.sort(key=lambda pair: pair[0], reverse=True)
+        return [item for at, item in dated if after < at <= (until or at)]
 
     def newest(self, cluster: str = "") -> Item | None:
         """Return the newest good snapshot of ``cluster`` ("": of any cluster), or None."""
@@ -193,6 +194,15 @@ def _read_last_restore(reader: _Reader, series: Sequence[Entry]) -> None:
         else:
             waiting = waiting[:position]
         position = len(waiting) // 2
+
+
+def _is_in_period(at: datetime, since: datetime | None, until: datetime | None) -> bool:
+    return (since or at) <= at <= (until or at)
+
+
+def _is_at_fault(item: Item) -> bool:
+    """Return True unless something else than the snapshot explains why it is not good."""
+    return item.misdated or not (item.suspect or item.ahead or item.later or item.trouble)
 
 
 def _dated(name: str) -> datetime:
@@ -320,8 +330,9 @@ def _item(store: Store, cache: SidecarCache | None, entry: Entry, file: Entry | 
         return Item(entry, sidecar, wrong)
     if sidecar.suspect:
         return Item(entry, sidecar, f"suspect: a snapshot of {described(sidecar.suspect)}", suspect=True)
-    ahead = sidecar.taken > now + AHEAD
-    return Item(entry, sidecar, f"dated in the future ({sidecar.at}): a clock is wrong" if ahead else "", ahead)
+    if sidecar.taken > now + AHEAD:
+        return Item(entry, sidecar, f"dated in the future ({sidecar.at}): a clock is wrong", ahead=True)
+    return Item(entry, sidecar)
 
 
 def _wrong(entry: Entry, sidecar: Sidecar) -> str:

@@ -33,15 +33,20 @@ def becomes(sidecar: Sidecar, name: str) -> bool:
 
 def names_of(items: Sequence[Item], name: str) -> set[str]:
     """Return all names of the cluster that has this one."""
-    series = _series(items)
-    if own := series.get(name):
-        others = {other for other, theirs in series.items() if _is_renamed(own, theirs) or _is_renamed(theirs, own)}
-        unread = {other for other in {*map(_owner, items)} - series.keys() if becomes(own[0], other)}
-        return {name, *others, *unread}
-    bare = {other for other, theirs in series.items() if becomes(theirs[0], name)}
-    longer = {other for other, theirs in series.items() if becomes(replace(theirs[0], cluster=name), other)}
+    by_name = _series(items)
+    owners = set(map(_owner, items))
+    if series := by_name.get(name):
+        renamed = {
+            other for other, theirs in by_name.items() if _is_renamed(series, theirs) or _is_renamed(theirs, series)
+        }
+        unread = {other for other in owners - by_name.keys() if becomes(series[0], other)}
+        return {name, *renamed, *unread}
+    bare = {other for other, theirs in by_name.items() if becomes(theirs[0], name)}
+    longer = {other for other, theirs in by_name.items() if becomes(replace(theirs[0], cluster=name), other)}
     # Any cluster may have the bare name, so it stands for a distinct one only if the store has no other.
-    return {name, *bare, *(longer if len({*map(_owner, items)} - {""}) == 1 else ())}
+    if len(owners - {""}) == 1:
+        return {name, *bare, *longer}
+    return {name, *bare}
 
 
 def of_cluster(items: Sequence[Item], name: str) -> list[Item] | None:
@@ -98,8 +103,10 @@ def _is_renamed(old: Sequence[Sidecar], new: Sequence[Sidecar]) -> bool:
     """
     last = old[0]
     if becomes(last, new[0].cluster):  # but two clusters may have one CA
-        return len({one.identity.uid for one in (last, new[0]) if one.identity and one.identity.uid}) < 2
-    is_default = last.cluster in STOCK or becomes(replace(last, cluster=last.cluster.rpartition("-")[0]), last.cluster)
+        uids = {sidecar.identity.uid for sidecar in (last, new[0]) if sidecar.identity and sidecar.identity.uid}
+        return len(uids) < 2
+    bare_name = last.cluster.rpartition("-")[0]
+    is_default = last.cluster in STOCK or becomes(replace(last, cluster=bare_name), last.cluster)
     if not is_default or not is_same(last.identity, new[0].identity):
         return False
     if _share_an_etcd(old, new):

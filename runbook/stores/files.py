@@ -47,7 +47,8 @@ class Files(Store):
 
     def __init__(self, path: Path) -> None:
         """``path`` is absolute."""
-        self.path, self.url = path, f"file://{quote(str(path))}"
+        self.path = path
+        self.url = f"file://{quote(str(path))}"
 
     def trial(self) -> None:
         """Do all that a write does, under names that no list shows. For root, a check of permissions is not enough."""
@@ -57,9 +58,8 @@ class Files(Store):
         linked = part.with_name(f".trial.{secrets.token_hex(4)}.part")
         try:
             with self._translated("write into"):
-                write_all(
-                    fd, os.urandom(_PIECE)
-                )  # random, because a full disk with compression still has room for zeros
+                # Random, because a full disk with compression still has room for zeros.
+                write_all(fd, os.urandom(_PIECE))
                 flush_to_disk(fd)
                 self._linked(part, linked)
         finally:
@@ -85,10 +85,10 @@ class Files(Store):
 
     def unfollowed_links(self) -> list[str]:
         """See :class:`Store`. No link is followed, but one to a file or folder that is searched hides nothing."""
-        folders, root = self._walk(strictly=False), Path(os.path.realpath(self.path))
-        searched = {
-            root / name for name in (*folders, *(prefix + one.name for prefix in folders for one in folders[prefix]))
-        }
+        folders = self._walk(strictly=False)
+        root = Path(os.path.realpath(self.path))
+        files = [prefix + entry.name for prefix, entries in folders.items() for entry in entries]
+        searched = {root / name for name in (*folders, *files)}
         found = []
         for prefix in folders:
             with self._translated("list"), os.scandir(self.path / prefix) as every:
@@ -99,14 +99,17 @@ class Files(Store):
     def strange_owner(self, name: str) -> str:
         """See :class:`Store`. This machine may be a member's host."""
         with self._translated(f"read the owner of {name} in"):
-            owner, usual = (self.path / below(name)).stat().st_uid, {0, os.geteuid(), self.path.stat().st_uid}
+            owner = (self.path / below(name)).stat().st_uid
+            usual = {0, os.geteuid(), self.path.stat().st_uid}
         with contextlib.suppress(OSError):
             usual.add(Path(Paths().data_dir).stat().st_uid)
         return "" if owner in usual or str(owner) == os.environ.get("SUDO_UID") else str(owner)
 
     def _walk(self, *, strictly: bool = True) -> dict[str, list[Entry]]:
         """Return the files of this directory and of its folders, each after their prefix."""
-        found, unlisted, count = {}, [], 0
+        found = {}
+        unlisted = []
+        count = 0
         waiting = [""]
         for prefix in waiting:
             folder = Files(self.path / prefix) if prefix else self

@@ -62,8 +62,10 @@ class HostFiles(Store):
         """``node`` is one of the plan's, ``directory`` an absolute path on it."""
         enter_lab(plan)
         place = plan.node(node)
-        self.url, self._dir = f"host://{node}{directory}", directory.rstrip("/")
-        self.plan, self.machine = str(plan.file), place.name
+        self.url = f"host://{node}{directory}"
+        self._dir = directory.rstrip("/")
+        self.plan = str(plan.file)
+        self.machine = place.name
         self._data_dir = place.paths.data_dir
         self._listing = ssh_command(place, "ls", "-l", directory)
         self._link = Link(Address.from_ssh(place.name, place.host, place.ssh))
@@ -184,7 +186,9 @@ class HostFiles(Store):
 
     def _received(self, name: str, pieces: Iterable[bytes]) -> tuple[str, str, int]:
         """Send all pieces. Return the nonce in the temporary file's name, and the hash and size of the data sent."""
-        word, digest, size = new_nonce(), hashlib.sha256(), 0
+        word = new_nonce()
+        digest = hashlib.sha256()
+        size = 0
         text = remote_script.streaming_script(word, [self._dir, name], RECEIVE)
         shell = remote_script.streaming_shell_command(self._link.address.uses_sudo, len(text))
         with Session(self._link, shell, word, 1 << 16) as session:
@@ -222,25 +226,16 @@ class HostFiles(Store):
     def _trouble(self, what: str, said: str, *, gone: bool = False) -> StoreTrouble:
         """Return the error with its advice. The caller holds the mutex, because the host may be asked."""
         node = self._link.address
+        failure = f"cannot {what} {self.url}: {said}"
         if gone and (disks := self._named_disks(mounts.AROUND)):
-            return StoreTrouble(
-                f"cannot {what} {self.url}: {said}; {'; '.join(map(str, disks))}",
-                f"on {node.host}, mount the disk",
-                NO_DIRECTORY,
-            )
+            unmounted = "; ".join(map(str, disks))
+            return StoreTrouble(f"{failure}; {unmounted}", f"on {node.host}, mount the disk", NO_DIRECTORY)
         if gone:
-            return StoreTrouble(
-                f"cannot {what} {self.url}: {said}",
-                f"on {node.host}, create the directory: mkdir -m 700 {self._dir}",
-                NO_DIRECTORY,
-            )
+            do = f"on {node.host}, create the directory: mkdir -m 700 {self._dir}"
+            return StoreTrouble(failure, do, NO_DIRECTORY)
         if "No space" in said or "quota exceeded" in said:
-            return StoreTrouble(
-                f"cannot {what} {self.url}: {said}", f"on {node.host}, free some disk space: df -h {self._dir}", FULL
-            )
-        return StoreTrouble(
-            f"cannot {what} {self.url}: {said}", f"on {node.host}, check the directory: ls -ld {self._dir}"
-        )
+            return StoreTrouble(failure, f"on {node.host}, free some disk space: df -h {self._dir}", FULL)
+        return StoreTrouble(failure, f"on {node.host}, check the directory: ls -ld {self._dir}")
 
 
 def _said(frame: Frame) -> str:

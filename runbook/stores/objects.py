@@ -30,7 +30,9 @@ if TYPE_CHECKING:  # the library has these for type checkers only
     from obstore import GetOptions, GetResult, ListResult, ObjectMeta, PutMode, PutResult
 
 T = TypeVar("T")
-_READ, _WRITE, _REMOVE = "read {} in", "write {} into", "remove {} from"
+_READ = "read {} in"
+_WRITE = "write {} into"
+_REMOVE = "remove {} from"
 PART = 8 << 20
 """Bytes per part of an upload. S3 allows 10,000 parts, which hold 80 GB; etcd holds a tenth of that."""
 AT_ONCE = 3
@@ -53,7 +55,8 @@ class _Source:
     """
 
     def __init__(self, pieces: Iterable[bytes]) -> None:
-        self._coming, self._kept = iter(pieces), list[bytes]()
+        self._coming = iter(pieces)
+        self._kept = list[bytes]()
         self._spare = _DEPTH + 3  # pieces that are on their way to the library when it has all its parts in flight
         self.size = self.crc = 0
 
@@ -70,7 +73,8 @@ class _Source:
         for piece in self._coming:
             if self.size > (AT_ONCE + 1) * PART:
                 self._spare -= 1
-            self.size, self.crc = self.size + len(piece), google_crc32c.extend(self.crc, bytes(piece))
+            self.size += len(piece)
+            self.crc = google_crc32c.extend(self.crc, bytes(piece))
             if self.can_repeat():
                 self._kept.append(piece)
             else:
@@ -88,7 +92,9 @@ class Objects(Store):
 
         ``tell`` is called with a line of text if the store is silent for long.
         """
-        self.url, self.endpoint, self.region = place.url.rstrip("/"), place.endpoint, place.region
+        self.url = place.url.rstrip("/")
+        self.endpoint = place.endpoint
+        self.region = place.region
         self._silence = Silence(self.url, tell)
         self._bucket = Bucket(place)
         self._conditional = True
@@ -140,7 +146,8 @@ class Objects(Store):
     def tree(self) -> list[Entry]:
         """See :class:`Store`. One listing of everything is quicker than one for each folder."""
         top = self._list()
-        found, self.unlisted = list(top["objects"]), ()
+        found = list(top["objects"])
+        self.unlisted = ()
         if top["common_prefixes"]:
             deeper = self._call("list", "", self._store, _in_folders)
             if len(deeper) == MOST_LISTED:  # a store lists in the order of the names
@@ -166,7 +173,10 @@ class Objects(Store):
     def read(self, name: str) -> Iterator[bytes]:
         """Read from beginning to end. Resume after a lost connection, as long as each attempt returns data."""
         got = self._get(self._quick, below(name))
-        size, tag, at, tried = got.meta["size"], got.meta["e_tag"], 0, -1
+        size = got.meta["size"]
+        tag = got.meta["e_tag"]
+        at = 0
+        tried = -1
         while True:
             try:
                 with self._translated(_READ, name):
@@ -244,7 +254,8 @@ class Objects(Store):
         size = crc = 0
         try:
             for piece in self.read(name):
-                size, crc = size + len(piece), google_crc32c.extend(crc, piece)
+                size += len(piece)
+                crc = google_crc32c.extend(crc, piece)
         except StoreTrouble:
             return None
         return (size, crc) == (source.size, source.crc)
@@ -269,7 +280,9 @@ class Objects(Store):
         The library would not repeat it after a lost connection, and would repeat it for a minute after status 501.
         """
         once = self._bucket.client(0, WAITS.store_silence)
-        until, pause, repeated = time.monotonic() + WAITS.store_transfer, 0.1, False
+        until = time.monotonic() + WAITS.store_transfer
+        pause = 0.1
+        repeated = False
         while True:
             try:
                 return self._put(name, source, once, "create", over=False)
@@ -280,7 +293,8 @@ class Objects(Store):
                     raise
             self._silence.look()
             time.sleep(pause)
-            pause, repeated = min(2 * pause, _PAUSE), True
+            pause = min(2 * pause, _PAUSE)
+            repeated = True
 
     def _put(self, name: str, source: _Source, store: ObjectStore, mode: PutMode, *, over: bool) -> str | None:
         data = b"".join(source)
@@ -290,7 +304,9 @@ class Objects(Store):
 
     def _parts(self, name: str, source: _Source, *, over: bool) -> str | None:
         """Upload in parts, as the pieces arrive. Return the object's tag, if it is known."""
-        feed, store, whole = Feed(_DEPTH), self._store, False
+        feed = Feed(_DEPTH)
+        store = self._store
+        whole = False
         sending = beside(
             lambda: obstore.put(store, name, feed, use_multipart=True, chunk_size=PART, max_concurrency=AT_ONCE)
         )

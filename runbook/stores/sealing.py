@@ -44,7 +44,8 @@ class Counted:
     """Pass on pieces, and calculate their SHA-256 and their size in bytes."""
 
     def __init__(self, source: Iterable[bytes]) -> None:
-        self._source, self._hash = iter(source), hashlib.sha256()
+        self._source = iter(source)
+        self._hash = hashlib.sha256()
         self.size = 0
 
     def __iter__(self) -> Iterator[bytes]:
@@ -92,7 +93,8 @@ class Opened:
         if sidecar.stored.recipients and not identities:
             keys = ", ".join(sidecar.stored.recipients)
             raise Locked(f"{sidecar.name} is encrypted for {keys}, and no private key was given to decrypt it")
-        self.sidecar, self.stored = sidecar, Counted(stored)
+        self.sidecar = sidecar
+        self.stored = Counted(stored)
         self._worker = _decrypted(self.stored, identities) if sidecar.stored.recipients else None
         pieces = self._worker or self.stored
         self.plain = Counted(_decompressed(pieces) if sidecar.stored.compressed else pieces)
@@ -167,7 +169,8 @@ class _Reader:
     """Pieces as a readable file. ``failed`` keeps an error of the source, because age replaces its text."""
 
     def __init__(self, source: Iterable[bytes]) -> None:
-        self._pieces, self._rest = iter(source), memoryview(b"")
+        self._pieces = iter(source)
+        self._rest = memoryview(b"")
         self.failed: BaseException | None = None
 
     def read(self, size: int = -1) -> bytes:
@@ -182,7 +185,8 @@ class _Reader:
                 return b""
             self._rest = memoryview(piece)
         size = len(self._rest) if size < 0 else size
-        taken, self._rest = self._rest[:size], self._rest[size:]
+        taken = self._rest[:size]
+        self._rest = self._rest[size:]
         return bytes(taken)
 
 
@@ -192,7 +196,8 @@ class _Writer:
     def __init__(self) -> None:
         self.queue: queue.Queue[bytes | None] = queue.Queue(_DEPTH)
         self.left = False
-        self._waiting, self._size = list[bytes](), 0
+        self._waiting = list[bytes]()
+        self._size = 0
 
     def write(self, data: bytes) -> int:
         """Block while the queue is full. Writes of some 64 KiB are collected, to wake the other thread less often."""
@@ -208,7 +213,9 @@ class _Writer:
         self._put(None)
 
     def _hand_on(self) -> None:
-        piece, self._waiting, self._size = b"".join(self._waiting), [], 0
+        piece = b"".join(self._waiting)
+        self._waiting = []
+        self._size = 0
         if piece:
             self._put(piece)
 
@@ -226,7 +233,8 @@ class _Writer:
 
 def _through(work: Callable[[_Reader, _Writer], None], source: Iterable[bytes]) -> Generator[bytes, None, None]:
     """Yield the output of ``work``, which reads ``source`` in a worker thread. The thread ends with the iteration."""
-    reader, writer = _Reader(source), _Writer()
+    reader = _Reader(source)
+    writer = _Writer()
     wrong: list[BaseException] = []
 
     def run() -> None:

@@ -312,7 +312,8 @@ def _known(value: Mapping[str, Any], tests: Mapping[str, tuple[Test, bool]], whe
     wrong = next((key for key, (good, _) in tests.items() if key in value and not good(value[key])), None)
     if wrong:
         raise NoSidecar(f"invalid value: {where}{wrong} is {value[wrong]!r}"[:200])
-    return {key: tuple(v) if isinstance(v := value[key], list) else v for key in tests if key in value}
+    known = {key: value[key] for key in tests if key in value}
+    return {key: tuple(item) if isinstance(item, list) else item for key, item in known.items()}
 
 
 # Signed sidecars: proof of who took a snapshot, for stores that others can write to.
@@ -328,9 +329,8 @@ def signed_payload(sidecar: Sidecar) -> bytes:
     """
     keys = (*SIGNED, "suspect") if sidecar.suspect else SIGNED
     bundle = {"bundle": sidecar.bundle.sha256} if sidecar.bundle else {}
-    return json.dumps(
-        {key: getattr(sidecar, key) for key in keys} | bundle, sort_keys=True, separators=(",", ":")
-    ).encode()
+    signed_fields = {key: getattr(sidecar, key) for key in keys} | bundle
+    return json.dumps(signed_fields, sort_keys=True, separators=(",", ":")).encode()
 
 
 def with_signature(sidecar: Sidecar, key: sshsig.Key) -> Sidecar:

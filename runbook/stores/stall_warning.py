@@ -28,11 +28,14 @@ class Silence:
 
     def __init__(self, url: str, tell: Tell = nobody) -> None:
         """``tell`` is called with the message, one line."""
-        self._url, self._tell = url, tell
+        self._url = url
+        self._tell = tell
         self._mutex = threading.Lock()
         self._since: float | None = None
-        self._failed, self._next = 0.0, WAITS.store_notice
-        self._nothing, self._most = "", 0.0
+        self._failed = 0.0
+        self._next = WAITS.store_notice
+        self._nothing = ""
+        self._most = 0.0
 
     @contextmanager
     def waiting(self, nothing: str, most: float) -> Iterator[None]:
@@ -44,8 +47,10 @@ class Silence:
         with self._mutex:
             now = time.monotonic()
             if self._since is None or now - self._failed > AT_ONCE:
-                self._since, self._next = now, WAITS.store_notice
-            self._nothing, self._most = nothing, now - self._since + most
+                self._since = now
+                self._next = WAITS.store_notice
+            self._nothing = nothing
+            self._most = now - self._since + most
         try:
             yield
         except (NotThere, AlreadyThere):  # these are answers

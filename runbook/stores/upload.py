@@ -74,7 +74,8 @@ def ship(
             sealed.close()
         unlisted = _is_unlisted(store, name, sealed.stored.size)
         facts = late() if late else facts
-        ours += [name + BUNDLE] * bool(bundle)
+        if bundle:
+            ours.append(name + BUNDLE)
         sidecar = Sidecar(
             name=name,
             at=rfc3339(facts.at),
@@ -120,7 +121,8 @@ def _is_unlisted(store: Store, name: str, size: int) -> bool:
 
 def _write_sidecar(store: Store, sidecar: Sidecar) -> None:
     """Write the sidecar, in a second attempt if need be. Raises StoreTrouble."""
-    name, text = sidecar.name + SUFFIX, sidecar.json().encode()
+    name = sidecar.name + SUFFIX
+    text = sidecar.json().encode()
     with contextlib.suppress(StoreTrouble):
         store.write(name, [text])
         return

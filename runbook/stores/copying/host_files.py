@@ -62,16 +62,18 @@ class AtHand:
         found = defaultdict(list)
         for there, length, here in self.parts:
             for block in range(there - there % BLOCK, there + length, BLOCK):
-                first, end = max(there, block), min(there + length, block + BLOCK)
+                first = max(there, block)
+                end = min(there + length, block + BLOCK)
                 found[block].append((first - block, end - first, here + first - there))
         return found
 
 
 class HostFiles:
-    """One host, for one thread at a time. Methods raise SourceTrouble, and OSError for this machine's disk."""
+    """One host, for one thread at a time. Methods raise SourceError, and OSError for this machine's disk."""
 
     def __init__(self, link: Link) -> None:
-        self._link, self._patient = link, False
+        self._link = link
+        self._patient = False
         self._used: dict[str, int] = {}
 
     def ask(self, command: Command) -> Result:
@@ -138,7 +140,8 @@ class HostFiles:
                         raise type(error)(f"cannot read {file.path} on {self._link.address.label}: {error}") from error
 
     def _rest(self, file: HostFile, at_hand: AtHand | None, kept: Blocks, shown: progress.Copy) -> Iterator[bytes]:
-        first, parts = shown.came, at_hand.by_block() if at_hand else {}
+        first = shown.came
+        parts = at_hand.by_block() if at_hand else {}
         blanks = {at: [part[:2] for part in own] for at, own in parts.items() if at >= first}
         words = ("file", file.path, str(first), str(file.used))
         with self._received(words, kept, blanks, python=bool(blanks or kept.names())) as data:
@@ -164,7 +167,8 @@ class HostFiles:
 
         def attempt() -> bool:
             out.truncate(out.seek(0))
-            digest, last = hashlib.sha256(), b""
+            digest = hashlib.sha256()
+            last = b""
             try:
                 with self._received(("snapshot", *words), kept, python=bool(kept.names())) as data:
                     for block in map(bytes, _blocks(data)):
@@ -234,7 +238,8 @@ class HostFiles:
 
         Once much data is at stake, the attempts go on until there was no progress for as long as a reboot takes.
         """
-        furthest, until = -1, 0.0
+        furthest = -1
+        until = 0.0
         if shown and shown.whole >= LARGE:
             self._patient = True
 
@@ -245,8 +250,10 @@ class HostFiles:
             self._link.drop()
             if shown:
                 shown.lost = True
-            if (came := shown.came if shown else 0) > furthest:
-                furthest, until = came, time.monotonic() + WAITS.lost_host
+            came = shown.came if shown else 0
+            if came > furthest:
+                furthest = came
+                until = time.monotonic() + WAITS.lost_host
             else:
                 time.sleep(WAITS.lost_host / 30)
             self._patient = time.monotonic() < until
@@ -285,7 +292,7 @@ def _write(block: bytes, out: IO[bytes]) -> None:
 
 
 def script_output(link: Link, script: str, words: Sequence[str]) -> Generator[bytes, None, None]:
-    """Yield blocks of output. The script first sends one frame, and waits for a line. Raises SourceTrouble.
+    """Yield blocks of output. The script first sends one frame, and waits for a line. Raises SourceError.
 
     A lost connection may look like the end, so the data itself must show that it is complete.
     """

@@ -27,9 +27,16 @@ if TYPE_CHECKING:
 BLOCK = 1 << 20
 LARGE_VALUE = 1024
 """Bytes. A shorter value costs less than its checksum saves."""
-PUT, DELETE, TXN, REVOKE, ALARM, HEADER = 4, 5, 6, 9, 10, 100
-ACTIVATE, DEACTIVATE = 1, 2
-NOSPACE, CORRUPT = 1, 2
+PUT = 4
+DELETE = 5
+TXN = 6
+REVOKE = 9
+ALARM = 10
+HEADER = 100
+ACTIVATE = 1
+DEACTIVATE = 2
+NOSPACE = 1
+CORRUPT = 2
 SHORT_VALUE = 100
 """Bytes. A transaction may compare such a value, as that of a lock. Kubernetes compares only revisions."""
 MAY_DELETE = re.compile(rb"[\x1a*][\x80-\xff]*[\0-\x7f]\n[\x80-\xff]*[\0-\x7f](?!\n..?/)[\0-/]", re.DOTALL)
@@ -51,7 +58,9 @@ class Output:
     """The way to the receiver, which takes a long silence for a lost connection."""
 
     def __init__(self, packer: str, known: str) -> None:
-        self.packer, self.known, self.spoke = packer.split(), set(known.split()), time.monotonic()
+        self.packer = packer.split()
+        self.known = set(known.split())
+        self.spoke = time.monotonic()
 
     def write(self, data: bytes) -> None:
         """Send bytes as they are."""
@@ -96,7 +105,9 @@ def varint(data: bytes, at: int) -> tuple[int, int]:
     """Return a number, and the offset after it."""
     value = shift = 0
     while data[at] & 0x80:
-        value, shift, at = value | (data[at] & 0x7F) << shift, shift + 7, at + 1
+        value = value | (data[at] & 0x7F) << shift
+        shift = shift + 7
+        at = at + 1
     return value | data[at] << shift, at + 1
 
 
@@ -131,7 +142,9 @@ class Request:
     """An entry of the log. ``writes`` are its puts and deletes if its comparisons hold; none if it is unreadable."""
 
     def __init__(self, record: bytes) -> None:
-        self.index, self.kind, self.data = 0, 0, b""
+        self.index = 0
+        self.kind = 0
+        self.data = b""
         self.compared = 0
         """The revision at which the writer has read the key."""
         self.alarm: dict[int, Any] = {}
@@ -335,7 +348,8 @@ def position(_out: Output, _: object, path: str) -> list[list[Any]]:
 
 def newest(out: Output, _: object, path: str, prefix: str) -> Iterator[list[Any]]:
     """Yield the last change of each key with this prefix, the newest first."""
-    seen, wanted = set(), prefix.encode()
+    seen = set()
+    wanted = prefix.encode()
     for revision, stored in newest_first(out, path):
         key = next(fields(stored))[1] if stored else b""
         if key.startswith(wanted) and key not in seen:
@@ -393,7 +407,8 @@ TASKS: dict[str, Any] = {
 
 def main(packer: str, task: str, *words: str) -> None:
     """Carry out a task. An error is named only by its kind, because its text might quote a Secret."""
-    order, out = json.loads(sys.stdin.readline()), Output(packer, sys.stdin.readline())
+    order = json.loads(sys.stdin.readline())
+    out = Output(packer, sys.stdin.readline())
     try:
         if task == "file":
             with open(words[0], "rb") as file:

@@ -20,7 +20,10 @@ class Copy:
     """One file on its way. Bytes are those of the file, not the compressed ones."""
 
     def __init__(self, host: str, whole: int) -> None:
-        self.host, self.whole, self.came, self.lost = host, whole, 0, False
+        self.host = host
+        self.whole = whole
+        self.came = 0
+        self.lost = False
         self._marks = deque([(time.monotonic(), 0)], _RATE_OVER)
 
     def reached(self, came: int) -> None:
@@ -30,7 +33,8 @@ class Copy:
             self._marks = deque([(now, came)], _RATE_OVER)
         elif now >= self._marks[-1][0] + 1:
             self._marks.append((now, came))
-        self.came, self.lost = came, False
+        self.came = came
+        self.lost = False
 
     @property
     def rate(self) -> float:
@@ -59,7 +63,8 @@ def warnings() -> Iterator[str]:
 @contextlib.contextmanager
 def shown(host: str, whole: int) -> Iterator[Copy]:
     """Yield a copy that :func:`current` reports."""
-    _RUNNING.append(copy := Copy(host, whole))
+    copy = Copy(host, whole)
+    _RUNNING.append(copy)
     try:
         yield copy
     finally:
@@ -73,9 +78,11 @@ def _seconds_left(copies: list[Copy]) -> float:
 
 def current() -> str:
     """Return bytes, rate and time left of all copies together; "" if there is none."""
-    if not (copies := list(_RUNNING)):
+    copies = list(_RUNNING)
+    if not copies:
         return ""
-    came, whole = sum(copy.came for copy in copies), sum(copy.whole for copy in copies)
+    came = sum(copy.came for copy in copies)
+    whole = sum(copy.whole for copy in copies)
     said = f"copying from {listed(sorted({copy.host for copy in copies}))}: {so_far(came, whole)}"
     if any(copy.lost for copy in copies):
         return f"{said}, connecting again"
@@ -86,7 +93,8 @@ def current() -> str:
 
 def advice() -> str:
     """Return what to say once if the copies take minutes; "" if they do not."""
-    if (left := _seconds_left(list(_RUNNING))) < SLOW:
+    left = _seconds_left(list(_RUNNING))
+    if left < SLOW:
         return ""
     return (
         f"This copy takes about {duration(round(left))} on this connection, and a restore sends as much to each host. "

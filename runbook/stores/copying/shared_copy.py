@@ -36,7 +36,8 @@ LONGEST = 24 * 3600
 """Seconds after a screen has last named a copy, at which it is given up."""
 _LONGEST_OF_A_RUN = 7 * LONGEST
 _NONCE = 12
-_ORDER, _HELD = ".order", ".held"
+_ORDER = ".order"
+_HELD = ".held"
 _NAME = re.compile(r"[0-9a-f]{32}")
 _LOCK = threading.Lock()
 
@@ -58,7 +59,8 @@ class Keeping:
         """Remove the copies that this command has begun, because no later one needs them."""
         for directory in self.begun:
             _remove(directory)
-        self.used, self.failure = self.used - self.begun, ""
+        self.used = self.used - self.begun
+        self.failure = ""
 
     def make_spare_keys(self) -> None:
         """Ask the hosts, if a copy has no spare key yet. For the only copy, their secrets must be today's."""
@@ -94,7 +96,8 @@ _KEEPING: list[Keeping] = []
 @contextlib.contextmanager
 def keeping(tell: Callable[[str], object], hosts: Plan | None = None) -> Iterator[Keeping]:
     """Keep what is fetched in this block. Outside of it, a copy is only read. At its end, ``tell`` names the copy."""
-    _KEEPING.append(command := Keeping())
+    command = Keeping()
+    _KEEPING.append(command)
     try:
         _tidy()
         if hosts:
@@ -144,8 +147,9 @@ def take_keys_from(hosts: Plan) -> None:
 
 def awaited_hosts(cluster: str, name: str) -> list[str]:
     """Return the hosts of which one must answer before this file can be decrypted."""
-    own = (one for one in _directories(cluster) if not _key(one) and (one / (name + _ORDER)).exists())
-    return sorted({host for directory in own for host in spare_keys.holders(directory)})
+    locked = (directory for directory in _directories(cluster) if not _key(directory))
+    with_file = (directory for directory in locked if (directory / (name + _ORDER)).exists())
+    return sorted({host for directory in with_file for host in spare_keys.holders(directory)})
 
 
 def place() -> Path:
@@ -177,7 +181,8 @@ def keep_whole(cluster: str, name: str, about: bytes, path: Path) -> bool:
     """Keep a file that no host has, with the cluster in the place of a host. Return False if that has failed."""
     try:
         with keeping(lambda _: None) as own, path.open("rb") as file:
-            blocks, order = Blocks(cluster, 1), list[str]()  # the room is checked for each block
+            blocks = Blocks(cluster, 1)  # the room is checked for each block
+            order: list[str] = []
             for block in itertools.chain([about], iter(lambda: file.read(BLOCK), b"")):
                 blocks.add(block)
                 if not blocks.grows:
@@ -204,7 +209,9 @@ def downloaded_once(
     if not seen:
         yield from download()
         return
-    name, given, command = _label(seen), 0, _KEEPING[-1]
+    name = _label(seen)
+    given = 0
+    command = _KEEPING[-1]
     with contextlib.suppress(SourceError):
         for block in whole(url, name):
             given += len(block)
@@ -215,7 +222,8 @@ def downloaded_once(
     for directory in _directories(url):  # of another version, or damaged
         command.used.discard(directory)
         _remove(directory)
-    blocks, order = Blocks(url, 0 if command.is_brief else size), list[str]()
+    blocks = Blocks(url, 0 if command.is_brief else size)
+    order = list[str]()
     for piece in download():
         if blocks.grows:
             blocks.add(piece)
@@ -234,7 +242,7 @@ def whole_files(cluster: str) -> list[str]:
 
 
 def whole(cluster: str, name: str) -> Iterator[bytes]:
-    """Yield ``about``, then the blocks. The name may be that of a run that holds the file. Raises SourceTrouble."""
+    """Yield ``about``, then the blocks. The name may be that of a run that holds the file. Raises SourceError."""
     for directory, suffix in itertools.product(filter(_key, _directories(cluster)), (_ORDER, _HELD)):
         with contextlib.suppress(OSError, ValueError):
             if order := (directory / (name + suffix)).read_text().split():
@@ -267,8 +275,10 @@ def _label(host: str) -> str:
 
 
 def _directories(host: str = "") -> list[Path]:
+    any_label = "[0-9a-f]" * 16
+    label = _label(host) if host else any_label
     with contextlib.suppress(OSError):
-        return sorted(place().glob(f"{_label(host) if host else '[0-9a-f]' * 16}.{'[0-9a-f]' * 16}"))
+        return sorted(place().glob(f"{label}.{any_label}"))
     return []
 
 
@@ -316,7 +326,8 @@ class Blocks:
         with _LOCK:
             for directory in _directories(host) if host else among:
                 if key := _key(directory):
-                    self._directory, self._cipher = directory, AESGCM(key)
+                    self._directory = directory
+                    self._cipher = AESGCM(key)
             if host and coming and _KEEPING:
                 self._prepare(host, coming, _KEEPING[-1])
 
@@ -331,7 +342,8 @@ class Blocks:
                 key = boot_key.create(_key_name(directory))
                 place().mkdir(mode=0o700, exist_ok=True)
                 directory.mkdir(mode=0o700)
-                self._directory, self._cipher = directory, AESGCM(key)
+                self._cipher = AESGCM(key)
+                self._directory = directory
                 command.begun.add(directory)
             self.grows = True
         except OSError as error:
@@ -351,7 +363,7 @@ class Blocks:
         return []
 
     def get(self, name: str) -> bytes:
-        """Return a block. Raises SourceTrouble if it is damaged or gone; the next attempt then does without any."""
+        """Return a block. Raises SourceError if it is damaged or gone; the next attempt then does without any."""
         with contextlib.suppress(OSError, ValueError, InvalidTag):
             if self._cipher and _NAME.fullmatch(name):
                 sealed = (self._directory / name).read_bytes()
@@ -363,7 +375,8 @@ class Blocks:
         """Keep a block, as long as that leaves room for the journal."""
         if not (self.grows and self._cipher):
             return
-        path, nonce = self._directory / checksum(block), os.urandom(_NONCE)
+        path = self._directory / checksum(block)
+        nonce = os.urandom(_NONCE)
         try:
             if self._unreadable or not path.exists():
                 scratch.require_room(str(self._directory), len(block))

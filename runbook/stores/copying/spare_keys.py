@@ -46,7 +46,8 @@ def secrets(plan: Plan, names: Collection[str] | None = None) -> Generator[tuple
     until = 0.0
     try:
         while pending and not 0 < until <= time.monotonic():
-            done, pending = wait(pending, until - time.monotonic() if until else None, FIRST_COMPLETED)
+            timeout = until - time.monotonic() if until else None
+            done, pending = wait(pending, timeout, FIRST_COMPLETED)
             for name, secret in (answer.result() for answer in done):
                 if secret:
                     yield name, secret

@@ -30,7 +30,8 @@ class NoPython(Failed):
 
 class _Input:
     def __init__(self, pieces: Iterable[bytes]) -> None:
-        self.pieces, self.buffer = iter(pieces), memoryview(b"")
+        self.pieces = iter(pieces)
+        self.buffer = memoryview(b"")
 
     def peek(self, most: int) -> bytes:
         while not self.buffer:
@@ -43,12 +44,13 @@ class _Input:
         data = b""
         while len(data) < count:
             part = self.peek(count - len(data))
-            data, self.buffer = data + part, self.buffer[len(part) :]
+            data = data + part
+            self.buffer = self.buffer[len(part) :]
         return data
 
 
 def unpacked(pieces: Iterable[bytes], known: Callable[[str], bytes]) -> Iterator[bytes]:
-    """Yield the data. ``known`` returns a block by its checksum. Raises SourceTrouble."""
+    """Yield the data. ``known`` returns a block by its checksum. Raises SourceError."""
     source = _Input(pieces)
     while (kind := source.peek(1)) != b".":
         if kind == b"\x28":

@@ -30,7 +30,10 @@ class Profile:
     def __init__(
         self, url: str, name: str, settings: Mapping[str, Any], services: Mapping[str, str] | None = None
     ) -> None:
-        self.name, self._url, self._settings, self._services = name, url, settings, services or {}
+        self.name = name
+        self._url = url
+        self._settings = settings
+        self._services = services or {}
 
     def get(self, key: str) -> str:
         """Return a setting, or ""."""
@@ -63,7 +66,8 @@ class Profile:
 class _BotocoreProfile(Profile):
     def __init__(self, url: str, name: str, session: Any) -> None:
         super().__init__(url, name, session.get_scoped_config())
-        self._session, self._mutex = session, threading.Lock()
+        self._session = session
+        self._mutex = threading.Lock()
 
     def endpoint(self) -> str:
         from botocore.configprovider import ConfiguredEndpointProvider
@@ -127,8 +131,12 @@ def _by_botocore(url: str, name: str, config: Path, credentials: Path) -> Profil
 
 def _plain(url: str, name: str, config: Path, credentials: Path) -> Profile | None:
     """Raises ValueError with the name of an invalid file."""
-    sections, parsers = [], []
-    for file, names in ((config, (f"profile {name}", *[name] * (name == "default"))), (credentials, (name,))):
+    sections = []
+    parsers = []
+    names_in_config = [f"profile {name}"]
+    if name == "default":
+        names_in_config.append(name)
+    for file, names in ((config, names_in_config), (credentials, [name])):
         parser = configparser.RawConfigParser()
         try:
             parser.read(file, encoding="utf-8")
@@ -138,7 +146,8 @@ def _plain(url: str, name: str, config: Path, credentials: Path) -> Profile | No
         parsers.append(parser)
     settings = {key: value for items in sections for key, value in items}
     section = f"services {settings.get('services')}"
-    services = dict(parsers[0].items(section)) if parsers[0].has_section(section) else {}
+    config_parser, _ = parsers
+    services = dict(config_parser.items(section)) if config_parser.has_section(section) else {}
     return Profile(url, name, settings, services) if sections else None
 
 

@@ -55,7 +55,8 @@ def _connection(text: str) -> dict[str, Any]:
     account = given.get("accountname") or endpoint.partition("://")[2].partition(".")[0]
     if not account:
         return {}
-    protocol, suffix = given.get("defaultendpointsprotocol", "https"), given.get("endpointsuffix", "core.windows.net")
+    protocol = given.get("defaultendpointsprotocol", "https")
+    suffix = given.get("endpointsuffix", "core.windows.net")
     options = {
         "account_name": account,
         "endpoint": endpoint.rstrip("/") or f"{protocol}://{account}.blob.{suffix}",

@@ -38,7 +38,8 @@ def access(place: StoreLocation, env: Mapping[str, str]) -> Access:
         return Access(options)
     usual = os.path.expanduser("~/.config/gcloud/application_default_credentials.json")
     file = env.get("GOOGLE_APPLICATION_CREDENTIALS") or usual
-    if (kind := _type_of(file)) in ("", *_KNOWN):
+    kind = _type_of(file)
+    if kind in ("", *_KNOWN):
         return Access(options)
     if gcloud := shutil.which("gcloud"):
         return Access(options, partial(_token, place.url, gcloud))
