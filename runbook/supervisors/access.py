@@ -69,7 +69,10 @@ def _top(config: ServiceConfig, path: str) -> str:
 
 def question(config: ServiceConfig | None) -> Command | None:
     """Return the read-only question; None if nothing can be in the service's way."""
-    if not config or not config.readable or not (places := _places(config)):
+    if not config or not config.readable:
+        return None
+    places = _places(config)
+    if not places:
         return None
     account = config.account
     words = [account.user, account.group, " ".join(account.further_groups)]

@@ -53,7 +53,9 @@ class _Reader:
     """Reads the words as Go's packages do."""
 
     def __init__(self, words: Sequence[Word], program: str) -> None:
-        self.words, self.program, self.at = words, program, 0
+        self.words = words
+        self.program = program
+        self.at = 0
         self.found: dict[str, Setting] = {}
         self.faults: list[str] = []
         self.refusals: list[str] = []
@@ -104,6 +106,22 @@ def etcd_settings(
     Variables and keys that this ``version`` ignores are left out. etcd judges its flags itself: see ``flag_trial``.
     """
     r = _Reader(words, "etcd")
+    command_line = _read_etcd_flags(r)
+    if "version" in r.found and is_true(r.found["version"].value):
+        r.refuses(f"{r.found['version'].by} is set")
+    if file := _config_file(r, variables):
+        r.found = {"config-file": file}
+        _from_file(r, file.value, config, version)
+    else:
+        _from_environment(r, variables, version)
+    for name, setting in r.found.items():
+        if (file or setting.variable) and (error := value_error(name, setting, in_file=bool(file))):
+            r.refuses(error)
+    return Settings(r.found, tuple(r.faults), tuple(command_line), tuple(r.refusals))
+
+
+def _read_etcd_flags(r: _Reader) -> list[Setting]:
+    """Store the flags in the reader, and return them in their order."""
     command_line = []
     while r.left:
         word = r.take()
@@ -123,22 +141,13 @@ def etcd_settings(
         if value is not None:
             r.put(name, value, by)
             command_line.append(r.found[name])
-    if "version" in r.found and is_true(r.found["version"].value):
-        r.refuses(f"{r.found['version'].by} is set")
-    if file := _config_file(r, variables):
-        r.found = {"config-file": file}
-        _from_file(r, file.value, config, version)
-    else:
-        _from_environment(r, variables, version)
-    for name, setting in r.found.items():
-        if (file or setting.variable) and (error := value_error(name, setting, in_file=bool(file))):
-            r.refuses(error)
-    return Settings(r.found, tuple(r.faults), tuple(command_line), tuple(r.refusals))
+    return command_line
 
 
 def _config_file(r: _Reader, variables: Mapping[str, Word]) -> Setting | None:
     """Only here does a flag override its variable. An empty value counts as not set."""
-    flag, variable = r.found.get("config-file"), variables.get("ETCD_CONFIG_FILE", Word(""))
+    flag = r.found.get("config-file")
+    variable = variables.get("ETCD_CONFIG_FILE", Word(""))
     if flag and flag.value:
         return flag
     r.found.pop("config-file", None)
@@ -206,7 +215,8 @@ def kubernetes_settings(words: Sequence[Word], program: str) -> Settings:
 def api_address(settings: Mapping[str, Setting]) -> ApiServer | None:
     """Return where an API server listens; None if its flags do not say so in a valid way."""
     given = {name: it.value for name, it in settings.items()}
-    port, bound = whole(given.get("secure-port", "6443"), 5), parse_ip_address(given.get("bind-address") or "::")
+    port = whole(given.get("secure-port", "6443"), 5)
+    bound = parse_ip_address(given.get("bind-address") or "::")
     if not port or port > 65535 or bound is None:
         return None
     return ApiServer("" if bound.is_unspecified else str(bound), port)

@@ -71,7 +71,8 @@ def in_manifest(change: Change, text: str) -> str:
 def etcd_afterwards(plan: Plan, node: Node, text: str, pod: StaticPod) -> StaticPod:
     """Return etcd's pod with the address that the plan gives it; as it is, if the node stays or cannot be edited."""
     move = plan.find_move(node.name)
-    if not (move and (old := old_address(move, pod.urls("initial-advertise-peer-urls")))):
+    old = old_address(move, pod.urls("initial-advertise-peer-urls")) if move else ""
+    if not old:
         return pod
     try:
         return pod_manifest.manifest(edits.readdressed(text, old, node.address), pod.main.elsewhere)
@@ -96,8 +97,8 @@ def new_names(target: Target) -> dict[str, list[str]]:
 
 def add_names(target: Target, kept: str = "") -> Command:
     """Return the command that signs those certificates. Without a directory for the old ones, it only tries."""
-    pairs = (
-        word for path, names in new_names(target).items() for word in (path, ",".join(map(alternative_name, names)))
-    )
+    pairs: list[str] = []
+    for path, names in new_names(target).items():
+        pairs += [path, ",".join(map(alternative_name, names))]
     words = (*repair_files.renewal_places(target), kept, *pairs)
     return script(ADD_NAMES, *words, timeout=repair_files.SIGNING, changes=bool(kept))

@@ -67,7 +67,9 @@ def _archives(
 ) -> Iterator[tuple[str, Sequence[File]]]:
     yield found.name, own
     others = [one.entry for one in Shelf.of(store).near(found.name) if one.entry.name != found.name]
-    others.sort(key=lambda one: (names.promises_snapshot(one.name), abs(names.taken(one) - (found.taken or one.at))))
+    others.sort(
+        key=lambda entry: (names.promises_snapshot(entry.name), abs(names.taken(entry) - (found.taken or entry.at)))
+    )
     for entry in others[:_ARCHIVES]:
         try:
             with contextlib.closing(Backup(store, entry).pieces()) as pieces:
@@ -80,13 +82,20 @@ def _archives(
 
 def _placed(files: Sequence[File]) -> list[File]:
     """Return the files with their paths on a host. An archive may begin at any directory, and have its own on top."""
-    named = {posixpath.normpath(f"/{one.path.lstrip('/')}"): one for one in files if ".." not in one.path.split("/")}
-    root = min((found[1] for name in named if (found := _LANDMARK.fullmatch(name))), key=len, default=None)
+    safe_files = (file for file in files if ".." not in file.path.split("/"))
+    by_path = {posixpath.normpath(f"/{file.path.lstrip('/')}"): file for file in safe_files}
+    landmarks = filter(None, map(_LANDMARK.fullmatch, by_path))
+    root = min((landmark[1] for landmark in landmarks), key=len, default=None)
     if root is None:
         return []
-    old, new = (root.removesuffix(KUBEADMS_OWN), "") if root.endswith(KUBEADMS_OWN) else (root, KUBEADMS_OWN)
-    moved = {new + name.removeprefix(old): one for name, one in named.items() if name.startswith(f"{old}/")}
-    return [File(path, one.content, _mode(one)) for path, one in moved.items() if not check_host_path(path)]
+    old_prefix = root.removesuffix(KUBEADMS_OWN)
+    new_prefix = "" if root.endswith(KUBEADMS_OWN) else KUBEADMS_OWN
+    moved = {
+        new_prefix + path.removeprefix(old_prefix): file
+        for path, file in by_path.items()
+        if path.startswith(f"{old_prefix}/")
+    }
+    return [File(path, file.content, _mode(file)) for path, file in moved.items() if not check_host_path(path)]
 
 
 def _mode(file: File) -> int:

@@ -28,7 +28,9 @@ from runbook.supervisors.static_pods import manifest_files, pod_manifest
 
 ASKING = 15.0
 """Seconds for one request to the API server."""
-REQUIRED_BYTES, OPTIONAL_BYTES, ALL_BYTES = 4_000_000, 1_000_000, 12_000_000
+REQUIRED_BYTES = 4_000_000
+OPTIONAL_BYTES = 1_000_000
+ALL_BYTES = 12_000_000
 """The most of one file, and of all. With the archive's own bytes, that stays below ``bundles.MAX_BYTES``."""
 ENTRIES = 300
 """A volume with so many files is not taken for configuration."""
@@ -68,7 +70,8 @@ def parse(node: Node, result: Result) -> Captured:
     if not result.ok:
         raise ParseError(Result(result.code, err=result.err).tail(1) or f"exit code {result.code}")
     answer = _Answer(node, result.out)
-    bundle, wanted = answer.bundle, answer.wanted()
+    bundle = answer.bundle
+    wanted = answer.wanted()
     causes = [answer.why_not(need.path) for need in needs.missing(bundle)]
     if "failure" in answer.texts:
         causes.append(f"the API server does not answer: {Result(1, err=answer.texts['failure']).tail(1)}")
@@ -205,7 +208,8 @@ def within_limit(bundle: Bundle) -> Bundle:
         return bundle
     required = {need.path for need in needs.of(bundle) if need.kind is Kind.REQUIRED}
     required |= {file.path for file in bundle.pods.values()}
-    kept, room = [], ALL_BYTES
+    kept = []
+    room = ALL_BYTES
     for file in sorted(bundle.files, key=lambda file: (file.path not in required, len(file.content))):
         if len(file.content) + _HEADERS <= room:
             room -= len(file.content) + _HEADERS
@@ -221,7 +225,8 @@ def originals(files: Iterable[File], warnings: list[str]) -> Iterator[File]:
     taken: dict[str, str] = {}
     for file in sorted(files, key=_originals_first):
         directory, name = posixpath.split(file.path)
-        if (pod := _pod_in(file)) in taken:
+        pod = _pod_in(file)
+        if pod in taken:
             warnings.append(printable(f"{file.path} is left out, because {taken[pod]} has the same pod"))
         elif pod:
             taken[pod] = name

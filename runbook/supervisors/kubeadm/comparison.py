@@ -54,7 +54,8 @@ def differences(bundles: Sequence[Bundle]) -> Iterator[str]:
     parts = {bundle.host: _parts(bundle) for bundle in bundles}
     by_hosts: dict[tuple[str, ...], list[str]] = {}
     for part in sorted({part for own in parts.values() for part in own}):
-        by_hosts.setdefault(tuple(host for host in parts if part not in parts[host]), []).append(part)
+        hosts_without = tuple(host for host in parts if part not in parts[host])
+        by_hosts.setdefault(hosts_without, []).append(part)
     for hosts, lacking in by_hosts.items():
         if hosts:
             others = listed(host for host in parts if host not in hosts)
@@ -62,7 +63,8 @@ def differences(bundles: Sequence[Bundle]) -> Iterator[str]:
     first, *rest = bundles
     vital = sorted({need.path for need in needs.of(first) if need.is_vital and first.has_file(need.path)})
     for other in rest:
-        if paths := [path for path in vital if other.has_file(path) and other.content(path) != first.content(path)]:
+        paths = [path for path in vital if other.has_file(path) and other.content(path) != first.content(path)]
+        if paths:
             yield f"{other.host} has other content than {first.host} in {listed(paths)}"
 
 

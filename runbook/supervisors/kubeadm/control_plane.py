@@ -81,7 +81,7 @@ class ControlPlane:
         volumes = (pair for pod in self.pods.values() for pair in pod.volumes.values())
         paths = {path.rstrip("/") for path, kind in volumes if kind in ("File", "Directory")}
         paths |= {need.path for need in needs.missing(self.bundle) if need.is_vital}
-        return sorted(path for path in paths if not any(f"{one}/".startswith(f"{path}/") for one in coming))
+        return sorted(path for path in paths if not any(needs.is_within(file, path) for file in coming))
 
     def naming(self, addresses: Sequence[str]) -> list[str]:
         """Return the files with one of these addresses, without those that a new machine gets with its own."""
@@ -89,20 +89,22 @@ class ControlPlane:
         others = (file for file in self.bundle.files if self.bundle.pod_name(file.path) not in COMPONENTS)
         return [file.path for file in others if any(word.search(file.text) for word in words)]
 
-    def on(self, place: Node, address: str) -> Node:
+    def on(self, node: Node, address: str) -> Node:
         """Return the node as the manifests describe it at another address."""
-        old, new = (f"//{ApiServer(one).socket.rpartition(':')[0]}:" for one in (self.address, address))
-        peers, clients = (
-            tuple(url.replace(old, new) for url in urls) for urls in (self.member.peer_urls, self.member.client_urls)
-        )
-        listens = self.listens
-        listens = replace(listens, bind_address=address) if listens.bind_address == self.address else listens
-        paths = replace(self.paths, workspace=place.paths.workspace)
-        return replace(place, peer_urls=peers, client_urls=clients, paths=paths, api_server=listens)
+        old = _url_host_part(self.address)
+        new = _url_host_part(address)
+        peer_urls = tuple(url.replace(old, new) for url in self.member.peer_urls)
+        client_urls = tuple(url.replace(old, new) for url in self.member.client_urls)
+        api_server = self.listens
+        if api_server.bind_address == self.address:
+            api_server = replace(api_server, bind_address=address)
+        paths = replace(self.paths, workspace=node.paths.workspace)
+        return replace(node, peer_urls=peer_urls, client_urls=client_urls, paths=paths, api_server=api_server)
 
     def obstacles(self) -> Iterator[str]:
         """Yield why the manifests would not work at another address."""
-        member, api = self.member, self.api
+        member = self.member
+        api = self.api
         yield from (*member.unclear, *member.dangers, *api.unclear)
         if member.config_file:
             yield f"etcd has the configuration file {member.config_file}"
@@ -129,10 +131,13 @@ def of(bundle: Bundle) -> ControlPlane:
     """Read the bundle. Raises ParseError."""
     pods: dict[str, StaticPod] = {}
     for file in bundle.files:
-        if (name := bundle.pod_name(file.path)) in pods:
+        name = bundle.pod_name(file.path)
+        if name in pods:
             raise ParseError(f"{bundle.manifests} has two manifests with the name {name}")
+        if not name:
+            continue
         try:
-            pods |= {name: pod_manifest.manifest(file.text)} if name else {}
+            pods[name] = pod_manifest.manifest(file.text)
         except ParseError as error:
             raise ParseError(f"{file.path}: {error}") from None
     if lacking := [name for name in COMPONENTS if name not in pods]:
@@ -153,4 +158,11 @@ def address_of(node: Node) -> str:
 
 
 def _host(url: str) -> str:
-    return (host_and_port(url, 0) or ("", 0))[0]
+    host, _ = host_and_port(url, 0) or ("", 0)
+    return host
+
+
+def _url_host_part(address: str) -> str:
+    """Return ``//HOST:``, as a URL has the address."""
+    host, _, _ = ApiServer(address).socket.rpartition(":")
+    return f"//{host}:"

@@ -23,7 +23,9 @@ def withheld(donor: Node, bundle: Bundle) -> dict[str, str]:
 
     In a serving cluster, a copy with the donor's identity could take the virtual IP or a BGP session from it.
     """
-    found, parsed, missing = {}, needs.pods(bundle), needs.missing(bundle)
+    found = {}
+    parsed = needs.pods(bundle)
+    missing = needs.missing(bundle)
     own = [edits.whole_word(word) for word in (donor.address, donor.name)]
     for name in sorted(bundle.pods.keys() - set(COMPONENTS)):
         paths = needs.files_of(bundle, name)

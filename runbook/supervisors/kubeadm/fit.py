@@ -47,7 +47,8 @@ def judge(bundle: Bundle, snapshot: Path, content: Content) -> Fit:
         keys = keys_of(plane)
     except ParseError as error:
         return Fit((str(error),), lacks=lacks)
-    faults, unproven = [*plane.obstacles(), *_pairs(plane)], []
+    faults = [*plane.obstacles(), *_pairs(plane)]
+    unproven = []
     with snapshot.open("rb") as file:
         index = Index("the snapshot", opened(file), Wanted(prefix=(plane.api.etcd_prefix + PUBLISHED).encode()), keys)
         published = _published(index)
@@ -72,7 +73,8 @@ def judge(bundle: Bundle, snapshot: Path, content: Content) -> Fit:
 
 def keys_of(plane: ControlPlane) -> list[EncryptionKey]:
     """Return the keys of the bundle's EncryptionConfiguration. Raises ParseError."""
-    if not plane.bundle.has_file(path := needs.encryption_file(plane.bundle)):
+    path = needs.encryption_file(plane.bundle)
+    if not plane.bundle.has_file(path):
         return []
     try:
         return encryption.keys_in(plane.bundle.content(path))
@@ -87,7 +89,8 @@ def _pairs(plane: ControlPlane) -> Iterator[str]:
 
     for name in ("ca", "front-proxy-ca", "etcd/ca", "sa"):
         ending = "pub" if name == "sa" else "crt"
-        key, public = (plane.bundle.content(f"{plane.pki}/{name}.{end}") for end in ("key", ending))
+        key = plane.bundle.content(f"{plane.pki}/{name}.key")
+        public = plane.bundle.content(f"{plane.pki}/{name}.{ending}")
         try:
             own = serialization.load_pem_private_key(key, None).public_key()
             certificate = None if name == "sa" else x509.load_pem_x509_certificates(public)[0]
@@ -124,7 +127,9 @@ def _undecrypted(secrets: Index, keys: list[EncryptionKey]) -> Iterator[str]:
     untried = {f"k8s:enc:{key.provider}:v1:{key.name}:".encode(): key for key in keys}
     for name in secrets.live:
         _, value = secrets.stored(name)
-        if (found := ENCRYPTED.match(value)) and (key := untried.pop(found[0], None)):
+        header = ENCRYPTED.match(value)
+        key = untried.pop(header[0], None) if header else None
+        if key:
             try:
                 encryption.decrypt(name, value, keys)
             except Refused:

@@ -35,12 +35,14 @@ _REFUSALS = (
 
 def refusals(said: str, version: str, bundle: Bundle) -> Iterator[tuple[str, str]]:
     """Yield why a kubelet of this version would not start with the bundle's settings, and what to do."""
-    signs, own = said.split(), series(version)
+    signs = said.split()
+    own = series(version)
     for one in _REFUSALS:
         if one.sign not in signs or f"{one.flag}=false" in signs:
             continue
         if any(one.setting in patch.text for patch in kubelet.patches(bundle)):
             continue
         value = kubelet.setting(bundle.kubelet_configuration, one.setting).lower()
-        if value == "true" or (not value and own and own >= one.since):
+        defaults_to_true = own and own >= one.since
+        if value == "true" or (not value and defaults_to_true):
             yield f"{one.saw}, so its kubelet would not start", one.do

@@ -13,7 +13,8 @@ from runbook.model.bundle import Bundle, File
 from runbook.supervisors.kubeadm import needs
 from runbook.supervisors.static_pods.edits import whole_word
 
-NODE_IP, _ENDPOINT = "node-ip", "container-runtime-endpoint"
+NODE_IP = "node-ip"
+_ENDPOINT = "container-runtime-endpoint"
 _OF_KUBEADM = (
     *("bootstrap-kubeconfig", "kubeconfig", "config", "container-runtime", _ENDPOINT),
     *("pod-infra-container-image", "hostname-override", "register-with-taints"),
@@ -27,7 +28,8 @@ def flags_in(texts: Iterable[str]) -> tuple[tuple[str, str], ...]:
     """Return name and value of each flag in the unit's files of variables and its drop-ins. The last one counts."""
     lines = (line for text in texts for line in text.splitlines())
     own = (line for line in lines if not line.lstrip().startswith(("#", ";", "ExecStartP", "ExecStop")))
-    return tuple({name.replace("_", "-"): value for line in own for name, value in _FLAG.findall(line)}.items())
+    flags = {name.replace("_", "-"): value for line in own for name, value in _FLAG.findall(line)}
+    return tuple(flags.items())
 
 
 def added_flags(bundle: Bundle) -> dict[str, str]:

@@ -40,7 +40,8 @@ def in_container(container: Container) -> Iterator[Named]:
     """Yield the paths in its command, arguments and variables."""
     flag = ""
     for word in container.command:
-        name, value = flag, word
+        name = flag
+        value = word
         if word.startswith("-"):
             name, _, value = word.partition("=")
         flag = word if word.startswith("-") and "=" not in word else ""
@@ -98,7 +99,8 @@ def _in_value(name: str, value: str) -> Iterator[Named]:
     """A value may be a list of paths, or have one somewhere in it."""
     value = value.removeprefix("file://")
     if not value.startswith("/") or " -" in value or "\n" in value:
-        yield from (Named(one.path, Use.WRITES) if _WRITES.search(name) else one for one in _in_text(value))
+        for named in _in_text(value):
+            yield Named(named.path, Use.WRITES) if _WRITES.search(name) else named
         return
     for path in re.split("[,:]", value):
         if path.startswith("/"):

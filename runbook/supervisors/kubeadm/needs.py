@@ -114,9 +114,9 @@ def worth_copying(bundle: Bundle, some: Iterable[Need], every: Iterable[Need]) -
     def counts(need: Need) -> bool:
         if is_within(need.path, *own) or posixpath.basename(need.path) in _SYSTEMS_CAS:
             return False
-        return need.kind in (Kind.REQUIRED, Kind.OUTPUT) or not (
-            is_within(need.path, *passing) or _LOG.search(need.path)
-        )
+        if need.kind in (Kind.REQUIRED, Kind.OUTPUT):
+            return True
+        return not (is_within(need.path, *passing) or _LOG.search(need.path))
 
     return list(filter(counts, dict.fromkeys(some)))
 
@@ -172,7 +172,8 @@ def lacks_on_disk(bundle: Bundle) -> list[str]:
             pod_manifest.manifest(file.text)
         except ParseError as error:
             found.append(f"the files that {file.path} may name ({error})")
-    if bundle.has_file(keys := encryption_file(bundle)):
+    keys = encryption_file(bundle)
+    if bundle.has_file(keys):
         try:
             encryption.keys_in(bundle.content(keys))
         except ValueError as error:
@@ -187,31 +188,44 @@ def _of_pods(bundle: Bundle) -> Iterator[Need]:
 
 
 def _of_container(bundle: Bundle, name: str, pod: StaticPod, container: Container) -> Iterator[Need]:
-    manifest, view = bundle.pods[name].path, replace(pod, containers=(container,))
-    todo = [(named, manifest) for named in named_paths.in_container(container)]
+    manifest = bundle.pods[name].path
+    view = replace(pod, containers=(container,))
+    named_in_manifest = list(named_paths.in_container(container))
     for mount in container.mounts:
-        if not (path := view.on_host(mount.path)):
+        path = view.on_host(mount.path)
+        if not path:
             continue
-        is_file = (
-            pod.volumes[mount.volume][1] == "File" and not is_within(path, *_AT_RUN_TIME) and not _LOG.search(path)
-        )
-        todo.append((Named(mount.path, Use.READS if is_file else Use.UNKNOWN), manifest))
+        _, volume_type = pod.volumes[mount.volume]
+        is_file = volume_type == "File" and not is_within(path, *_AT_RUN_TIME) and not _LOG.search(path)
+        named_in_manifest.append(Named(mount.path, Use.READS if is_file else Use.UNKNOWN))
         if path not in _TOO_WIDE and not is_within(path, *_OF_THE_SYSTEM):
             configures = mount.read_only or "etc" in f"{path}/{mount.path}".split("/")
             yield Need(path, Kind.CONFIGURATION if configures else Kind.DATA, name, manifest)
-    written = {named.path for named, _ in todo if named.use is Use.WRITES}
+    yield from _follow_paths(bundle, name, view, named_in_manifest)
+
+
+def _follow_paths(bundle: Bundle, name: str, pod: StaticPod, named_in_manifest: list[Named]) -> Iterator[Need]:
+    """Yield the paths that the manifest names, and those that these files name in turn."""
+    manifest = bundle.pods[name].path
+    written = {named.path for named in named_in_manifest if named.use is Use.WRITES}
+    todo = [(named, manifest) for named in named_in_manifest]
     seen = set()
     while todo:
-        named, by = todo.pop(0)
-        path, kind = view.on_host(named.path), Kind.OUTPUT if named.path in written else _KINDS[named.use]
-        if name in COMPONENTS and by == manifest and kind is Kind.REQUIRED and not view.is_mounted(named.path):
-            path, kind = named.path, Kind.OPTIONAL  # the image has the file, or somebody has forgotten the volume
-        if path and path not in _TOO_WIDE and (path, kind) not in seen:
-            seen.add((path, kind))
-            yield Need(path, kind, name, by)
-            if kind is Kind.REQUIRED and path in bundle.not_files and not is_within(path, *_OF_THE_SYSTEM):
-                yield Need(path, Kind.CONFIGURATION, name, by)
-            todo += [(inner, path) for inner in named_paths.in_file(named.path, bundle.content(path))]
+        named, named_in = todo.pop(0)
+        path = pod.on_host(named.path)
+        kind = Kind.OUTPUT if named.path in written else _KINDS[named.use]
+        is_component_input = name in COMPONENTS and named_in == manifest and kind is Kind.REQUIRED
+        if is_component_input and not pod.is_mounted(named.path):
+            # The image has the file, or somebody has forgotten the volume.
+            path = named.path
+            kind = Kind.OPTIONAL
+        if not path or path in _TOO_WIDE or (path, kind) in seen:
+            continue
+        seen.add((path, kind))
+        yield Need(path, kind, name, named_in)
+        if kind is Kind.REQUIRED and path in bundle.not_files and not is_within(path, *_OF_THE_SYSTEM):
+            yield Need(path, Kind.CONFIGURATION, name, named_in)
+        todo += [(inner, path) for inner in named_paths.in_file(named.path, bundle.content(path))]
 
 
 _KINDS = {Use.READS: Kind.REQUIRED, Use.WRITES: Kind.OUTPUT, Use.UNKNOWN: Kind.OPTIONAL}

@@ -32,7 +32,8 @@ def written(plan: Plan) -> list[str]:
     """Return every file that the run writes on a new machine, besides etcd's data and the run's own files."""
     node = plan.nodes[0]
     manifests = (f"{node.paths.manifests}/{name}.yaml" for name in COMPONENTS)
-    issued = blank_host.issued(repair_files.certificate_places(node)[1])
+    _, pki, _ = repair_files.certificate_places(node)
+    issued = blank_host.issued(pki)
     if other_pods(plan):  # one of them may mount it
         issued.append(blank_host.SUPER_ADMIN)
     return sorted({*plan.required_fresh_hosts.files, *manifests, *issued, *blank_host.OF_KUBELET})
@@ -64,7 +65,9 @@ def _names(target: Target) -> list[str]:
 
 def write_files(target: Target) -> list[Action]:
     """Write the bundle's files, and let kubeadm issue the rest. The manifests stay out of the kubelet's sight."""
-    wait, pack, places = target.plan.timeouts.command, path_in_run_dir(target, "bundle"), blank_host.places(target.node)
+    wait = target.plan.timeouts.command
+    pack = path_in_run_dir(target, "bundle")
+    places = blank_host.places(target.node)
     what = f"the snapshot's bundle for {target.name} at {target.node.address} and its container runtime"
     runtime = script(scripts.FIND_RUNTIME, timeout=wait, changes=False)
     return [
@@ -85,13 +88,17 @@ def write_files(target: Target) -> list[Action]:
 
 
 def _pack(target: Target, runtime: str) -> str:
-    if not (bundle := target.plan.restore.snapshot.bundle):
+    bundle = target.plan.restore.snapshot.bundle
+    if not bundle:
         raise ParseError("the bundle was not fetched")
-    plane, how, port = control_plane.of(bundle), target.plan.required_fresh_hosts, target.node.api_server.secure_port
-    given = plane.with_endpoint(how.endpoint)
-    return Newcomer(
-        given, plane.address, target.node, target.plan.initial_cluster, port, socket_in(runtime), how.taint
-    ).pack()
+    plane = control_plane.of(bundle)
+    fresh_hosts = target.plan.required_fresh_hosts
+    port = target.node.api_server.secure_port
+    given = plane.with_endpoint(fresh_hosts.endpoint)
+    newcomer = Newcomer(
+        given, plane.address, target.node, target.plan.initial_cluster, port, socket_in(runtime), fresh_hosts.taint
+    )
+    return newcomer.pack()
 
 
 def socket_in(answer: str) -> str:
@@ -103,13 +110,15 @@ def socket_in(answer: str) -> str:
 
 def has_files(target: Target) -> Probe:
     """The last manifest is saved."""
-    ask = Command(("test", "-e", f"{_places(target)[1]}/{_names(target)[-1]}"), target.plan.timeouts.command)
+    _, saved = _places(target)
+    ask = Command(("test", "-e", f"{saved}/{_names(target)[-1]}"), target.plan.timeouts.command)
     return probe("the host has kubeadm's files", ask, lambda r: "" if r.ok else "this run has not written the files")
 
 
 def remove_files(target: Target) -> list[Action]:
     """Undo :func:`write_files`."""
-    wait, (manifests, saved) = target.plan.timeouts.command, _places(target)
+    wait = target.plan.timeouts.command
+    manifests, saved = _places(target)
     return [
         script(blank_host.UNISSUE, path_in_run_dir(target, "adapted"), work(target), saved, manifests, timeout=wait),
         script(

@@ -41,10 +41,8 @@ class Newcomer:
         return "---\n".join(f"{text.rstrip()}\n".removeprefix("---\n") for text in documents if text.strip())
 
     def _init(self) -> Iterator[str]:
-        version, address = (
-            kubelet.setting(self.bundle.cluster_configuration, "apiVersion"),
-            self.node.address,
-        )
+        version = kubelet.setting(self.bundle.cluster_configuration, "apiVersion")
+        address = self.node.address
         yield f"apiVersion: {json.dumps(version)}"
         yield "kind: InitConfiguration"
         yield f"localAPIEndpoint: {{advertiseAddress: {json.dumps(address)}, bindPort: {self.port}}}"
@@ -67,7 +65,8 @@ class Newcomer:
         four = sorted(COMPONENTS, key=lambda name: name != ETCD)
         lines = [_line("manifest", self.manifest(name).encode(), f"{name}.yaml") for name in four]
         for file in bundle.files:
-            if not (name := bundle.pod_name(file.path)):
+            name = bundle.pod_name(file.path)
+            if not name:
                 kind = "equal" if file.path in equal else f"{file.mode:o}"
                 lines.append(_line(kind, file.content, file.path))
             elif name not in COMPONENTS:

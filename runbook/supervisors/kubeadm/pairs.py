@@ -29,9 +29,10 @@ _LABEL = re.compile(r"[\w*:.-]+")
 
 def of_host(target: Target) -> list[Issued]:
     """Return the certificates that the repair issues."""
-    places = repair_files.renewal_places(target)
-    found = kubeadm_certificates.of_member(places[0]) if target.node.is_member else []
-    found += kubeadm_certificates.of_api_host(*places) if target.node.is_api_host else []
+    etcd_pki, pki, kubeconfigs = repair_files.renewal_places(target)
+    found = kubeadm_certificates.of_member(etcd_pki) if target.node.is_member else []
+    if target.node.is_api_host:
+        found += kubeadm_certificates.of_api_host(etcd_pki, pki, kubeconfigs)
     return [one for one in found if one.path.endswith(".crt")]
 
 
@@ -49,9 +50,8 @@ def authorities(target: Target) -> dict[str, str]:
 
 def donor(target: Target, authority: str) -> Target:
     """Return the first host with that CA whose certificates stay; the host itself, if there is none."""
-    others = _staying(
-        target.plan, target.plan.members if authority == "etcd-ca" else target.plan.api_hosts, target.inputs.absent
-    )
+    nodes = target.plan.members if authority == "etcd-ca" else target.plan.api_hosts
+    others = _staying(target.plan, nodes, target.inputs.absent)
     return Target(target.plan, target.inputs, others[0]) if others else target
 
 
@@ -67,10 +67,10 @@ def donated(target: Target, authority: str) -> str:
 
 def to_read(target: Target) -> list[str]:
     """Return the files that :func:`orders` needs."""
-    of_cas = (
-        file for name, path in authorities(target).items() for file in (path, key_of(path), donated(target, name))
-    )
-    return [*of_cas, *(one.path for one in of_host(target)), target.node.paths.kubeconfig]
+    ca_files = []
+    for name, path in authorities(target).items():
+        ca_files += [path, key_of(path), donated(target, name)]
+    return [*ca_files, *(one.path for one in of_host(target)), target.node.paths.kubeconfig]
 
 
 def orders(
@@ -79,14 +79,18 @@ def orders(
     """Yield the lines for reissue.sh. ``configured`` are further names of the API server."""
     for name, path in authorities(target).items():
         given = donated(target, name)
-        if not (keys := set(certificates.public_keys(files.pem(given)))):
+        keys = set(certificates.public_keys(files.pem(given)))
+        if not keys:
             raise ParseError(f"{donor(target, name).name} has no readable {name}")
         if keys.isdisjoint(certificates.public_keys(files.pem(path))):
             yield "authority", path, given
         key = given if files.value(given, "half") else key_of(path)
-        for one in (one for one in of_host(target) if one.ca == path):
+        for one in of_host(target):
+            if one.ca != path:
+                continue
             subject, usages, names = _content(target, one, files, api)
-            names += configured if one.name == "apiserver" else ()
+            if one.name == "apiserver":
+                names += configured
             listed = ",".join(map(alternative_name, filter(_LABEL.fullmatch, dict.fromkeys(names))))
             yield "pair", one.path, given, key, subject, usages, listed
 

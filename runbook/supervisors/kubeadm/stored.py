@@ -63,8 +63,9 @@ def read_completed(
         is_ours = comparison.same_cluster(own, other)
         if planned:
             other = replace(other, files=tuple(file for file in other.files if file.path in planned))
-        if is_ours and (more := comparison.completed(own, other)) != own:
-            return replace(more, name=f"{own.name} (completed from {other.name})")
+        completed = comparison.completed(own, other) if is_ours else own
+        if completed != own:
+            return replace(completed, name=f"{own.name} (completed from {other.name})")
     return own
 
 

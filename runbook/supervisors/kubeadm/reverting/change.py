@@ -47,12 +47,18 @@ class Manifest:
 
     def flag(self, name: str) -> str:
         """Return one setting, also of an invalid manifest."""
-        return (self.pod.flag(name) if self.pod else "") or "".join(self.words_after(f"--{name}=")[-1:])
+        if self.pod and (value := self.pod.flag(name)):
+            return value
+        values = self.words_after(f"--{name}=")
+        return values[-1] if values else ""
 
     @property
     def version(self) -> str:
         """The tag of its image, without a leading v."""
-        return self.pod.version if self.pod else "".join(self.words_after(r"image:\s*[^\s@]+:v?")[:1]).partition("@")[0]
+        if self.pod:
+            return self.pod.version
+        tags = self.words_after(r"image:\s*[^\s@]+:v?")
+        return tags[0].partition("@")[0] if tags else ""
 
     @property
     def series(self) -> Series | None:
@@ -78,8 +84,9 @@ class Change:
 
     def difference(self) -> list[str]:
         """Return a unified diff. The values of variables are hidden, because they may be credentials."""
-        texts = (redact(one.text).splitlines() for one in (self.present, self.former))
-        found = difflib.unified_diff(next(texts), next(texts), f"{self.name}.yaml now", str(self), n=1, lineterm="")
+        present = redact(self.present.text).splitlines()
+        former = redact(self.former.text).splitlines()
+        found = difflib.unified_diff(present, former, f"{self.name}.yaml now", str(self), n=1, lineterm="")
         lines = [visible(_VALUE.sub(r"\1…", line)) for line in found]
         if len(lines) > _MOST_LINES:
             lines[_MOST_LINES:] = [f"… and {len(lines) - _MOST_LINES} more lines"]

@@ -26,7 +26,9 @@ STAGE = load(__file__, "stage", "revert.STAGE")
 IF_RESTARTS = load(__file__, "if_restarts", "revert.IF_RESTARTS")
 PUT_IN_PLACE = load(__file__, "put_in_place", "revert.PUT_IN_PLACE")
 UNCHANGED = load(__file__, "unchanged", "revert.UNCHANGED")
-FORMER, REPLACED, UNDONE = "former", "replaced", "undone"
+FORMER = "former"
+REPLACED = "replaced"
+UNDONE = "undone"
 
 
 def wanted(target: Target) -> list[tuple[RevertManifests, str]]:
@@ -42,7 +44,8 @@ def wanted(target: Target) -> list[tuple[RevertManifests, str]]:
 
 def stage(target: Target) -> Sequence[Action]:
     """Copy the former manifests into the run's directory."""
-    uploads, words = [], [target.node.paths.manifests, target.run_dir, "stacked" if target.plan.is_stacked else ""]
+    uploads = []
+    words = [target.node.paths.manifests, target.run_dir, "stacked" if target.plan.is_stacked else ""]
     for entry, name in wanted(target):
         if entry.local_file:
             uploads.append(Upload(path_in_run_dir(target, f"{name}.uploaded"), entry.sha256, entry.local_file))
@@ -52,8 +55,8 @@ def stage(target: Target) -> Sequence[Action]:
 
 def harmless(target: Target) -> Probe:
     """The staged manifests pass the rules about their texts. Either file may have changed since the checks."""
-    places = (path_in_run_dir(target, FORMER), target.node.paths.manifests)
-    pairs = [(place, name) for name in COMPONENTS for place in places]
+    staged = path_in_run_dir(target, FORMER)
+    pairs = [(directory, name) for name in COMPONENTS for directory in (staged, target.node.paths.manifests)]
 
     def judge(answer: Result) -> str:
         try:
@@ -61,7 +64,7 @@ def harmless(target: Target) -> Probe:
         except ParseError as error:
             return str(error)
         changes = (
-            Change(name, places[0], Manifest(present.text if present else ""), Manifest(former.text))
+            Change(name, staged, Manifest(present.text if present else ""), Manifest(former.text))
             for name, former, present in zip(COMPONENTS, files[::2], files[1::2], strict=True)
             if former
         )
@@ -72,13 +75,13 @@ def harmless(target: Target) -> Probe:
 
 def stop(target: Target, into: str) -> list[Command]:
     """Save the manifests of the pods that restart in this directory of the run, and stop the pods, etcd last."""
-    pods, places = StaticPods(target), (target.node.paths.manifests, path_in_run_dir(target, into))
-    stops = (
-        (name, one)
-        for name in reversed(target.plan.pod_services(target.node))
-        for one in pods.stop_into(places, [name])
-    )
-    return [*pods.start_runtime(), *(guarded(one, IF_RESTARTS, scripts.SAVE, *places, name) for name, one in stops)]
+    pods = StaticPods(target)
+    directories = (target.node.paths.manifests, path_in_run_dir(target, into))
+    commands = list(pods.start_runtime())
+    for name in reversed(target.plan.pod_services(target.node)):
+        for command in pods.stop_into(directories, [name]):
+            commands.append(guarded(command, IF_RESTARTS, scripts.SAVE, *directories, name))
+    return commands
 
 
 def start_former(target: Target) -> list[Action]:
@@ -103,5 +106,6 @@ def _put_in_place(target: Target, *directories: str) -> Command:
 
 def unchanged(target: Target) -> Probe:
     """Nobody has changed the manifests since, as another upgrade would."""
-    says, wait = "the manifests are as this run has left them", target.plan.timeouts.command
+    says = "the manifests are as this run has left them"
+    wait = target.plan.timeouts.command
     return script_probe(says, UNCHANGED, target.node.paths.manifests, target.run_dir, timeout=wait, judge=silent)

@@ -73,18 +73,16 @@ def files_in(answer: Result, count: int) -> list[Read | None]:
 def questions(target: Target) -> list[Command]:
     """Return what :class:`Host` may ask for a check, for a preview."""
     return [
-        *(
-            read_files([("$FROM", "$COMPONENT")]),
-            read_only_script(IDENTITY),
-            observer.image_question("$IMAGE"),
-            _ready(target),
-        ),
-        *(read_only_script(observing.FILE_KINDS, "$FILES"), _compare("$KEYS", "$FORMER_KEYS"), _encrypted("$DATA")),
-        *(
-            read_only_script(NEWER_DATABASES, "$DATA"),
-            _logs("$LOG"),
-            remote_reader.command(remote_database.PAGES, "$DATABASE"),
-        ),
+        read_files([("$FROM", "$COMPONENT")]),
+        read_only_script(IDENTITY),
+        observer.image_question("$IMAGE"),
+        _ready(target),
+        read_only_script(observing.FILE_KINDS, "$FILES"),
+        _compare("$KEYS", "$FORMER_KEYS"),
+        _encrypted("$DATA"),
+        read_only_script(NEWER_DATABASES, "$DATA"),
+        _logs("$LOG"),
+        remote_reader.command(remote_database.PAGES, "$DATABASE"),
         remote_database.piece_command("$DATABASE", 0, remote_database.LENGTH),
     ]
 
@@ -114,7 +112,9 @@ class Host:
     def __init__(
         self, target: Target, asked: Callable[[Command], Result], statuses: Sequence[EndpointStatus] = ()
     ) -> None:
-        self.target, self._asked, self.statuses = target, cache(asked), statuses
+        self.target = target
+        self._asked = cache(asked)
+        self.statuses = statuses
 
     @classmethod
     def among(cls, hosts: Hosts, target: Target, statuses: Sequence[EndpointStatus]) -> Host:
@@ -122,12 +122,14 @@ class Host:
         return cls(target, lambda command: hosts.ask({target.name: [command]})[target.name][0], statuses)
 
     def _ask(self, command: Command) -> Result:
-        if (answer := ask_one(self._asked, command)).unknown:
+        answer = ask_one(self._asked, command)
+        if answer.unknown:
             raise ParseError(f"the host stopped answering: {answer.tail(1)}")
         return answer
 
     def _output(self, command: Command) -> str:
-        if not (answer := self._ask(command)).ok:
+        answer = self._ask(command)
+        if not answer.ok:
             raise ParseError(replace(answer, out="").tail(1) or "no answer in time")
         return answer.out
 
@@ -135,7 +137,8 @@ class Host:
     def present(self) -> Mapping[str, Manifest]:
         """The manifests in place, by component."""
         answer = self._ask(manifest_files.read_all(self.target))
-        if (files := manifest_files.readable(answer)) is None:
+        files = manifest_files.readable(answer)
+        if files is None:
             raise ParseError(f"cannot read the directory {self.target.node.paths.manifests}")
         found = dict.fromkeys(COMPONENTS, Manifest())
         for name in COMPONENTS:
@@ -154,9 +157,10 @@ class Host:
     def manifest(self, name: str, text: str) -> Manifest:
         """Return a former manifest with its configuration file, and with the variables of the present pod."""
         found = Manifest(text, replace(self.present[name].elsewhere, config=None))
-        if found.pod and (path := found.pod.config_file) and (config := self.read([(path, name)])[0]):
-            return Manifest(text, replace(found.elsewhere, config=config.text))
-        return found
+        if not (found.pod and found.pod.config_file):
+            return found
+        (config,) = self.read([(found.pod.config_file, name)])
+        return Manifest(text, replace(found.elsewhere, config=config.text)) if config else found
 
     def copies(self, workspaces: Sequence[str]) -> list[Copy]:
         """Return kubeadm's backups, copies in the usual places, and what runs have saved."""
@@ -164,7 +168,8 @@ class Host:
         first, _, rest = answer.out.partition("\n")
         lines = (line.split(" ", 2) for line in rest.splitlines())
         rows = [row for row in lines if len(row) == 3 and not check_host_path(row[2].replace(" ", "_"))]
-        now, files = whole(first) or 0, self.read([(path, "") for _, _, path in rows])
+        now = whole(first) or 0
+        files = self.read([(path, "") for _, _, path in rows])
         return [
             Copy(path, file.text, now - (whole(current) or 0), now - (whole(saved) or 0))
             for (current, saved, path), file in zip(rows, files, strict=True)
@@ -178,21 +183,28 @@ class Host:
     def has_address(self, word: str) -> bool | None:
         """Return whether this IP address is the host's; None for a name, and for an address that all hosts have."""
         try:
-            address, own = ipaddress.ip_address(word), list(map(ipaddress.ip_address, self.says("address")))
+            address = ipaddress.ip_address(word)
+            own = list(map(ipaddress.ip_address, self.says("address")))
         except ValueError:
             return None
-        return None if address.is_loopback or address.is_unspecified or not own else address in own
+        if address.is_loopback or address.is_unspecified or not own:
+            return None
+        return address in own
 
     def has_image(self, image: str) -> bool | None:
         """Return None if the container runtime does not say."""
-        if not image[:1].isalnum() or observer.lacks_image(answer := self._ask(observer.image_question(image))):
+        if not image[:1].isalnum():
+            return False
+        answer = self._ask(observer.image_question(image))
+        if observer.lacks_image(answer):
             return False
         return True if answer.ok else None
 
     def missing_files(self, name: str, pod: StaticPod) -> list[MissingFile]:
         """Return the volumes and the files that the pod would not find."""
         files = needed_files(pod, host_config.of_pod(pod, self.target.node.paths.manifests, name))
-        return list(observing.missing(files, observing.kinds(files, self._ask(observing.files_question(files)))))
+        answer = self._ask(observing.files_question(files))
+        return list(observing.missing(files, observing.kinds(files, answer)))
 
     def differ(self, one: str, other: str) -> bool:
         """Return True if both files exist, with other content."""
@@ -212,9 +224,8 @@ class Host:
 
     def newer_databases(self, data_dir: str, others: Sequence[str]) -> list[str]:
         """Return the directories with a database that was written later than this one."""
-        return self._output(
-            read_only_script(NEWER_DATABASES, data_dir, *(one for one in others if not check_host_path(one)))
-        ).split()
+        valid_paths = (path for path in others if not check_host_path(path))
+        return self._output(read_only_script(NEWER_DATABASES, data_dir, *valid_paths)).split()
 
     def database_size(self, data_dir: str) -> int:
         """Return the bytes that etcd compares with its quota; 0 if there is no readable database."""

@@ -16,9 +16,14 @@ from runbook.supervisors.kubeadm.reverting.host import Host
 from runbook.supervisors.static_pods import etcd_pod, host_config
 from runbook.supervisors.static_pods.pod_manifest import StaticPod
 
-UNUSABLE, OTHER_HOST, NO_IMAGE = "revert-unusable", "revert-other-host", "revert-image-missing"
-ENCRYPTION, DESTROYS, OTHER_DATA = "revert-drops-encryption", "revert-destroys-data", "revert-other-data"
-SKEW, ETCD_VERSION = "revert-version-skew", "revert-etcd-version"
+UNUSABLE = "revert-unusable"
+OTHER_HOST = "revert-other-host"
+NO_IMAGE = "revert-image-missing"
+ENCRYPTION = "revert-drops-encryption"
+DESTROYS = "revert-destroys-data"
+OTHER_DATA = "revert-other-data"
+SKEW = "revert-version-skew"
+ETCD_VERSION = "revert-etcd-version"
 QUOTA = "revert-quota"
 MEANINGS = {
     DESTROYS: (
@@ -80,7 +85,8 @@ _IN_IMAGES = ("/etc/ssl/", "/usr/")
 
 def of_texts(change: Change) -> Iterator[Objection]:
     """Yield what the two texts alone show. A step asks this again before it stops anything."""
-    name, pod = change.name, change.former.pod
+    name = change.name
+    pod = change.former.pod
     if not pod:
         yield Objection(UNUSABLE, f"{change} is invalid: {change.former.fault}", _ANOTHER)
         return
@@ -104,7 +110,8 @@ def drops_encryption(change: Change, where: str) -> Objection:
 def of_one(host: Host, change: Change) -> list[Objection]:
     """Return what stands against one manifest on this host, whatever happens to the others."""
     pod = change.former.pod
-    if (found := list(of_texts(change))) or not pod:
+    found = list(of_texts(change))
+    if found or not pod:
         return found
     if why := _of_other_host(host, change, pod):
         return [Objection(OTHER_HOST, f"{change} is of another host: {why}", "use a copy of this host's own manifest")]
@@ -127,7 +134,9 @@ def of_all(host: Host, changes: Sequence[Change]) -> Iterator[Objection]:
     """Yield what stands against the host's manifests as they would be together."""
     after = {**host.present, **{one.name: one.former for one in changes}}
     changed = {one.name for one in changes}
-    if changed and ETCD not in changed and (etcd := after[ETCD].pod) and not host.says("etcd"):
+    keeps_etcd = bool(changed) and ETCD not in changed
+    etcd = after[ETCD].pod if keeps_etcd else None
+    if etcd and not host.says("etcd"):
         what = "the present manifest of etcd, which the kubelet may start"
         yield from (Objection(DESTROYS, f"{what}: {why}", "correct it first") for why in etcd_pod.destroys(etcd))
         yield from _has_data(host, what, etcd)
@@ -141,44 +150,62 @@ def _hosts_in(urls: Sequence[str]) -> list[str]:
 
 def _of_other_host(host: Host, change: Change, pod: StaticPod) -> str:
     """An address to listen on must be the host's. An advertised one may be translated, if it is so today."""
-    target, peers = host.target, pod.urls("initial-advertise-peer-urls")
-    others = {
-        one for node in target.plan.nodes if node.name != target.name for one in (node.name, *_hosts_in(node.peer_urls))
-    }
+    target = host.target
+    peer_urls = pod.urls("initial-advertise-peer-urls")
+    other_hosts: set[str] = set()
+    for node in target.plan.nodes:
+        if node.name != target.name:
+            other_hosts |= {node.name, *_hosts_in(node.peer_urls)}
     known = {change.present.flag("advertise-address"), target.node.host, *_hosts_in(target.node.peer_urls)}
     known |= set(_hosts_in(change.present.flag("initial-advertise-peer-urls").split(",")))
+    known -= other_hosts
     listens = [pod.flag("bind-address"), *_hosts_in((*pod.urls("listen-peer-urls"), *pod.urls("listen-client-urls")))]
-    advertised = [one for one in (pod.flag("advertise-address"), *_hosts_in(peers)) if one not in known - others]
-    if foreign := [one for one in (*listens, *advertised) if host.has_address(one) is False]:
+    advertised = [pod.flag("advertise-address"), *_hosts_in(peer_urls)]
+    newly_advertised = [address for address in advertised if address not in known]
+    foreign = [address for address in (*listens, *newly_advertised) if host.has_address(address) is False]
+    if foreign:
         return f"{target.name} does not have the address {foreign[0]}"
     name = pod.flag("name")
     if change.name != ETCD or name in (target.name, *host.says("name")):
         return ""
-    position = host.position(pod.data_dir) if pod.data_dir and any(map(host.has_address, _hosts_in(peers))) else None
-    stored = [one.name for one in (position.members.values() if position else ()) if one.peer_urls & set(peers)]
-    return "" if name in {change.present.flag("name"), *stored} - others else f"it is of the member {name}"
+    stored_names = _stored_member_names(host, pod, peer_urls)
+    host_names = {change.present.flag("name"), *stored_names} - other_hosts
+    return "" if name in host_names else f"it is of the member {name}"
+
+
+def _stored_member_names(host: Host, pod: StaticPod, peer_urls: Sequence[str]) -> list[str]:
+    """Return the names under which the pod's data has a member with these URLs, if they are the host's."""
+    if not (pod.data_dir and any(map(host.has_address, _hosts_in(peer_urls)))):
+        return []
+    position = host.position(pod.data_dir)
+    members = position.members.values() if position else ()
+    return [member.name for member in members if member.peer_urls & set(peer_urls)]
 
 
 def _starts(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
     for image in dict.fromkeys(one.image for one in (*pod.containers, *pod.before)):
         do = f"load it, or pull it: {runtime_command(host.target.node, 'crictl', 'pull', image)}"
-        if (there := host.has_image(image)) is None:
+        there = host.has_image(image)
+        if there is None:
             saw = f"the container runtime does not say whether the host has the image {image}"
             yield Objection(NO_IMAGE, saw, f"if it does not, {do}", blocks=False)
         elif not there:
             yield Objection(NO_IMAGE, f"the host lacks the image {image}, which {change} needs", do)
     missing = host.missing_files(change.name, pod)
-    if paths := [one.path for one in missing if one.is_mounted or not one.path.startswith(_IN_IMAGES)]:
+    paths = [file.path for file in missing if file.is_mounted or not file.path.startswith(_IN_IMAGES)]
+    if paths:
         yield Objection(
             UNUSABLE, f"the pod of {change} would not find {listed(paths)}", f"put that back, or {_ANOTHER}"
         )
 
 
 def _api_server(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
-    present, etcd = change.present, host.present[ETCD].pod
+    present = change.present
+    etcd = host.present[ETCD].pod
     data_dir = (etcd and etcd.data_dir) or host.target.node.paths.data_dir
     if keys := pod.flag(KEYS):
-        own, current = pod.on_host(keys), present.flag(KEYS)
+        own = pod.on_host(keys)
+        current = present.flag(KEYS)
         current = (present.pod or pod).on_host(current) or current
         if own and current and own != current and host.differ(own, current):
             saw = f"{change} takes its encryption configuration from {own}, which may lack keys of {current}"
@@ -186,8 +213,10 @@ def _api_server(host: Host, change: Change, pod: StaticPod) -> Iterator[Objectio
     elif not (present.pod and host.api_is_ready()) and host.may_be_encrypted(data_dir):
         yield drops_encryption(change, "the running API server or etcd's data shows")
     members = {url for node in host.target.plan.members for url in node.client_urls}
-    is_ours = set(pod.urls("etcd-servers")) <= {*members, *(etcd.urls("listen-client-urls") if etcd else ())}
-    for flag in ("etcd-prefix",) if is_ours else ("etcd-servers", "etcd-prefix"):
+    local_urls = etcd.urls("listen-client-urls") if etcd else ()
+    uses_this_cluster = set(pod.urls("etcd-servers")) <= {*members, *local_urls}
+    flags = ("etcd-prefix",) if uses_this_cluster else ("etcd-servers", "etcd-prefix")
+    for flag in flags:
         if present.pod and pod.flag(flag) != present.flag(flag):
             saw = f"{change} sets --{flag} to {pod.flag(flag) or 'its default'}, so it may serve other data"
             yield Objection(OTHER_DATA, saw, "make sure that the cluster's data is there", blocks=False)
@@ -195,21 +224,29 @@ def _api_server(host: Host, change: Change, pod: StaticPod) -> Iterator[Objectio
 
 def _access(change: Change, pod: StaticPod) -> Iterator[Objection]:
     """A flag may be repeated, as an issuer is while it is replaced. An invalid manifest may have lost any of them."""
-    present, former = change.present, change.former
-    flags = {*pod.settings, *(present.pod.settings if present.pod else re.findall(r"--([a-z-]+)=", present.text))}
+    present = change.present
+    present_flags = present.pod.settings if present.pod else re.findall(r"--([a-z-]+)=", present.text)
+    flags = {*pod.settings, *present_flags}
     for flag in sorted(flag for flag in flags if present.pod or present.flag(flag)):
         danger = next((danger for start, danger in _ACCESS.items() if re.match(start, flag)), "")
         if not danger:
             continue
-        now, then = ([*one.words_after(f"--{re.escape(flag)}=")[:-1], one.flag(flag)] for one in (present, former))
-        if now != then:
-            saw = f"{change} changes --{flag} to {listed(then) or 'its default'}, so {danger}"
+        present_values = _flag_values(present, flag)
+        former_values = _flag_values(change.former, flag)
+        if present_values != former_values:
+            saw = f"{change} changes --{flag} to {listed(former_values) or 'its default'}, so {danger}"
             yield Objection("", saw, "make sure that the cluster has last worked with that value", blocks=False)
+
+
+def _flag_values(manifest: Manifest, flag: str) -> list[str]:
+    earlier_values = manifest.words_after(f"--{re.escape(flag)}=")[:-1]
+    return [*earlier_values, manifest.flag(flag)]
 
 
 def _quota(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
     """One member above its quota raises NOSPACE for all. A member that is behind grows to the size of its peers."""
-    if not (quota := host_config.member(pod, host.target.node.paths.manifests).quota):
+    quota = host_config.member(pod, host.target.node.paths.manifests).quota
+    if not quota:
         return
     writing = [one.db_size for one in host.statuses if one.leader and not one.alarms]
     database = max(host.database_size(pod.data_dir) if pod.data_dir else 0, min(writing, default=0))
@@ -241,13 +278,19 @@ def _rivals(host: Host, change: Change, data_dir: str) -> list[str]:
 
 def _among_peers(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
     """A member must not forget what it has acknowledged to its peers, nor serve a cluster of its own beside them."""
-    if not (pod.data_dir and (saw := other_data(host, change))):
+    if not pod.data_dir:
+        return
+    saw = other_data(host, change)
+    if not saw:
         return
     used = filter(None, map(host.position, _rivals(host, change, pod.data_dir)))
     former = host.position(pod.data_dir)
-    known = {url for peer in (former.members.values() if former else ()) for url in peer.peer_urls}
+    former_members = former.members.values() if former else ()
+    known = {url for peer in former_members for url in peer.peer_urls}
     peers = {url for node in host.target.plan.members if node.name != host.target.name for url in node.peer_urls}
-    if any(one.applied and len(one.members) > 1 for one in used) or (peers and not peers & known):
+    has_served_with_peers = any(position.applied and len(position.members) > 1 for position in used)
+    knows_no_peer = bool(peers) and not peers & known
+    if has_served_with_peers or knows_no_peer:
         source = f"member://{host.target.name}?dir={pod.data_dir}/member"
         do = f"correct the hostPath in the copy, or `replace` the member; to serve the former data, restore {source}"
         yield Objection(OTHER_DATA, f"{saw}; one member of several cannot go back to other data", do)
@@ -255,7 +298,8 @@ def _among_peers(host: Host, change: Change, pod: StaticPod) -> Iterator[Objecti
 
 def other_data(host: Host, change: Change) -> str:
     """Return a sentence with both revisions if etcd would get another data directory; "" if it would not."""
-    pod, present = change.former.pod, change.present.pod
+    pod = change.former.pod
+    present = change.present.pod
     if change.name != ETCD or not (pod and pod.data_dir):
         return ""
 
@@ -282,7 +326,8 @@ def _shown(version: Series) -> str:
 
 def _etcd_version(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
     """Etcd ends if its series is below the cluster's, which its data has (``MustDetectDowngrade``)."""
-    wanted, present = change.former.series, change.present.series
+    wanted = change.former.series
+    present = change.present.series
     position = host.position(pod.data_dir) if pod.data_dir else None
     stored = series(f"{position.series}.0") if position else None
     leave = "leave etcd as it is, by naming only Kubernetes' pods in `components`"
@@ -312,20 +357,25 @@ def _etcd_version(host: Host, change: Change, pod: StaticPod) -> Iterator[Object
 
 def _skew(host: Host, after: Mapping[str, Manifest]) -> Iterator[Objection]:
     """Apply Kubernetes' version skew policy. The tag of an API server that does not serve may be a typo."""
-    if not (api := after[API_SERVER].series):
+    api = after[API_SERVER].series
+    if not api:
         return
     would = f"{API_SERVER} would have {_shown(api)}"
     for name in CONTROLLERS:
-        if (own := after[name].series) and not 0 <= api[1] - own[1] <= 1:
-            saw = f"{would} and {name} {_shown(own)}, but a controller needs that minor version or the one before"
+        controller = after[name].series
+        if controller and not 0 <= api[1] - controller[1] <= 1:
+            saw = (
+                f"{would} and {name} {_shown(controller)}, but a controller needs that minor version or the one before"
+            )
             yield Objection(SKEW, saw, "revert both to the same version; several entries can name several sources")
-    if api == (before := host.present[API_SERVER].series):
+    before = host.present[API_SERVER].series
+    if api == before:
         return
     kubelet = series(" ".join(host.says("kubelet")))
     if kubelet and kubelet > api:
         saw = f"{would}, but the kubelet has {_shown(kubelet)}, and must not be newer"
         yield Objection(SKEW, saw, f"first install the kubelet {_shown(api)} again, or finish the upgrade")
-    present = [own for name in API_AND_CONTROLLERS if (own := host.present[name].series)]
+    present = list(filter(None, (host.present[name].series for name in API_AND_CONTROLLERS)))
     served = before if before and host.api_is_ready() else min(present, default=api)
     if served[1] - api[1] > 1 or api > max([*present, kubelet or served]):
         saw = f"{would}, but the cluster has {_shown(served)}, and a revert can only go back by one minor version"

@@ -34,7 +34,9 @@ class Search:
         """
         found: dict[Change, Copy] = {}
         for name in self.failing:
-            if not (newest := self._newest(name, "" if name == ETCD else version) or self._newest(name, "")):
+            wanted_version = "" if name == ETCD else version
+            newest = self._newest(name, wanted_version) or self._newest(name, "")
+            if not newest:
                 return {}
             found |= newest
             (change,) = newest
@@ -43,10 +45,11 @@ class Search:
         for name in API_AND_CONTROLLERS:
             if version and name not in self.failing and self.host.present[name].version not in ("", version):
                 found |= self._newest(name, version)
-        return found if self._allows(list(rules.of_all(self.host, list(found)))) else {}
+        objections = list(rules.of_all(self.host, list(found)))
+        return found if self._allows(objections) else {}
 
     def _newest(self, name: str, version: str) -> dict[Change, Copy]:
-        fitting = [pair for pair in self._changes(name) if version in ("", pair[0].former.version)]
+        fitting = [(change, copy) for change, copy in self._changes(name) if version in ("", change.former.version)]
         for change, copy in fitting[:_TRIED]:
             if self._allows(rules.of_one(self.host, change)):
                 return {change: copy}
@@ -54,13 +57,18 @@ class Search:
 
     def _allows(self, objections: Sequence[Objection]) -> bool:
         blocking = [one for one in objections if one.blocks]
-        self.refused += [one for one in blocking[:1] if one not in self.refused]
+        if blocking and blocking[0] not in self.refused:
+            self.refused.append(blocking[0])
         return not blocking
 
     def _changes(self, name: str) -> Iterator[tuple[Change, Copy]]:
-        present, seen = self.host.present[name], set()
+        present = self.host.present[name]
+        seen = set()
         for copy in sorted(self.copies, key=lambda one: (one.current_ago, one.saved_ago)):
-            if copy.text not in seen and (pod := Manifest(copy.text).pod) and pod.name == name:
+            if copy.text in seen:
+                continue
+            pod = Manifest(copy.text).pod
+            if pod and pod.name == name:
                 seen.add(copy.text)
                 change = Change(name, copy.path, present, self.host.manifest(name, copy.text))
                 if not (change.former.means_the_same(present) or self._fails_alike(change)):
@@ -68,7 +76,8 @@ class Search:
 
     def _fails_alike(self, change: Change) -> bool:
         """Return True if the copy has the same image, and also the flags of which the pod complains."""
-        former, present = change.former.pod, change.present.pod
+        former = change.former.pod
+        present = change.present.pod
         if not (former and present) or former.image != present.image:
             return False
         named = set(re.findall(r"(?<![\w-])--?([a-z][\w-]+)", self.failing.get(change.name, "")))
@@ -78,8 +87,10 @@ class Search:
 
 def config_after(host: Host, changes: Sequence[Change]) -> HostConfig:
     """Return the settings of those services that the changes concern."""
-    pods, directory = {one.name: one.former.pod for one in changes}, host.target.node.paths.manifests
-    etcd, api = pods.get(ETCD), pods.get(API_SERVER)
+    pods = {change.name: change.former.pod for change in changes}
+    directory = host.target.node.paths.manifests
+    etcd = pods.get(ETCD)
+    api = pods.get(API_SERVER)
     return HostConfig(
         host_config.member(etcd, directory) if etcd else None, host_config.api_server(api, directory) if api else None
     )
