@@ -27,41 +27,41 @@ _FILE_URL = re.compile(r"(?i:file):(?://(?:localhost)?)?(?P<path>/.*)")
 
 
 @dataclass(frozen=True)
-class _Place:
+class _OpenedPath:
     purpose: Purpose
     path: str
 
 
-def _places(config: ServiceConfig) -> list[_Place]:
-    return [place for place in _opened(config) if place.path.startswith("/") and place.path.isprintable()]
+def _paths_to_test(config: ServiceConfig) -> list[_OpenedPath]:
+    return [opened for opened in _opened_paths(config) if opened.path.startswith("/") and opened.path.isprintable()]
 
 
-def _opened(config: ServiceConfig) -> Iterator[_Place]:
+def _opened_paths(config: ServiceConfig) -> Iterator[_OpenedPath]:
     """Even root needs its working directory, and etcd does not create the directory of its messages."""
-    yield _Place(Purpose.HOME, config.working_dir)
+    yield _OpenedPath(Purpose.HOME, config.working_dir)
     if not is_true(config.flag("enable-log-rotation", "false")):
-        yield from _outputs(config, "log-outputs")
+        yield from _output_paths(config, "log-outputs")
     if not config.account.is_limited:
         return
-    yield from _outputs(config, "audit-log-path")
-    yield _Place(Purpose.PROGRAM, config.program)
+    yield from _output_paths(config, "audit-log-path")
+    yield _OpenedPath(Purpose.PROGRAM, config.program)
     for file in needed_files(config):
         if file.is_mounted:
-            yield _Place(Purpose.INPUT, file.path)
+            yield _OpenedPath(Purpose.INPUT, file.path)
     if isinstance(config, MemberConfig):
-        yield _Place(Purpose.DATA, config.data_dir or "")
-        yield _Place(Purpose.WAL, config.wal_dir or "")
+        yield _OpenedPath(Purpose.DATA, config.data_dir or "")
+        yield _OpenedPath(Purpose.WAL, config.wal_dir or "")
 
 
-def _outputs(config: ServiceConfig, flag: str) -> Iterator[_Place]:
+def _output_paths(config: ServiceConfig, flag: str) -> Iterator[_OpenedPath]:
     for output in config.urls(flag):
         url = _FILE_URL.fullmatch(output)
         path = unquote(url["path"]) if url else output
         if path not in _STREAMS and not path.startswith("/dev/") and not config.settings[flag].filled:
-            yield _Place(Purpose.OUTPUT, config.on_host(path) or "")
+            yield _OpenedPath(Purpose.OUTPUT, config.on_host(path) or "")
 
 
-def _top(config: ServiceConfig, path: str) -> str:
+def _volume_root(config: ServiceConfig, path: str) -> str:
     """Return the directory from which the service reaches a path: its volume, or the root."""
     volumes = [source for _, source in config.mounts if is_within(path, source)]
     return max(volumes, key=len, default="/")
@@ -71,15 +71,15 @@ def question(config: ServiceConfig | None) -> Command | None:
     """Return the read-only question; None if nothing can be in the service's way."""
     if not config or not config.readable:
         return None
-    places = _places(config)
-    if not places:
+    opened_paths = _paths_to_test(config)
+    if not opened_paths:
         return None
     account = config.account
     words = [account.user, account.group, " ".join(account.further_groups)]
     words.append("login" if config.unit else "")
     words.append("limited" if account.is_limited else "")
-    for place in places:
-        words += [place.purpose.value, _top(config, place.path), place.path]
+    for opened in opened_paths:
+        words += [opened.purpose.value, _volume_root(config, opened.path), opened.path]
     return read_only_script(ACCESS, *words)
 
 
@@ -90,7 +90,7 @@ def answered(config: ServiceConfig | None, answer: Result | None) -> Access | No
     access = Access(printable(config.account.user), owner=printable(config.account.owner))
     if not answer.ok:
         return replace(access, untested=printable(replace(answer, out="").tail(1)) or "no answer in time")
-    places = {str(number): place for number, place in enumerate(_places(config))}
+    opened_paths = {str(number): opened for number, opened in enumerate(_paths_to_test(config))}
     denials = []
     for line in answer.out.splitlines():
         match [printable(word) for word in line.split("\t")]:
@@ -104,15 +104,15 @@ def answered(config: ServiceConfig | None, answer: Result | None) -> Access | No
                 access = replace(access, has_log=False)
             case ["ids", uid, gid]:
                 access = replace(access, uid=whole(uid) or 0, gid=whole(gid) or 0)
-            case ["denied", number, lack, uid, gid, mode, path] if number in places and lack in tuple(Lack):
-                place = places[number]
+            case ["denied", number, lack, uid, gid, mode, path] if number in opened_paths and lack in tuple(Lack):
+                opened = opened_paths[number]
                 denials.append(
-                    Denial(place.purpose, place.path, Lack(lack), path, whole(uid) or 0, whole(gid) or 0, mode)
+                    Denial(opened.purpose, opened.path, Lack(lack), path, whole(uid) or 0, whole(gid) or 0, mode)
                 )
-    return replace(access, denials=_lasting(list(dict.fromkeys(denials)), config.account, access.uid))
+    return replace(access, denials=_lasting_denials(list(dict.fromkeys(denials)), config.account, access.uid))
 
 
-def _lasting(denials: list[Denial], account: Account, uid: int) -> tuple[Denial, ...]:
+def _lasting_denials(denials: list[Denial], account: Account, uid: int) -> tuple[Denial, ...]:
     """Leave out what the supervisor corrects at each start."""
     corrected = list(account.prepared)
     for denial in denials:

@@ -50,6 +50,6 @@ def destroys(settings: Mapping[str, Setting]) -> Iterator[str]:
 
 def weakens(settings: Mapping[str, Setting]) -> Iterator[str]:
     """Yield settings that make data loss more likely but do not cause it alone."""
-    for name, it in settings.items():
-        if "unsafe" in name and is_true(it.value):
-            yield f"{it.by} is set: after a power failure, etcd's data may be lost or damaged"
+    for name, setting in settings.items():
+        if "unsafe" in name and is_true(setting.value):
+            yield f"{setting.by} is set: after a power failure, etcd's data may be lost or damaged"

@@ -49,7 +49,7 @@ class Settings:
     """Those of etcd's faults that only keep it from starting, and leave no setting in doubt."""
 
 
-class _Reader:
+class _FlagReader:
     """Reads the words as Go's packages do."""
 
     def __init__(self, words: Sequence[Word], program: str) -> None:
@@ -70,9 +70,9 @@ class _Reader:
         """Whether there is a next word."""
         return self.at < len(self.words)
 
-    def refuses(self, what: str, *, may_hide_a_flag: bool = False) -> None:
+    def refuses(self, reason: str, *, may_hide_a_flag: bool = False) -> None:
         """Record that the program does not start with this."""
-        self.faults.append(f"{what}, so {self.program} does not start")
+        self.faults.append(f"{reason}, so {self.program} does not start")
         if not may_hide_a_flag:
             self.refusals.append(self.faults[-1])
 
@@ -80,11 +80,11 @@ class _Reader:
         """Record a word in the place of a flag."""
         self.refuses(f"the argument {word.text[:80]!r} is not a flag", may_hide_a_flag=bool(word.filled))
 
-    def put(self, name: str, value: Word, by: str) -> None:
+    def put(self, name: str, value: Word, spelling: str) -> None:
         """Store a setting; the last of equal flags counts."""
-        self.found[name] = Setting(value.text, by, value.filled)
+        self.found[name] = Setting(value.text, spelling, value.filled)
 
-    def value(self, name: str, by: str, booleans: frozenset[str], values: frozenset[str]) -> Word | None:
+    def value(self, name: str, spelling: str, booleans: frozenset[str], values: frozenset[str]) -> Word | None:
         """Return the value of a flag that was written without ``=``; None if that is an error."""
         if name in booleans:
             return Word("true")
@@ -92,7 +92,7 @@ class _Reader:
         if name in values or not following.startswith("-"):
             if self.left:
                 return self.take()
-            self.refuses(f"{by} has no value")
+            self.refuses(f"{spelling} has no value")
             return None
         return Word("true")
 
@@ -105,121 +105,121 @@ def etcd_settings(
     ``config`` is the text of its configuration file. Without the text, ``config-file`` is the only setting.
     Variables and keys that this ``version`` ignores are left out. etcd judges its flags itself: see ``flag_trial``.
     """
-    r = _Reader(words, "etcd")
-    command_line = _read_etcd_flags(r)
-    if "version" in r.found and is_true(r.found["version"].value):
-        r.refuses(f"{r.found['version'].by} is set")
-    if file := _config_file(r, variables):
-        r.found = {"config-file": file}
-        _from_file(r, file.value, config, version)
+    reader = _FlagReader(words, "etcd")
+    command_line = _read_etcd_flags(reader)
+    if "version" in reader.found and is_true(reader.found["version"].value):
+        reader.refuses(f"{reader.found['version'].by} is set")
+    if file := _find_config_file(reader, variables):
+        reader.found = {"config-file": file}
+        _read_config_file(reader, file.value, config, version)
     else:
-        _from_environment(r, variables, version)
-    for name, setting in r.found.items():
+        _read_environment(reader, variables, version)
+    for name, setting in reader.found.items():
         if (file or setting.variable) and (error := value_error(name, setting, in_file=bool(file))):
-            r.refuses(error)
-    return Settings(r.found, tuple(r.faults), tuple(command_line), tuple(r.refusals))
+            reader.refuses(error)
+    return Settings(reader.found, tuple(reader.faults), tuple(command_line), tuple(reader.refusals))
 
 
-def _read_etcd_flags(r: _Reader) -> list[Setting]:
+def _read_etcd_flags(reader: _FlagReader) -> list[Setting]:
     """Store the flags in the reader, and return them in their order."""
     command_line = []
-    while r.left:
-        word = r.take()
+    while reader.left:
+        word = reader.take()
         text = word.text
         if text == "--" or len(text) < 2 or not text.startswith("-"):
-            at = r.at if text == "--" else r.at - 1
-            for more in r.words[at : at + 1]:  # Go's package stops here and does not read the rest
-                r.rest(more)
+            position = reader.at if text == "--" else reader.at - 1
+            for argument in reader.words[position : position + 1]:  # Go's package stops here and does not read the rest
+                reader.rest(argument)
             break
         dashes = 2 if text.startswith("--") else 1
         name, equals, inline = text[dashes:].partition("=")
-        by = text[:dashes] + name
+        spelling = text[:dashes] + name
         if not name or name.startswith("-") or "$(" in name:
-            r.refuses(f"the argument {text[:80]!r} is not a flag of etcd", may_hide_a_flag=bool(word.filled))
+            reader.refuses(f"the argument {text[:80]!r} is not a flag of etcd", may_hide_a_flag=bool(word.filled))
             continue
-        value = Word(inline, word.filled) if equals else r.value(name, by, ETCD_BOOLEANS, ETCD_VALUES)
+        value = Word(inline, word.filled) if equals else reader.value(name, spelling, ETCD_BOOLEANS, ETCD_VALUES)
         if value is not None:
-            r.put(name, value, by)
-            command_line.append(r.found[name])
+            reader.put(name, value, spelling)
+            command_line.append(reader.found[name])
     return command_line
 
 
-def _config_file(r: _Reader, variables: Mapping[str, Word]) -> Setting | None:
+def _find_config_file(reader: _FlagReader, variables: Mapping[str, Word]) -> Setting | None:
     """Only here does a flag override its variable. An empty value counts as not set."""
-    flag = r.found.get("config-file")
+    flag = reader.found.get("config-file")
     variable = variables.get("ETCD_CONFIG_FILE", Word(""))
     if flag and flag.value:
         return flag
-    r.found.pop("config-file", None)
+    reader.found.pop("config-file", None)
     return Setting(variable.text, "ETCD_CONFIG_FILE", variable.filled) if variable.text or variable.filled else None
 
 
-def _from_file(r: _Reader, path: str, text: str | None, version: str) -> None:
+def _read_config_file(reader: _FlagReader, path: str, text: str | None, version: str) -> None:
     try:
         for name, key, value in etcd_config.flags(text or ""):
             if name in ("config-file", "version") or not has_flag(version, name):
                 continue
             if name in ETCD_BOOLEANS:
-                r.put(name, Word(etcd_config.BOOLEANS.get(value.lower(), value)), f"{key} in {path}")
+                reader.put(name, Word(etcd_config.BOOLEANS.get(value.lower(), value)), f"{key} in {path}")
             else:
-                r.put(name, Word(value), f"{key} in {path}")
+                reader.put(name, Word(value), f"{key} in {path}")
     except ParseError as error:
-        r.faults.append(f"the configuration file {path} cannot be read: {error}")
+        reader.faults.append(f"the configuration file {path} cannot be read: {error}")
 
 
-def _from_environment(r: _Reader, variables: Mapping[str, Word], version: str) -> None:
+def _read_environment(reader: _FlagReader, variables: Mapping[str, Word], version: str) -> None:
     """Add variables; empty ones count as not set, unless their flag is set too."""
     for variable, word in variables.items():
         name = variable.removeprefix("ETCD_").lower().replace("_", "-")
         if variable != f"ETCD_{name.upper().replace('-', '_')}":
             continue
-        if name in r.found:
-            r.refuses(f"both {r.found[name].by} and the variable {variable} are set")
+        if name in reader.found:
+            reader.refuses(f"both {reader.found[name].by} and the variable {variable} are set")
         elif (word.text or word.filled) and has_flag(version, name):
-            r.put(name, word, variable)
+            reader.put(name, word, variable)
 
 
 def kubernetes_settings(words: Sequence[Word], program: str) -> Settings:
     """Parse a Kubernetes component's settings. One dash is for one letter (``-v2``); in names ``_`` equals ``-``."""
-    r = _Reader(words, program)
-    while r.left:
-        word = r.take()
+    reader = _FlagReader(words, program)
+    while reader.left:
+        word = reader.take()
         text = word.text
         if text == "--":
-            for more in r.words[r.at : r.at + 1]:
-                r.rest(more)
+            for argument in reader.words[reader.at : reader.at + 1]:
+                reader.rest(argument)
             break
         if not text.startswith("-") or text == "-":
-            r.rest(word)
+            reader.rest(word)
             continue
         if not text.startswith("--"):
             if text[1] not in "hv":
-                r.refuses(f"{text[:80]!r} has only one dash, but a long flag needs two")
-            elif text == "-v" and r.left:
-                r.take()
+                reader.refuses(f"{text[:80]!r} has only one dash, but a long flag needs two")
+            elif text == "-v" and reader.left:
+                reader.take()
             continue
         name, equals, inline = text[2:].partition("=")
         name = name.replace("_", "-")
-        value = Word(inline, word.filled) if equals else r.value(name, f"--{name}", frozenset(), KUBERNETES_VALUES)
+        value = Word(inline, word.filled) if equals else reader.value(name, f"--{name}", frozenset(), KUBERNETES_VALUES)
         if value is None:
             continue
-        before = r.found.get(name) if name in KUBERNETES_LISTS else None
-        if before and len(before.value) > LONGEST:
+        earlier = reader.found.get(name) if name in KUBERNETES_LISTS else None
+        if earlier and len(earlier.value) > LONGEST:
             raise ParseError(f"--{name} is longer than {LONGEST} characters")
-        if before:
-            value = Word(f"{before.value},{value.text}", before.filled or value.filled)
-        r.put(name, value, f"--{name}")
-    return Settings(r.found, tuple(r.faults))
+        if earlier:
+            value = Word(f"{earlier.value},{value.text}", earlier.filled or value.filled)
+        reader.put(name, value, f"--{name}")
+    return Settings(reader.found, tuple(reader.faults))
 
 
 def api_address(settings: Mapping[str, Setting]) -> ApiServer | None:
     """Return where an API server listens; None if its flags do not say so in a valid way."""
-    given = {name: it.value for name, it in settings.items()}
-    port = whole(given.get("secure-port", "6443"), 5)
-    bound = parse_ip_address(given.get("bind-address") or "::")
-    if not port or port > 65535 or bound is None:
+    values = {name: setting.value for name, setting in settings.items()}
+    port = whole(values.get("secure-port", "6443"), 5)
+    bind_address = parse_ip_address(values.get("bind-address") or "::")
+    if not port or port > 65535 or bind_address is None:
         return None
-    return ApiServer("" if bound.is_unspecified else str(bound), port)
+    return ApiServer("" if bind_address.is_unspecified else str(bind_address), port)
 
 
 _ETCD_DEFAULTS = {

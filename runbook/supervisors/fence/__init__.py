@@ -30,7 +30,7 @@ def put_up(target: Target) -> list[Action]:
     """Return the actions that fence the host. The API server stops before etcd."""
     from runbook.supervisors.systemd.supervisor import Units
 
-    services = [command for each in reversed(editors(target)) for command in each.fence()]
+    services = [command for editor in reversed(editors(target)) for command in editor.fence()]
     if not target.node.is_api_host:
         return services
     drop = script(DROP_ADDRESS, *_address_words(target), timeout=target.plan.timeouts.command, optional=True)
@@ -40,14 +40,17 @@ def put_up(target: Target) -> list[Action]:
 def lift(target: Target, *, only_own: bool = False) -> Command:
     """Start all that is still fenced; with ``only_own``, what this run has fenced."""
     return script(
-        LIFT, *_places(target, only_own), path_in_run_dir(target, "manifests"), timeout=target.plan.timeouts.command
+        LIFT,
+        *_fence_paths(target, only_own),
+        path_in_run_dir(target, "manifests"),
+        timeout=target.plan.timeouts.command,
     )
 
 
 def lifted(target: Target, *, only_own: bool = False) -> Probe:
     """Nothing is left that :func:`lift` would start."""
     return script_probe(
-        "no fence is left", LEFT, *_places(target, only_own), timeout=target.plan.timeouts.command, judge=silent
+        "no fence is left", LEFT, *_fence_paths(target, only_own), timeout=target.plan.timeouts.command, judge=silent
     )
 
 
@@ -58,7 +61,7 @@ def held_addresses(target: Target, *endpoints: str) -> Command:
     )
 
 
-def _places(target: Target, only_own: bool) -> tuple[str, ...]:
+def _fence_paths(target: Target, only_own: bool) -> tuple[str, ...]:
     from runbook.supervisors.systemd import unit
 
     manifests = target.node.paths.manifests if target.plan.pod_services(target.node) else ""
@@ -66,5 +69,5 @@ def _places(target: Target, only_own: bool) -> tuple[str, ...]:
 
 
 def _address_words(target: Target) -> tuple[str, str]:
-    own = (urlsplit(url).hostname or "" for url in (*target.node.peer_urls, *target.node.client_urls))
-    return repair_files.virtual_ips(target), " ".join(dict.fromkeys((target.node.host, *own)))
+    advertised = (urlsplit(url).hostname or "" for url in (*target.node.peer_urls, *target.node.client_urls))
+    return repair_files.virtual_ips(target), " ".join(dict.fromkeys((target.node.host, *advertised)))

@@ -36,18 +36,21 @@ def settings(target: Target) -> dict[str, Edit]:
     """Return the host's files, apart from its manifests. A host need not have all of them."""
     if not isinstance(target.host, Node):
         return {f"{KUBEADMS_OWN}/kubelet.conf": Change.in_kubeconfig, HOSTS_FILE: Change.in_hosts_file}
-    of_admins = (target.node.paths.kubeconfig, *(f"{KUBEADMS_OWN}/{name}.conf" for name in ("admin", "super-admin")))
-    of_services = (f"{KUBEADMS_OWN}/{name}.conf" for name in ("kubelet", "controller-manager", "scheduler"))
+    admin_kubeconfigs = (
+        target.node.paths.kubeconfig,
+        *(f"{KUBEADMS_OWN}/{name}.conf" for name in ("admin", "super-admin")),
+    )
+    service_kubeconfigs = (f"{KUBEADMS_OWN}/{name}.conf" for name in ("kubelet", "controller-manager", "scheduler"))
     return {
-        **dict.fromkeys(of_admins, Change.in_kubeconfig),
-        **dict.fromkeys(of_services, partial(Change.in_kubeconfig, own=target.node.address)),
+        **dict.fromkeys(admin_kubeconfigs, Change.in_kubeconfig),
+        **dict.fromkeys(service_kubeconfigs, partial(Change.in_kubeconfig, own=target.node.address)),
         **dict.fromkeys(_KUBELET_FLAGS, Change.in_text),
-        "/root/.kube/config": _in_personal,
+        "/root/.kube/config": _edit_personal_kubeconfig,
         HOSTS_FILE: Change.in_hosts_file,
     }
 
 
-def _in_personal(change: Change, text: str) -> str:
+def _edit_personal_kubeconfig(change: Change, text: str) -> str:
     """A person's file may have other clusters, which must not get the endpoint."""
     return replace(change, endpoint="").in_text(text)
 
@@ -87,18 +90,22 @@ def alternative_name(host: str) -> str:
 
 def new_names(target: Target) -> dict[str, list[str]]:
     """Return the certificates of a node, each with the names that the plan adds."""
-    of_etcd, pki, _ = repair_files.renewal_places(target)
-    own = [target.node.address] if target.plan.find_move(target.name) else []
+    etcd_pki, pki, _ = repair_files.renewal_places(target)
+    member_names = [target.node.address] if target.plan.find_move(target.name) else []
     endpoint, _ = host_and_port(target.plan.endpoint, 0) or ("", 0)
-    of_api = list(dict.fromkeys([*own, endpoint])) if endpoint and target.node.is_api_host else own
-    found = {f"{of_etcd}/server.crt": own, f"{of_etcd}/peer.crt": own, f"{pki}/apiserver.crt": of_api}
-    return {path: names for path, names in found.items() if names}
+    api_names = list(dict.fromkeys([*member_names, endpoint])) if endpoint and target.node.is_api_host else member_names
+    names_by_path = {
+        f"{etcd_pki}/server.crt": member_names,
+        f"{etcd_pki}/peer.crt": member_names,
+        f"{pki}/apiserver.crt": api_names,
+    }
+    return {path: names for path, names in names_by_path.items() if names}
 
 
-def add_names(target: Target, kept: str = "") -> Command:
+def add_names(target: Target, backup_dir: str = "") -> Command:
     """Return the command that signs those certificates. Without a directory for the old ones, it only tries."""
     pairs: list[str] = []
     for path, names in new_names(target).items():
         pairs += [path, ",".join(map(alternative_name, names))]
-    words = (*repair_files.renewal_places(target), kept, *pairs)
-    return script(ADD_NAMES, *words, timeout=repair_files.SIGNING, changes=bool(kept))
+    words = (*repair_files.renewal_places(target), backup_dir, *pairs)
+    return script(ADD_NAMES, *words, timeout=repair_files.SIGNING, changes=bool(backup_dir))

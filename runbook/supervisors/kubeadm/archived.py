@@ -36,41 +36,43 @@ from runbook.supervisors.kubeadm.needs import Kind
 from runbook.supervisors.static_pods import host_config
 from runbook.supervisors.static_pods.blank_host import KUBEADMS_OWN
 
-_ARCHIVES = 20
+_MAX_ARCHIVES = 20
 """How many of the files beside the snapshot are looked into."""
 _LANDMARK = re.compile(r"(.*)/(manifests/kube-apiserver\.yaml|(pki|ssl)/ca\.(crt|key))")
 
 
-def read(store: Store, found: Found, own: Sequence[File], snapshot: IO[bytes]) -> Bundle:
-    """Return the bundle that is nearest in time. ``own`` are the files in the snapshot's archive.
+def read(store: Store, selected: Found, packed_files: Sequence[File], snapshot: IO[bytes]) -> Bundle:
+    """Return the bundle that is nearest in time. ``packed_files`` are the files in the snapshot's archive.
 
     Raises NoBundle, which names what the best archive lacks; StoreTrouble and NotBolt.
     """
     faults: list[str] = []
-    lacking: list[Bundle] = []
-    for name, files in _archives(store, found, own, faults):
-        if placed := _placed(files):
-            bundle = _configured(_needed(name, placed), snapshot)
+    incomplete: list[Bundle] = []
+    for name, files in _archives(store, selected, packed_files, faults):
+        if placed := _with_host_paths(files):
+            bundle = _with_config_maps(_bundle_of_needed_files(name, placed), snapshot)
             has_keys = all(need.pod for need in needs.missing(bundle))
             if has_keys and needs.has_components(bundle) and bundle.cluster_configuration:
                 return bundle
-            lacking.append(bundle)
-    what = f"{store.url} has no bundle of this snapshot's cluster, and no tar of {KUBEADMS_OWN}"
-    if best := min(lacking, key=lambda bundle: len(needs.lacks(bundle)), default=None):
-        what = f"{best.name} cannot serve as a bundle: it lacks {listed(needs.lacks(best))}"
+            incomplete.append(bundle)
+    saw = f"{store.url} has no bundle of this snapshot's cluster, and no tar of {KUBEADMS_OWN}"
+    if best := min(incomplete, key=lambda bundle: len(needs.lacks(bundle)), default=None):
+        saw = f"{best.name} cannot serve as a bundle: it lacks {listed(needs.lacks(best))}"
     do = f"put a tar of a control plane's whole {KUBEADMS_OWN} beside the snapshot; `bundle: true` stores one"
-    raise NoBundle("; ".join([what, *faults[:3]]), do)
+    raise NoBundle("; ".join([saw, *faults[:3]]), do)
 
 
 def _archives(
-    store: Store, found: Found, own: Sequence[File], faults: list[str]
+    store: Store, selected: Found, packed_files: Sequence[File], faults: list[str]
 ) -> Iterator[tuple[str, Sequence[File]]]:
-    yield found.name, own
-    others = [one.entry for one in Shelf.of(store).near(found.name) if one.entry.name != found.name]
+    yield selected.name, packed_files
+    others = [
+        neighbour.entry for neighbour in Shelf.of(store).near(selected.name) if neighbour.entry.name != selected.name
+    ]
     others.sort(
-        key=lambda entry: (names.promises_snapshot(entry.name), abs(names.taken(entry) - (found.taken or entry.at)))
+        key=lambda entry: (names.promises_snapshot(entry.name), abs(names.taken(entry) - (selected.taken or entry.at)))
     )
-    for entry in others[:_ARCHIVES]:
+    for entry in others[:_MAX_ARCHIVES]:
         try:
             with contextlib.closing(Backup(store, entry).pieces()) as pieces:
                 files = small_files(pieces, entry.name)
@@ -80,7 +82,7 @@ def _archives(
             yield entry.name, files
 
 
-def _placed(files: Sequence[File]) -> list[File]:
+def _with_host_paths(files: Sequence[File]) -> list[File]:
     """Return the files with their paths on a host. An archive may begin at any directory, and have its own on top."""
     safe_files = (file for file in files if ".." not in file.path.split("/"))
     by_path = {posixpath.normpath(f"/{file.path.lstrip('/')}"): file for file in safe_files}
@@ -95,53 +97,53 @@ def _placed(files: Sequence[File]) -> list[File]:
         for path, file in by_path.items()
         if path.startswith(f"{old_prefix}/")
     }
-    return [File(path, file.content, _mode(file)) for path, file in moved.items() if not check_host_path(path)]
+    return [File(path, file.content, _safe_mode(file)) for path, file in moved.items() if not check_host_path(path)]
 
 
-def _mode(file: File) -> int:
+def _safe_mode(file: File) -> int:
     """Only certificates stay readable for others: on the old host, a directory may have protected any other file."""
     if file.path.endswith(".crt") and b"PRIVATE" not in file.content:
         return 0o644
     return 0o700 if file.mode & 0o100 else 0o600
 
 
-def _needed(name: str, files: Sequence[File]) -> Bundle:
+def _bundle_of_needed_files(name: str, files: Sequence[File]) -> Bundle:
     directory = Paths().manifests
-    there = [file for file in files if posixpath.dirname(file.path) == directory]
-    manifests = tuple(capture.originals((file for file in there if "/." not in file.path), []))
-    others = [file for file in files if file not in there]
-    whole = Bundle("", directory, (*manifests, *others), "", name=name)
-    if etcd := needs.pods(whole).get(ETCD):
+    in_manifest_dir = [file for file in files if posixpath.dirname(file.path) == directory]
+    manifests = tuple(capture.originals((file for file in in_manifest_dir if "/." not in file.path), []))
+    others = [file for file in files if file not in in_manifest_dir]
+    bundle = Bundle("", directory, (*manifests, *others), "", name=name)
+    if etcd := needs.pods(bundle).get(ETCD):
         member = host_config.member(etcd, directory)
         etcd_pki = posixpath.dirname(member.file("trusted-ca-file"))
-        whole = replace(whole, host=member.name, etcd_pki=etcd_pki or whole.etcd_pki)
-    every = needs.of(whole)
-    named = {need.path for need in every if need.kind in (Kind.REQUIRED, Kind.OPTIONAL)}
-    volumes = [need.path for need in every if need.kind in (Kind.CONFIGURATION, Kind.REQUIRED)]
+        bundle = replace(bundle, host=member.name, etcd_pki=etcd_pki or bundle.etcd_pki)
+    all_needs = needs.of(bundle)
+    named = {need.path for need in all_needs if need.kind in (Kind.REQUIRED, Kind.OPTIONAL)}
+    volumes = [need.path for need in all_needs if need.kind in (Kind.CONFIGURATION, Kind.REQUIRED)]
     mounted = (needs.Need(file.path, Kind.OPTIONAL) for file in others if needs.is_within(file.path, *volumes))
-    named |= {need.path for need in needs.worth_copying(whole, mounted, every)}
+    named |= {need.path for need in needs.worth_copying(bundle, mounted, all_needs)}
     wanted = sorted((file for file in others if file.path in named), key=lambda file: file.path)
-    return capture.within_limit(replace(whole, files=(*manifests, *wanted)))
+    return capture.within_limit(replace(bundle, files=(*manifests, *wanted)))
 
 
-def _configured(bundle: Bundle, snapshot: IO[bytes]) -> Bundle:
+def _with_config_maps(bundle: Bundle, snapshot: IO[bytes]) -> Bundle:
     """Add kubeadm's ConfigMaps from the snapshot."""
     api = needs.pods(bundle).get(API_SERVER)
     prefix = host_config.api_server(api, bundle.manifests).etcd_prefix if api else ETCD_PREFIX
-    place = f"{prefix}/configmaps/kube-system/".encode()
+    key_prefix = f"{prefix}/configmaps/kube-system/".encode()
     keys = []
     with contextlib.suppress(ValueError):  # `needs.lacks` reports that
         keys = encryption.keys_in(bundle.content(needs.encryption_file(bundle)))
-    index = Index("the snapshot", opened(snapshot), Wanted(prefix=place), keys)
+    index = Index("the snapshot", opened(snapshot), Wanted(prefix=key_prefix), keys)
 
-    def text(name: str, key: str) -> str:
+    def read_config_map(name: str, key: str) -> str:
         try:
-            return Untrusted(index.object(place + name.encode()).body, name).maybe("data").text(key, "")
+            return Untrusted(index.object(key_prefix + name.encode()).body, name).maybe("data").text(key, "")
         except (Refused, ParseError):
             return ""
 
     return replace(
         bundle,
-        cluster_configuration=text("kubeadm-config", "ClusterConfiguration"),
-        kubelet_configuration=text("kubelet-config", "kubelet"),
+        cluster_configuration=read_config_map("kubeadm-config", "ClusterConfiguration"),
+        kubelet_configuration=read_config_map("kubelet-config", "kubelet"),
     )

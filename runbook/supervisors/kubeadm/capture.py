@@ -35,11 +35,11 @@ ALL_BYTES = 12_000_000
 ENTRIES = 300
 """A volume with so many files is not taken for configuration."""
 ROUNDS = 12
-_HEADERS = 3072
+_HEADER_BYTES = 3072
 """The most bytes that an archive adds to a file."""
 _ENDINGS = (".yaml", ".yml", ".json")
 _KUBEADMS_NAMES = {f"{KUBE_SYSTEM}/{program}": name for name, program in manifest_files.FOUR.items()}
-_WHY = {"absent": "does not exist", "large": "is too large", "unreadable": "cannot be read"}
+_REASONS = {"absent": "does not exist", "large": "is too large", "unreadable": "cannot be read"}
 
 
 @dataclass(frozen=True)
@@ -62,29 +62,29 @@ def question(target: Target, *, with_keys: bool = True) -> Command:
     """Return the question for the host's bundle. Without keys, a file with a private key gets a placeholder."""
     first = outline(target)
     argv = (*first.argv, *clients.kubectl_words(target, ASKING))
-    return replace(first, argv=argv, large_output=True, sequel=_More(target.node, first.timeout, with_keys))
+    return replace(first, argv=argv, large_output=True, sequel=_NextRound(target.node, first.timeout, with_keys))
 
 
 def parse(node: Node, result: Result) -> Captured:
     """Parse the whole answer to either question. Raises ParseError, which never quotes the output."""
     if not result.ok:
         raise ParseError(Result(result.code, err=result.err).tail(1) or f"exit code {result.code}")
-    answer = _Answer(node, result.out)
+    answer = _CaptureAnswer(node, result.out)
     bundle = answer.bundle
     wanted = answer.wanted()
     causes = [answer.why_not(need.path) for need in needs.missing(bundle)]
     if "failure" in answer.texts:
         causes.append(f"the API server does not answer: {Result(1, err=answer.texts['failure']).tail(1)}")
-    passed = [need.path for need in wanted if need.kind is Kind.OPTIONAL and answer.is_left_out(need.path)]
+    left_out = [need.path for need in wanted if need.kind is Kind.OPTIONAL and answer.is_left_out(need.path)]
     warnings = [*answer.warnings, *answer.volumes_left_out()]
-    if passed:
-        warnings.append(f"some files are left out: {listed(map(answer.why_not, passed[:10]))}")
+    if left_out:
+        warnings.append(f"some files are left out: {listed(map(answer.why_not, left_out[:10]))}")
     instance = "".join(line.file().text for line in answer.of_kind("instance"))
     return Captured(bundle, tuple(causes), tuple(warnings), kubelet.socket(bundle, instance))
 
 
 @dataclass(frozen=True)
-class _More:
+class _NextRound:
     """The sequel that asks for whatever is wanted and was not asked for yet."""
 
     node: Node = field(compare=False)
@@ -94,13 +94,13 @@ class _More:
 
     def __call__(self, result: Result) -> Command | None:
         try:
-            words = list(_Answer(self.node, result.out).open_questions())
+            words = list(_CaptureAnswer(self.node, result.out).open_questions())
         except ParseError:  # `parse` reports it
             return None
         if not (words and self.rounds):
             return None
-        more = script(scripts.CAPTURE_MORE, str(self.with_keys).lower(), *words, timeout=self.timeout, changes=False)
-        return replace(more, large_output=True, sequel=replace(self, rounds=self.rounds - 1))
+        command = script(scripts.CAPTURE_MORE, str(self.with_keys).lower(), *words, timeout=self.timeout, changes=False)
+        return replace(command, large_output=True, sequel=replace(self, rounds=self.rounds - 1))
 
 
 class _Line(NamedTuple):
@@ -113,25 +113,26 @@ class _Line(NamedTuple):
 
     def file(self) -> File:
         """On the host, a directory may be all that protects a file."""
-        own, *above = [int(mode, 8) for mode in re.findall("[0-7]+", self.detail)] or [0]
-        is_public = own & stat.S_IROTH and all(mode & stat.S_IXOTH for mode in above)
-        if own & stat.S_IXUSR:
+        file_mode, *directory_modes = [int(mode, 8) for mode in re.findall("[0-7]+", self.detail)] or [0]
+        is_public = file_mode & stat.S_IROTH and all(mode & stat.S_IXOTH for mode in directory_modes)
+        if file_mode & stat.S_IXUSR:
             return File(self.path, self.content, 0o755 if is_public else 0o700)
         return File(self.path, self.content, 0o644 if is_public else 0o600)
 
 
-class _Answer:
+class _CaptureAnswer:
     """What a host has shown so far."""
 
     def __init__(self, node: Node, out: str) -> None:
         try:
             rows = (line.split(" ", 3) for line in out.split("\n") if line)
             self.lines = [
-                _Line(kind, more, base64.b64decode(data[1:], validate=True), path) for kind, more, data, path in rows
+                _Line(kind, detail, base64.b64decode(data[1:], validate=True), path)
+                for kind, detail, data, path in rows
             ]
         except ValueError:
             raise ParseError("the host's answer is incomplete") from None
-        self.states = {line.path: line.kind for line in self.of_kind("file", "other", *_WHY)}
+        self.states = {line.path: line.kind for line in self.of_kind("file", "other", *_REASONS)}
         self.sizes = {line.path: whole(line.detail) or 0 for line in self.of_kind("entry")}
         self.texts = {line.path: line.file().text for line in self.of_kind("text")}
         self.warnings: list[str] = []
@@ -156,23 +157,25 @@ class _Answer:
     def _entries(self, volume: Need) -> list[str]:
         return [path for path in self.sizes if needs.is_within(path, volume.path)]
 
-    def _in_volume(self, volume: Need) -> list[Need]:
-        found = (replace(volume, path=path, kind=Kind.OPTIONAL) for path in self._entries(volume))
-        return needs.worth_copying(self.bundle, found, self.needs)
+    def _files_in_volume(self, volume: Need) -> list[Need]:
+        files = (replace(volume, path=path, kind=Kind.OPTIONAL) for path in self._entries(volume))
+        return needs.worth_copying(self.bundle, files, self.needs)
 
     def _is_copied(self, volume: Need) -> bool:
         sizes = [self.sizes[path] for path in self._entries(volume)]
-        small = sum(size for size in sizes if size <= OPTIONAL_BYTES)
-        return volume.kind is Kind.CONFIGURATION and len(sizes) < ENTRIES and small <= REQUIRED_BYTES
+        small_bytes = sum(size for size in sizes if size <= OPTIONAL_BYTES)
+        return volume.kind is Kind.CONFIGURATION and len(sizes) < ENTRIES and small_bytes <= REQUIRED_BYTES
 
     def _volumes(self) -> list[Need]:
         return [need for need in self.needs if need.kind in (Kind.CONFIGURATION, Kind.DATA) and need.path.isprintable()]
 
     def wanted(self) -> list[Need]:
         """Return each file to copy once, as required if anything requires it."""
-        found = [need for volume in self._volumes() if self._is_copied(volume) for need in self._in_volume(volume)]
-        found += [need for kind in (Kind.OPTIONAL, Kind.REQUIRED) for need in self.needs if need.kind is kind]
-        return list({need.path: need for need in found}.values())
+        files = [
+            need for volume in self._volumes() if self._is_copied(volume) for need in self._files_in_volume(volume)
+        ]
+        files += [need for kind in (Kind.OPTIONAL, Kind.REQUIRED) for need in self.needs if need.kind is kind]
+        return list({need.path: need for need in files}.values())
 
     def open_questions(self) -> Iterator[str]:
         """Yield the arguments of capture_more.sh."""
@@ -191,28 +194,28 @@ class _Answer:
             return printable(f"the path {path} {fault}")
         if self.states.get(path) == "file":
             return f"{path} is empty" if self.bundle.has_file(path) else f"{path} does not fit beside the other files"
-        return f"{path} {_WHY.get(self.states.get(path, ''), 'was not read')}"
+        return f"{path} {_REASONS.get(self.states.get(path, ''), 'was not read')}"
 
     def volumes_left_out(self) -> Iterator[str]:
         outputs = [need.path for need in self.needs if need.kind is Kind.OUTPUT]
         for volume in {need.path: need for need in self._volumes() if not self._is_copied(need)}.values():
             has_output = volume.kind is Kind.DATA and any(needs.is_within(path, volume.path) for path in outputs)
-            if not has_output and any(not self.bundle.has_file(need.path) for need in self._in_volume(volume)):
+            if not has_output and any(not self.bundle.has_file(need.path) for need in self._files_in_volume(volume)):
                 why = "is writable and not below /etc" if volume.kind is Kind.DATA else "has too much in it"
                 yield f"the volume {volume} {why}, so only the files that a setting names are copied"
 
 
 def within_limit(bundle: Bundle) -> Bundle:
     """Return the bundle with as many files as a store takes. Large optional files go first."""
-    if sum(len(file.content) + _HEADERS for file in bundle.files) <= ALL_BYTES:
+    if sum(len(file.content) + _HEADER_BYTES for file in bundle.files) <= ALL_BYTES:
         return bundle
     required = {need.path for need in needs.of(bundle) if need.kind is Kind.REQUIRED}
     required |= {file.path for file in bundle.pods.values()}
     kept = []
     room = ALL_BYTES
     for file in sorted(bundle.files, key=lambda file: (file.path not in required, len(file.content))):
-        if len(file.content) + _HEADERS <= room:
-            room -= len(file.content) + _HEADERS
+        if len(file.content) + _HEADER_BYTES <= room:
+            room -= len(file.content) + _HEADER_BYTES
             kept.append(file)
     return replace(bundle, files=tuple(kept))
 
@@ -222,14 +225,14 @@ def originals(files: Iterable[File], warnings: list[str]) -> Iterator[File]:
 
     The control plane's get kubeadm's names, so that the bundles of all hosts agree.
     """
-    taken: dict[str, str] = {}
+    file_by_pod: dict[str, str] = {}
     for file in sorted(files, key=_originals_first):
         directory, name = posixpath.split(file.path)
-        pod = _pod_in(file)
-        if pod in taken:
-            warnings.append(printable(f"{file.path} is left out, because {taken[pod]} has the same pod"))
+        pod = _pod_name(file)
+        if pod in file_by_pod:
+            warnings.append(printable(f"{file.path} is left out, because {file_by_pod[pod]} has the same pod"))
         elif pod:
-            taken[pod] = name
+            file_by_pod[pod] = name
             name = _KUBEADMS_NAMES.get(pod, name)
             yield replace(file, path=f"{directory}/{re.sub(r'[^A-Za-z0-9._+-]', '-', name)}")
 
@@ -239,7 +242,7 @@ def _originals_first(file: File) -> tuple[bool, bool, int]:
     return ending not in _ENDINGS, stem not in COMPONENTS, len(stem)
 
 
-def _pod_in(file: File) -> str:
+def _pod_name(file: File) -> str:
     """Return the pod's name; "" if the file is no manifest, and its path if only the kubelet may be able to tell."""
     try:
         document = from_yaml(file.text)

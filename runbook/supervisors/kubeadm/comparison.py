@@ -11,49 +11,51 @@ from runbook.model.services import API_SERVER, COMPONENTS
 from runbook.supervisors.kubeadm import kubelet, needs
 
 
-def same_cluster(one: Bundle, other: Bundle) -> bool:
+def same_cluster(bundle: Bundle, other: Bundle) -> bool:
     """Return True if both have the same CA. A host that somebody has set up anew has another one."""
-    paths = (f"{one.pki}/ca.crt", f"{one.pki}/ca.key")
-    return any(one.content(path) and one.content(path) == other.content(path) for path in paths)
+    paths = (f"{bundle.pki}/ca.crt", f"{bundle.pki}/ca.key")
+    return any(bundle.content(path) and bundle.content(path) == other.content(path) for path in paths)
 
 
-def completed(own: Bundle, other: Bundle) -> Bundle:
-    """Return ``own`` with as much of what it lacks as ``other`` has."""
-    if not own.cluster_configuration.strip():
-        own = replace(
-            own, cluster_configuration=other.cluster_configuration, kubelet_configuration=other.kubelet_configuration
+def completed(bundle: Bundle, other: Bundle) -> Bundle:
+    """Return ``bundle`` with as much of what it lacks as ``other`` has."""
+    if not bundle.cluster_configuration.strip():
+        bundle = replace(
+            bundle, cluster_configuration=other.cluster_configuration, kubelet_configuration=other.kubelet_configuration
         )
-    while paths := [need.path for need in needs.missing(own) if other.content(need.path)]:
-        own = _with(own, other, paths)
-    return own
+    while paths := [need.path for need in needs.missing(bundle) if other.content(need.path)]:
+        bundle = _with_files(bundle, other, paths)
+    return bundle
 
 
-def united(own: Bundle, other: Bundle) -> Bundle:
+def united(bundle: Bundle, other: Bundle) -> Bundle:
     """The same, and with the static pods, the named files and the kubelet's flags that only the other host has."""
-    own = _with(own, other, [need.path for need in needs.of(other) if need.is_vital and not own.has_file(need.path)])
-    for name in only_there(other, own):
+    bundle = _with_files(
+        bundle, other, [need.path for need in needs.of(other) if need.is_vital and not bundle.has_file(need.path)]
+    )
+    for name in only_there(other, bundle):
         manifest, *paths = needs.files_of(other, name)
-        own = _with(own, other, [path for path in paths if not own.has_file(path)])
-        moved = replace(other.pods[name], path=own.manifests + manifest.removeprefix(other.manifests))
-        own = replace(own, files=(*own.files, moved))
+        bundle = _with_files(bundle, other, [path for path in paths if not bundle.has_file(path)])
+        moved = replace(other.pods[name], path=bundle.manifests + manifest.removeprefix(other.manifests))
+        bundle = replace(bundle, files=(*bundle.files, moved))
     flags = kubelet.added_flags(other)
     if flags.get(kubelet.NODE_IP) == _address(other):
-        flags[kubelet.NODE_IP] = _address(own)
-    return completed(replace(own, kubelet_flags=tuple((flags | dict(own.kubelet_flags)).items())), other)
+        flags[kubelet.NODE_IP] = _address(bundle)
+    return completed(replace(bundle, kubelet_flags=tuple((flags | dict(bundle.kubelet_flags)).items())), other)
 
 
-def only_there(there: Bundle, here: Bundle) -> list[str]:
+def only_there(bundle: Bundle, other: Bundle) -> list[str]:
     """Return the static pods besides kubeadm's that only the first has, whatever the other calls its file."""
-    known = {pod.name for pod in needs.pods(here).values()}
-    pods = needs.pods(there).items()
-    return [name for name, pod in pods if name not in (*COMPONENTS, *here.pods) and pod.name not in known]
+    known = {pod.name for pod in needs.pods(other).values()}
+    pods = needs.pods(bundle).items()
+    return [name for name, pod in pods if name not in (*COMPONENTS, *other.pods) and pod.name not in known]
 
 
 def differences(bundles: Sequence[Bundle]) -> Iterator[str]:
     """Yield what only some hosts have, and the files of kubeadm's pods that differ from those of the first host."""
     parts = {bundle.host: _parts(bundle) for bundle in bundles}
     by_hosts: dict[tuple[str, ...], list[str]] = {}
-    for part in sorted({part for own in parts.values() for part in own}):
+    for part in sorted({part for host_parts in parts.values() for part in host_parts}):
         hosts_without = tuple(host for host in parts if part not in parts[host])
         by_hosts.setdefault(hosts_without, []).append(part)
     for hosts, lacking in by_hosts.items():
@@ -81,6 +83,6 @@ def _address(bundle: Bundle) -> str:
     return api.flag("advertise-address") if api else ""
 
 
-def _with(own: Bundle, other: Bundle, paths: Collection[str]) -> Bundle:
-    kept = (file for file in own.files if file.path not in paths)
-    return replace(own, files=(*kept, *(file for file in other.files if file.path in paths)))
+def _with_files(bundle: Bundle, other: Bundle, paths: Collection[str]) -> Bundle:
+    kept = (file for file in bundle.files if file.path not in paths)
+    return replace(bundle, files=(*kept, *(file for file in other.files if file.path in paths)))

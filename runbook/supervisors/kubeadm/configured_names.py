@@ -21,7 +21,7 @@ from runbook.supervisors.mixed import in_turn
 
 SERVICE = "kubernetes.default.svc"
 _DOMAIN = "cluster.local"
-_SECONDS = 5
+_TIMEOUT = 5
 _AS_LINE = Script("kubeadm.AS_LINE", 'printf "%s " "$1"; shift; "$@" 2>/dev/null | tr -d "\\n"; echo')
 _STORED = Script(
     "kubeadm.STORED",
@@ -32,21 +32,21 @@ _STORED = Script(
 def ask(target: Target) -> Command:
     """Return the question to the kubelet's file, to any other API server, and to the host's etcd. It never fails."""
     path = "/api/v1/namespaces/kube-system/configmaps/kubeadm-config"
-    asked: dict[str, tuple[str, ...]] = {
+    commands: dict[str, tuple[str, ...]] = {
         "kubelet": ("grep", "^clusterDomain:", "/var/lib/kubelet/config.yaml"),
-        "served": (*clients.with_kubeconfig(target.node.paths.kubeconfig, _SECONDS), "get", "--raw", path),
+        "served": (*clients.with_kubeconfig(target.node.paths.kubeconfig, _TIMEOUT), "get", "--raw", path),
     }
     if target.node.is_member:
-        etcdctl = (*clients.etcdctl_words(target, _SECONDS), f"--endpoints={target.node.client_urls[0]}")
-        asked["stored"] = ("sh", "-c", _STORED, "runbook", *etcdctl)
-    lines = (script(_AS_LINE, name, *words, timeout=4 * _SECONDS, changes=False) for name, words in asked.items())
+        etcdctl = (*clients.etcdctl_words(target, _TIMEOUT), f"--endpoints={target.node.client_urls[0]}")
+        commands["stored"] = ("sh", "-c", _STORED, "runbook", *etcdctl)
+    lines = (script(_AS_LINE, name, *words, timeout=4 * _TIMEOUT, changes=False) for name, words in commands.items())
     return functools.reduce(in_turn, lines)
 
 
 def names(answer: str) -> list[str]:
     """Return the Service's name in the cluster's domain, and the endpoint and the certSANs if they can be read."""
-    said = {name: text for name, _, text in (line.partition(" ") for line in answer.splitlines())}
-    for config_map in _config_maps(said):
+    outputs = {name: text for name, _, text in (line.partition(" ") for line in answer.splitlines())}
+    for config_map in _config_maps(outputs):
         with contextlib.suppress(ParseError):
             config = Untrusted(from_yaml(config_map.maybe("data").text("ClusterConfiguration")), "kubeadm-config")
             endpoint = host_and_port(f"https://{config.text('controlPlaneEndpoint', '')}", 0)
@@ -56,13 +56,13 @@ def names(answer: str) -> list[str]:
                 *(endpoint[:1] if endpoint else ()),
                 *config.maybe("apiServer").texts("certSANs"),
             ]
-    of_kubelet = re.match(r"""clusterDomain:[ "']*([\w.-]*\w)""", said.get("kubelet", ""))
-    return [f"{SERVICE}.{of_kubelet[1] if of_kubelet else _DOMAIN}"]
+    kubelet_domain = re.match(r"""clusterDomain:[ "']*([\w.-]*\w)""", outputs.get("kubelet", ""))
+    return [f"{SERVICE}.{kubelet_domain[1] if kubelet_domain else _DOMAIN}"]
 
 
-def _config_maps(said: dict[str, str]) -> Iterator[Untrusted]:
+def _config_maps(outputs: dict[str, str]) -> Iterator[Untrusted]:
     with contextlib.suppress(ParseError):
-        yield Untrusted(from_json(said.get("served", ""), "kubeadm-config"), "kubeadm-config")
+        yield Untrusted(from_json(outputs.get("served", ""), "kubeadm-config"), "kubeadm-config")
     with contextlib.suppress(ParseError, Refused, ValueError):
-        for pair in Untrusted(from_json(said.get("stored", ""), "etcd"), "etcd").children("kvs"):
+        for pair in Untrusted(from_json(outputs.get("stored", ""), "etcd"), "etcd").children("kvs"):
             yield Untrusted(decode(base64.b64decode(pair.text("value"))).body, "kubeadm-config")

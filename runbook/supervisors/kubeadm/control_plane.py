@@ -49,8 +49,8 @@ class ControlPlane:
         """``HOST:PORT`` at which the kubelets reach the API, as kubeadm derives it."""
         named = self.named_endpoint
         named = f"[{named}]" if ":" in named and parse_ip_address(named) else named
-        found = host_and_port(f"https://{named}", self.listens.secure_port)
-        return ApiServer(*found).socket if named and found else self.own_endpoint
+        address = host_and_port(f"https://{named}", self.listens.secure_port)
+        return ApiServer(*address).socket if named and address else self.own_endpoint
 
     @property
     def paths(self) -> Paths:
@@ -66,28 +66,28 @@ class ControlPlane:
     @property
     def files(self) -> tuple[str, ...]:
         """The paths at which a new machine gets the bundle's files, without kubeadm's four manifests."""
-        own = [file.path for file in self.bundle.files if not self.bundle.pod_name(file.path)]
-        return (*own, *(f"{self.bundle.manifests}/{name}.yaml" for name in self.pods if name not in COMPONENTS))
+        plain_files = [file.path for file in self.bundle.files if not self.bundle.pod_name(file.path)]
+        return (*plain_files, *(f"{self.bundle.manifests}/{name}.yaml" for name in self.pods if name not in COMPONENTS))
 
     @property
     def images(self) -> list[str]:
         """The images of all static pods."""
-        return sorted({one.image for pod in self.pods.values() for one in (*pod.before, *pod.containers)})
+        return sorted({container.image for pod in self.pods.values() for container in (*pod.before, *pod.containers)})
 
     @property
     def expected(self) -> list[str]:
         """The volumes and the vital files that the kubelet, the bundle and kubeadm do not provide."""
-        coming = [*self.files, *blank_host.issued(self.pki), blank_host.SUPER_ADMIN, self.paths.data_dir]
-        volumes = (pair for pod in self.pods.values() for pair in pod.volumes.values())
+        provided = [*self.files, *blank_host.issued(self.pki), blank_host.SUPER_ADMIN, self.paths.data_dir]
+        volumes = (volume for pod in self.pods.values() for volume in pod.volumes.values())
         paths = {path.rstrip("/") for path, kind in volumes if kind in ("File", "Directory")}
         paths |= {need.path for need in needs.missing(self.bundle) if need.is_vital}
-        return sorted(path for path in paths if not any(needs.is_within(file, path) for file in coming))
+        return sorted(path for path in paths if not any(needs.is_within(file, path) for file in provided))
 
     def naming(self, addresses: Sequence[str]) -> list[str]:
         """Return the files with one of these addresses, without those that a new machine gets with its own."""
-        words = [edits.whole_word(address) for address in addresses]
+        patterns = [edits.whole_word(address) for address in addresses]
         others = (file for file in self.bundle.files if self.bundle.pod_name(file.path) not in COMPONENTS)
-        return [file.path for file in others if any(word.search(file.text) for word in words)]
+        return [file.path for file in others if any(pattern.search(file.text) for pattern in patterns)]
 
     def on(self, node: Node, address: str) -> Node:
         """Return the node as the manifests describe it at another address."""
@@ -115,10 +115,10 @@ class ControlPlane:
         if posixpath.dirname(self.pki) != blank_host.KUBEADMS_OWN:
             yield f"the certificates are not below {blank_host.KUBEADMS_OWN}"
         urls = (*member.peer_urls, *member.client_urls)
-        if not member.peer_urls or {_host(url) for url in urls} != {self.address}:
+        if not member.peer_urls or {_url_host(url) for url in urls} != {self.address}:
             yield f"etcd does not advertise the API server's address {self.address}, but {','.join(urls)}"
         servers = api.urls("etcd-servers")
-        if len(servers) != 1 or not (is_loopback(_host(servers[0])) or _host(servers[0]) == self.address):
+        if len(servers) != 1 or not (is_loopback(_url_host(servers[0])) or _url_host(servers[0]) == self.address):
             yield f"{API_SERVER} does not use only its own host's etcd, but {','.join(servers)}"
 
     def with_endpoint(self, endpoint: str) -> Bundle:
@@ -157,7 +157,7 @@ def address_of(node: Node) -> str:
     return node.address
 
 
-def _host(url: str) -> str:
+def _url_host(url: str) -> str:
     host, _ = host_and_port(url, 0) or ("", 0)
     return host
 

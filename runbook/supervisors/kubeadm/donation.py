@@ -23,40 +23,40 @@ def withheld(donor: Node, bundle: Bundle) -> dict[str, str]:
 
     In a serving cluster, a copy with the donor's identity could take the virtual IP or a BGP session from it.
     """
-    found = {}
+    reasons = {}
     parsed = needs.pods(bundle)
     missing = needs.missing(bundle)
-    own = [edits.whole_word(word) for word in (donor.address, donor.name)]
+    donor_patterns = [edits.whole_word(word) for word in (donor.address, donor.name)]
     for name in sorted(bundle.pods.keys() - set(COMPONENTS)):
         paths = needs.files_of(bundle, name)
         texts = (file for file in bundle.files if file.path in paths and not file.text.startswith("-----BEGIN"))
         if name not in parsed:
-            found[name] = "runbook cannot read it"
+            reasons[name] = "runbook cannot read it"
         elif lacking := [need for need in missing if need.pod == name]:
-            found[name] = f"it needs {listed(lacking)}"
-        elif naming := [file.path for file in texts if any(word.search(file.text) for word in own)]:
-            found[name] = f"the name or the address of {donor.name} is in {listed(naming)}"
-    return found
+            reasons[name] = f"it needs {listed(lacking)}"
+        elif naming := [file.path for file in texts if any(word.search(file.text) for word in donor_patterns)]:
+            reasons[name] = f"the name or the address of {donor.name} is in {listed(naming)}"
+    return reasons
 
 
-def newcomer(plan: Plan, at: int, donor: Node, captured: Captured) -> Newcomer:
+def newcomer(plan: Plan, index: int, donor: Node, captured: Captured) -> Newcomer:
     """Return the newcomer of this entry of the repair, with what it gets."""
     bundle = captured.bundle
     pods = withheld(donor, bundle)
-    theirs = {path for name in pods for path in needs.files_of(bundle, name)}
-    theirs -= {path for name in bundle.pods.keys() - pods.keys() for path in needs.files_of(bundle, name)}
-    given = replace(bundle, files=tuple(file for file in bundle.files if file.path not in theirs))
+    withheld_paths = {path for name in pods for path in needs.files_of(bundle, name)}
+    withheld_paths -= {path for name in bundle.pods.keys() - pods.keys() for path in needs.files_of(bundle, name)}
+    given = replace(bundle, files=tuple(file for file in bundle.files if file.path not in withheld_paths))
     api = needs.pods(bundle).get(API_SERVER)
     port = (api.api_server if api and api.api_server else ApiServer()).secure_port
-    node = plan.node(plan.repair[at].target)
-    return Newcomer(given, donor.address, node, repair_files.joining(plan, at), port, captured.socket)
+    node = plan.node(plan.repair[index].target)
+    return Newcomer(given, donor.address, node, repair_files.joining(plan, index), port, captured.socket)
 
 
-def pack(plan: Plan, at: int, donor: Node, answer: str) -> str:
+def pack(plan: Plan, index: int, donor: Node, answer: str) -> str:
     """Turn the donor's answer to ``capture.question`` into the input of issue_files.sh. Raises ParseError."""
     captured = capture.parse(donor, Result(0, answer))
-    new = newcomer(plan, at, donor, captured)
-    if lacks := needs.lacks(new.bundle):
+    host = newcomer(plan, index, donor, captured)
+    if lacks := needs.lacks(host.bundle):
         raise ParseError("; ".join([f"{donor.name} does not give {listed(lacks)}", *captured.causes]))
-    programs = {file.path for file in new.bundle.files if file.mode & stat.S_IXUSR}
-    return new.pack(equal={need.path for need in needs.of(new.bundle) if need.is_vital} - programs)
+    programs = {file.path for file in host.bundle.files if file.mode & stat.S_IXUSR}
+    return host.pack(equal={need.path for need in needs.of(host.bundle) if need.is_vital} - programs)

@@ -47,27 +47,29 @@ def judge(bundle: Bundle, snapshot: Path, content: Content) -> Fit:
         keys = keys_of(plane)
     except ParseError as error:
         return Fit((str(error),), lacks=lacks)
-    faults = [*plane.obstacles(), *_pairs(plane)]
+    faults = [*plane.obstacles(), *_key_pair_faults(plane)]
     unproven = []
     with snapshot.open("rb") as file:
         index = Index("the snapshot", opened(file), Wanted(prefix=(plane.api.etcd_prefix + PUBLISHED).encode()), keys)
-        published = _published(index)
+        published = _published_cas(index)
         for name, key in TRUSTED.items():
             if not published.get(key):
                 unproven.append(f"the snapshot does not show whether {name}.crt is its cluster's")
-            elif not _is_among(bundle.content(f"{plane.pki}/{name}.crt"), published[key]):
+            elif not _is_trusted(bundle.content(f"{plane.pki}/{name}.crt"), published[key]):
                 faults.append(f"{name}.crt is not a CA that the snapshot's cluster trusts")
         if content.encrypted:
-            faults += _undecrypted(index.of(Wanted(prefix=f"{plane.api.etcd_prefix}/secrets/".encode())), keys)
+            faults += _decryption_faults(index.of(Wanted(prefix=f"{plane.api.etcd_prefix}/secrets/".encode())), keys)
     known = {(key.provider, key.name) for key in keys}
     path = needs.encryption_file(bundle)
-    for one in content.encrypted:
-        if one.provider.startswith("kms"):
-            unproven.append(f"some values need the KMS plugin {printable(one.key)}")
+    for encrypted in content.encrypted:
+        if encrypted.provider.startswith("kms"):
+            unproven.append(f"some values need the KMS plugin {printable(encrypted.key)}")
         elif path and not bundle.has_file(path):
-            unproven.append(f"some values can only be read with the key {printable(one.key)} of {printable(path)}")
-        elif (one.provider.split()[0], one.key) not in known:
-            faults.append(f"the EncryptionConfiguration lacks the {one.provider} key {printable(one.key)}")
+            unproven.append(
+                f"some values can only be read with the key {printable(encrypted.key)} of {printable(path)}"
+            )
+        elif (encrypted.provider.split()[0], encrypted.key) not in known:
+            faults.append(f"the EncryptionConfiguration lacks the {encrypted.provider} key {printable(encrypted.key)}")
     return Fit(tuple(dict.fromkeys(faults)), tuple(dict.fromkeys(unproven)), lacks)
 
 
@@ -82,7 +84,7 @@ def keys_of(plane: ControlPlane) -> list[EncryptionKey]:
         raise ParseError(f"{path}: {error}") from None
 
 
-def _pairs(plane: ControlPlane) -> Iterator[str]:
+def _key_pair_faults(plane: ControlPlane) -> Iterator[str]:
     """Each private key must be that of its certificate, or of sa.pub."""
     from cryptography import x509
     from cryptography.hazmat.primitives import serialization
@@ -92,9 +94,11 @@ def _pairs(plane: ControlPlane) -> Iterator[str]:
         key = plane.bundle.content(f"{plane.pki}/{name}.key")
         public = plane.bundle.content(f"{plane.pki}/{name}.{ending}")
         try:
-            own = serialization.load_pem_private_key(key, None).public_key()
+            derived_key = serialization.load_pem_private_key(key, None).public_key()
             certificate = None if name == "sa" else x509.load_pem_x509_certificates(public)[0]
-            matches = own == (certificate.public_key() if certificate else serialization.load_pem_public_key(public))
+            matches = derived_key == (
+                certificate.public_key() if certificate else serialization.load_pem_public_key(public)
+            )
         except _UNREADABLE:
             yield f"{name}.key or {name}.{ending} is missing, or cannot be read"
             continue
@@ -104,25 +108,27 @@ def _pairs(plane: ControlPlane) -> Iterator[str]:
             yield f"{name}.crt has expired"
 
 
-def _published(index: Index) -> dict[str, bytes]:
+def _published_cas(index: Index) -> dict[str, bytes]:
     for key in index.live:
         with contextlib.suppress(Refused, AttributeError):
             return {name: text.encode() for name, text in index.object(key).body.get("data", {}).items()}
     return {}
 
 
-def _is_among(own: bytes, trusted: bytes) -> bool:
+def _is_trusted(pem: bytes, trusted: bytes) -> bool:
     """A renewed CA keeps its key."""
     from cryptography import x509
 
     try:
-        first, *_ = x509.load_pem_x509_certificates(own)
-        return any(first.public_key() == one.public_key() for one in x509.load_pem_x509_certificates(trusted))
+        first, *_ = x509.load_pem_x509_certificates(pem)
+        return any(
+            first.public_key() == certificate.public_key() for certificate in x509.load_pem_x509_certificates(trusted)
+        )
     except _UNREADABLE:
         return False
 
 
-def _undecrypted(secrets: Index, keys: list[EncryptionKey]) -> Iterator[str]:
+def _decryption_faults(secrets: Index, keys: list[EncryptionKey]) -> Iterator[str]:
     """A key may have the right name and another value, so each decrypts one Secret."""
     untried = {f"k8s:enc:{key.provider}:v1:{key.name}:".encode(): key for key in keys}
     for name in secrets.live:

@@ -33,16 +33,16 @@ _REFUSALS = (
 )
 
 
-def refusals(said: str, version: str, bundle: Bundle) -> Iterator[tuple[str, str]]:
+def refusals(output: str, version: str, bundle: Bundle) -> Iterator[tuple[str, str]]:
     """Yield why a kubelet of this version would not start with the bundle's settings, and what to do."""
-    signs = said.split()
-    own = series(version)
-    for one in _REFUSALS:
-        if one.sign not in signs or f"{one.flag}=false" in signs:
+    signs = output.split()
+    kubelet_series = series(version)
+    for refusal in _REFUSALS:
+        if refusal.sign not in signs or f"{refusal.flag}=false" in signs:
             continue
-        if any(one.setting in patch.text for patch in kubelet.patches(bundle)):
+        if any(refusal.setting in patch.text for patch in kubelet.patches(bundle)):
             continue
-        value = kubelet.setting(bundle.kubelet_configuration, one.setting).lower()
-        defaults_to_true = own and own >= one.since
+        value = kubelet.setting(bundle.kubelet_configuration, refusal.setting).lower()
+        defaults_to_true = kubelet_series and kubelet_series >= refusal.since
         if value == "true" or (not value and defaults_to_true):
-            yield f"{one.saw}, so its kubelet would not start", one.do
+            yield f"{refusal.saw}, so its kubelet would not start", refusal.do

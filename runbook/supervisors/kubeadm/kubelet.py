@@ -15,7 +15,7 @@ from runbook.supervisors.static_pods.edits import whole_word
 
 NODE_IP = "node-ip"
 _ENDPOINT = "container-runtime-endpoint"
-_OF_KUBEADM = (
+_KUBEADM_FLAGS = (
     *("bootstrap-kubeconfig", "kubeconfig", "config", "container-runtime", _ENDPOINT),
     *("pod-infra-container-image", "hostname-override", "register-with-taints"),
 )
@@ -27,14 +27,14 @@ _FLAG = re.compile(r"""(?<![\w-])--(\w[\w-]*)(?:(?:=| +(?![-$]))\\?["']?([^\s"'\
 def flags_in(texts: Iterable[str]) -> tuple[tuple[str, str], ...]:
     """Return name and value of each flag in the unit's files of variables and its drop-ins. The last one counts."""
     lines = (line for text in texts for line in text.splitlines())
-    own = (line for line in lines if not line.lstrip().startswith(("#", ";", "ExecStartP", "ExecStop")))
-    flags = {name.replace("_", "-"): value for line in own for name, value in _FLAG.findall(line)}
+    flag_lines = (line for line in lines if not line.lstrip().startswith(("#", ";", "ExecStartP", "ExecStop")))
+    flags = {name.replace("_", "-"): value for line in flag_lines for name, value in _FLAG.findall(line)}
     return tuple(flags.items())
 
 
 def added_flags(bundle: Bundle) -> dict[str, str]:
     """Return the flags that somebody has added to kubeadm's."""
-    return {name: value for name, value in bundle.kubelet_flags if name not in _OF_KUBEADM}
+    return {name: value for name, value in bundle.kubelet_flags if name not in _KUBEADM_FLAGS}
 
 
 def socket(bundle: Bundle, instance_config: str) -> str:

@@ -13,12 +13,14 @@ from runbook.base.untrusted import ParseError, from_yaml
 from runbook.model.services import COMPONENTS
 from runbook.supervisors.static_pods.pod_manifest import Container
 
-_READS = re.compile(r"(file|conf|config|key|cert|certificate|credentials|bundle)([-_]?path)?$", re.IGNORECASE)
+_INPUT_SETTING = re.compile(r"(file|conf|config|key|cert|certificate|credentials|bundle)([-_]?path)?$", re.IGNORECASE)
 """The names of settings with a file to read, such as ``kubeConfigFile`` or ``--tls-sni-cert-key``."""
-_WRITES = re.compile(r"(^|[-_.])((log|pid|lock)[-_]?(path|file|dir|outputs)|(data|wal)[-_]?dir)$", re.IGNORECASE)
-_CONFIGURATION = (".yaml", ".yml", ".json", ".toml", ".ini", ".conf", ".cfg", ".crt", ".key", ".pem")
-_OF_KUBECONFIG = ("certificate-authority", "client-certificate", "client-key", "tokenFile")
-_IN_TEXT = re.compile(r"(?<![\w/.])/[\w.][\w./@+%-]*")
+_OUTPUT_SETTING = re.compile(
+    r"(^|[-_.])((log|pid|lock)[-_]?(path|file|dir|outputs)|(data|wal)[-_]?dir)$", re.IGNORECASE
+)
+_CONFIGURATION_ENDINGS = (".yaml", ".yml", ".json", ".toml", ".ini", ".conf", ".cfg", ".crt", ".key", ".pem")
+_KUBECONFIG_PATH_KEYS = ("certificate-authority", "client-certificate", "client-key", "tokenFile")
+_PATH_IN_TEXT = re.compile(r"(?<![\w/.])/[\w.][\w./@+%-]*")
 
 
 class Use(Enum):
@@ -46,15 +48,15 @@ def in_container(container: Container) -> Iterator[Named]:
             name, _, value = word.partition("=")
         flag = word if word.startswith("-") and "=" not in word else ""
         if container.shell:
-            yield from _in_text(word)
-        elif value.endswith(_CONFIGURATION) and ":" not in value and container.working_dir:
-            yield from _in_value(name, posixpath.join(container.working_dir, value))
-        elif value and _READS.search(name) and container.program in COMPONENTS:
-            yield from _in_value(name, posixpath.join(container.working_dir or "/", value))
+            yield from _find_in_text(word)
+        elif value.endswith(_CONFIGURATION_ENDINGS) and ":" not in value and container.working_dir:
+            yield from _find_in_value(name, posixpath.join(container.working_dir, value))
+        elif value and _INPUT_SETTING.search(name) and container.program in COMPONENTS:
+            yield from _find_in_value(name, posixpath.join(container.working_dir or "/", value))
         else:
-            yield from _in_value(name, value)
+            yield from _find_in_value(name, value)
     for name, variable in container.variables.items():
-        yield from _in_value(name, variable.text)
+        yield from _find_in_value(name, variable.text)
 
 
 @lru_cache(maxsize=128)
@@ -67,54 +69,58 @@ def in_file(path: str, content: bytes) -> tuple[Named, ...]:
         document = from_yaml(text)
     except ParseError:
         document = None
-    return tuple(_in_document(path, document) if isinstance(document, dict) else _in_text(text))
+    return tuple(_find_in_document(path, document) if isinstance(document, dict) else _find_in_text(text))
 
 
-def _in_document(path: str, document: dict[str, Any]) -> Iterator[Named]:
+def _find_in_document(path: str, document: dict[str, Any]) -> Iterator[Named]:
     """In a kubeconfig and in an AdmissionConfiguration, a path may be relative to the file."""
     is_kubeconfig = "clusters" in document or "users" in document
-    for key, value in _texts("", document):
+    for key, value in _leaf_values("", document):
         if is_kubeconfig:
-            is_path = key in _OF_KUBECONFIG or (key == "command" and "/" in value)
+            is_path = key in _KUBECONFIG_PATH_KEYS or (key == "command" and "/" in value)
         else:
             is_path = key == "path" and document.get("kind") == "AdmissionConfiguration"
         if is_path:
             yield Named(posixpath.normpath(posixpath.join(posixpath.dirname(path), value)), Use.READS)
         else:
-            yield from _in_value(key, value)
+            yield from _find_in_value(key, value)
 
 
-def _texts(key: str, value: Any) -> Iterator[tuple[str, str]]:
+def _leaf_values(key: str, value: Any) -> Iterator[tuple[str, str]]:
     if isinstance(value, dict):
         for name, inner in value.items():
-            yield from _texts(str(name), inner)
+            yield from _leaf_values(str(name), inner)
     elif isinstance(value, list):
         for inner in value:
-            yield from _texts(key, inner)
+            yield from _leaf_values(key, inner)
     elif value:
         yield key, value
 
 
-def _in_value(name: str, value: str) -> Iterator[Named]:
+def _find_in_value(name: str, value: str) -> Iterator[Named]:
     """A value may be a list of paths, or have one somewhere in it."""
     value = value.removeprefix("file://")
     if not value.startswith("/") or " -" in value or "\n" in value:
-        for named in _in_text(value):
-            yield Named(named.path, Use.WRITES) if _WRITES.search(name) else named
+        for named in _find_in_text(value):
+            yield Named(named.path, Use.WRITES) if _OUTPUT_SETTING.search(name) else named
         return
     for path in re.split("[,:]", value):
         if path.startswith("/"):
-            yield Named(posixpath.normpath(path), _use(name, path))
+            yield Named(posixpath.normpath(path), _guess_use(name, path))
 
 
-def _use(name: str, path: str) -> Use:
-    if _WRITES.search(name) or path.endswith((".log", ".pid", ".lock", ".sock", ".socket")):
+def _guess_use(name: str, path: str) -> Use:
+    if _OUTPUT_SETTING.search(name) or path.endswith((".log", ".pid", ".lock", ".sock", ".socket")):
         return Use.WRITES
     is_literal = "$" not in path and "*" not in path
-    return Use.READS if is_literal and (_READS.search(name) or path.endswith(_CONFIGURATION)) else Use.UNKNOWN
+    return (
+        Use.READS
+        if is_literal and (_INPUT_SETTING.search(name) or path.endswith(_CONFIGURATION_ENDINGS))
+        else Use.UNKNOWN
+    )
 
 
-def _in_text(text: str) -> Iterator[Named]:
+def _find_in_text(text: str) -> Iterator[Named]:
     for line in text.splitlines():
         if not line.lstrip().startswith(("#", ";")):
-            yield from (Named(posixpath.normpath(path), Use.UNKNOWN) for path in _IN_TEXT.findall(line))
+            yield from (Named(posixpath.normpath(path), Use.UNKNOWN) for path in _PATH_IN_TEXT.findall(line))

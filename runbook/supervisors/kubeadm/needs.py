@@ -23,7 +23,7 @@ from runbook.supervisors.static_pods import blank_host, pod_manifest
 from runbook.supervisors.static_pods.pod_manifest import Container, StaticPod
 
 PATCHES = f"{blank_host.KUBEADMS_OWN}/patches"
-_OF_THE_MACHINE = (
+_MACHINE_PATHS = (
     *("/proc", "/sys", "/dev", "/bin", "/sbin", "/usr/bin", "/usr/sbin", "/var/lib/kubelet/pki"),
     *(f"/etc/{name}" for name in ("hosts", "hostname", "localtime", "machine-id", "nsswitch.conf", "resolv.conf")),
     *(f"/etc/{name}" for name in ("os-release", "passwd", "group", "shadow")),
@@ -31,12 +31,18 @@ _OF_THE_MACHINE = (
 )
 """Each machine has its own. These are never copied, and neither is the system's list of CAs."""
 _SYSTEMS_CAS = ("ca-certificates.crt", "ca-bundle.crt", "tls-ca-bundle.pem")
-_OF_THE_SYSTEM = (
+_SYSTEM_DIRECTORIES = (
     *("/etc/ssl/certs", "/etc/ca-certificates", "/etc/pki", "/etc/ssh", "/etc/systemd", "/usr/local/share"),
     *("/usr/share", "/usr/lib", "/usr/libexec", "/lib", "/lib64", "/boot"),
 )
 """Directories of which only single files count: kubeadm mounts those of the system's CAs."""
-_AT_RUN_TIME = ("/run", "/var/run", "/var/log", "/var/lib/kubelet", posixpath.join(blank_host.KUBEADMS_OWN, "tmp"))
+_RUNTIME_DIRECTORIES = (
+    "/run",
+    "/var/run",
+    "/var/log",
+    "/var/lib/kubelet",
+    posixpath.join(blank_host.KUBEADMS_OWN, "tmp"),
+)
 """Only a file that a program is told to read counts there."""
 _TOO_WIDE = ("/", "/etc", "/etc/ssl", "/usr", "/var", "/var/lib", "/opt", "/home", "/root")
 _LOG = re.compile(r"\.log([.-]\d+)?(\.gz)?$")
@@ -77,11 +83,11 @@ class Need:
 
 def pods(bundle: Bundle) -> dict[str, StaticPod]:
     """Return the static pods that can be parsed, by name."""
-    found = {}
+    parsed = {}
     for name, file in bundle.pods.items():
         with contextlib.suppress(ParseError):
-            found[name] = pod_manifest.manifest(file.text)
-    return found
+            parsed[name] = pod_manifest.manifest(file.text)
+    return parsed
 
 
 def has_components(bundle: Bundle) -> bool:
@@ -93,43 +99,45 @@ def of(bundle: Bundle) -> list[Need]:
     """Return the paths that matter, without the files that kubeadm issues for each host."""
     stems = (f"{bundle.pki}/ca", f"{bundle.pki}/front-proxy-ca", f"{bundle.etcd_pki}/ca")
     shared = [f"{stem}.{ending}" for stem in stems for ending in ("crt", "key")]
-    found = [Need(path, Kind.REQUIRED) for path in (*shared, f"{bundle.pki}/sa.key", f"{bundle.pki}/sa.pub")]
-    found.append(Need(PATCHES, Kind.CONFIGURATION))
+    needs = [Need(path, Kind.REQUIRED) for path in (*shared, f"{bundle.pki}/sa.key", f"{bundle.pki}/sa.pub")]
+    needs.append(Need(PATCHES, Kind.CONFIGURATION))
     if keys := encryption_file(bundle):
-        found.append(Need(keys, Kind.REQUIRED, API_SERVER, bundle.pods[API_SERVER].path))
-    found += _of_pods(bundle)
-    return worth_copying(bundle, found, found)
+        needs.append(Need(keys, Kind.REQUIRED, API_SERVER, bundle.pods[API_SERVER].path))
+    needs += _needs_of_pods(bundle)
+    return worth_copying(bundle, needs, needs)
 
 
 def uses_super_admin(bundle: Bundle) -> bool:
     """Return True if a pod needs kubeadm's super-admin.conf, as kube-vip often does."""
-    return any(need.path == blank_host.SUPER_ADMIN for need in _of_pods(bundle))
+    return any(need.path == blank_host.SUPER_ADMIN for need in _needs_of_pods(bundle))
 
 
-def worth_copying(bundle: Bundle, some: Iterable[Need], every: Iterable[Need]) -> list[Need]:
-    """Leave out of ``some`` what belongs to one machine, and what ``every`` has as a pod's output."""
-    own = (*blank_host.issued(bundle.pki), blank_host.SUPER_ADMIN, bundle.manifests, *_OF_THE_MACHINE)
-    passing = (*(need.path for need in every if need.kind is Kind.OUTPUT), *_AT_RUN_TIME)
+def worth_copying(bundle: Bundle, candidates: Iterable[Need], all_needs: Iterable[Need]) -> list[Need]:
+    """Leave out of ``candidates`` what belongs to one machine, and what ``all_needs`` has as a pod's output."""
+    machine_paths = (*blank_host.issued(bundle.pki), blank_host.SUPER_ADMIN, bundle.manifests, *_MACHINE_PATHS)
+    transient_paths = (*(need.path for need in all_needs if need.kind is Kind.OUTPUT), *_RUNTIME_DIRECTORIES)
 
-    def counts(need: Need) -> bool:
-        if is_within(need.path, *own) or posixpath.basename(need.path) in _SYSTEMS_CAS:
+    def is_worth_copying(need: Need) -> bool:
+        if is_within(need.path, *machine_paths) or posixpath.basename(need.path) in _SYSTEMS_CAS:
             return False
         if need.kind in (Kind.REQUIRED, Kind.OUTPUT):
             return True
-        return not (is_within(need.path, *passing) or _LOG.search(need.path))
+        return not (is_within(need.path, *transient_paths) or _LOG.search(need.path))
 
-    return list(filter(counts, dict.fromkeys(some)))
+    return list(filter(is_worth_copying, dict.fromkeys(candidates)))
 
 
-def is_within(path: str, *places: str) -> bool:
+def is_within(path: str, *directories: str) -> bool:
     """Return True if the path is one of these, or below one."""
-    return f"{path}/".startswith(tuple(f"{place}/" for place in places))
+    return f"{path}/".startswith(tuple(f"{directory}/" for directory in directories))
 
 
 def files_of(bundle: Bundle, pod: str) -> list[str]:
     """Return the paths of the bundle's files that this pod names or mounts, and of its manifest."""
-    places = [need.path for need in of(bundle) if need.pod == pod and need.kind is not Kind.OUTPUT]
-    others = (file.path for file in bundle.files if not bundle.pod_name(file.path) and is_within(file.path, *places))
+    directories = [need.path for need in of(bundle) if need.pod == pod and need.kind is not Kind.OUTPUT]
+    others = (
+        file.path for file in bundle.files if not bundle.pod_name(file.path) and is_within(file.path, *directories)
+    )
     return [bundle.pods[pod].path, *others]
 
 
@@ -144,50 +152,50 @@ def encryption_file(bundle: Bundle) -> str:
 
 def missing(bundle: Bundle) -> list[Need]:
     """Return the required files that the bundle does not have, each once."""
-    there = [*(file.path for file in bundle.files), *bundle.not_files]
-    found: dict[str, Need] = {}
+    present = [*(file.path for file in bundle.files), *bundle.not_files]
+    by_path: dict[str, Need] = {}
     for need in sorted(of(bundle), key=lambda need: not need.is_vital):
         if need.kind is not Kind.REQUIRED:
             continue
         is_empty_key = not need.pod and not bundle.content(need.path)
-        if is_empty_key or not any(is_within(path, need.path) for path in there):
-            found.setdefault(need.path, need)
-    return list(found.values())
+        if is_empty_key or not any(is_within(path, need.path) for path in present):
+            by_path.setdefault(need.path, need)
+    return list(by_path.values())
 
 
 def lacks(bundle: Bundle) -> list[str]:
     """Return all that keeps the bundle from being complete. Each text continues "the bundle lacks"."""
-    found = lacks_on_disk(bundle)
+    lacking = lacks_on_disk(bundle)
     if not bundle.cluster_configuration.strip():
-        found.append("the ClusterConfiguration of the ConfigMap kubeadm-config")
-    return found
+        lacking.append("the ClusterConfiguration of the ConfigMap kubeadm-config")
+    return lacking
 
 
 def lacks_on_disk(bundle: Bundle) -> list[str]:
     """The same, without what comes from the API server."""
-    found = [f"{bundle.manifests}/{name}.yaml" for name in COMPONENTS if name not in bundle.pods]
-    found += map(str, missing(bundle))
+    lacking = [f"{bundle.manifests}/{name}.yaml" for name in COMPONENTS if name not in bundle.pods]
+    lacking += map(str, missing(bundle))
     for file in bundle.pods.values():
         try:
             pod_manifest.manifest(file.text)
         except ParseError as error:
-            found.append(f"the files that {file.path} may name ({error})")
-    keys = encryption_file(bundle)
-    if bundle.has_file(keys):
+            lacking.append(f"the files that {file.path} may name ({error})")
+    keys_file = encryption_file(bundle)
+    if bundle.has_file(keys_file):
         try:
-            encryption.keys_in(bundle.content(keys))
+            encryption.keys_in(bundle.content(keys_file))
         except ValueError as error:
-            found.append(f"the keys in {keys} ({error})")
-    return found
+            lacking.append(f"the keys in {keys_file} ({error})")
+    return lacking
 
 
-def _of_pods(bundle: Bundle) -> Iterator[Need]:
+def _needs_of_pods(bundle: Bundle) -> Iterator[Need]:
     for name, pod in pods(bundle).items():
         for container in (*pod.before, *pod.containers):
-            yield from _of_container(bundle, name, pod, container)
+            yield from _needs_of_container(bundle, name, pod, container)
 
 
-def _of_container(bundle: Bundle, name: str, pod: StaticPod, container: Container) -> Iterator[Need]:
+def _needs_of_container(bundle: Bundle, name: str, pod: StaticPod, container: Container) -> Iterator[Need]:
     manifest = bundle.pods[name].path
     view = replace(pod, containers=(container,))
     named_in_manifest = list(named_paths.in_container(container))
@@ -196,9 +204,9 @@ def _of_container(bundle: Bundle, name: str, pod: StaticPod, container: Containe
         if not path:
             continue
         _, volume_type = pod.volumes[mount.volume]
-        is_file = volume_type == "File" and not is_within(path, *_AT_RUN_TIME) and not _LOG.search(path)
+        is_file = volume_type == "File" and not is_within(path, *_RUNTIME_DIRECTORIES) and not _LOG.search(path)
         named_in_manifest.append(Named(mount.path, Use.READS if is_file else Use.UNKNOWN))
-        if path not in _TOO_WIDE and not is_within(path, *_OF_THE_SYSTEM):
+        if path not in _TOO_WIDE and not is_within(path, *_SYSTEM_DIRECTORIES):
             configures = mount.read_only or "etc" in f"{path}/{mount.path}".split("/")
             yield Need(path, Kind.CONFIGURATION if configures else Kind.DATA, name, manifest)
     yield from _follow_paths(bundle, name, view, named_in_manifest)
@@ -223,7 +231,7 @@ def _follow_paths(bundle: Bundle, name: str, pod: StaticPod, named_in_manifest: 
             continue
         seen.add((path, kind))
         yield Need(path, kind, name, named_in)
-        if kind is Kind.REQUIRED and path in bundle.not_files and not is_within(path, *_OF_THE_SYSTEM):
+        if kind is Kind.REQUIRED and path in bundle.not_files and not is_within(path, *_SYSTEM_DIRECTORIES):
             yield Need(path, Kind.CONFIGURATION, name, named_in)
         todo += [(inner, path) for inner in named_paths.in_file(named.path, bundle.content(path))]
 

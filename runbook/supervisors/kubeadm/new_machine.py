@@ -55,35 +55,37 @@ def images() -> Command:
     return Command(("crictl", "images", "-o", "json"), ASKING, changes=False)
 
 
-def _places(target: Target) -> tuple[str, str]:
+def _manifest_directories(target: Target) -> tuple[str, str]:
     return target.node.paths.manifests, path_in_run_dir(target, "manifests")
 
 
-def _names(target: Target) -> list[str]:
+def _manifest_names(target: Target) -> list[str]:
     return [f"{name}.yaml" for name in (*COMPONENTS, *other_pods(target.plan))]
 
 
 def write_files(target: Target) -> list[Action]:
     """Write the bundle's files, and let kubeadm issue the rest. The manifests stay out of the kubelet's sight."""
-    wait = target.plan.timeouts.command
+    timeout = target.plan.timeouts.command
     pack = path_in_run_dir(target, "bundle")
-    places = blank_host.places(target.node)
-    what = f"the snapshot's bundle for {target.name} at {target.node.address} and its container runtime"
-    runtime = script(scripts.FIND_RUNTIME, timeout=wait, changes=False)
+    directories = blank_host.places(target.node)
+    description = f"the snapshot's bundle for {target.name} at {target.node.address} and its container runtime"
+    runtime = script(scripts.FIND_RUNTIME, timeout=timeout, changes=False)
     return [
-        Upload(pack, "", what, source_command=runtime, transform=partial(_pack, target)),
+        Upload(pack, "", description, source_command=runtime, transform=partial(_pack, target)),
         script(
             scripts.MAKE_WAY,
-            *places,
+            *directories,
             pack,
             work(target),
             path_in_run_dir(target, "in-the-way"),
             *target.plan.required_fresh_hosts.files,
-            timeout=wait,
+            timeout=timeout,
         ),
-        script(blank_host.ISSUE_FILES, *places, pack, work(target), timeout=3 * wait),
-        Command(("test", "-e", f"{work(target)}/done"), wait),  # on a host that is not new any more, nothing was issued
-        script(repair_scripts.KEEP, *_places(target), "", *_names(target), timeout=wait),
+        script(blank_host.ISSUE_FILES, *directories, pack, work(target), timeout=3 * timeout),
+        Command(
+            ("test", "-e", f"{work(target)}/done"), timeout
+        ),  # on a host that is not new any more, nothing was issued
+        script(repair_scripts.KEEP, *_manifest_directories(target), "", *_manifest_names(target), timeout=timeout),
     ]
 
 
@@ -103,26 +105,30 @@ def _pack(target: Target, runtime: str) -> str:
 
 def socket_in(answer: str) -> str:
     """Return the endpoint that crictl uses, from the output of find_runtime.sh. The kubelet must use the same one."""
-    found, _, configuration = answer.partition("\n")
-    endpoint = kubelet.setting(configuration, "runtime-endpoint") or found
+    default_socket, _, configuration = answer.partition("\n")
+    endpoint = kubelet.setting(configuration, "runtime-endpoint") or default_socket
     return f"unix://{endpoint}" if endpoint.startswith("/") else endpoint
 
 
 def has_files(target: Target) -> Probe:
     """The last manifest is saved."""
-    _, saved = _places(target)
-    ask = Command(("test", "-e", f"{saved}/{_names(target)[-1]}"), target.plan.timeouts.command)
-    return probe("the host has kubeadm's files", ask, lambda r: "" if r.ok else "this run has not written the files")
+    _, saved = _manifest_directories(target)
+    command = Command(("test", "-e", f"{saved}/{_manifest_names(target)[-1]}"), target.plan.timeouts.command)
+    return probe(
+        "the host has kubeadm's files",
+        command,
+        lambda result: "" if result.ok else "this run has not written the files",
+    )
 
 
 def remove_files(target: Target) -> list[Action]:
     """Undo :func:`write_files`."""
-    wait = target.plan.timeouts.command
-    manifests, saved = _places(target)
+    timeout = target.plan.timeouts.command
+    manifests, saved = _manifest_directories(target)
     return [
-        script(blank_host.UNISSUE, path_in_run_dir(target, "adapted"), work(target), saved, manifests, timeout=wait),
+        script(blank_host.UNISSUE, path_in_run_dir(target, "adapted"), work(target), saved, manifests, timeout=timeout),
         script(
-            scripts.PUT_BACK, path_in_run_dir(target, "bundle"), path_in_run_dir(target, "in-the-way"), timeout=wait
+            scripts.PUT_BACK, path_in_run_dir(target, "bundle"), path_in_run_dir(target, "in-the-way"), timeout=timeout
         ),
     ]
 
@@ -135,18 +141,20 @@ KUBELET_FOUND = "kubelet-found"
 
 def start_kubelet(target: Target) -> list[Action]:
     """Let kubeadm write the kubelet's settings, and start it."""
-    wait = target.plan.timeouts.command
+    timeout = target.plan.timeouts.command
     return [
-        script(scripts.NOTE_KUBELET, path_in_run_dir(target, KUBELET_FOUND), timeout=wait),
-        script(blank_host.CONFIGURE_KUBELET, work(target), repair_files.kubelet_started(target), timeout=wait),
-        Command(("systemctl", "start", "kubelet"), wait),
+        script(scripts.NOTE_KUBELET, path_in_run_dir(target, KUBELET_FOUND), timeout=timeout),
+        script(blank_host.CONFIGURE_KUBELET, work(target), repair_files.kubelet_started(target), timeout=timeout),
+        Command(("systemctl", "start", "kubelet"), timeout),
     ]
 
 
 def kubelet_configured(target: Target) -> Probe:
     """Kubeadm has written the kubelet's settings."""
-    ask = Command(("test", "-e", f"{work(target)}/kubelet"), target.plan.timeouts.command)
-    return probe("the kubelet has its settings", ask, lambda r: "" if r.ok else "the kubelet has no settings")
+    command = Command(("test", "-e", f"{work(target)}/kubelet"), target.plan.timeouts.command)
+    return probe(
+        "the kubelet has its settings", command, lambda result: "" if result.ok else "the kubelet has no settings"
+    )
 
 
 def empty_kubelet(target: Target) -> Command:
@@ -161,7 +169,7 @@ def start_other_pods(target: Target) -> Command:
     """Put their manifests in place."""
     return script(
         pods.START,
-        *_places(target),
+        *_manifest_directories(target),
         target.inputs.run,
         "",
         "",
@@ -172,14 +180,18 @@ def start_other_pods(target: Target) -> Command:
 
 def other_pods_enabled(target: Target) -> Probe:
     """Their manifests are in place."""
-    files = _names(target)[len(COMPONENTS) :]
-    says = f"{', '.join(files)} in the kubelet's directory"
-    return script_probe(says, pods.IN_PLACE, *_places(target), *files, timeout=target.plan.timeouts.command)
+    files = _manifest_names(target)[len(COMPONENTS) :]
+    description = f"{', '.join(files)} in the kubelet's directory"
+    return script_probe(
+        description, pods.IN_PLACE, *_manifest_directories(target), *files, timeout=target.plan.timeouts.command
+    )
 
 
 def remove_other_pods(target: Target) -> Command:
     """Remove their manifests. :func:`empty_kubelet` ends the pods."""
-    return script(pods.PARK, *_places(target), "", *other_pods(target.plan), timeout=target.plan.timeouts.command)
+    return script(
+        pods.PARK, *_manifest_directories(target), "", *other_pods(target.plan), timeout=target.plan.timeouts.command
+    )
 
 
 def remove_hidden(target: Target) -> Command:

@@ -37,10 +37,14 @@ class Newcomer:
 
     def kubeadm_config(self) -> str:
         """Return the configuration for the phases of `kubeadm init`."""
-        documents = ("\n".join(self._init()), self.bundle.cluster_configuration, self.bundle.kubelet_configuration)
+        documents = (
+            "\n".join(self._init_configuration()),
+            self.bundle.cluster_configuration,
+            self.bundle.kubelet_configuration,
+        )
         return "---\n".join(f"{text.rstrip()}\n".removeprefix("---\n") for text in documents if text.strip())
 
-    def _init(self) -> Iterator[str]:
+    def _init_configuration(self) -> Iterator[str]:
         version = kubelet.setting(self.bundle.cluster_configuration, "apiVersion")
         address = self.node.address
         yield f"apiVersion: {json.dumps(version)}"
@@ -62,20 +66,20 @@ class Newcomer:
         """Return the input of issue_files.sh. If the host has one of the paths in ``equal``, it must not differ."""
         bundle = self.bundle
         # take_back.sh knows the run's own files by the first one, which must be etcd.yaml.
-        four = sorted(COMPONENTS, key=lambda name: name != ETCD)
-        lines = [_line("manifest", self.manifest(name).encode(), f"{name}.yaml") for name in four]
+        components = sorted(COMPONENTS, key=lambda name: name != ETCD)
+        lines = [_pack_line("manifest", self.manifest(name).encode(), f"{name}.yaml") for name in components]
         for file in bundle.files:
             name = bundle.pod_name(file.path)
             if not name:
                 kind = "equal" if file.path in equal else f"{file.mode:o}"
-                lines.append(_line(kind, file.content, file.path))
+                lines.append(_pack_line(kind, file.content, file.path))
             elif name not in COMPONENTS:
-                lines.append(_line("manifest", file.content, f"{name}.yaml"))
-        lines.append(_line("config", self.kubeadm_config().encode(), "kubeadm.yaml"))
+                lines.append(_pack_line("manifest", file.content, f"{name}.yaml"))
+        lines.append(_pack_line("config", self.kubeadm_config().encode(), "kubeadm.yaml"))
         if needs.uses_super_admin(bundle):
-            lines.append(_line("config", b"", "super-admin"))
+            lines.append(_pack_line("config", b"", "super-admin"))
         return "".join(lines)
 
 
-def _line(kind: str, content: bytes, path: str) -> str:
+def _pack_line(kind: str, content: bytes, path: str) -> str:
     return f"{kind} :{base64.b64encode(content).decode()} {path}\n"

@@ -21,34 +21,34 @@ def work(target: Target) -> str:
 
 def mark_node(target: Target) -> list[Action]:
     """Wait for the host's Node, and give it the role and the taint of a control plane."""
-    return [_socket(target), _of_node(target, blank_host.MARK_NODE)]
+    return [_upload_socket(target), _node_command(target, blank_host.MARK_NODE)]
 
 
 def finalize_kubelet(target: Target) -> list[Action]:
     """The same, and then let the kubelet rotate its certificate. That needs the controllers."""
-    rotates = _setting(target, "/var/lib/kubelet/config.yaml", "rotateCertificates")
-    return [_socket(target), rotates, _of_node(target, blank_host.REGISTER)]
+    rotates = _upload_setting(target, "/var/lib/kubelet/config.yaml", "rotateCertificates")
+    return [_upload_socket(target), rotates, _node_command(target, blank_host.REGISTER)]
 
 
-def _socket(target: Target) -> Upload:
-    return _setting(target, f"{work(target)}/kubeadm.yaml", "nodeRegistration", "criSocket")
+def _upload_socket(target: Target) -> Upload:
+    return _upload_setting(target, f"{work(target)}/kubeadm.yaml", "nodeRegistration", "criSocket")
 
 
-def _setting(target: Target, path: str, *keys: str) -> Upload:
+def _upload_setting(target: Target, path: str, *keys: str) -> Upload:
     """Put one value of a YAML file into the run's directory, under its key, where a script can read it."""
-    wait = target.plan.timeouts.command
+    timeout = target.plan.timeouts.command
     return Upload(
         *(path_in_run_dir(target, keys[-1]), "", f"{keys[-1]} of {path}"),
-        timeout=wait,
-        source_command=script(IF_THERE, path, timeout=wait, changes=False),
+        timeout=timeout,
+        source_command=script(IF_THERE, path, timeout=timeout, changes=False),
         transform=lambda text: kubelet.setting(text, *keys),
     )
 
 
-def _of_node(target: Target, text: str) -> Command:
-    wait = target.plan.timeouts.api_server
-    words = (work(target), str(int(wait)), target.name, *clients.kubectl_words(target, ASKING))
-    return script(text, *words, timeout=wait + target.plan.timeouts.command)
+def _node_command(target: Target, text: str) -> Command:
+    timeout = target.plan.timeouts.api_server
+    words = (work(target), str(int(timeout)), target.name, *clients.kubectl_words(target, ASKING))
+    return script(text, *words, timeout=timeout + target.plan.timeouts.command)
 
 
 # Let an API server whose certificates kubeadm has just issued call the kubelets, for `kubectl logs` and `exec`. Older
@@ -58,7 +58,7 @@ def _of_node(target: Target, text: str) -> Command:
 BINDING = "kubeadm:apiserver-kubelet-client"
 GRANT = load(__file__, "kubelet_access", "kubeadm.KUBELET_ACCESS")
 _RBAC = "rbac.authorization.k8s.io"
-_OBJECT = {
+_BINDING_OBJECT = {
     "apiVersion": f"{_RBAC}/v1",
     "kind": "ClusterRoleBinding",
     "metadata": {"name": BINDING},
@@ -70,12 +70,12 @@ _OBJECT = {
 def grant_kubelet_access(target: Target) -> Command:
     """Create kubeadm's binding if this run has issued the host's certificate, and that needs the binding."""
     _, pki, _ = repair_files.certificate_places(target.node)
-    wait = target.plan.timeouts.api_server
+    timeout = target.plan.timeouts.api_server
     words = (
         path_in_run_dir(target, "issued"),
         f"{pki}/apiserver-kubelet-client.crt",
-        str(int(wait)),
+        str(int(timeout)),
         BINDING,
-        json.dumps(_OBJECT),
+        json.dumps(_BINDING_OBJECT),
     )
-    return script(GRANT, *words, *clients.kubectl_words(target, 15), timeout=wait + target.plan.timeouts.command)
+    return script(GRANT, *words, *clients.kubectl_words(target, 15), timeout=timeout + target.plan.timeouts.command)

@@ -23,7 +23,7 @@ from runbook.supervisors.kubeadm import archived, comparison, control_plane, fit
 
 def for_new_machines(
     store: Store,
-    found: Found,
+    selected: Found,
     snapshot: IO[bytes],
     packed_with_it: Sequence[File],
     keys_for: Callable[[str], Sequence[Any]],
@@ -32,12 +32,12 @@ def for_new_machines(
 ) -> Bundle:
     """Return a stored bundle, or else one from a tar, which nobody has signed. ``keys_for`` gets the bundle's name."""
     try:
-        stored = bundles.nearest(store, found.sidecar, signed_by)
+        stored = bundles.nearest(store, selected.sidecar, signed_by)
     except bundles.NoBundle:
         if signed_by:
             raise
-        return archived.read(store, found, packed_with_it, snapshot)
-    return read_completed(store, found.sidecar, stored, keys_for(stored.name), signed_by, planned)
+        return archived.read(store, selected, packed_with_it, snapshot)
+    return read_completed(store, selected.sidecar, stored, keys_for(stored.name), signed_by, planned)
 
 
 def read_completed(
@@ -53,20 +53,20 @@ def read_completed(
     Its own files stay, because they may have a newer key. If a plan lists the files as ``planned``, no other one is
     added: the plan may be older than the complete bundle. Raises as ``bundles.read`` does.
     """
-    own = bundles.read(store, stored, keys)
+    bundle = bundles.read(store, stored, keys)
     if not (sidecar and stored.is_incomplete):
-        return own
+        return bundle
     with contextlib.suppress(bundles.NoBundle, Unsealable):
         other = bundles.read(store, bundles.nearest(store, replace(sidecar, bundle=None), signed_by), keys)
-        if not needs.has_components(own):  # manifests have their host's address, so they do not mix
+        if not needs.has_components(bundle):  # manifests have their host's address, so they do not mix
             return other
-        is_ours = comparison.same_cluster(own, other)
+        is_same_cluster = comparison.same_cluster(bundle, other)
         if planned:
             other = replace(other, files=tuple(file for file in other.files if file.path in planned))
-        completed = comparison.completed(own, other) if is_ours else own
-        if completed != own:
-            return replace(completed, name=f"{own.name} (completed from {other.name})")
-    return own
+        completed = comparison.completed(bundle, other) if is_same_cluster else bundle
+        if completed != bundle:
+            return replace(completed, name=f"{bundle.name} (completed from {other.name})")
+    return bundle
 
 
 def first_that_fits(
@@ -122,12 +122,16 @@ def judge(store: Store, stored: StoredBundle, keys: Sequence[Any], snapshot: Pat
         bundle = bundles.read(store, stored, keys)
     except Unsealable as error:
         return Verdict(State.UNREAD if isinstance(error, Locked) else State.DAMAGED, str(error))
-    found = fit.judge(bundle, snapshot, content)
-    if found.lacks:
-        return Verdict(State.INCOMPLETE, f"the bundle is incomplete: it lacks {listed(found.lacks)}", found.lacks)
-    if found.faults:
-        return Verdict(State.UNFIT, f"the bundle does not fit the snapshot: {'; '.join(found.faults)}")
-    if found.unproven:
-        return Verdict(State.COMPLETE, f"the bundle is complete, but {'; '.join(found.unproven)}", (), found.unproven)
+    bundle_fit = fit.judge(bundle, snapshot, content)
+    if bundle_fit.lacks:
+        return Verdict(
+            State.INCOMPLETE, f"the bundle is incomplete: it lacks {listed(bundle_fit.lacks)}", bundle_fit.lacks
+        )
+    if bundle_fit.faults:
+        return Verdict(State.UNFIT, f"the bundle does not fit the snapshot: {'; '.join(bundle_fit.faults)}")
+    if bundle_fit.unproven:
+        return Verdict(
+            State.COMPLETE, f"the bundle is complete, but {'; '.join(bundle_fit.unproven)}", (), bundle_fit.unproven
+        )
     files = plural(len(bundle.files), "file")
     return Verdict(State.COMPLETE, f"the bundle is complete: {files}, with the CAs and keys of the snapshot's cluster")

@@ -86,8 +86,8 @@ class Change:
         """Return a unified diff. The values of variables are hidden, because they may be credentials."""
         present = redact(self.present.text).splitlines()
         former = redact(self.former.text).splitlines()
-        found = difflib.unified_diff(present, former, f"{self.name}.yaml now", str(self), n=1, lineterm="")
-        lines = [visible(_VALUE.sub(r"\1…", line)) for line in found]
+        diff = difflib.unified_diff(present, former, f"{self.name}.yaml now", str(self), n=1, lineterm="")
+        lines = [visible(_VALUE.sub(r"\1…", line)) for line in diff]
         if len(lines) > _MOST_LINES:
             lines[_MOST_LINES:] = [f"… and {len(lines) - _MOST_LINES} more lines"]
         return lines

@@ -33,11 +33,13 @@ UNDONE = "undone"
 
 def wanted(target: Target) -> list[tuple[RevertManifests, str]]:
     """Return each static pod of the host that the plan may revert, with its entry."""
-    own = (one for one in target.plan.repair if isinstance(one, RevertManifests) and one.target == target.name)
+    entries = (
+        entry for entry in target.plan.repair if isinstance(entry, RevertManifests) and entry.target == target.name
+    )
     return [
-        (one, name)
-        for one in own
-        for name in one.revertible_components
+        (entry, name)
+        for entry in entries
+        for name in entry.revertible_components
         if name in target.plan.pod_services(target.node)
     ]
 
@@ -68,7 +70,7 @@ def harmless(target: Target) -> Probe:
             for name, former, present in zip(COMPONENTS, files[::2], files[1::2], strict=True)
             if former
         )
-        return "; ".join(one.saw for change in changes for one in rules.of_texts(change))
+        return "; ".join(objection.saw for change in changes for objection in rules.of_texts(change))
 
     return probe("the former manifests keep the data and its encryption", read_files(pairs), judge)
 
@@ -92,10 +94,10 @@ def start_former(target: Target) -> list[Action]:
 def start_replaced(target: Target) -> list[Action]:
     """Start the stopped pods as they were, but never with force-new-cluster."""
 
-    def mended(text: str) -> str:
+    def mend(text: str) -> str:
         return edits.mended(text) if Manifest(text).pod else text
 
-    edit = edit_and_check(target, path_in_run_dir(target, f"{REPLACED}/etcd.yaml"), etcd_config.mending(""), mended)
+    edit = edit_and_check(target, path_in_run_dir(target, f"{REPLACED}/etcd.yaml"), etcd_config.mending(""), mend)
     return [*edit, _put_in_place(target, REPLACED)]
 
 
@@ -106,6 +108,8 @@ def _put_in_place(target: Target, *directories: str) -> Command:
 
 def unchanged(target: Target) -> Probe:
     """Nobody has changed the manifests since, as another upgrade would."""
-    says = "the manifests are as this run has left them"
-    wait = target.plan.timeouts.command
-    return script_probe(says, UNCHANGED, target.node.paths.manifests, target.run_dir, timeout=wait, judge=silent)
+    description = "the manifests are as this run has left them"
+    timeout = target.plan.timeouts.command
+    return script_probe(
+        description, UNCHANGED, target.node.paths.manifests, target.run_dir, timeout=timeout, judge=silent
+    )

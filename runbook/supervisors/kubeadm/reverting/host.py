@@ -76,30 +76,30 @@ def questions(target: Target) -> list[Command]:
         read_files([("$FROM", "$COMPONENT")]),
         read_only_script(IDENTITY),
         observer.image_question("$IMAGE"),
-        _ready(target),
+        _readiness_question(target),
         read_only_script(observing.FILE_KINDS, "$FILES"),
-        _compare("$KEYS", "$FORMER_KEYS"),
-        _encrypted("$DATA"),
+        _compare_question("$KEYS", "$FORMER_KEYS"),
+        _encryption_question("$DATA"),
         read_only_script(NEWER_DATABASES, "$DATA"),
-        _logs("$LOG"),
+        _wal_question("$LOG"),
         remote_reader.command(remote_database.PAGES, "$DATABASE"),
         remote_database.piece_command("$DATABASE", 0, remote_database.LENGTH),
     ]
 
 
-def _ready(target: Target) -> Command:
+def _readiness_question(target: Target) -> Command:
     return clients.kubectl(target, "get", "--raw", "/readyz", timeout=5)
 
 
-def _compare(one: str, other: str) -> Command:
-    return read_only_command("cmp", "-s", "--", one, other)
+def _compare_question(path: str, other: str) -> Command:
+    return read_only_command("cmp", "-s", "--", path, other)
 
 
-def _encrypted(data_dir: str) -> Command:
+def _encryption_question(data_dir: str) -> Command:
     return read_only_script(IS_ENCRYPTED, f"{data_dir}/member/snap/db", timeout=120)
 
 
-def _logs(directory: str) -> Command:
+def _wal_question(directory: str) -> Command:
     return read_only_command("find", "-H", directory, "-maxdepth", "1", "-name", "*.wal")
 
 
@@ -110,10 +110,10 @@ class Host:
     """
 
     def __init__(
-        self, target: Target, asked: Callable[[Command], Result], statuses: Sequence[EndpointStatus] = ()
+        self, target: Target, send: Callable[[Command], Result], statuses: Sequence[EndpointStatus] = ()
     ) -> None:
         self.target = target
-        self._asked = cache(asked)
+        self._asked = cache(send)
         self.statuses = statuses
 
     @classmethod
@@ -140,11 +140,11 @@ class Host:
         files = manifest_files.readable(answer)
         if files is None:
             raise ParseError(f"cannot read the directory {self.target.node.paths.manifests}")
-        found = dict.fromkeys(COMPONENTS, Manifest())
+        manifests = dict.fromkeys(COMPONENTS, Manifest())
         for name in COMPONENTS:
             if file := manifest_files.manifest_of(files, name):
-                found[name] = Manifest(file.text, file.pod.main.elsewhere if file.pod else NOT_READ)
-        return found
+                manifests[name] = Manifest(file.text, file.pod.main.elsewhere if file.pod else NOT_READ)
+        return manifests
 
     def read(self, pairs: Sequence[tuple[str, str]]) -> list[Read | None]:
         """Return the files; see :func:`read_files`."""
@@ -156,11 +156,11 @@ class Host:
 
     def manifest(self, name: str, text: str) -> Manifest:
         """Return a former manifest with its configuration file, and with the variables of the present pod."""
-        found = Manifest(text, replace(self.present[name].elsewhere, config=None))
-        if not (found.pod and found.pod.config_file):
-            return found
-        (config,) = self.read([(found.pod.config_file, name)])
-        return Manifest(text, replace(found.elsewhere, config=config.text)) if config else found
+        former = Manifest(text, replace(self.present[name].elsewhere, config=None))
+        if not (former.pod and former.pod.config_file):
+            return former
+        (config,) = self.read([(former.pod.config_file, name)])
+        return Manifest(text, replace(former.elsewhere, config=config.text)) if config else former
 
     def copies(self, workspaces: Sequence[str]) -> list[Copy]:
         """Return kubeadm's backups, copies in the usual places, and what runs have saved."""
@@ -184,12 +184,12 @@ class Host:
         """Return whether this IP address is the host's; None for a name, and for an address that all hosts have."""
         try:
             address = ipaddress.ip_address(word)
-            own = list(map(ipaddress.ip_address, self.says("address")))
+            host_addresses = list(map(ipaddress.ip_address, self.says("address")))
         except ValueError:
             return None
-        if address.is_loopback or address.is_unspecified or not own:
+        if address.is_loopback or address.is_unspecified or not host_addresses:
             return None
-        return address in own
+        return address in host_addresses
 
     def has_image(self, image: str) -> bool | None:
         """Return None if the container runtime does not say."""
@@ -206,21 +206,21 @@ class Host:
         answer = self._ask(observing.files_question(files))
         return list(observing.missing(files, observing.kinds(files, answer)))
 
-    def differ(self, one: str, other: str) -> bool:
+    def differ(self, path: str, other: str) -> bool:
         """Return True if both files exist, with other content."""
-        return self._ask(_compare(one, other)).code == 1
+        return self._ask(_compare_question(path, other)).code == 1
 
     def api_is_ready(self) -> bool:
         """Return True if the host's API server serves."""
-        return self._ask(_ready(self.target)).ok
+        return self._ask(_readiness_question(self.target)).ok
 
     def may_be_encrypted(self, data_dir: str) -> bool:
         """Return False if neither the API server's process nor the database shows encryption at rest."""
-        return self._ask(_encrypted(data_dir)).code != 1
+        return self._ask(_encryption_question(data_dir)).code != 1
 
     def has_log(self, directory: str) -> bool:
         """Return True if the directory has a write-ahead log."""
-        return directory.startswith("/") and bool(self._ask(_logs(directory)).out.strip())
+        return directory.startswith("/") and bool(self._ask(_wal_question(directory)).out.strip())
 
     def newer_databases(self, data_dir: str, others: Sequence[str]) -> list[str]:
         """Return the directories with a database that was written later than this one."""

@@ -66,8 +66,8 @@ MEANINGS = {
 """The cause and the remedy of each reference, for the manual."""
 KEYS = "encryption-provider-config"
 _QUOTA_FLAG = "quota-backend-bytes"
-_ANOTHER = "correct that copy, name another one as `from`, or leave it out with `components`"
-_ACCESS = {
+_USE_ANOTHER_COPY = "correct that copy, name another one as `from`, or leave it out with `components`"
+_ACCESS_FLAGS = {
     "authorization-(mode|config|policy|webhook-config)": "other requests may be allowed or refused",
     "(en|dis)able-admission-plugins": "other objects may be admitted or refused",
     "service-account-(issuer|.*key-file|lookup)|api-audiences": "the pods' tokens may be refused",
@@ -88,15 +88,15 @@ def of_texts(change: Change) -> Iterator[Objection]:
     name = change.name
     pod = change.former.pod
     if not pod:
-        yield Objection(UNUSABLE, f"{change} is invalid: {change.former.fault}", _ANOTHER)
+        yield Objection(UNUSABLE, f"{change} is invalid: {change.former.fault}", _USE_ANOTHER_COPY)
         return
     names = {pod.name, pod.container, pod.main.program, pod.labels.get("component")}
     if pod.name != name:
-        yield Objection(UNUSABLE, f"{change} is the manifest of the pod {pod.name}", _ANOTHER)
+        yield Objection(UNUSABLE, f"{change} is the manifest of the pod {pod.name}", _USE_ANOTHER_COPY)
     elif names != {name} or (pod.namespace, pod.labels.get("tier")) != (KUBE_SYSTEM, "control-plane"):
-        yield Objection(UNUSABLE, f"{change} does not start {name} with kubeadm's names and labels", _ANOTHER)
+        yield Objection(UNUSABLE, f"{change} does not start {name} with kubeadm's names and labels", _USE_ANOTHER_COPY)
     elif name == ETCD and (dangers := "; ".join(etcd_pod.destroys(pod))):
-        yield Objection(DESTROYS, f"{change}: {dangers}", _ANOTHER)
+        yield Objection(DESTROYS, f"{change}: {dangers}", _USE_ANOTHER_COPY)
     elif name == API_SERVER and change.present.flag(KEYS) and not pod.flag(KEYS):
         yield drops_encryption(change, "the present manifest has")
 
@@ -110,45 +110,45 @@ def drops_encryption(change: Change, where: str) -> Objection:
 def of_one(host: Host, change: Change) -> list[Objection]:
     """Return what stands against one manifest on this host, whatever happens to the others."""
     pod = change.former.pod
-    found = list(of_texts(change))
-    if found or not pod:
-        return found
-    if why := _of_other_host(host, change, pod):
+    objections = list(of_texts(change))
+    if objections or not pod:
+        return objections
+    if why := _describe_other_host(host, change, pod):
         return [Objection(OTHER_HOST, f"{change} is of another host: {why}", "use a copy of this host's own manifest")]
     if change.name == ETCD:
-        found += [Objection(UNUSABLE, f"{change}: {why}", _ANOTHER) for why in etcd_pod.unknown(pod)]
+        objections += [Objection(UNUSABLE, f"{change}: {why}", _USE_ANOTHER_COPY) for why in etcd_pod.unknown(pod)]
         for doubt in flag_table.doubts(pod.main.settings.command_line, pod.version):
-            found.append(Objection(UNUSABLE, f"{change} may not start: {doubt}", _ANOTHER, blocks=False))
-        found += [
-            *_has_data(host, str(change), pod),
-            *_etcd_version(host, change, pod),
-            *_among_peers(host, change, pod),
-            *_quota(host, change, pod),
+            objections.append(Objection(UNUSABLE, f"{change} may not start: {doubt}", _USE_ANOTHER_COPY, blocks=False))
+        objections += [
+            *_check_has_data(host, str(change), pod),
+            *_check_etcd_version(host, change, pod),
+            *_check_peers(host, change, pod),
+            *_check_quota(host, change, pod),
         ]
     if change.name == API_SERVER:
-        found += _api_server(host, change, pod)
-    return [*found, *_access(change, pod), *_starts(host, change, pod)]
+        objections += _check_api_server(host, change, pod)
+    return [*objections, *_check_access_flags(change, pod), *_check_images_and_files(host, change, pod)]
 
 
 def of_all(host: Host, changes: Sequence[Change]) -> Iterator[Objection]:
     """Yield what stands against the host's manifests as they would be together."""
-    after = {**host.present, **{one.name: one.former for one in changes}}
-    changed = {one.name for one in changes}
+    after = {**host.present, **{change.name: change.former for change in changes}}
+    changed = {change.name for change in changes}
     keeps_etcd = bool(changed) and ETCD not in changed
     etcd = after[ETCD].pod if keeps_etcd else None
     if etcd and not host.says("etcd"):
-        what = "the present manifest of etcd, which the kubelet may start"
-        yield from (Objection(DESTROYS, f"{what}: {why}", "correct it first") for why in etcd_pod.destroys(etcd))
-        yield from _has_data(host, what, etcd)
-    if any(one.name in API_AND_CONTROLLERS and one.former.series != one.present.series for one in changes):
-        yield from _skew(host, after)
+        subject = "the present manifest of etcd, which the kubelet may start"
+        yield from (Objection(DESTROYS, f"{subject}: {why}", "correct it first") for why in etcd_pod.destroys(etcd))
+        yield from _check_has_data(host, subject, etcd)
+    if any(change.name in API_AND_CONTROLLERS and change.former.series != change.present.series for change in changes):
+        yield from _check_skew(host, after)
 
 
 def _hosts_in(urls: Sequence[str]) -> list[str]:
-    return [at[0] for url in urls if (at := host_and_port(url, 0))]
+    return [address[0] for url in urls if (address := host_and_port(url, 0))]
 
 
-def _of_other_host(host: Host, change: Change, pod: StaticPod) -> str:
+def _describe_other_host(host: Host, change: Change, pod: StaticPod) -> str:
     """An address to listen on must be the host's. An advertised one may be translated, if it is so today."""
     target = host.target
     peer_urls = pod.urls("initial-advertise-peer-urls")
@@ -182,39 +182,41 @@ def _stored_member_names(host: Host, pod: StaticPod, peer_urls: Sequence[str]) -
     return [member.name for member in members if member.peer_urls & set(peer_urls)]
 
 
-def _starts(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
-    for image in dict.fromkeys(one.image for one in (*pod.containers, *pod.before)):
+def _check_images_and_files(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
+    for image in dict.fromkeys(container.image for container in (*pod.containers, *pod.before)):
         do = f"load it, or pull it: {runtime_command(host.target.node, 'crictl', 'pull', image)}"
-        there = host.has_image(image)
-        if there is None:
+        has_image = host.has_image(image)
+        if has_image is None:
             saw = f"the container runtime does not say whether the host has the image {image}"
             yield Objection(NO_IMAGE, saw, f"if it does not, {do}", blocks=False)
-        elif not there:
+        elif not has_image:
             yield Objection(NO_IMAGE, f"the host lacks the image {image}, which {change} needs", do)
     missing = host.missing_files(change.name, pod)
     paths = [file.path for file in missing if file.is_mounted or not file.path.startswith(_IN_IMAGES)]
     if paths:
         yield Objection(
-            UNUSABLE, f"the pod of {change} would not find {listed(paths)}", f"put that back, or {_ANOTHER}"
+            UNUSABLE, f"the pod of {change} would not find {listed(paths)}", f"put that back, or {_USE_ANOTHER_COPY}"
         )
 
 
-def _api_server(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
+def _check_api_server(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
     present = change.present
     etcd = host.present[ETCD].pod
     data_dir = (etcd and etcd.data_dir) or host.target.node.paths.data_dir
     if keys := pod.flag(KEYS):
-        own = pod.on_host(keys)
-        current = present.flag(KEYS)
-        current = (present.pod or pod).on_host(current) or current
-        if own and current and own != current and host.differ(own, current):
-            saw = f"{change} takes its encryption configuration from {own}, which may lack keys of {current}"
-            yield Objection(ENCRYPTION, saw, f"name {current} in the copy, or correct the present manifest")
+        former_file = pod.on_host(keys)
+        present_file = present.flag(KEYS)
+        present_file = (present.pod or pod).on_host(present_file) or present_file
+        if former_file and present_file and former_file != present_file and host.differ(former_file, present_file):
+            saw = (
+                f"{change} takes its encryption configuration from {former_file}, which may lack keys of {present_file}"
+            )
+            yield Objection(ENCRYPTION, saw, f"name {present_file} in the copy, or correct the present manifest")
     elif not (present.pod and host.api_is_ready()) and host.may_be_encrypted(data_dir):
         yield drops_encryption(change, "the running API server or etcd's data shows")
-    members = {url for node in host.target.plan.members for url in node.client_urls}
+    member_urls = {url for node in host.target.plan.members for url in node.client_urls}
     local_urls = etcd.urls("listen-client-urls") if etcd else ()
-    uses_this_cluster = set(pod.urls("etcd-servers")) <= {*members, *local_urls}
+    uses_this_cluster = set(pod.urls("etcd-servers")) <= {*member_urls, *local_urls}
     flags = ("etcd-prefix",) if uses_this_cluster else ("etcd-servers", "etcd-prefix")
     for flag in flags:
         if present.pod and pod.flag(flag) != present.flag(flag):
@@ -222,13 +224,13 @@ def _api_server(host: Host, change: Change, pod: StaticPod) -> Iterator[Objectio
             yield Objection(OTHER_DATA, saw, "make sure that the cluster's data is there", blocks=False)
 
 
-def _access(change: Change, pod: StaticPod) -> Iterator[Objection]:
+def _check_access_flags(change: Change, pod: StaticPod) -> Iterator[Objection]:
     """A flag may be repeated, as an issuer is while it is replaced. An invalid manifest may have lost any of them."""
     present = change.present
     present_flags = present.pod.settings if present.pod else re.findall(r"--([a-z-]+)=", present.text)
     flags = {*pod.settings, *present_flags}
     for flag in sorted(flag for flag in flags if present.pod or present.flag(flag)):
-        danger = next((danger for start, danger in _ACCESS.items() if re.match(start, flag)), "")
+        danger = next((danger for start, danger in _ACCESS_FLAGS.items() if re.match(start, flag)), "")
         if not danger:
             continue
         present_values = _flag_values(present, flag)
@@ -243,47 +245,47 @@ def _flag_values(manifest: Manifest, flag: str) -> list[str]:
     return [*earlier_values, manifest.flag(flag)]
 
 
-def _quota(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
+def _check_quota(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
     """One member above its quota raises NOSPACE for all. A member that is behind grows to the size of its peers."""
     quota = host_config.member(pod, host.target.node.paths.manifests).quota
     if not quota:
         return
-    writing = [one.db_size for one in host.statuses if one.leader and not one.alarms]
-    database = max(host.database_size(pod.data_dir) if pod.data_dir else 0, min(writing, default=0))
-    stays = bool(change.present.text) and pod.flag(_QUOTA_FLAG) == change.present.flag(_QUOTA_FLAG)
+    writable_sizes = [status.db_size for status in host.statuses if status.leader and not status.alarms]
+    database = max(host.database_size(pod.data_dir) if pod.data_dir else 0, min(writable_sizes, default=0))
+    keeps_quota = bool(change.present.text) and pod.flag(_QUOTA_FLAG) == change.present.flag(_QUOTA_FLAG)
     saw = f"{change} gives etcd a quota of {size(quota)}, and the database has {size(database)}"
     do = f"raise --{_QUOTA_FLAG} in that copy, or correct the present manifest"
     if database >= quota:  # a cluster that is full with either manifest must start before it can be compacted
-        yield Objection(QUOTA, f"{saw}: all writes would fail", do, blocks=bool(writing) or not stays)
-    elif database >= 0.8 * quota and not stays:
+        yield Objection(QUOTA, f"{saw}: all writes would fail", do, blocks=bool(writable_sizes) or not keeps_quota)
+    elif database >= 0.8 * quota and not keeps_quota:
         yield Objection(QUOTA, f"{saw}: writes may soon fail", do, blocks=False)
 
 
-def _has_data(host: Host, what: str, pod: StaticPod) -> Iterator[Objection]:
+def _check_has_data(host: Host, subject: str, pod: StaticPod) -> Iterator[Objection]:
     log = pod.wal_dir or f"{pod.data_dir}/member/wal"
     if not pod.data_dir or pod.wal_dir is None:
-        yield Objection(DESTROYS, f"{what}: etcd's data would be on no volume of the host", "correct that manifest")
+        yield Objection(DESTROYS, f"{subject}: etcd's data would be on no volume of the host", "correct that manifest")
     elif not host.has_log(log):
-        saw = f"{what}: {log} has no write-ahead log, so etcd might start an empty cluster"
+        saw = f"{subject}: {log} has no write-ahead log, so etcd might start an empty cluster"
         yield Objection(DESTROYS, saw, "name the directory that has the data; if there is none, type `runbook triage`")
 
 
-def _rivals(host: Host, change: Change, data_dir: str) -> list[str]:
+def _rival_data_dirs(host: Host, change: Change, data_dir: str) -> list[str]:
     """Return the other directories that etcd may have used last: without a valid manifest, those written later."""
     if present := change.present.pod:
         return [present.data_dir] if present.data_dir and present.data_dir != data_dir else []
     newer = host.newer_databases(data_dir, change.present.words_after("path:"))
-    return [one for one in newer if host.position(one) != host.position(data_dir)]
+    return [directory for directory in newer if host.position(directory) != host.position(data_dir)]
 
 
-def _among_peers(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
+def _check_peers(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
     """A member must not forget what it has acknowledged to its peers, nor serve a cluster of its own beside them."""
     if not pod.data_dir:
         return
     saw = other_data(host, change)
     if not saw:
         return
-    used = filter(None, map(host.position, _rivals(host, change, pod.data_dir)))
+    used = filter(None, map(host.position, _rival_data_dirs(host, change, pod.data_dir)))
     former = host.position(pod.data_dir)
     former_members = former.members.values() if former else ()
     known = {url for peer in former_members for url in peer.peer_urls}
@@ -303,28 +305,30 @@ def other_data(host: Host, change: Change) -> str:
     if change.name != ETCD or not (pod and pod.data_dir):
         return ""
 
-    def state(directory: str) -> str:
+    def describe_state(directory: str) -> str:
         position = host.position(directory)
         return f"revision {position.revision}" if position else "no readable database"
 
-    own = f"{change} has etcd's data in {pod.data_dir} ({state(pod.data_dir)})"
+    opening = f"{change} has etcd's data in {pod.data_dir} ({describe_state(pod.data_dir)})"
     if not present:
-        rivals = [f"{one} ({state(one)})" for one in _rivals(host, change, pod.data_dir)]
-        return f"{own}, but {listed(rivals)} was written later" if rivals else ""
+        rivals = [
+            f"{directory} ({describe_state(directory)})" for directory in _rival_data_dirs(host, change, pod.data_dir)
+        ]
+        return f"{opening}, but {listed(rivals)} was written later" if rivals else ""
     if not present.data_dir:
-        return f"{own}; the present one has it on no volume, so its stop destroys that data for good"
+        return f"{opening}; the present one has it on no volume, so its stop destroys that data for good"
     if present.data_dir != pod.data_dir:
-        return f"{own}, and the present one in {present.data_dir} ({state(present.data_dir)})"
+        return f"{opening}, and the present one in {present.data_dir} ({describe_state(present.data_dir)})"
     if present.wal_dir != pod.wal_dir:
-        return f"{own}, with its log in {pod.wal_dir or 'that directory'}, unlike the present one"
+        return f"{opening}, with its log in {pod.wal_dir or 'that directory'}, unlike the present one"
     return ""
 
 
-def _shown(version: Series) -> str:
+def _format_series(version: Series) -> str:
     return f"{version[0]}.{version[1]}"
 
 
-def _etcd_version(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
+def _check_etcd_version(host: Host, change: Change, pod: StaticPod) -> Iterator[Objection]:
     """Etcd ends if its series is below the cluster's, which its data has (``MustDetectDowngrade``)."""
     wanted = change.former.series
     present = change.present.series
@@ -337,50 +341,52 @@ def _etcd_version(host: Host, change: Change, pod: StaticPod) -> Iterator[Object
             yield Objection(ETCD_VERSION, saw, f"add the version as a tag, or {leave}")
     elif not stored:
         if wanted != present:
-            saw = f"{change} has etcd {_shown(wanted)}, and the version of the data cannot be read"
+            saw = f"{change} has etcd {_format_series(wanted)}, and the version of the data cannot be read"
             yield Objection(ETCD_VERSION, saw, f"{leave}; `runbook triage --deep` examines the data")
     elif wanted < stored:
-        lower = _shown((stored[0], stored[1] - 1))
-        way = (
-            f"with all members healthy on {_shown(stored)}, save a snapshot, run `etcdctl downgrade validate {lower}` "
+        lower = _format_series((stored[0], stored[1] - 1))
+        instructions = (
+            f"with all members healthy on {_format_series(stored)}, save a snapshot, run `etcdctl downgrade validate {lower}` "
             f"and `etcdctl downgrade enable {lower}`, wait until `etcdctl endpoint status -w table` shows the storage "
             f"version {lower} for each, and then revert"
         )
         if stored < (3, 6):
-            way = "this etcdctl has no downgrade, so restore a snapshot from before the upgrade with the old tools"
-        saw = f"{change} has etcd {_shown(wanted)}, which does not start on this data of {_shown(stored)}"
-        yield Objection(ETCD_VERSION, saw, f"{leave}. To lower its version: {way}")
+            instructions = (
+                "this etcdctl has no downgrade, so restore a snapshot from before the upgrade with the old tools"
+            )
+        saw = (
+            f"{change} has etcd {_format_series(wanted)}, which does not start on this data of {_format_series(stored)}"
+        )
+        yield Objection(ETCD_VERSION, saw, f"{leave}. To lower its version: {instructions}")
     elif wanted > max(stored, present or stored):
-        saw = f"{change} would upgrade etcd from {_shown(stored)} to {_shown(wanted)}, which no rollback undoes"
+        saw = f"{change} would upgrade etcd from {_format_series(stored)} to {_format_series(wanted)}, which no rollback undoes"
         yield Objection(ETCD_VERSION, saw, f"upgrade with kubeadm, or {leave}")
 
 
-def _skew(host: Host, after: Mapping[str, Manifest]) -> Iterator[Objection]:
+def _check_skew(host: Host, after: Mapping[str, Manifest]) -> Iterator[Objection]:
     """Apply Kubernetes' version skew policy. The tag of an API server that does not serve may be a typo."""
     api = after[API_SERVER].series
     if not api:
         return
-    would = f"{API_SERVER} would have {_shown(api)}"
+    opening = f"{API_SERVER} would have {_format_series(api)}"
     for name in CONTROLLERS:
         controller = after[name].series
         if controller and not 0 <= api[1] - controller[1] <= 1:
-            saw = (
-                f"{would} and {name} {_shown(controller)}, but a controller needs that minor version or the one before"
-            )
+            saw = f"{opening} and {name} {_format_series(controller)}, but a controller needs that minor version or the one before"
             yield Objection(SKEW, saw, "revert both to the same version; several entries can name several sources")
     before = host.present[API_SERVER].series
     if api == before:
         return
     kubelet = series(" ".join(host.says("kubelet")))
     if kubelet and kubelet > api:
-        saw = f"{would}, but the kubelet has {_shown(kubelet)}, and must not be newer"
-        yield Objection(SKEW, saw, f"first install the kubelet {_shown(api)} again, or finish the upgrade")
+        saw = f"{opening}, but the kubelet has {_format_series(kubelet)}, and must not be newer"
+        yield Objection(SKEW, saw, f"first install the kubelet {_format_series(api)} again, or finish the upgrade")
     present = list(filter(None, (host.present[name].series for name in API_AND_CONTROLLERS)))
     served = before if before and host.api_is_ready() else min(present, default=api)
     if served[1] - api[1] > 1 or api > max([*present, kubelet or served]):
-        saw = f"{would}, but the cluster has {_shown(served)}, and a revert can only go back by one minor version"
+        saw = f"{opening}, but the cluster has {_format_series(served)}, and a revert can only go back by one minor version"
         yield Objection(SKEW, saw, "name a copy of the cluster's version; an older one needs a restore of its snapshot")
     elif before and api < before:
-        saw = f"{would}: if {_shown(before)} has served, objects of its new or alpha kinds may be unreadable"
+        saw = f"{opening}: if {_format_series(before)} has served, objects of its new or alpha kinds may be unreadable"
         do = "if so, finish the upgrade, or restore the moment before it; no kubelet or kube-proxy may stay newer"
         yield Objection(SKEW, saw, do, blocks=False)

@@ -13,7 +13,7 @@ from runbook.supervisors.kubeadm.reverting.change import Change, Manifest, Objec
 from runbook.supervisors.kubeadm.reverting.host import Copy, Host
 from runbook.supervisors.static_pods import host_config
 
-_TRIED = 8
+_MAX_TRIED = 8
 """The most copies of one manifest about which the host is asked."""
 
 
@@ -32,31 +32,31 @@ class Search:
         Kubernetes' three pods end with one version if the copies allow it: ``version``, or the one to which a failing
         pod goes back. kubeadm spreads their backups over several directories if an upgrade was tried twice.
         """
-        found: dict[Change, Copy] = {}
+        choice: dict[Change, Copy] = {}
         for name in self.failing:
             wanted_version = "" if name == ETCD else version
-            newest = self._newest(name, wanted_version) or self._newest(name, "")
+            newest = self._find_newest(name, wanted_version) or self._find_newest(name, "")
             if not newest:
                 return {}
-            found |= newest
+            choice |= newest
             (change,) = newest
             if name in API_AND_CONTROLLERS and change.former.version != change.present.version:
                 version = version or change.former.version
         for name in API_AND_CONTROLLERS:
             if version and name not in self.failing and self.host.present[name].version not in ("", version):
-                found |= self._newest(name, version)
-        objections = list(rules.of_all(self.host, list(found)))
-        return found if self._allows(objections) else {}
+                choice |= self._find_newest(name, version)
+        objections = list(rules.of_all(self.host, list(choice)))
+        return choice if self._allows(objections) else {}
 
-    def _newest(self, name: str, version: str) -> dict[Change, Copy]:
+    def _find_newest(self, name: str, version: str) -> dict[Change, Copy]:
         fitting = [(change, copy) for change, copy in self._changes(name) if version in ("", change.former.version)]
-        for change, copy in fitting[:_TRIED]:
+        for change, copy in fitting[:_MAX_TRIED]:
             if self._allows(rules.of_one(self.host, change)):
                 return {change: copy}
         return {}
 
     def _allows(self, objections: Sequence[Objection]) -> bool:
-        blocking = [one for one in objections if one.blocks]
+        blocking = [objection for objection in objections if objection.blocks]
         if blocking and blocking[0] not in self.refused:
             self.refused.append(blocking[0])
         return not blocking
@@ -64,7 +64,7 @@ class Search:
     def _changes(self, name: str) -> Iterator[tuple[Change, Copy]]:
         present = self.host.present[name]
         seen = set()
-        for copy in sorted(self.copies, key=lambda one: (one.current_ago, one.saved_ago)):
+        for copy in sorted(self.copies, key=lambda copy: (copy.current_ago, copy.saved_ago)):
             if copy.text in seen:
                 continue
             pod = Manifest(copy.text).pod
