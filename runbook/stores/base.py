@@ -171,20 +171,20 @@ class Store(ABC):
         """Return a command to type for this store, or for its snapshot of that name."""
         return store_command(verb, StoreLocation(self.url, self.endpoint, self.region), name, plan or self.plan)
 
-    def read_small(self, name: str, most: int) -> bytes:
-        """Return the content of a small file. Raises StoreTrouble if it has more than ``most`` bytes."""
+    def read_small(self, name: str, max_bytes: int) -> bytes:
+        """Return the content of a small file. Raises StoreTrouble if it has more than ``max_bytes`` bytes."""
         data = bytearray()
         for piece in self.read(name):
             data += piece
-            if len(data) > most:
+            if len(data) > max_bytes:
                 raise StoreTrouble(
-                    f"{self.url}/{name} has more than {most} bytes",
+                    f"{self.url}/{name} has more than {max_bytes} bytes",
                     "runbook did not write this file; use another snapshot",
                 )
         return bytes(data)
 
 
-def server_message(said: str) -> str:
+def server_message(text: str) -> str:
     """Return the text without URLs, whose query may be a signature."""
-    line = " ".join(re.sub(r"https?://\S+", "…", said).split())
+    line = " ".join(re.sub(r"https?://\S+", "…", text).split())
     return clipped(printable(redact(line)), _LONGEST_MESSAGE).rstrip(".")

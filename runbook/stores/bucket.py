@@ -22,17 +22,17 @@ CONNECT = timedelta(seconds=5)
 """Timeout for a connection."""
 _NO_LIMIT = timedelta(days=1)
 """Timeout for a whole response, which may be a snapshot. The limit that matters is the time without data."""
-_PAUSE = {"init_backoff": timedelta(milliseconds=100), "max_backoff": timedelta(seconds=3), "base": 2}
+_BACKOFF = {"init_backoff": timedelta(milliseconds=100), "max_backoff": timedelta(seconds=3), "base": 2}
 
 
 class Bucket:
     """A place's bucket, below its prefix."""
 
-    def __init__(self, place: StoreLocation) -> None:
+    def __init__(self, location: StoreLocation) -> None:
         """Raises StoreTrouble for invalid settings."""
-        self._url = place.url
-        self._scheme, self._name, self._prefix = parts(place.url)
-        self._access = PROVIDERS[self._scheme].access(place, os.environ)
+        self._url = location.url
+        self._scheme, self._name, self._prefix = parts(location.url)
+        self._access = PROVIDERS[self._scheme].access(location, os.environ)
         self._options = dict(self._access.options)
         self._clients: dict[tuple[float, float], ObjectStore] = {}
         self.login_failure: StoreTrouble | None = None
@@ -44,7 +44,9 @@ class Bucket:
         A failed request is retried for ``patience`` seconds. It has failed if no data arrives for ``silence`` seconds.
         """
         if (patience, silence) not in self._clients:
-            self._clients[patience, silence] = self._made(timedelta(seconds=patience), timedelta(seconds=silence))
+            self._clients[patience, silence] = self._create_client(
+                timedelta(seconds=patience), timedelta(seconds=silence)
+            )
         return self._clients[patience, silence]
 
     def add_checksums(self) -> bool:
@@ -55,50 +57,50 @@ class Bucket:
         self._clients = {}
         return True
 
-    def _made(self, patience: timedelta, silence: timedelta) -> ObjectStore:
+    def _create_client(self, patience: timedelta, silence: timedelta) -> ObjectStore:
         options = dict(self._options)
-        client: dict[str, Any] = {"connect_timeout": CONNECT, "read_timeout": silence, "timeout": _NO_LIMIT}
-        client["allow_http"] = options.get("endpoint", options.get("base_url", "")).startswith("http://")
+        client_options: dict[str, Any] = {"connect_timeout": CONNECT, "read_timeout": silence, "timeout": _NO_LIMIT}
+        client_options["allow_http"] = options.get("endpoint", options.get("base_url", "")).startswith("http://")
         if self._access.certificate:
-            client["root_certificate"] = self._access.certificate
+            client_options["root_certificate"] = self._access.certificate
         if self._access.login:
             options["credential_provider"] = self._login
-        retries = {"max_retries": 1000 if patience else 0, "retry_timeout": patience, "backoff": _PAUSE}
+        retries = {"max_retries": 1000 if patience else 0, "retry_timeout": patience, "backoff": _BACKOFF}
         try:
-            made: ObjectStore = _CLIENTS[self._scheme](
-                self._name, prefix=self._prefix or None, client_options=client, retry_config=retries, **options
+            store: ObjectStore = _CLIENTS[self._scheme](
+                self._name, prefix=self._prefix or None, client_options=client_options, retry_config=retries, **options
             )
         except (BaseError, ValueError, OSError) as error:
-            said = str(error).splitlines()[0]
+            reason = str(error).splitlines()[0]
             if "InvalidAccessKey" in str(error):  # the message reveals a character of the key
-                said = "the account's key is not valid base64"
+                reason = "the account's key is not valid base64"
             do = f"check {PROVIDERS[self._scheme].CREDENTIALS}"
-            raise StoreTrouble(f"cannot use {self._url}: {said}", do) from None
-        return made
+            raise StoreTrouble(f"cannot use {self._url}: {reason}", do) from None
+        return store
 
     def _login(self) -> dict[str, Any] | None:
         try:
-            found = self._access.login() if self._access.login else None
+            credentials = self._access.login() if self._access.login else None
         except StoreTrouble as error:
             self.login_failure = error
             raise
         self.login_failure = None
-        return found
+        return credentials
 
 
-def as_configured(place: StoreLocation) -> StoreLocation:
+def as_configured(location: StoreLocation) -> StoreLocation:
     """Add this shell's endpoint and region, for a plan: a service or a colleague would ask the provider's own store."""
     try:
-        scheme, _, _ = parts(place.url)
-        options = PROVIDERS[scheme].access(place, os.environ).options
+        scheme, _, _ = parts(location.url)
+        options = PROVIDERS[scheme].access(location, os.environ).options
     except StoreTrouble:  # no bucket, or settings whose first use says what is wrong
-        return place
+        return location
     endpoint = options.get("endpoint") or options.get("base_url") or ""
     region = options.get("region", "")
     return replace(
-        place,
-        endpoint=place.endpoint or ("" if check_endpoint_url(endpoint) else endpoint),
-        region=place.region or ("" if region == aws.DEFAULT_REGION else region),
+        location,
+        endpoint=location.endpoint or ("" if check_endpoint_url(endpoint) else endpoint),
+        region=location.region or ("" if region == aws.DEFAULT_REGION else region),
     )
 
 

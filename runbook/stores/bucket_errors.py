@@ -72,21 +72,21 @@ class _Diagnosis:
     do: str = _CHECK_BUCKET
 
 
-def is_missing(said: str) -> bool:
+def is_missing(error_text: str) -> bool:
     """Return True if only the object is missing, not its bucket or the account."""
-    code = _CODE.search(said)
+    code = _CODE.search(error_text)
     if code:
         return code[1] in _NO_OBJECT
-    return not _bucket_missing(said)
+    return not _is_bucket_missing(error_text)
 
 
-def _bucket_missing(said: str) -> bool:
-    return any(code in said for code in _NO_BUCKET) or "specified container does not exist" in said
+def _is_bucket_missing(error_text: str) -> bool:
+    return any(code in error_text for code in _NO_BUCKET) or "specified container does not exist" in error_text
 
 
 def is_taken(error_text: str) -> bool:
     """Return True if a write was refused because of another writer. A store has many other reasons for status 409."""
-    response = _answer(error_text)
+    response = _parse_response(error_text)
     return (
         response.status in ("304", "412")
         or response.code in ("BlobAlreadyExists", "InvalidBlockList")
@@ -94,7 +94,7 @@ def is_taken(error_text: str) -> bool:
     )
 
 
-def _answer(error_text: str) -> _Response:
+def _parse_response(error_text: str) -> _Response:
     code = _CODE.search(error_text)
     status = _STATUS.search(error_text)
     message = _MESSAGE.search(error_text)
@@ -111,7 +111,7 @@ def trouble(url: str, action: str, error_text: str, *, removing: bool = False) -
     """Return the error "cannot ``action`` ``url``" with reason and fix, derived from the library's message."""
     provider = PROVIDERS[url.partition(":")[0]]
     error_text = error_text.partition("Debug source")[0]
-    response = _answer(error_text)
+    response = _parse_response(error_text)
     message = response.message
     if _lacks_credentials(error_text):
         diagnosis = _Diagnosis("no-credentials", "no working credentials found", f"set {provider.CREDENTIALS}")
@@ -140,7 +140,7 @@ def _lacks_credentials(error_text: str) -> bool:
 
 def _diagnose_request(error_text: str, response: _Response, *, removing: bool) -> _Diagnosis | None:
     """Recognise a request for something that the store does not have, or cannot do."""
-    if _bucket_missing(error_text) or (response.status == "404" and not response.code):
+    if _is_bucket_missing(error_text) or (response.status == "404" and not response.code):
         return _Diagnosis("no-bucket", "no such bucket", "create the bucket, or correct the URL")
     if response.code in _ARCHIVED:
         do = "bring it back from the archive with the provider's own tools, which can take hours"

@@ -25,10 +25,10 @@ from runbook.stores.sidecar import BUNDLE, Sidecar, StoredBundle, is_signed
 
 MAX_BYTES = 16 << 20
 """Of the stored file. kubeadm's own files take about 60 KiB."""
-_ABOUT = "bundle.json"
-_CLUSTER = "ClusterConfiguration.yaml"
-_KUBELET = "KubeletConfiguration.yaml"
-_FILES = "files"
+_METADATA_FILE = "bundle.json"
+_CLUSTER_CONFIG_FILE = "ClusterConfiguration.yaml"
+_KUBELET_CONFIG_FILE = "KubeletConfiguration.yaml"
+_FILES_FOLDER = "files"
 
 
 class NoBundle(StoreTrouble):
@@ -57,7 +57,7 @@ def read(store: Store, stored: StoredBundle, identities: Sequence[Any]) -> Bundl
     if hashlib.sha256(data).hexdigest() != stored.sha256:
         raise Unsealable(f"{stored.name} does not have the SHA-256 that the metadata file names")
     try:
-        return _opened(stored.name, pyrage.decrypt(bytes(data), list(identities)))
+        return _parse_archive(stored.name, pyrage.decrypt(bytes(data), list(identities)))
     except pyrage.DecryptError as error:
         raise Locked(f"{stored.name} cannot be decrypted with the given private key: {error}") from None
 
@@ -117,7 +117,7 @@ def along_log(store: Store, base: Sidecar, revision: int, end: float, signed_by:
 
 
 def _archive(bundle: Bundle) -> bytes:
-    about = {
+    metadata = {
         formats.KEY: str(formats.BUNDLE),
         "host": bundle.host,
         "manifests": bundle.manifests,
@@ -125,12 +125,16 @@ def _archive(bundle: Bundle) -> bytes:
         "kubelet_flags": dict(bundle.kubelet_flags),
         "not_files": bundle.not_files,
     }
-    texts = {_ABOUT: json.dumps(about), _CLUSTER: bundle.cluster_configuration, _KUBELET: bundle.kubelet_configuration}
-    own = (File(name, text.encode()) for name, text in texts.items())
-    host_files = (File(_FILES + file.path, file.content, file.mode) for file in bundle.files)
+    texts = {
+        _METADATA_FILE: json.dumps(metadata),
+        _CLUSTER_CONFIG_FILE: bundle.cluster_configuration,
+        _KUBELET_CONFIG_FILE: bundle.kubelet_configuration,
+    }
+    text_files = (File(name, text.encode()) for name, text in texts.items())
+    host_files = (File(_FILES_FOLDER + file.path, file.content, file.mode) for file in bundle.files)
     out = io.BytesIO()
     with tarfile.open(fileobj=out, mode="w") as archive:
-        for file in (*own, *host_files):
+        for file in (*text_files, *host_files):
             entry = tarfile.TarInfo(file.path)
             entry.size = len(file.content)
             entry.mode = file.mode
@@ -138,42 +142,42 @@ def _archive(bundle: Bundle) -> bytes:
     return out.getvalue()
 
 
-def _opened(name: str, data: bytes) -> Bundle:
+def _parse_archive(name: str, data: bytes) -> Bundle:
     """Nothing is unpacked to a disk, and only regular files count. Raises Unsealable."""
     try:
-        found = {
-            entry.name: File(entry.name.removeprefix(_FILES), content.read(), entry.mode)
+        entries = {
+            entry.name: File(entry.name.removeprefix(_FILES_FOLDER), content.read(), entry.mode)
             for entry, content in tars.entries(tars.Stream([data]))
             if content and not entry.issparse()
         }
-        about = load(found[_ABOUT].content)
-        if later := formats.BUNDLE.later(about[formats.KEY]):
+        metadata = load(entries[_METADATA_FILE].content)
+        if later := formats.BUNDLE.later(metadata[formats.KEY]):
             raise StoreTrouble(f"{name} is {later}", formats.UPGRADE, "later-release")
-        return _bundle(name, about, found)
+        return _build_bundle(name, metadata, entries)
     except (*tars.DAMAGE, KeyError, TypeError) as error:
         raise Unsealable(f"{name} is not a bundle: {type(error).__name__}: {str(error)[:200]}") from None
 
 
-def _bundle(name: str, about: Mapping[str, Any], found: Mapping[str, File]) -> Bundle:
-    files = tuple(file for key, file in found.items() if key.startswith(f"{_FILES}/"))
-    for path in (str(about["manifests"]), *(file.path for file in files)):
+def _build_bundle(name: str, metadata: Mapping[str, Any], entries: Mapping[str, File]) -> Bundle:
+    files = tuple(file for key, file in entries.items() if key.startswith(f"{_FILES_FOLDER}/"))
+    for path in (str(metadata["manifests"]), *(file.path for file in files)):
         if fault := check_host_path(path):
             raise ValueError(f"the path {path!r} {fault}")
-    if odd := next((file for file in files if file.mode not in FILE_MODES), None):
-        raise ValueError(f"{odd.path} has the mode {odd.mode:o}")
-    cluster, kubelet = (found[key].content.decode() for key in (_CLUSTER, _KUBELET))
-    more = Untrusted(about, _ABOUT)
-    flags = Untrusted(about, _ABOUT).maybe("kubelet_flags")
+    if bad_file := next((file for file in files if file.mode not in FILE_MODES), None):
+        raise ValueError(f"{bad_file.path} has the mode {bad_file.mode:o}")
+    cluster, kubelet = (entries[key].content.decode() for key in (_CLUSTER_CONFIG_FILE, _KUBELET_CONFIG_FILE))
+    optional = Untrusted(metadata, _METADATA_FILE)
+    flags = Untrusted(metadata, _METADATA_FILE).maybe("kubelet_flags")
     # A bundle of 0.3.0 has none of the further keys, but always etcd's CA.
-    of_etcd = [posixpath.dirname(file.path) for file in files if file.path.endswith("/etcd/ca.key")]
+    etcd_ca_directories = [posixpath.dirname(file.path) for file in files if file.path.endswith("/etcd/ca.key")]
     return Bundle(
-        str(about["host"]),
-        about["manifests"],
+        str(metadata["host"]),
+        metadata["manifests"],
         files,
         cluster,
         kubelet,
         name,
-        etcd_pki=more.text("etcd_pki", min(of_etcd, key=len, default=Bundle.etcd_pki)),
+        etcd_pki=optional.text("etcd_pki", min(etcd_ca_directories, key=len, default=Bundle.etcd_pki)),
         kubelet_flags=tuple((flag, flags.text(flag)) for flag in flags),
-        not_files=more.texts("not_files"),
+        not_files=optional.texts("not_files"),
     )

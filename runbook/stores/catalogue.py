@@ -33,7 +33,7 @@ AHEAD = timedelta(minutes=5)
 RECENT = 16
 """How many of a cluster's newest snapshots :func:`read_newest` always reads."""
 
-_FAILURES = 3
+_MAX_FAILURES = 3
 """After so many failed reads in a row, the older sidecars are not asked for: each may take ten seconds."""
 _NEVER = datetime.min.replace(tzinfo=UTC)
 
@@ -95,19 +95,25 @@ class Catalogue:
         Only the names show the cluster, and whether a snapshot is in the period.
         """
         items = [item for item in self.items if item.trouble and cluster in ("", cluster_of(item.name))]
-        items.sort(key=lambda item: _dated(item.name), reverse=True)
-        return [item for item in items if _is_in_period(_dated(item.name), since, until)]
+        items.sort(key=lambda item: _time_in_name(item.name), reverse=True)
+        return [item for item in items if _is_in_period(_time_in_name(item.name), since, until)]
 
     def followed(self, cluster: str) -> Item | None:
         """Return the cluster's newest snapshot that has a log, even if the snapshot is damaged."""
-        own = [(i.sidecar, i) for i in self.items if i.sidecar and i.name in self.logs and not i.ahead]
-        own.sort(key=lambda pair: pair[0].order, reverse=True)
-        return next((item for sidecar, item in own if sidecar.cluster == cluster), None)
+        bases = [
+            (item.sidecar, item) for item in self.items if item.sidecar and item.name in self.logs and not item.ahead
+        ]
+        bases.sort(key=lambda pair: pair[0].order, reverse=True)
+        return next((item for sidecar, item in bases if sidecar.cluster == cluster), None)
 
     def suspects(self, cluster: str, since: datetime | None) -> list[Sidecar]:
         """Return the suspect snapshots of ``cluster`` ("": of any) that were taken since a time, newest first."""
-        own = (i.sidecar for i in self.items if i.suspect and i.sidecar and cluster in ("", i.sidecar.cluster))
-        return [sidecar for sidecar in own if since is None or sidecar.taken >= since]
+        sidecars = (
+            item.sidecar
+            for item in self.items
+            if item.suspect and item.sidecar and cluster in ("", item.sidecar.cluster)
+        )
+        return [sidecar for sidecar in sidecars if since is None or sidecar.taken >= since]
 
     def unread(self, cluster: str, since: datetime | None = None, until: datetime | None = None) -> list[Item]:
         """Return a later release's snapshots of ``cluster`` ("": of any) in a period, newest first, by their names."""
@@ -118,13 +124,13 @@ class Catalogue:
     def faulty(self, cluster: str, after: datetime, until: datetime | None = None) -> list[Item]:
         """Return the incomplete, damaged or unverified snapshots of ``cluster`` in a period, newest first."""
         items = (item for item in self._not_good if _is_at_fault(item) and cluster_of(item.name) == cluster)
-        dated = [(_dated(item.name), item) for item in items]
+        dated = [(_time_in_name(item.name), item) for item in items]
         dated.sort(key=lambda pair: pair[0], reverse=True)
         return [item for at, item in dated if after < at <= (until or at)]
 
     def newest(self, cluster: str = "") -> Item | None:
         """Return the newest good snapshot of ``cluster`` ("": of any cluster), or None."""
-        good = (i for i in self.items if i.good and i.sidecar and cluster in ("", i.sidecar.cluster))
+        good = (item for item in self.items if item.good and item.sidecar and cluster in ("", item.sidecar.cluster))
         return next(good, None)
 
 
@@ -155,7 +161,7 @@ def read_newest(store: Store, now: datetime, until: datetime | None = None, *, a
         reader.read(series[:at_least])
         _read_end(reader, series)
         if until:
-            _read_end(reader, [entry for entry in series if _dated(entry.name) <= until])
+            _read_end(reader, [entry for entry in series if _time_in_name(entry.name) <= until])
         if len(by_cluster) > 1:  # the CAs show whose a name is, and a pushed file may have none
             reader.read_until(series, lambda sidecar: bool(sidecar.fingerprints))
         reader.read([max(series, key=lambda entry: entry.at)])  # a clock that was behind gave it an old name
@@ -166,7 +172,7 @@ def read_newest(store: Store, now: datetime, until: datetime | None = None, *, a
 def read_period(store: Store, now: datetime, cluster: str, since: datetime, until: datetime) -> Catalogue:
     """Like :func:`read`, with only one cluster's snapshots of a period."""
     reader = _Reader(store, now)
-    in_period = [entry for entry in reader.snapshots if since <= _dated(entry.name) <= until]
+    in_period = [entry for entry in reader.snapshots if since <= _time_in_name(entry.name) <= until]
     reader.read([entry for entry in in_period if cluster_of(entry.name) == cluster])
     return reader.catalogue(())
 
@@ -205,7 +211,7 @@ def _is_at_fault(item: Item) -> bool:
     return item.misdated or not (item.suspect or item.ahead or item.later or item.trouble)
 
 
-def _dated(name: str) -> datetime:
+def _time_in_name(name: str) -> datetime:
     return named_time(name) or _NEVER
 
 
@@ -221,7 +227,7 @@ class _Reader:
         self._failures: list[StoreTrouble] = []
         self._clusters_with_good: set[str] = set()
         self.snapshots = [entry for entry in self._files.values() if is_name(entry.name)]
-        self.snapshots.sort(key=lambda entry: (_dated(entry.name), entry.name), reverse=True)
+        self.snapshots.sort(key=lambda entry: (_time_in_name(entry.name), entry.name), reverse=True)
         self.logs: dict[str, list[Entry]] = {}
         for name in sorted(self._files):
             if base := base_of(name):
@@ -230,14 +236,14 @@ class _Reader:
     def read(self, entries: Sequence[Entry]) -> list[Item]:
         """Read these snapshots' sidecars, in order, so that no old file keeps a newer snapshot from being found."""
         waiting = [entry for entry in entries if entry.name not in self._items]
-        asked: list[Callable[[], Item]] = []
+        reads: list[Callable[[], Item]] = []
         for number, entry in enumerate(waiting):
-            if len(self._failures) >= _FAILURES:
+            if len(self._failures) >= _MAX_FAILURES:
                 self._note_failure(entry, self._failures[-1])
                 continue
-            asked += map(self._ask, waiting[len(asked) : number + self._store.at_once])
+            reads += map(self._ask, waiting[len(reads) : number + self._store.at_once])
             try:
-                self._items[entry.name] = asked[number]()
+                self._items[entry.name] = reads[number]()
             except StoreTrouble as error:
                 self._note_failure(entry, error)
                 continue
@@ -263,11 +269,11 @@ class _Reader:
             snapshot = name.removesuffix(SUFFIX)
             if snapshot not in self._files and is_name(snapshot) and entry.size <= MAX_BYTES:
                 names.append(name)
-        return sorted(names, key=lambda name: _dated(name.removesuffix(SUFFIX)), reverse=True)
+        return sorted(names, key=lambda name: _time_in_name(name.removesuffix(SUFFIX)), reverse=True)
 
     def catalogue(self, lone_sidecars: Sequence[str]) -> Catalogue:
         """Return what was read, with these sidecars as orphans."""
-        orphans = [sidecar for name in sorted(lone_sidecars) if (sidecar := _orphan(self._store, name))]
+        orphans = [sidecar for name in sorted(lone_sidecars) if (sidecar := _read_orphan(self._store, name))]
         names = [entry.name for entry in self.snapshots] + [orphan.name for orphan in orphans]
         bundled = frozenset(name for name in names if name + BUNDLE in self._files)
         known = set()
@@ -276,13 +282,13 @@ class _Reader:
         for log in self.logs.values():
             known.update(entry.name for entry in log)
         foreign = [name for name in self._files if not (name in known or EVIDENCE in name or is_hold(name))]
-        items = _with_misdated(_sorted(list(self._items.values())))
+        items = _with_misdated(_sort_by_state(list(self._items.values())))
         return Catalogue(tuple(items), tuple(orphans), tuple(foreign), self.logs, bundled)
 
     def _ask(self, entry: Entry) -> Callable[[], Item]:
         """Start a read, and return the function that waits for it."""
         file = self._files.get(entry.name + SUFFIX)
-        work = partial(_item, self._store, self._cache, entry, file, self._now)
+        work = partial(_read_item, self._store, self._cache, entry, file, self._now)
         if self._store.at_once == 1 or not file or (self._cache and self._cache.get(file)):
             return work
         return beside(work).result
@@ -292,7 +298,7 @@ class _Reader:
             if cluster_of(entry.name) not in self._clusters_with_good:
                 raise error
             self._failures.append(error)
-        why = error.what if len(self._failures) <= _FAILURES else "the store failed on several newer ones"
+        why = error.what if len(self._failures) <= _MAX_FAILURES else "the store failed on several newer ones"
         self._items[entry.name] = Item(entry, None, f"unreadable metadata file: {why}", trouble=error)
 
 
@@ -311,23 +317,23 @@ def _with_misdated(items: Sequence[Item]) -> list[Item]:
     return marked
 
 
-def _item(store: Store, cache: SidecarCache | None, entry: Entry, file: Entry | None, now: datetime) -> Item:
+def _read_item(store: Store, cache: SidecarCache | None, entry: Entry, file: Entry | None, now: datetime) -> Item:
     """``file`` is the sidecar as the store lists it, None if there is none."""
-    bare = Item(entry, None, "no metadata file (.json): the upload was interrupted, or the file was removed")
+    without_sidecar = Item(entry, None, "no metadata file (.json): the upload was interrupted, or the file was removed")
     if file is None:
-        return bare
+        return without_sidecar
     if file.size > MAX_BYTES:
         return Item(entry, None, f"the metadata file has {file.size} bytes, so runbook did not write it")
     try:
         sidecar = cache.read(file) if cache else Sidecar.from_json(store.read_small(file.name, MAX_BYTES))
     except NotThere:
-        return bare  # removed in the meantime
+        return without_sidecar  # removed in the meantime
     except LaterSidecar as error:
         return Item(entry, None, str(error), later=True)
     except NoSidecar as error:
         return Item(entry, None, f"invalid metadata file: {error}")
-    if wrong := _wrong(entry, sidecar):
-        return Item(entry, sidecar, wrong)
+    if fault := _describe_fault(entry, sidecar):
+        return Item(entry, sidecar, fault)
     if sidecar.suspect:
         return Item(entry, sidecar, f"suspect: a snapshot of {described(sidecar.suspect)}", suspect=True)
     if sidecar.taken > now + AHEAD:
@@ -335,7 +341,7 @@ def _item(store: Store, cache: SidecarCache | None, entry: Entry, file: Entry | 
     return Item(entry, sidecar)
 
 
-def _wrong(entry: Entry, sidecar: Sidecar) -> str:
+def _describe_fault(entry: Entry, sidecar: Sidecar) -> str:
     if sidecar.name != entry.name:
         return f"the metadata file belongs to another snapshot, {sidecar.name}"
     if sidecar.damaged:
@@ -345,7 +351,7 @@ def _wrong(entry: Entry, sidecar: Sidecar) -> str:
     return ""
 
 
-def _orphan(store: Store, name: str) -> Sidecar | None:
+def _read_orphan(store: Store, name: str) -> Sidecar | None:
     """Read a sidecar without a snapshot. Return None if it is not one of runbook's."""
     try:
         sidecar = Sidecar.from_json(store.read_small(name, MAX_BYTES))
@@ -354,7 +360,9 @@ def _orphan(store: Store, name: str) -> Sidecar | None:
     return sidecar if sidecar.name + SUFFIX == name else None
 
 
-def _sorted(items: Sequence[Item]) -> list[Item]:
+def _sort_by_state(items: Sequence[Item]) -> list[Item]:
     """Sort by state (good, not verified, faulty), the newest first within each."""
-    newest = sorted(items, key=lambda i: i.sidecar.order if i.sidecar else (_NEVER, 0, i.name), reverse=True)
-    return sorted(newest, key=lambda i: (bool(i.why), not i.good))
+    newest = sorted(
+        items, key=lambda item: item.sidecar.order if item.sidecar else (_NEVER, 0, item.name), reverse=True
+    )
+    return sorted(newest, key=lambda item: (bool(item.why), not item.good))

@@ -18,23 +18,23 @@ STOCK = ("kubernetes", "cluster-local")
 """The names that kubeadm and Kubespray give to every cluster."""
 CHOOSE = "choose a snapshot by name, or the cluster: with --plan, `init --name`, or metadata.name in a restore plan"
 _DIGITS = 6
-_LONGEST = 40
+_MAX_NAME_LENGTH = 40
 
 
 def distinct(name: str, fingerprint: str) -> str:
     """Return the default name of a backup plan. ``fingerprint`` is in hex."""
-    return f"{name[: _LONGEST - _DIGITS - 1].rstrip('-')}-{fingerprint[:_DIGITS]}"
+    return f"{name[: _MAX_NAME_LENGTH - _DIGITS - 1].rstrip('-')}-{fingerprint[:_DIGITS]}"
 
 
 def becomes(sidecar: Sidecar, name: str) -> bool:
     """Return True if this snapshot has the bare name of the cluster whose distinct name is ``name``."""
-    return any(distinct(sidecar.cluster, one) == name for one in sidecar.fingerprints.values())
+    return any(distinct(sidecar.cluster, fingerprint) == name for fingerprint in sidecar.fingerprints.values())
 
 
 def names_of(items: Sequence[Item], name: str) -> set[str]:
     """Return all names of the cluster that has this one."""
-    by_name = _series(items)
-    owners = set(map(_owner, items))
+    by_name = _sidecars_by_cluster(items)
+    owners = set(map(_cluster_name, items))
     if series := by_name.get(name):
         renamed = {
             other for other, theirs in by_name.items() if _is_renamed(series, theirs) or _is_renamed(theirs, series)
@@ -54,17 +54,17 @@ def of_cluster(items: Sequence[Item], name: str) -> list[Item] | None:
 
     Faulty snapshots count too: if the cluster has only faulty ones, another cluster's must not be used instead.
     """
-    there = set(map(_owner, items)) - {""}
-    if own := names_of(items, name) & there:
-        return [item for item in items if _owner(item) in ("", *own)]
-    if not there or any(names_of(items, one) >= there for one in there):
+    stored_names = set(map(_cluster_name, items)) - {""}
+    if matching := names_of(items, name) & stored_names:
+        return [item for item in items if _cluster_name(item) in ("", *matching)]
+    if not stored_names or any(names_of(items, stored_name) >= stored_names for stored_name in stored_names):
         return list(items)
     return None
 
 
 def several(items: Sequence[Item]) -> str:
     """Say what the store has, if :func:`of_cluster` cannot choose."""
-    names = sorted(set(map(_owner, items)) - {""})
+    names = sorted(set(map(_cluster_name, items)) - {""})
     return f"snapshots of {len(names)} clusters: {', '.join(names)}"
 
 
@@ -72,28 +72,32 @@ def of_hosts(items: Sequence[Item], fingerprints: Mapping[str, str]) -> str:
     """Return the name of the cluster with these CAs; "" if the store needs no name, or does not show which it is."""
     if of_cluster(items, "") is not None:
         return ""
-    fitting = [own for own in _series(items).values() if _agree(own[0].fingerprints, fingerprints)]
+    fitting = [
+        series
+        for series in _sidecars_by_cluster(items).values()
+        if _have_same_cas(series[0].fingerprints, fingerprints)
+    ]
     if not fitting:
         return ""
     newest, *others = fitting
     names = names_of(items, newest[0].cluster)
-    is_one = all(own[0].cluster in names or _share_an_etcd(own, newest) for own in others)
-    return newest[0].cluster if is_one else ""
+    is_one_cluster = all(series[0].cluster in names or _share_an_etcd(series, newest) for series in others)
+    return newest[0].cluster if is_one_cluster else ""
 
 
-def _owner(item: Item) -> str:
+def _cluster_name(item: Item) -> str:
     if item.sidecar:
         return item.sidecar.cluster
     return cluster_of(item.name) if item.trouble or item.later else ""
 
 
-def _series(items: Sequence[Item]) -> dict[str, list[Sidecar]]:
+def _sidecars_by_cluster(items: Sequence[Item]) -> dict[str, list[Sidecar]]:
     """Return the sidecars that show whose a name is, newest first. A pushed file has no CAs, so it comes last."""
     sidecars = (item.sidecar for item in items if item.sidecar and not item.sidecar.suspect)
-    found: dict[str, list[Sidecar]] = {}
-    for one in sorted(sidecars, key=lambda one: (bool(one.fingerprints), one.order), reverse=True):
-        found.setdefault(one.cluster, []).append(one)
-    return found
+    by_cluster: dict[str, list[Sidecar]] = {}
+    for sidecar in sorted(sidecars, key=lambda sidecar: (bool(sidecar.fingerprints), sidecar.order), reverse=True):
+        by_cluster.setdefault(sidecar.cluster, []).append(sidecar)
+    return by_cluster
 
 
 def _is_renamed(old: Sequence[Sidecar], new: Sequence[Sidecar]) -> bool:
@@ -113,15 +117,15 @@ def _is_renamed(old: Sequence[Sidecar], new: Sequence[Sidecar]) -> bool:
         return True
     if not (last.fingerprints and new[0].fingerprints):
         return distinct(last.cluster, new[0].cluster[-_DIGITS:]) == new[0].cluster
-    return _agree(last.fingerprints, new[0].fingerprints) and all(last.taken < one.taken for one in new)
+    return _have_same_cas(last.fingerprints, new[0].fingerprints) and all(last.taken < sidecar.taken for sidecar in new)
 
 
-def _share_an_etcd(one: Sequence[Sidecar], other: Sequence[Sidecar]) -> bool:
+def _share_an_etcd(series: Sequence[Sidecar], other: Sequence[Sidecar]) -> bool:
     """Clusters on the same addresses have the same ID in etcd, so the UID must be the same too."""
-    ids = {sidecar.cluster_id for sidecar in one} - {""}
-    return is_same(one[0].identity, other[0].identity) and any(sidecar.cluster_id in ids for sidecar in other)
+    ids = {sidecar.cluster_id for sidecar in series} - {""}
+    return is_same(series[0].identity, other[0].identity) and any(sidecar.cluster_id in ids for sidecar in other)
 
 
-def _agree(one: Mapping[str, str], other: Mapping[str, str]) -> bool:
-    files = one.keys() & other.keys()
-    return bool(files) and all(one[file] == other[file] for file in files)
+def _have_same_cas(fingerprints: Mapping[str, str], other: Mapping[str, str]) -> bool:
+    files = fingerprints.keys() & other.keys()
+    return bool(files) and all(fingerprints[file] == other[file] for file in files)

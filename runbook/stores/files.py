@@ -35,8 +35,8 @@ from runbook.stores.base import (
     below,
 )
 
-_PIECE = 1 << 20
-_PART = re.compile(r"\.(?P<name>.+)\.[0-9a-f]{8}\.part")
+_PIECE_BYTES = 1 << 20
+_PARTIAL_FILE = re.compile(r"\.(?P<name>.+)\.[0-9a-f]{8}\.part")
 """A file that is being written. Its writer holds a lock on it, so if the file can be locked, the writer is dead."""
 
 
@@ -53,15 +53,15 @@ class Files(Store):
     def trial(self) -> None:
         """Do all that a write does, under names that no list shows. For root, a check of permissions is not enough."""
         self._tidy()
-        with self._translated("write into"):
-            part, fd = self._begun("trial")
+        with self._translating_errors("write into"):
+            part, fd = self._create_temporary("trial")
         linked = part.with_name(f".trial.{secrets.token_hex(4)}.part")
         try:
-            with self._translated("write into"):
+            with self._translating_errors("write into"):
                 # Random, because a full disk with compression still has room for zeros.
-                write_all(fd, os.urandom(_PIECE))
+                write_all(fd, os.urandom(_PIECE_BYTES))
                 flush_to_disk(fd)
-                self._linked(part, linked)
+                self._link(part, linked)
         finally:
             for name in (linked, part):
                 with contextlib.suppress(OSError):
@@ -70,18 +70,20 @@ class Files(Store):
 
     def entries(self) -> list[Entry]:
         """Return regular files only, without those that are still being written."""
-        found = []
-        with self._translated("list"), os.scandir(self.path) as every:
-            for entry in every:
+        entries = []
+        with self._translating_errors("list"), os.scandir(self.path) as directory:
+            for entry in directory:
                 with contextlib.suppress(FileNotFoundError):  # removed in the meantime
-                    seen = entry.stat(follow_symlinks=False)
-                    if stat.S_ISREG(seen.st_mode) and not _PART.fullmatch(entry.name):
-                        found.append(Entry(entry.name, seen.st_size, datetime.fromtimestamp(seen.st_mtime, UTC)))
-        return sorted(found, key=lambda e: e.name)
+                    status = entry.stat(follow_symlinks=False)
+                    if stat.S_ISREG(status.st_mode) and not _PARTIAL_FILE.fullmatch(entry.name):
+                        entries.append(Entry(entry.name, status.st_size, datetime.fromtimestamp(status.st_mtime, UTC)))
+        return sorted(entries, key=lambda entry: entry.name)
 
     def tree(self) -> list[Entry]:
         """See :class:`Store`. A dated folder that cannot be listed is an error: it may have the newest backup."""
-        return [replace(one, name=f"{prefix}{one.name}") for prefix, files in self._walk().items() for one in files]
+        return [
+            replace(entry, name=f"{prefix}{entry.name}") for prefix, files in self._walk().items() for entry in files
+        ]
 
     def unfollowed_links(self) -> list[str]:
         """See :class:`Store`. No link is followed, but one to a file or folder that is searched hides nothing."""
@@ -89,25 +91,25 @@ class Files(Store):
         root = Path(os.path.realpath(self.path))
         files = [prefix + entry.name for prefix, entries in folders.items() for entry in entries]
         searched = {root / name for name in (*folders, *files)}
-        found = []
+        unfollowed = []
         for prefix in folders:
-            with self._translated("list"), os.scandir(self.path / prefix) as every:
-                links = [one for one in every if one.is_symlink()]
-            found += [f"{prefix}{one.name}" for one in links if Path(os.path.realpath(one)) not in searched]
-        return found
+            with self._translating_errors("list"), os.scandir(self.path / prefix) as directory:
+                links = [link for link in directory if link.is_symlink()]
+            unfollowed += [f"{prefix}{link.name}" for link in links if Path(os.path.realpath(link)) not in searched]
+        return unfollowed
 
     def strange_owner(self, name: str) -> str:
         """See :class:`Store`. This machine may be a member's host."""
-        with self._translated(f"read the owner of {name} in"):
+        with self._translating_errors(f"read the owner of {name} in"):
             owner = (self.path / below(name)).stat().st_uid
-            usual = {0, os.geteuid(), self.path.stat().st_uid}
+            trusted = {0, os.geteuid(), self.path.stat().st_uid}
         with contextlib.suppress(OSError):
-            usual.add(Path(Paths().data_dir).stat().st_uid)
-        return "" if owner in usual or str(owner) == os.environ.get("SUDO_UID") else str(owner)
+            trusted.add(Path(Paths().data_dir).stat().st_uid)
+        return "" if owner in trusted or str(owner) == os.environ.get("SUDO_UID") else str(owner)
 
     def _walk(self, *, strictly: bool = True) -> dict[str, list[Entry]]:
         """Return the files of this directory and of its folders, each after their prefix."""
-        found = {}
+        by_prefix = {}
         unlisted = []
         count = 0
         waiting = [""]
@@ -117,45 +119,45 @@ class Files(Store):
                 unlisted.append(prefix)
                 continue
             try:
-                found[prefix] = folder.entries()
+                by_prefix[prefix] = folder.entries()
                 waiting += [f"{prefix}{name}/" for name in sorted(folder.folders()) if not name.startswith(".")]
             except StoreTrouble:
                 if strictly and all(map(NUMBERED.search, prefix.split("/")[:-1])):
                     raise
                 unlisted.append(prefix)
-            count += 1 + len(found.get(prefix, ()))
+            count += 1 + len(by_prefix.get(prefix, ()))
         self.unlisted = tuple(prefix.removesuffix("/") for prefix in unlisted)
-        return found
+        return by_prefix
 
     def folders(self) -> list[str]:
         """See :class:`Store`."""
-        with self._translated("list"), os.scandir(self.path) as every:
-            return [one.name for one in every if one.is_dir(follow_symlinks=False)]
+        with self._translating_errors("list"), os.scandir(self.path) as directory:
+            return [entry.name for entry in directory if entry.is_dir(follow_symlinks=False)]
 
     def read(self, name: str) -> Iterator[bytes]:
         """Read a file from beginning to end. Links are not followed."""
-        with self._translated(f"read {name} in"):
+        with self._translating_errors(f"read {name} in"):
             try:
                 fd = os.open(self.path / below(name), os.O_RDONLY | os.O_CLOEXEC | os.O_NOFOLLOW)
             except FileNotFoundError:
                 raise NotThere(f"{self.url} has no {name}", f"list its snapshots: {self.typed('list')}") from None
             with os.fdopen(fd, "rb", buffering=0) as file:
-                while piece := file.read(_PIECE):
+                while piece := file.read(_PIECE_BYTES):
                     yield piece
 
     def write(self, name: str, pieces: Iterable[bytes], *, over: bool = False) -> None:
         """Write and sync a temporary file, then give it its name. The next write removes leftovers of a crash."""
         self._place(name)
         self._tidy()
-        with self._translated(f"write {name} into"):
-            part, fd = self._begun(name)
+        with self._translating_errors(f"write {name} into"):
+            part, fd = self._create_temporary(name)
         try:
             for piece in pieces:
-                with self._translated(f"write {name} into"):
+                with self._translating_errors(f"write {name} into"):
                     write_all(fd, piece)
-            with self._translated(f"write {name} into"):
+            with self._translating_errors(f"write {name} into"):
                 flush_to_disk(fd)
-                self._name(part, name, over=over)
+                self._name(part, name, overwrite=over)
         finally:
             with contextlib.suppress(OSError):
                 part.unlink()
@@ -163,7 +165,7 @@ class Files(Store):
 
     def remove(self, name: str) -> None:
         """Remove a file and sync the directory, so that the file does not reappear."""
-        with self._translated(f"remove {name} from"):
+        with self._translating_errors(f"remove {name} from"):
             with contextlib.suppress(FileNotFoundError):
                 os.unlink(self._place(name))
             sync(self.path)
@@ -171,7 +173,7 @@ class Files(Store):
     def _unmounted(self, script: str) -> tuple[mounts.Mount, ...]:
         return mounts.unmounted_here(script, str(self.path))
 
-    def _begun(self, name: str) -> tuple[Path, int]:
+    def _create_temporary(self, name: str) -> tuple[Path, int]:
         """Create a temporary file and lock it. Start again if another writer removed the file before it was locked."""
         while True:
             part = self.path / f".{name}.{secrets.token_hex(4)}.part"
@@ -190,13 +192,13 @@ class Files(Store):
             raise ValueError(f"{name!r} is not a valid file name in a store")
         return self.path / name
 
-    def _name(self, part: Path, name: str, *, over: bool) -> None:
-        place = self._place(name)
-        if over:
-            os.replace(part, place)
+    def _name(self, part: Path, name: str, *, overwrite: bool) -> None:
+        destination = self._place(name)
+        if overwrite:
+            os.replace(part, destination)
         else:
             try:
-                self._linked(part, place)
+                self._link(part, destination)
             except FileExistsError:
                 raise AlreadyThere(
                     f"{self.url} already has {name}",
@@ -204,10 +206,10 @@ class Files(Store):
                 ) from None
         sync(self.path)
 
-    def _linked(self, part: Path, place: Path) -> None:
+    def _link(self, part: Path, destination: Path) -> None:
         """Add a second name. Unlike a rename, a link never replaces an existing file."""
         try:
-            os.link(part, place)
+            os.link(part, destination)
         except OSError as error:
             if error.errno not in (errno.EPERM, errno.EOPNOTSUPP, errno.ENOSYS):
                 raise
@@ -218,9 +220,9 @@ class Files(Store):
 
     def _tidy(self) -> None:
         """Remove the temporary files of killed writers."""
-        with self._translated("list"), os.scandir(self.path) as every:
-            left = [entry.name for entry in every if _PART.fullmatch(entry.name)]
-        for name in left:
+        with self._translating_errors("list"), os.scandir(self.path) as directory:
+            leftovers = [entry.name for entry in directory if _PARTIAL_FILE.fullmatch(entry.name)]
+        for name in leftovers:
             with contextlib.suppress(OSError):
                 fd = os.open(self.path / name, os.O_WRONLY | os.O_CLOEXEC | os.O_NOFOLLOW)
                 try:
@@ -230,7 +232,7 @@ class Files(Store):
                     os.close(fd)
 
     @contextlib.contextmanager
-    def _translated(self, what: str) -> Iterator[None]:
+    def _translating_errors(self, action: str) -> Iterator[None]:
         """Turn an error of the disk into StoreTrouble."""
         try:
             yield
@@ -238,12 +240,12 @@ class Files(Store):
             reason = {PermissionError: "denied", FileNotFoundError: NO_DIRECTORY}.get(type(error), "")
             if error.errno in (errno.ENOSPC, errno.EDQUOT):
                 reason = FULL
-            said = f"cannot {what} {self.url}: {error.strerror or error}"
+            failure = f"cannot {action} {self.url}: {error.strerror or error}"
             if reason == NO_DIRECTORY and (disks := self._unmounted(mounts.ABOVE)):
-                raise StoreTrouble("; ".join((said, *map(str, disks))), "mount the disk", reason) from error
-            raise StoreTrouble(said, self._do(error), reason) from error
+                raise StoreTrouble("; ".join((failure, *map(str, disks))), "mount the disk", reason) from error
+            raise StoreTrouble(failure, self._advice_for(error), reason) from error
 
-    def _do(self, error: OSError) -> str:
+    def _advice_for(self, error: OSError) -> str:
         match error.errno:
             case errno.ENOENT | errno.ENOTDIR:
                 return f"create the directory or mount it; to check: ls -ld {self.path}"

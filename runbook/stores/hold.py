@@ -32,16 +32,16 @@ def is_hold(name: str) -> bool:
 def read(store: Store, cluster: str) -> str:
     """Describe the hold, or return "" if there is none. A file that makes no sense holds too. Raises StoreTrouble."""
     if is_marked_here(store, cluster):
-        return f"this machine has the hold {_marker(store, cluster)}, {_UNTIL}"
-    return _stored(store, cluster)
+        return f"this machine has the hold {_marker_path(store, cluster)}, {_UNTIL}"
+    return _describe_stored(store, cluster)
 
 
 def is_marked_here(store: Store, cluster: str) -> bool:
     """Return True if this machine has a hold that the store did not take at the time."""
-    return os.path.exists(_marker(store, cluster))
+    return os.path.exists(_marker_path(store, cluster))
 
 
-def _stored(store: Store, cluster: str) -> str:
+def _describe_stored(store: Store, cluster: str) -> str:
     name = cluster + _SUFFIX
     try:
         document = untrusted.load(store.read_small(name, MAX_BYTES))
@@ -62,14 +62,14 @@ def _stored(store: Store, cluster: str) -> str:
 def place(store: Store, cluster: str, reason: str, at: datetime) -> None:
     """Record a hold, unless there is one. It is not encrypted, so ``reason`` names no object. Raises StoreTrouble."""
     try:
-        if not _stored(store, cluster):
+        if not _describe_stored(store, cluster):
             _write(store, cluster, {"held": True, "reason": f"{reason} at {utc(at)}"})
     except StoreTrouble as error:
         if error.reason == FULL:
             with contextlib.suppress(StoreTrouble):
                 store.write(cluster + _SUFFIX, [], over=True)  # an empty file needs no block
                 return
-        marker = _marker(store, cluster)
+        marker = _marker_path(store, cluster)
         with contextlib.suppress(OSError):
             marker.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             marker.touch(0o600)
@@ -79,8 +79,8 @@ def place(store: Store, cluster: str, reason: str, at: datetime) -> None:
 def release(store: Store, cluster: str) -> None:
     """End the hold, if there is one. Raises StoreTrouble."""
     with contextlib.suppress(OSError):
-        _marker(store, cluster).unlink()
-    if not _stored(store, cluster):
+        _marker_path(store, cluster).unlink()
+    if not _describe_stored(store, cluster):
         return
     try:
         store.remove(cluster + _SUFFIX)
@@ -88,7 +88,7 @@ def release(store: Store, cluster: str) -> None:
         _write(store, cluster, {"held": False})
 
 
-def _marker(store: Store, cluster: str) -> Path:
+def _marker_path(store: Store, cluster: str) -> Path:
     digest = hashlib.sha256(f"{store.endpoint} {store.url}".encode()).hexdigest()
     return state_path() / f"{cluster}-{digest[:16]}.hold"
 

@@ -61,14 +61,14 @@ class HostFiles(Store):
     def __init__(self, plan: Plan, node: str, directory: str) -> None:
         """``node`` is one of the plan's, ``directory`` an absolute path on it."""
         enter_lab(plan)
-        place = plan.node(node)
+        plan_node = plan.node(node)
         self.url = f"host://{node}{directory}"
         self._dir = directory.rstrip("/")
         self.plan = str(plan.file)
-        self.machine = place.name
-        self._data_dir = place.paths.data_dir
-        self._listing = ssh_command(place, "ls", "-l", directory)
-        self._link = Link(Address.from_ssh(place.name, place.host, place.ssh))
+        self.machine = plan_node.name
+        self._data_dir = plan_node.paths.data_dir
+        self._list_command = ssh_command(plan_node, "ls", "-l", directory)
+        self._link = Link(Address.from_ssh(plan_node.name, plan_node.host, plan_node.ssh))
         self._mutex = threading.Lock()
 
     def trial(self) -> None:
@@ -77,14 +77,14 @@ class HostFiles(Store):
 
     def entries(self) -> list[Entry]:
         """Return regular files only, without those that are still being written."""
-        return self._listed(ENTRIES)
+        return self._list(ENTRIES)
 
     def tree(self) -> list[Entry]:
         """See :class:`Store`. Links are followed."""
-        found = self._listed(TREE, str(DEPTH))
-        folders = [one.name for one in found if one.name.endswith("/")]
+        entries = self._list(TREE, str(DEPTH))
+        folders = [entry.name for entry in entries if entry.name.endswith("/")]
         self.unlisted = tuple(name.removesuffix("/") for name in folders if name.count("/") >= DEPTH)
-        return [one for one in found if not one.name.endswith("/")]
+        return [entry for entry in entries if not entry.name.endswith("/")]
 
     def folders(self) -> list[str]:
         """See :class:`Store`. A link to a folder elsewhere counts as one."""
@@ -100,7 +100,7 @@ class HostFiles(Store):
 
     def typed(self, verb: str, name: str = "", plan: str = "") -> str:
         """See :class:`Store`. `snapshot list` would need a backup plan for this very directory."""
-        return self._listing if verb == "list" else super().typed(verb, name, plan)
+        return self._list_command if verb == "list" else super().typed(verb, name, plan)
 
     def close(self) -> None:
         """End the connection."""
@@ -108,24 +108,24 @@ class HostFiles(Store):
 
     def _unmounted(self, script: str) -> tuple[mounts.Mount, ...]:
         with self._mutex:
-            return self._named_disks(script)
+            return self._ask_for_unmounted(script)
 
-    def _named_disks(self, script: str) -> tuple[mounts.Mount, ...]:
-        return mounts.unmounted(self._one(script, seconds=mounts.SECONDS))
+    def _ask_for_unmounted(self, script: str) -> tuple[mounts.Mount, ...]:
+        return mounts.unmounted(self._run_script(script, seconds=mounts.SECONDS))
 
-    def _listed(self, script: str, *words: str) -> list[Entry]:
-        result = self._ask("list", script, *words)
-        found = []
+    def _list(self, script: str, *arguments: str) -> list[Entry]:
+        result = self._ask("list", script, *arguments)
+        entries = []
         for line in result.out.splitlines():
-            size, at, name = [*line.split(" ", 2), "", ""][:3]
+            size, mtime, name = [*line.split(" ", 2), "", ""][:3]
             octets = whole(size)
             if octets is None:  # the second line of a name with a line feed, which is not a snapshot
                 continue
             try:
-                found.append(Entry(name.removeprefix("./"), octets, datetime.fromtimestamp(float(at), UTC)))
+                entries.append(Entry(name.removeprefix("./"), octets, datetime.fromtimestamp(float(mtime), UTC)))
             except (ValueError, OverflowError):
                 continue
-        return sorted(found, key=lambda e: e.name)
+        return sorted(entries, key=lambda entry: entry.name)
 
     def read(self, name: str) -> Iterator[bytes]:
         """Read a file from beginning to end."""
@@ -169,29 +169,31 @@ class HostFiles(Store):
         """Write and sync a temporary file, compare its hash, then give it its name."""
         with self._mutex:
             try:
-                word, sha256, sent = self._received(_checked(name), pieces)
+                nonce, sha256, sent = self._received(_require_plain_name(name), pieces)
             except (Unreachable, HostLost, ExitedEarly) as error:
                 self._link.drop()
-                raise self._trouble(f"write {name} into", str(error)) from error
-            result = self._one(NAME, name, word, sha256, "over" if over else "", seconds=SECONDS + sent / SLOWEST)
+                raise self._translate_error(f"write {name} into", str(error)) from error
+            result = self._run_script(
+                NAME, name, nonce, sha256, "over" if over else "", seconds=SECONDS + sent / SLOWEST
+            )
             if result.code == TAKEN:
                 do = "nothing was overwritten; remove that file, or try again in a second"
                 raise AlreadyThere(f"{self.url} already has {name}", do)
             if not result.ok:
-                raise self._trouble(f"write {name} into", result.tail(1), gone=result.code == GONE)
+                raise self._translate_error(f"write {name} into", result.tail(1), gone=result.code == GONE)
 
     def remove(self, name: str) -> None:
         """Remove a file and sync the directory, so that the file does not reappear."""
-        self._ask(f"remove {name} from", REMOVE, _checked(name))
+        self._ask(f"remove {name} from", REMOVE, _require_plain_name(name))
 
     def _received(self, name: str, pieces: Iterable[bytes]) -> tuple[str, str, int]:
         """Send all pieces. Return the nonce in the temporary file's name, and the hash and size of the data sent."""
-        word = new_nonce()
+        nonce = new_nonce()
         digest = hashlib.sha256()
         size = 0
-        text = remote_script.streaming_script(word, [self._dir, name], RECEIVE)
+        text = remote_script.streaming_script(nonce, [self._dir, name], RECEIVE)
         shell = remote_script.streaming_shell_command(self._link.address.uses_sudo, len(text))
-        with Session(self._link, shell, word, 1 << 16) as session:
+        with Session(self._link, shell, nonce, 1 << 16) as session:
             session.send_script(text)
             session.next_frame(WAITS.shell_start)
             frame = session.next_frame(WAITS.shell_start)
@@ -199,50 +201,52 @@ class HostFiles(Store):
                 for piece in pieces:
                     digest.update(piece)
                     size += len(piece)
-                    if not self._pushed(session, piece):
+                    if not self._send_piece(session, piece):
                         break
                 session.close_input()
                 frame = session.next_frame(SECONDS + size / SLOWEST)
         if frame.name != "got" or frame.code != str(size):
-            said = _said(frame) or f"{frame.code} of {size} bytes arrived"
-            raise self._trouble(f"write {name} into", said, gone=frame.name == "gone")
-        return word, digest.hexdigest(), size
+            reason = _frame_output(frame) or f"{frame.code} of {size} bytes arrived"
+            raise self._translate_error(f"write {name} into", reason, gone=frame.name == "gone")
+        return nonce, digest.hexdigest(), size
 
-    def _pushed(self, session: Session, piece: bytes) -> bool:
+    def _send_piece(self, session: Session, piece: bytes) -> bool:
         step = session.packet_size
-        return all(session.send_data(piece[at : at + step], SECONDS) for at in range(0, len(piece), step))
+        return all(session.send_data(piece[offset : offset + step], SECONDS) for offset in range(0, len(piece), step))
 
-    def _ask(self, what: str, text: str, *words: str) -> Result:
+    def _ask(self, action: str, script: str, *arguments: str) -> Result:
         with self._mutex:
-            result = self._one(text, *words)
+            result = self._run_script(script, *arguments)
             if not result.ok:
-                raise self._trouble(what, result.tail(1), gone=result.code == GONE)
+                raise self._translate_error(action, result.tail(1), gone=result.code == GONE)
         return result
 
-    def _one(self, text: str, *words: str, seconds: float = SECONDS) -> Result:
-        command = Command(("sh", "-c", text, "runbook", self._dir, *words), seconds, changes=False, large_output=True)
+    def _run_script(self, script: str, *arguments: str, seconds: float = SECONDS) -> Result:
+        command = Command(
+            ("sh", "-c", script, "runbook", self._dir, *arguments), seconds, changes=False, large_output=True
+        )
         return remote_command.ask(self._link, [command])[0]
 
-    def _trouble(self, what: str, said: str, *, gone: bool = False) -> StoreTrouble:
+    def _translate_error(self, action: str, reason: str, *, gone: bool = False) -> StoreTrouble:
         """Return the error with its advice. The caller holds the mutex, because the host may be asked."""
         node = self._link.address
-        failure = f"cannot {what} {self.url}: {said}"
-        if gone and (disks := self._named_disks(mounts.AROUND)):
+        failure = f"cannot {action} {self.url}: {reason}"
+        if gone and (disks := self._ask_for_unmounted(mounts.AROUND)):
             unmounted = "; ".join(map(str, disks))
             return StoreTrouble(f"{failure}; {unmounted}", f"on {node.host}, mount the disk", NO_DIRECTORY)
         if gone:
             do = f"on {node.host}, create the directory: mkdir -m 700 {self._dir}"
             return StoreTrouble(failure, do, NO_DIRECTORY)
-        if "No space" in said or "quota exceeded" in said:
+        if "No space" in reason or "quota exceeded" in reason:
             return StoreTrouble(failure, f"on {node.host}, free some disk space: df -h {self._dir}", FULL)
         return StoreTrouble(failure, f"on {node.host}, check the directory: ls -ld {self._dir}")
 
 
-def _said(frame: Frame) -> str:
+def _frame_output(frame: Frame) -> str:
     return frame.err.decode(errors="replace").strip() or frame.out.decode(errors="replace").strip()
 
 
-def _checked(name: str) -> str:
+def _require_plain_name(name: str) -> str:
     if "/" in name or name in ("", ".", ".."):
         raise ValueError(f"{name!r} is not a valid file name in a store")
     return name

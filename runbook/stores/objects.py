@@ -39,25 +39,27 @@ AT_ONCE = 3
 """Parts sent in parallel."""
 PIECE = 1 << 20
 """Bytes passed on at a time by a read."""
-_DEPTH = 4
+_QUEUE_DEPTH = 4
 """Pieces that may wait between the library and the caller."""
-_CLEANING = 10.0
+_CLEANUP_TIMEOUT = 10.0
 """Seconds for an interrupted upload to remove its parts."""
 
-_PAUSE = 0.8
+_MAX_PAUSE = 0.8
 """The longest pause before a request is repeated, in seconds: so short that the attempts count as one silence."""
 
 
-class _Source:
+class _UploadSource:
     """The pieces of an upload, with their size and checksum so far.
 
     The first pieces are kept until a refusal of the first parts must have arrived, so that the upload can begin again.
     """
 
     def __init__(self, pieces: Iterable[bytes]) -> None:
-        self._coming = iter(pieces)
+        self._pieces = iter(pieces)
         self._kept = list[bytes]()
-        self._spare = _DEPTH + 3  # pieces that are on their way to the library when it has all its parts in flight
+        self._spare = (
+            _QUEUE_DEPTH + 3
+        )  # pieces that are on their way to the library when it has all its parts in flight
         self.size = self.crc = 0
 
     def is_small(self) -> bool:
@@ -70,7 +72,7 @@ class _Source:
 
     def __iter__(self) -> Iterator[bytes]:
         yield from self._kept
-        for piece in self._coming:
+        for piece in self._pieces:
             if self.size > (AT_ONCE + 1) * PART:
                 self._spare -= 1
             self.size += len(piece)
@@ -87,16 +89,16 @@ class Objects(Store):
 
     at_once = 16
 
-    def __init__(self, place: StoreLocation, tell: Tell = nobody) -> None:
+    def __init__(self, location: StoreLocation, tell: Tell = nobody) -> None:
         """Does not connect yet. Raises StoreTrouble for invalid settings or credentials.
 
         ``tell`` is called with a line of text if the store is silent for long.
         """
-        self.url = place.url.rstrip("/")
-        self.endpoint = place.endpoint
-        self.region = place.region
+        self.url = location.url.rstrip("/")
+        self.endpoint = location.endpoint
+        self.region = location.region
         self._silence = Silence(self.url, tell)
-        self._bucket = Bucket(place)
+        self._bucket = Bucket(location)
         self._conditional = True
         """False once the store has said that it cannot refuse to overwrite."""
         self._keeps_listing = False
@@ -109,7 +111,7 @@ class Objects(Store):
 
     def _set_patience(self, seconds: float) -> None:
         silence = WAITS.store_first_request * 2
-        self._quick = self._bucket.client(seconds, min(WAITS.store_silence, silence))
+        self._quick_client = self._bucket.client(seconds, min(WAITS.store_silence, silence))
         self._quick_limit = seconds + silence
 
     @contextlib.contextmanager
@@ -125,13 +127,13 @@ class Objects(Store):
                 self._listing = None
 
     def _list(self) -> ListResult[Sequence[ObjectMeta]]:
-        listing = self._listing or self._call("list", "", self._quick, obstore.list_with_delimiter)
+        listing = self._listing or self._call("list", "", self._quick_client, obstore.list_with_delimiter)
         if self._keeps_listing:
             self._listing = listing
         return listing
 
     @property
-    def _store(self) -> ObjectStore:
+    def _transfer_client(self) -> ObjectStore:
         return self._bucket.client(WAITS.store_transfer, WAITS.store_silence)
 
     def trial(self) -> None:
@@ -139,24 +141,28 @@ class Objects(Store):
 
     def entries(self) -> list[Entry]:
         """Return the objects, sorted by name, without the "directories" that a provider's console creates."""
-        found = self._list()["objects"]
-        entries = [Entry(o["path"], o["size"], o["last_modified"], o["e_tag"] or "") for o in found if o["path"]]
-        return sorted(entries, key=lambda e: e.name)
+        objects = self._list()["objects"]
+        entries = [
+            Entry(meta["path"], meta["size"], meta["last_modified"], meta["e_tag"] or "")
+            for meta in objects
+            if meta["path"]
+        ]
+        return sorted(entries, key=lambda entry: entry.name)
 
     def tree(self) -> list[Entry]:
         """See :class:`Store`. One listing of everything is quicker than one for each folder."""
         top = self._list()
-        found = list(top["objects"])
+        objects = list(top["objects"])
         self.unlisted = ()
         if top["common_prefixes"]:
-            deeper = self._call("list", "", self._store, _in_folders)
+            deeper = self._call("list", "", self._transfer_client, _list_in_folders)
             if len(deeper) == MOST_LISTED:  # a store lists in the order of the names
                 last = deeper[-1]["path"].partition("/")[0]
                 self.unlisted = tuple(folder for folder in top["common_prefixes"] if f"{folder}/" >= f"{last}/")
-            found += deeper
-        folders = {o["path"].rpartition("/")[0] for o in found} | {"", *top["common_prefixes"]}
-        own = (o for o in found if o["path"] not in folders)
-        return [Entry(o["path"], o["size"], o["last_modified"]) for o in own]
+            objects += deeper
+        folders = {meta["path"].rpartition("/")[0] for meta in objects} | {"", *top["common_prefixes"]}
+        files = (meta for meta in objects if meta["path"] not in folders)
+        return [Entry(meta["path"], meta["size"], meta["last_modified"]) for meta in files]
 
     def folders(self) -> list[str]:
         """See :class:`Store`."""
@@ -165,37 +171,37 @@ class Objects(Store):
     def version(self, name: str) -> str:
         """See :class:`Store`. Trouble is left for the download to report."""
         try:
-            seen = self._call(_READ, name, self._quick, lambda store: obstore.head(store, below(name)))
+            meta = self._call(_READ, name, self._quick_client, lambda store: obstore.head(store, below(name)))
         except StoreTrouble:
             return ""
-        return f"{seen['e_tag']} {seen['size']} {seen['last_modified']}" if seen["e_tag"] else ""
+        return f"{meta['e_tag']} {meta['size']} {meta['last_modified']}" if meta["e_tag"] else ""
 
     def read(self, name: str) -> Iterator[bytes]:
         """Read from beginning to end. Resume after a lost connection, as long as each attempt returns data."""
-        got = self._get(self._quick, below(name))
-        size = got.meta["size"]
-        tag = got.meta["e_tag"]
-        at = 0
-        tried = -1
+        response = self._get(self._quick_client, below(name))
+        size = response.meta["size"]
+        tag = response.meta["e_tag"]
+        offset = 0
+        retried_offset = -1
         while True:
             try:
-                with self._translated(_READ, name):
-                    parts = (bytes(part) for part in got.stream(min_chunk_size=PIECE))
-                    for piece in self._waited(ahead(parts, _DEPTH, self._silence.look)):
+                with self._translating_errors(_READ, name):
+                    parts = (bytes(part) for part in response.stream(min_chunk_size=PIECE))
+                    for piece in self._await_pieces(ahead(parts, _QUEUE_DEPTH, self._silence.look)):
                         yield piece
-                        at += len(piece)
-                if at == size:
+                        offset += len(piece)
+                if offset == size:
                     return
                 raise StoreTrouble(
-                    f"cannot read {name} in {self.url}: the data ended after {at} of {size} bytes",
+                    f"cannot read {name} in {self.url}: the data ended after {offset} of {size} bytes",
                     "try again",
                     "cut-short",
                 )
             except StoreTrouble:
-                if at in (tried, size):
+                if offset in (retried_offset, size):
                     raise
-            tried = at
-            got = self._get(self._store, name, at, tag)
+            retried_offset = offset
+            response = self._get(self._transfer_client, name, offset, tag)
 
     def write(self, name: str, pieces: Iterable[bytes], *, over: bool = False) -> None:
         """Write a complete object or nothing, even if interrupted. The stored size is compared with the size sent.
@@ -205,19 +211,19 @@ class Objects(Store):
         visible. A second writer in the milliseconds after that check goes unnoticed: one of the two objects then
         remains, complete. This is unlikely, because names have a random part.
         """
-        _checked(name)
+        _require_plain_name(name)
         if not over:
-            self._absent(name)
-        source = _Source(pieces)
-        send = self._one if source.is_small() else self._parts
+            self._require_absent(name)
+        source = _UploadSource(pieces)
+        send = self._upload_at_once if source.is_small() else self._parts
         try:
-            tag = send(name, source, over=over)
+            tag = send(name, source, overwrite=over)
         except StoreTrouble as error:
             if not (error.reason == "checksum" and source.can_repeat() and self._bucket.add_checksums()):
                 raise
-            tag = send(name, source, over=over)
+            tag = send(name, source, overwrite=over)
         try:
-            self._prove(name, tag, source, over=over)
+            self._verify_upload(name, tag, source, overwrite=over)
         except KeyboardInterrupt:
             if not over:
                 self.remove(name)
@@ -225,23 +231,23 @@ class Objects(Store):
 
     def remove(self, name: str) -> None:
         """Remove an object; do nothing if it does not exist, which not every provider reports."""
-        _checked(name)
+        _require_plain_name(name)
         with contextlib.suppress(NotThere):
-            self._call(_REMOVE, name, self._quick, lambda store: obstore.delete(store, name))
+            self._call(_REMOVE, name, self._quick_client, lambda store: obstore.delete(store, name))
 
-    def _get(self, store: ObjectStore, name: str, at: int = 0, tag: str | None = None) -> GetResult:
-        """Start to read at ``at``, from the version with that tag. Raises NotThere."""
+    def _get(self, store: ObjectStore, name: str, offset: int = 0, tag: str | None = None) -> GetResult:
+        """Start to read at ``offset``, from the version with that tag. Raises NotThere."""
         options: GetOptions = {}
-        if at:
-            options["range"] = {"offset": at}
+        if offset:
+            options["range"] = {"offset": offset}
         if tag:
             options["if_match"] = tag
         return self._call(_READ, name, store, lambda store: obstore.get(store, name, options=options))
 
-    def _absent(self, name: str) -> None:
+    def _require_absent(self, name: str) -> None:
         """Raise AlreadyThere if the name is taken. Uses GET, because a response to HEAD has no error text."""
         try:
-            self._get(self._quick, name)
+            self._get(self._quick_client, name)
         except NotThere:
             return
         except StoreTrouble as error:
@@ -249,7 +255,7 @@ class Objects(Store):
                 raise
         raise self._taken(name)
 
-    def _has(self, name: str, source: _Source) -> bool | None:
+    def _has_content(self, name: str, source: _UploadSource) -> bool | None:
         """Read the object, and return whether it is what was sent; None if the store does not tell."""
         size = crc = 0
         try:
@@ -263,172 +269,180 @@ class Objects(Store):
     def _taken(self, name: str) -> AlreadyThere:
         return AlreadyThere(f"{self.url} already has {name}", "nothing was overwritten; remove the object first")
 
-    def _one(self, name: str, source: _Source, *, over: bool) -> str | None:
+    def _upload_at_once(self, name: str, source: _UploadSource, *, overwrite: bool) -> str | None:
         """Upload with one request. Return the object's tag, if it is known."""
-        if self._conditional and not over:
+        if self._conditional and not overwrite:
             try:
                 return self._create(name, source)
             except StoreTrouble as error:
                 if error.reason != "not-implemented":
                     raise
             self._conditional = False
-        return self._put(name, source, self._store, "overwrite", over=over)
+        return self._put(name, source, self._transfer_client, "overwrite", overwrite=overwrite)
 
-    def _create(self, name: str, source: _Source) -> str | None:
+    def _create(self, name: str, source: _UploadSource) -> str | None:
         """Upload with a request that fails if the name is taken, and repeat it until the store answers.
 
         The library would not repeat it after a lost connection, and would repeat it for a minute after status 501.
         """
-        once = self._bucket.client(0, WAITS.store_silence)
+        client_without_retries = self._bucket.client(0, WAITS.store_silence)
         until = time.monotonic() + WAITS.store_transfer
         pause = 0.1
         repeated = False
         while True:
             try:
-                return self._put(name, source, once, "create", over=False)
+                return self._put(name, source, client_without_retries, "create", overwrite=False)
             except StoreTrouble as error:
                 if not (error.transient or error.reason == "no-credentials") or time.monotonic() > until:
-                    if repeated and self._has(name, source):
+                    if repeated and self._has_content(name, source):
                         return None  # an earlier request arrived, and only its answer was lost
                     raise
             self._silence.look()
             time.sleep(pause)
-            pause = min(2 * pause, _PAUSE)
+            pause = min(2 * pause, _MAX_PAUSE)
             repeated = True
 
-    def _put(self, name: str, source: _Source, store: ObjectStore, mode: PutMode, *, over: bool) -> str | None:
+    def _put(
+        self, name: str, source: _UploadSource, store: ObjectStore, mode: PutMode, *, overwrite: bool
+    ) -> str | None:
         data = b"".join(source)
         sending = beside(lambda: obstore.put(store, name, data, mode=mode, use_multipart=False))
-        with self._translated(_WRITE, name), self._undone(name, sending, over=over), self._taking():
+        with (
+            self._translating_errors(_WRITE, name),
+            self._undoing_on_failure(name, sending, overwrite=overwrite),
+            self._waiting_for_upload(),
+        ):
             return awaited(sending, self._silence.look)["e_tag"]
 
-    def _parts(self, name: str, source: _Source, *, over: bool) -> str | None:
+    def _parts(self, name: str, source: _UploadSource, *, overwrite: bool) -> str | None:
         """Upload in parts, as the pieces arrive. Return the object's tag, if it is known."""
-        feed = Feed(_DEPTH)
-        store = self._store
-        whole = False
+        feed = Feed(_QUEUE_DEPTH)
+        store = self._transfer_client
+        is_all_sent = False
         sending = beside(
             lambda: obstore.put(store, name, feed, use_multipart=True, chunk_size=PART, max_concurrency=AT_ONCE)
         )
-        with self._undone(name, sending, feed, over=over):
+        with self._undoing_on_failure(name, sending, feed, overwrite=overwrite):
             for piece in source:
-                with self._taking():
+                with self._waiting_for_upload():
                     taken = feed.give(piece, sending, self._silence.look)
                 if not taken:
                     break
             else:
-                if not over:
-                    self._still_absent(name)
-                whole = feed.give(None, sending)
+                if not overwrite:
+                    self._require_still_absent(name)
+                is_all_sent = feed.give(None, sending)
             try:
-                with self._translated(_WRITE, name), self._taking():
+                with self._translating_errors(_WRITE, name), self._waiting_for_upload():
                     return awaited(sending, self._silence.look)["e_tag"]
             except StoreTrouble:
-                if whole and self._has(name, source):
+                if is_all_sent and self._has_content(name, source):
                     return None  # the upload was completed, and only the answer was lost
                 raise
 
-    def _still_absent(self, name: str) -> None:
+    def _require_still_absent(self, name: str) -> None:
         """Raise AlreadyThere if the name has been taken. A look that fails is not worth the upload."""
         try:
-            self._absent(name)
+            self._require_absent(name)
         except AlreadyThere:
             raise
         except StoreTrouble:
             pass
 
     @contextlib.contextmanager
-    def _undone(self, name: str, sending: Future[PutResult], feed: Feed | None = None, *, over: bool) -> Iterator[None]:
+    def _undoing_on_failure(
+        self, name: str, sending: Future[PutResult], feed: Feed | None = None, *, overwrite: bool
+    ) -> Iterator[None]:
         """If the source fails or Ctrl-C is pressed, remove the parts, or the object if it was already complete."""
         try:
             yield
         except BaseException:
             if feed and not sending.done():
                 feed.give_up()
-            if ends(sending, _CLEANING) and not over:
+            if ends(sending, _CLEANUP_TIMEOUT) and not overwrite:
                 with contextlib.suppress(Exception):  # the upload failed, as intended, or the object is removed
                     sending.result()
                     self.remove(name)
             raise
 
-    def _prove(self, name: str, tag: str | None, source: _Source, *, over: bool) -> None:
+    def _verify_upload(self, name: str, tag: str | None, source: _UploadSource, *, overwrite: bool) -> None:
         """Compare the stored object with what was sent. Raises StoreTrouble, and removes an incomplete object."""
         size = source.size
         try:
-            seen = self._call(_WRITE, name, self._store, lambda store: obstore.head(store, name))
+            meta = self._call(_WRITE, name, self._transfer_client, lambda store: obstore.head(store, name))
         except StoreTrouble as error:
             if error.reason != "no-bucket":
                 return  # the store has confirmed the upload, and that is all that can be known
             what = f"{self.url} accepted {name}, but does not have it"
             raise StoreTrouble(what, "check the store, then try again") from None
-        if tag and seen["e_tag"] and _bare(seen["e_tag"]) != _bare(tag):
-            if over:
+        if tag and meta["e_tag"] and _normalize_tag(meta["e_tag"]) != _normalize_tag(tag):
+            if overwrite:
                 return  # a later writer has replaced the object
             # Some stores give one object different tags, so only the content shows another writer.
-            if seen["size"] != size or self._has(name, source) is False:
+            if meta["size"] != size or self._has_content(name, source) is False:
                 raise self._taken(name)
-        if seen["size"] != size:
+        if meta["size"] != size:
             self.remove(name)
             raise StoreTrouble(
-                f"cannot write {name} into {self.url}: {size} bytes were sent, but the store has {seen['size']}; "
+                f"cannot write {name} into {self.url}: {size} bytes were sent, but the store has {meta['size']}; "
                 "the object was removed",
                 "try again; if it happens again, check for a proxy between this machine and the store",
             )
 
-    def _call(self, what: str, name: str, store: ObjectStore, work: Callable[[ObjectStore], T]) -> T:
+    def _call(self, action: str, name: str, store: ObjectStore, work: Callable[[ObjectStore], T]) -> T:
         """Call the library and translate its errors. Ctrl-C does not wait for the call."""
-        most = self._quick_limit if store is self._quick else WAITS.store_transfer + WAITS.store_silence
-        with self._translated(what, name), self._silence.waiting("not answered", most):
+        timeout = self._quick_limit if store is self._quick_client else WAITS.store_transfer + WAITS.store_silence
+        with self._translating_errors(action, name), self._silence.waiting("not answered", timeout):
             return awaited(beside(lambda: work(store)), self._silence.look)
 
-    def _taking(self) -> contextlib.AbstractContextManager[None]:
+    def _waiting_for_upload(self) -> contextlib.AbstractContextManager[None]:
         """Wait for the store to accept data. If it does not, the upload is aborted, which may take as long again.
 
         Data in transit cannot be seen: only a part that has arrived makes room for more.
         """
         return self._silence.waiting("not confirmed any data", (WAITS.store_transfer + WAITS.store_silence) * 2)
 
-    def _waited(self, coming: Iterator[bytes]) -> Iterator[bytes]:
+    def _await_pieces(self, pieces: Iterator[bytes]) -> Iterator[bytes]:
         """Yield the pieces as they arrive. The time limit includes one more request for the data."""
-        most = WAITS.store_transfer + WAITS.store_silence * 2
+        timeout = WAITS.store_transfer + WAITS.store_silence * 2
         while True:
-            with self._silence.waiting("sent almost no data", most):
-                piece = next(coming, None)
+            with self._silence.waiting("sent almost no data", timeout):
+                piece = next(pieces, None)
             if piece is None:
                 return
             yield piece
 
     @contextlib.contextmanager
-    def _translated(self, what: str, name: str) -> Iterator[None]:
+    def _translating_errors(self, action: str, name: str) -> Iterator[None]:
         """Turn errors of the library or provider into StoreTrouble, without the original, which may contain a key."""
         try:
             yield
         except NotImplementedError:  # AWS_CONDITIONAL_PUT=disabled
-            raise trouble(self.url, what.format(name), "<Code>NotImplemented</Code>") from None
+            raise trouble(self.url, action.format(name), "<Code>NotImplemented</Code>") from None
         except (BaseError, OSError, ValueError) as error:
-            said = str(error)
+            error_text = str(error)
             if failure := self._bucket.login_failure:
                 raise failure from None
-            if what == _WRITE and is_taken(said):
+            if action == _WRITE and is_taken(error_text):
                 raise self._taken(name) from None
-            if what == _READ and isinstance(error, PreconditionError):
+            if action == _READ and isinstance(error, PreconditionError):
                 replaced = f"{name} in {self.url} was replaced while it was being read"
                 raise StoreTrouble(replaced, "try again", "replaced") from None
-            if what != _WRITE and isinstance(error, FileNotFoundError) and is_missing(said):
+            if action != _WRITE and isinstance(error, FileNotFoundError) and is_missing(error_text):
                 raise NotThere(f"{self.url} has no {name}", f"list its snapshots: {self.typed('list')}") from None
-            raise trouble(self.url, what.format(name), said, removing=what == _REMOVE) from None
+            raise trouble(self.url, action.format(name), error_text, removing=action == _REMOVE) from None
 
 
-def _bare(tag: str) -> str:
+def _normalize_tag(tag: str) -> str:
     """Ceph sends a tag with quotes or without, depending on the request. A proxy may mark it as weak."""
     return tag.removeprefix("W/").strip('"').lower()
 
 
-def _checked(name: str) -> None:
+def _require_plain_name(name: str) -> None:
     if "/" in name or name in ("", ".", ".."):
         raise ValueError(f"{name!r} is not a valid file name in a store")
 
 
-def _in_folders(store: ObjectStore) -> list[obstore.ObjectMeta]:
-    every = itertools.chain.from_iterable(obstore.list(store, chunk_size=1000))
-    return list(itertools.islice((one for one in every if "/" in one["path"]), MOST_LISTED))
+def _list_in_folders(store: ObjectStore) -> list[obstore.ObjectMeta]:
+    objects = itertools.chain.from_iterable(obstore.list(store, chunk_size=1000))
+    return list(itertools.islice((meta for meta in objects if "/" in meta["path"]), MOST_LISTED))

@@ -11,14 +11,14 @@ from runbook.stores.base import Store, StoreTrouble
 from runbook.stores.stall_warning import Tell, nobody
 
 
-def open_store(place: StoreLocation, hosts: Plan | None, tell: Tell = nobody) -> Store:
-    """Return the store at ``place``; see :mod:`runbook.stores.schemes`. Raises StoreTrouble.
+def open_store(location: StoreLocation, hosts: Plan | None, tell: Tell = nobody) -> Store:
+    """Return the store at ``location``; see :mod:`runbook.stores.schemes`. Raises StoreTrouble.
 
     Connects only if necessary.
     """
-    scheme = place.url.partition("://")[0]
+    scheme = location.url.partition("://")[0]
     if scheme not in SCHEMES:
         known = ", ".join(f"{name}://" for name in SCHEMES)
-        raise StoreTrouble(f"{place.url} has an unknown scheme", f"use one of {known}")
-    opened: Store = importlib.import_module(f"{schemes.__name__}.{scheme}").open_store(place, hosts, tell)
-    return opened
+        raise StoreTrouble(f"{location.url} has an unknown scheme", f"use one of {known}")
+    store: Store = importlib.import_module(f"{schemes.__name__}.{scheme}").open_store(location, hosts, tell)
+    return store

@@ -28,7 +28,7 @@ LEVEL = 1
 """The level of zstd, of 22. Uploads must be fast, and a higher level saves little on protobuf."""
 _STOP_TIMEOUT = 2.0
 """Seconds for the worker thread to notice that its output is no longer read."""
-_DEPTH = 4
+_QUEUE_DEPTH = 4
 """Pieces that may wait between age and the reader."""
 
 
@@ -68,8 +68,8 @@ class Sealed:
         """Raises NoKey for an invalid recipient. A source that calculates its own hash is not hashed again."""
         keys = [recipient(text) for text in recipients]
         self.plain: Counted | Proven = source if isinstance(source, Proven) else Counted(source)
-        pieces: Iterable[bytes] = _compressed(self.plain) if compress else self.plain
-        self._worker = _encrypted(pieces, keys) if keys else None
+        pieces: Iterable[bytes] = _compress(self.plain) if compress else self.plain
+        self._worker = _encrypt(pieces, keys) if keys else None
         self.stored = Counted(self._worker or pieces)
 
     def __iter__(self) -> Iterator[bytes]:
@@ -95,7 +95,7 @@ class Opened:
             raise Locked(f"{sidecar.name} is encrypted for {keys}, and no private key was given to decrypt it")
         self.sidecar = sidecar
         self.stored = Counted(stored)
-        self._worker = _decrypted(self.stored, identities) if sidecar.stored.recipients else None
+        self._worker = _decrypt(self.stored, identities) if sidecar.stored.recipients else None
         pieces = self._worker or self.stored
         self.plain = Counted(_decompressed(pieces) if sidecar.stored.compressed else pieces)
 
@@ -106,13 +106,13 @@ class Opened:
             yield piece
         for _ in self.stored:
             pass  # data after the end is part of the stored file too, and of its hash
-        for kind, seen, expected in (
+        for kind, actual, expected in (
             ("stored", self.stored, self.sidecar.stored),
             ("unpacked", self.plain, self.sidecar),
         ):
-            if (seen.size, seen.sha256) != (expected.size, expected.sha256):
+            if (actual.size, actual.sha256) != (expected.size, expected.sha256):
                 raise Unsealable(
-                    f"the {kind} file has {seen.size} bytes and SHA-256 {seen.sha256}, "
+                    f"the {kind} file has {actual.size} bytes and SHA-256 {actual.sha256}, "
                     f"but its metadata file says {expected.size} and {expected.sha256}"
                 )
 
@@ -122,7 +122,7 @@ class Opened:
             self._worker.close()
 
 
-def _compressed(source: Iterable[bytes]) -> Iterator[bytes]:
+def _compress(source: Iterable[bytes]) -> Iterator[bytes]:
 
     chunker = zstandard.ZstdCompressor(level=LEVEL, write_checksum=True).chunker(chunk_size=PIECE)
     for piece in source:
@@ -141,12 +141,12 @@ def _decompressed(source: Iterable[bytes]) -> Iterator[bytes]:
         raise Unsealable(f"the compressed data is damaged: {error}") from None
 
 
-def _encrypted(source: Iterable[bytes], keys: Sequence[Any]) -> Generator[bytes, None, None]:
+def _encrypt(source: Iterable[bytes], keys: Sequence[Any]) -> Generator[bytes, None, None]:
 
-    return _through(lambda reader, writer: pyrage.encrypt_io(reader, writer, list(keys)), source)
+    return _pipe_through(lambda reader, writer: pyrage.encrypt_io(reader, writer, list(keys)), source)
 
 
-def _decrypted(source: Iterable[bytes], identities: Sequence[Any]) -> Generator[bytes, None, None]:
+def _decrypt(source: Iterable[bytes], identities: Sequence[Any]) -> Generator[bytes, None, None]:
 
     def decrypt(reader: _Reader, writer: _Writer) -> None:
         try:
@@ -158,10 +158,10 @@ def _decrypted(source: Iterable[bytes], identities: Sequence[Any]) -> Generator[
                 raise
             raise Unsealable(f"the encrypted data is damaged or truncated: {error}") from None
 
-    return _through(decrypt, source)
+    return _pipe_through(decrypt, source)
 
 
-class _Left(Exception):
+class _ReaderGone(Exception):
     """The reader has stopped reading."""
 
 
@@ -194,7 +194,7 @@ class _Writer:
     """A writable file that passes the data to a queue. ``left``: the reader has stopped reading."""
 
     def __init__(self) -> None:
-        self.queue: queue.Queue[bytes | None] = queue.Queue(_DEPTH)
+        self.queue: queue.Queue[bytes | None] = queue.Queue(_QUEUE_DEPTH)
         self.left = False
         self._waiting = list[bytes]()
         self._size = 0
@@ -204,15 +204,15 @@ class _Writer:
         self._waiting.append(bytes(data))
         self._size += len(data)
         if self._size >= PIECE:
-            self._hand_on()
+            self._queue_waiting()
         return len(data)
 
     def end(self) -> None:
         """Pass on the rest, and mark the end."""
-        self._hand_on()
+        self._queue_waiting()
         self._put(None)
 
-    def _hand_on(self) -> None:
+    def _queue_waiting(self) -> None:
         piece = b"".join(self._waiting)
         self._waiting = []
         self._size = 0
@@ -225,25 +225,25 @@ class _Writer:
                 return self.queue.put(item, timeout=0.2)
             except queue.Full:
                 continue
-        raise _Left
+        raise _ReaderGone
 
     def flush(self) -> None:
         """Do nothing: the rest is passed on at the end."""
 
 
-def _through(work: Callable[[_Reader, _Writer], None], source: Iterable[bytes]) -> Generator[bytes, None, None]:
+def _pipe_through(work: Callable[[_Reader, _Writer], None], source: Iterable[bytes]) -> Generator[bytes, None, None]:
     """Yield the output of ``work``, which reads ``source`` in a worker thread. The thread ends with the iteration."""
     reader = _Reader(source)
     writer = _Writer()
-    wrong: list[BaseException] = []
+    errors: list[BaseException] = []
 
     def run() -> None:
         try:
             work(reader, writer)
         except BaseException as error:
-            wrong.append(reader.failed or error)
+            errors.append(reader.failed or error)
         finally:
-            with contextlib.suppress(_Left):
+            with contextlib.suppress(_ReaderGone):
                 writer.end()
 
     thread = threading.Thread(target=run, daemon=True)
@@ -251,8 +251,8 @@ def _through(work: Callable[[_Reader, _Writer], None], source: Iterable[bytes]) 
     try:
         while (piece := writer.queue.get()) is not None:
             yield piece
-        if wrong:
-            raise wrong[0]
+        if errors:
+            raise errors[0]
     finally:
         writer.left = True
         thread.join(_STOP_TIMEOUT)  # with a timeout, because the source may be a disk that does not respond

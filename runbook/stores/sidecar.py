@@ -45,8 +45,8 @@ def new_name(cluster: str, at: datetime, *, compressed: bool, encrypted: bool) -
     Names have a random part: two schedules may save at once, and a clock may be set back.
     """
     stamp = at.astimezone(UTC).strftime(_STAMP)
-    ends = f"{'.zst' if compressed else ''}{'.age' if encrypted else ''}"
-    return f"{cluster}-{stamp}-{secrets.token_hex(2)}.db{ends}"
+    suffixes = f"{'.zst' if compressed else ''}{'.age' if encrypted else ''}"
+    return f"{cluster}-{stamp}-{secrets.token_hex(2)}.db{suffixes}"
 
 
 def is_name(text: str) -> bool:
@@ -61,21 +61,21 @@ def segment_name(base: str, number: int) -> str:
 
 def base_of(name: str) -> str:
     """Return the snapshot that a segment belongs to; "" for any other file."""
-    found = re.fullmatch(r"(.+)\.[0-9]{8}\.log", name)
-    return found[1] if found and is_name(found[1]) else ""
+    match = re.fullmatch(r"(.+)\.[0-9]{8}\.log", name)
+    return match[1] if match and is_name(match[1]) else ""
 
 
 def cluster_of(name: str) -> str:
     """Return the cluster from a snapshot's name; "" if the name is not one of runbook's."""
-    found = _NAME.fullmatch(name)
-    return found["cluster"] if found else ""
+    match = _NAME.fullmatch(name)
+    return match["cluster"] if match else ""
 
 
 def named_time(name: str) -> datetime | None:
     """Return the time in a snapshot's name; None if it has none."""
-    found = _NAME.fullmatch(name)
+    match = _NAME.fullmatch(name)
     try:
-        return datetime.fromisoformat(found["at"].upper()) if found else None
+        return datetime.fromisoformat(match["at"].upper()) if match else None
     except ValueError:
         return None
 
@@ -161,11 +161,11 @@ class Sidecar:
 
     def json(self) -> str:
         """Return the text of the sidecar, with the unknown keys that it was read with."""
-        whole = {**self.read, "apiVersion": VERSION, "kind": KIND, **self.document()}
+        document = {**self.read, "apiVersion": VERSION, "kind": KIND, **self.document()}
         for key in ("stored", "identity", "bundle"):
-            if whole.get(key) and self.read.get(key):
-                whole[key] = self.read[key] | whole[key]
-        return json.dumps(whole, indent=2, sort_keys=False) + "\n"
+            if document.get(key) and self.read.get(key):
+                document[key] = self.read[key] | document[key]
+        return json.dumps(document, indent=2, sort_keys=False) + "\n"
 
     @property
     def taken(self) -> datetime:
@@ -195,44 +195,48 @@ class Sidecar:
             value = load(text)
         except ValueError as error:
             raise NoSidecar(f"it is not JSON: {error}"[:200]) from None
-        named = value if isinstance(value, dict) else {}
+        document = value if isinstance(value, dict) else {}
         try:
-            return Sidecar._of(named)
+            return Sidecar._from_document(document)
         except NoSidecar:
-            if later := formats.SIDECAR.later(named.get("apiVersion")) or formats.later_writer(named.get("runbook")):
+            if later := formats.SIDECAR.later(document.get("apiVersion")) or formats.later_writer(
+                document.get("runbook")
+            ):
                 raise LaterSidecar(later) from None
             raise
 
     @staticmethod
-    def _of(value: Mapping[str, Any]) -> Sidecar:
-        if value.get("kind") != KIND or value.get("apiVersion") != VERSION:
+    def _from_document(document: Mapping[str, Any]) -> Sidecar:
+        if document.get("kind") != KIND or document.get("apiVersion") != VERSION:
             raise NoSidecar(f"it does not have kind: {KIND} and apiVersion: {VERSION}")
-        stored = value.get("stored")
+        stored = document.get("stored")
         if not isinstance(stored, dict):
             raise NoSidecar("the key stored is missing")
-        own = _known(value, _FIELDS) | {"stored": Stored(**_known(stored, _STORED, "stored."))}
-        if isinstance(own.get("identity"), dict):
-            own["identity"] = Identity(**_known(own["identity"], _IDENTITY, "identity."))
-        if isinstance(own.get("bundle"), dict):
-            own["bundle"] = StoredBundle(**_known(own["bundle"], _BUNDLE, "bundle."))
-            if own["bundle"].name != own["name"] + BUNDLE:
+        fields = _parse_known_keys(document, _FIELDS) | {
+            "stored": Stored(**_parse_known_keys(stored, _STORED_FIELDS, "stored."))
+        }
+        if isinstance(fields.get("identity"), dict):
+            fields["identity"] = Identity(**_parse_known_keys(fields["identity"], _IDENTITY_FIELDS, "identity."))
+        if isinstance(fields.get("bundle"), dict):
+            fields["bundle"] = StoredBundle(**_parse_known_keys(fields["bundle"], _BUNDLE_FIELDS, "bundle."))
+            if fields["bundle"].name != fields["name"] + BUNDLE:
                 raise NoSidecar("invalid value: bundle.name is not that of this snapshot's bundle")
-        return Sidecar(**own, read=value)
+        return Sidecar(**fields, read=document)
 
 
-def _text(value: object) -> bool:
+def _is_text(value: object) -> bool:
     return isinstance(value, str)
 
 
-def _number(value: object) -> bool:
+def _is_number(value: object) -> bool:
     return isinstance(value, int) and not isinstance(value, bool) and 0 <= value < 2**63
 
 
-def _sum(value: object) -> bool:
+def _is_sha256(value: object) -> bool:
     return isinstance(value, str) and re.fullmatch(r"[0-9a-f]{64}", value) is not None
 
 
-def _time(value: object) -> bool:
+def _is_time(value: object) -> bool:
     """Return True for a time with a time zone that can be converted to UTC."""
     try:
         at = datetime.fromisoformat(value) if isinstance(value, str) else None
@@ -241,78 +245,82 @@ def _time(value: object) -> bool:
         return False
 
 
-def _cluster(value: object) -> bool:
+def _is_cluster_name(value: object) -> bool:
     return isinstance(value, str) and re.fullmatch(CLUSTER, value) is not None
 
 
-def _own_name(value: object) -> bool:
+def _is_snapshot_name(value: object) -> bool:
     return isinstance(value, str) and is_name(value)
 
 
-def _counts(value: object) -> bool:
-    return isinstance(value, dict) and all(_number(v) for v in value.values())
+def _is_number_map(value: object) -> bool:
+    return isinstance(value, dict) and all(_is_number(count) for count in value.values())
 
 
 def _texts(value: object) -> bool:
-    return isinstance(value, dict) and all(_text(v) for v in value.values())
+    return isinstance(value, dict) and all(_is_text(text) for text in value.values())
 
 
 Test = Callable[[object], bool]
 _FIELDS: Mapping[str, tuple[Test, bool]] = {
-    "name": (_own_name, True),
-    "cluster": (_cluster, True),
-    "at": (_time, True),
-    "sha256": (_sum, True),
-    "size": (_number, True),
-    "revision": (_number, True),
-    "kinds": (_counts, False),
-    "etcd": (_text, False),
-    "kubernetes": (_text, False),
-    "member": (_text, False),
-    "cluster_id": (_text, False),
+    "name": (_is_snapshot_name, True),
+    "cluster": (_is_cluster_name, True),
+    "at": (_is_time, True),
+    "sha256": (_is_sha256, True),
+    "size": (_is_number, True),
+    "revision": (_is_number, True),
+    "kinds": (_is_number_map, False),
+    "etcd": (_is_text, False),
+    "kubernetes": (_is_text, False),
+    "member": (_is_text, False),
+    "cluster_id": (_is_text, False),
     "fingerprints": (_texts, False),
-    "verified": (lambda value: value == "" or _time(value), False),
-    "damaged": (_text, False),
-    "runbook": (_text, False),
-    "signature": (_text, False),
+    "verified": (lambda value: value == "" or _is_time(value), False),
+    "damaged": (_is_text, False),
+    "runbook": (_is_text, False),
+    "signature": (_is_text, False),
     "identity": (lambda value: value is None or isinstance(value, dict), False),
-    "suspect": (_text, False),
+    "suspect": (_is_text, False),
     "base": (lambda value: isinstance(value, bool), False),
-    "log_keep": (_number, False),
+    "log_keep": (_is_number, False),
     "new_cluster": (lambda value: isinstance(value, bool), False),
     "leaderless": (lambda value: isinstance(value, bool), False),
     "bundle": (lambda value: value is None or isinstance(value, dict), False),
 }
 """The test for each key, and whether the key is required."""
-_STORED: Mapping[str, tuple[Test, bool]] = {
-    "size": (_number, True),
-    "sha256": (_sum, True),
+_STORED_FIELDS: Mapping[str, tuple[Test, bool]] = {
+    "size": (_is_number, True),
+    "sha256": (_is_sha256, True),
     "compressed": (lambda value: value in ("", "zstd"), False),
-    "recipients": (lambda value: isinstance(value, list) and all(_text(v) for v in value), False),
+    "recipients": (lambda value: isinstance(value, list) and all(_is_text(recipient) for recipient in value), False),
 }
-_BUNDLE: Mapping[str, tuple[Test, bool]] = {
-    "name": (_text, True),
-    "size": (_number, True),
-    "sha256": (_sum, True),
+_BUNDLE_FIELDS: Mapping[str, tuple[Test, bool]] = {
+    "name": (_is_text, True),
+    "size": (_is_number, True),
+    "sha256": (_is_sha256, True),
     "complete": (lambda value: value is None or isinstance(value, bool), False),
 }
-_IDENTITY: Mapping[str, tuple[Test, bool]] = {
+_IDENTITY_FIELDS: Mapping[str, tuple[Test, bool]] = {
     "kube_system": (lambda value: isinstance(value, bool), True),
     "kubeadm_config": (lambda value: isinstance(value, bool), True),
-    "uid": (_text, False),
-    "created": (_number, False),
+    "uid": (_is_text, False),
+    "created": (_is_number, False),
 }
 
 
-def _known(value: Mapping[str, Any], tests: Mapping[str, tuple[Test, bool]], where: str = "") -> dict[str, Any]:
+def _parse_known_keys(
+    value: Mapping[str, Any], validators: Mapping[str, tuple[Test, bool]], prefix: str = ""
+) -> dict[str, Any]:
     """Return the known keys, with lists as tuples. Raises NoSidecar for missing or invalid keys."""
-    missing = [where + key for key, (_, needed) in tests.items() if needed and key not in value]
+    missing = [prefix + key for key, (_, is_required) in validators.items() if is_required and key not in value]
     if missing:
         raise NoSidecar(f"missing keys: {', '.join(missing)}")
-    wrong = next((key for key, (good, _) in tests.items() if key in value and not good(value[key])), None)
-    if wrong:
-        raise NoSidecar(f"invalid value: {where}{wrong} is {value[wrong]!r}"[:200])
-    known = {key: value[key] for key in tests if key in value}
+    invalid_key = next(
+        (key for key, (is_valid, _) in validators.items() if key in value and not is_valid(value[key])), None
+    )
+    if invalid_key:
+        raise NoSidecar(f"invalid value: {prefix}{invalid_key} is {value[invalid_key]!r}"[:200])
+    known = {key: value[key] for key in validators if key in value}
     return {key: tuple(item) if isinstance(item, list) else item for key, item in known.items()}
 
 

@@ -22,8 +22,8 @@ class SidecarCache:
 
     def __init__(self, store: Store, directory: Path) -> None:
         self._store = store
-        place = hashlib.sha256(f"{store.endpoint} {store.url}".encode()).hexdigest()
-        self._file = directory / f"{place[:32]}.json"
+        digest = hashlib.sha256(f"{store.endpoint} {store.url}".encode()).hexdigest()
+        self._file = directory / f"{digest[:32]}.json"
         self._saved = _load(self._file)
         self._used: dict[str, Sidecar] = {}
 

@@ -32,47 +32,51 @@ class Silence:
         self._tell = tell
         self._mutex = threading.Lock()
         self._since: float | None = None
-        self._failed = 0.0
-        self._next = WAITS.store_notice
-        self._nothing = ""
-        self._most = 0.0
+        self._failed_at = 0.0
+        self._next_report = WAITS.store_notice
+        self._symptom = ""
+        self._give_up_after = 0.0
 
     @contextmanager
-    def waiting(self, nothing: str, most: float) -> Iterator[None]:
+    def waiting(self, symptom: str, timeout: float) -> Iterator[None]:
         """Wait for the store while the block runs. The end of the block ends the silence, unless the block raises.
 
-        ``nothing`` is what the store has not done, as it reads after "has". ``most`` is the number of seconds from now
-        after which the attempt is given up.
+        ``symptom`` is what the store has not done, as it reads after "has". ``timeout`` is the number of seconds from
+        now after which the attempt is given up.
         """
         with self._mutex:
             now = time.monotonic()
-            if self._since is None or now - self._failed > AT_ONCE:
+            if self._since is None or now - self._failed_at > AT_ONCE:
                 self._since = now
-                self._next = WAITS.store_notice
-            self._nothing = nothing
-            self._most = now - self._since + most
+                self._next_report = WAITS.store_notice
+            self._symptom = symptom
+            self._give_up_after = now - self._since + timeout
         try:
             yield
         except (NotThere, AlreadyThere):  # these are answers
-            self._moved()
+            self._end_silence()
             raise
         except BaseException:
             with self._mutex:
-                self._failed = time.monotonic()
+                self._failed_at = time.monotonic()
             raise
-        self._moved()
+        self._end_silence()
 
-    def _moved(self) -> None:
+    def _end_silence(self) -> None:
         with self._mutex:
             self._since = None
 
     def look(self) -> None:
         """Report the silence if it is long. To be called regularly during the wait."""
         with self._mutex:
-            still = time.monotonic() - self._since if self._since is not None else 0.0
-            if still < self._next:
+            silent_for = time.monotonic() - self._since if self._since is not None else 0.0
+            if silent_for < self._next_report:
                 return
-            self._next = 2 * still
-            then = f"giving up after {duration(round(self._most))}" if still < self._most else "still waiting"
-            text = f"{self._url}: the store has {self._nothing} for {duration(round(still))}; {then}"
+            self._next_report = 2 * silent_for
+            outlook = (
+                f"giving up after {duration(round(self._give_up_after))}"
+                if silent_for < self._give_up_after
+                else "still waiting"
+            )
+            text = f"{self._url}: the store has {self._symptom} for {duration(round(silent_for))}; {outlook}"
         self._tell(text)

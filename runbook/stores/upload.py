@@ -48,7 +48,7 @@ def rfc3339(at: datetime) -> str:
 def ship(
     store: Store,
     plain: Iterable[bytes],
-    facts: Facts,
+    metadata: Facts,
     recipients: Sequence[str] = (),
     *,
     compress: bool = True,
@@ -64,31 +64,31 @@ def ship(
     snapshot is not intact, NoKey, StoreTrouble, and any error from ``plain``. If the store does not take the
     ``bundle``, ``refused`` is called with the reason, and the sidecar names none.
     """
-    name = new_name(facts.cluster, facts.at, compressed=compress, encrypted=bool(recipients))
+    name = new_name(metadata.cluster, metadata.at, compressed=compress, encrypted=bool(recipients))
     proven = Proven(plain)
     sealed = Sealed(proven, recipients, compress=compress)
-    with _cleaned_up(store, name) as ours:
+    with _removing_on_failure(store, name) as written:
         try:
             store.write(name, sealed)
         finally:
             sealed.close()
         unlisted = _is_unlisted(store, name, sealed.stored.size)
-        facts = late() if late else facts
+        metadata = late() if late else metadata
         if bundle:
-            ours.append(name + BUNDLE)
+            written.append(name + BUNDLE)
         sidecar = Sidecar(
             name=name,
-            at=rfc3339(facts.at),
+            at=rfc3339(metadata.at),
             sha256=proven.sha256,
             size=proven.size,
             stored=Stored(sealed.stored.size, sealed.stored.sha256, "zstd" if compress else "", tuple(recipients)),
-            verified="" if facts.damaged else rfc3339(datetime.now(UTC)),
+            verified="" if metadata.damaged else rfc3339(datetime.now(UTC)),
             runbook=__version__,
-            bundle=_with_bundle(store, name, bundle, recipients, refused) if bundle else None,
-            **{key: value for key, value in vars(facts).items() if key != "at"},
+            bundle=_store_bundle(store, name, bundle, recipients, refused) if bundle else None,
+            **{key: value for key, value in vars(metadata).items() if key != "at"},
         )
         sidecar = with_signature(sidecar, sign) if sign else sidecar
-        ours.append(name + SUFFIX)
+        written.append(name + SUFFIX)
         _write_sidecar(store, sidecar)
     if unlisted:
         what = f"{store.url} accepted {name} and its metadata file, but does not list the snapshot"
@@ -96,27 +96,27 @@ def ship(
     return sidecar
 
 
-def _with_bundle(
-    store: Store, name: str, bundle: Bundle, recipients: Sequence[str], refused: Callable[[str], object]
+def _store_bundle(
+    store: Store, name: str, bundle: Bundle, recipients: Sequence[str], on_bundle_refused: Callable[[str], object]
 ) -> StoredBundle | None:
     try:
         return bundles.write(store, name, bundle, recipients)
     except StoreTrouble as error:
-        refused(f"cannot store the bundle: {error}")
+        on_bundle_refused(f"cannot store the bundle: {error}")
         return None
 
 
 def _is_unlisted(store: Store, name: str, size: int) -> bool:
     """Return True if the store's list lacks the file. Raises StoreTrouble, and removes a file of another size."""
     try:
-        found = next((e.size for e in store.entries() if e.name == name), None)
+        listed_size = next((entry.size for entry in store.entries() if entry.name == name), None)
     except StoreTrouble:
         return False  # every reader of the sidecar compares the size too
-    if found not in (None, size):
+    if listed_size not in (None, size):
         store.remove(name)
-        what = f"{store.url} accepted {name} with {size} bytes, but lists {found} bytes"
+        what = f"{store.url} accepted {name} with {size} bytes, but lists {listed_size} bytes"
         raise StoreTrouble(what, "check the store, then try again")
-    return found is None
+    return listed_size is None
 
 
 def _write_sidecar(store: Store, sidecar: Sidecar) -> None:
@@ -141,15 +141,15 @@ def _write_sidecar(store: Store, sidecar: Sidecar) -> None:
 
 
 @contextlib.contextmanager
-def _cleaned_up(store: Store, name: str) -> Iterator[list[str]]:
+def _removing_on_failure(store: Store, name: str) -> Iterator[list[str]]:
     """Yield the names to remove if the block is interrupted or fails on this machine. A failing store removes none."""
-    ours = [name]
+    written = [name]
     try:
-        yield ours
+        yield written
     except StoreTrouble:
         raise
     except BaseException:
         with contextlib.suppress(StoreTrouble):  # if the store does not answer, do not try the second file
-            for one in ours:
-                store.remove(one)
+            for file_name in written:
+                store.remove(file_name)
         raise

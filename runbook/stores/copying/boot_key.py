@@ -44,8 +44,8 @@ def read(name: str) -> bytes | None:
     with contextlib.suppress(OSError, ValueError):
         fd = _shared_memory().shm_open(f"/runbook-{name}", os.O_RDWR, mode=0)
         try:
-            seen = os.fstat(fd)
-            if seen.st_uid == os.geteuid() and not seen.st_mode & 0o077:
+            status = os.fstat(fd)
+            if status.st_uid == os.geteuid() and not status.st_mode & 0o077:
                 with mmap.mmap(fd, LENGTH, access=mmap.ACCESS_READ) as memory:
                     return memory.read()
         finally:

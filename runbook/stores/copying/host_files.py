@@ -36,7 +36,7 @@ SEND = load(__file__, "send", "copying.SEND")
 MEASURE = load(__file__, "measure", "copying.MEASURE")
 LARGE = 4 * BLOCK
 """Bytes from which a file is kept for the next command, and a lost host is waited for."""
-_TRAILER = 32
+_TRAILER_BYTES = 32
 T = TypeVar("T")
 
 
@@ -59,13 +59,13 @@ class AtHand:
 
     def by_block(self) -> dict[int, list[tuple[int, int, int]]]:
         """Return the parts by the offset of their block, cut at its ends, and with offsets within it."""
-        found = defaultdict(list)
-        for there, length, here in self.parts:
-            for block in range(there - there % BLOCK, there + length, BLOCK):
-                first = max(there, block)
-                end = min(there + length, block + BLOCK)
-                found[block].append((first - block, end - first, here + first - there))
-        return found
+        by_offset = defaultdict(list)
+        for remote_offset, length, local_offset in self.parts:
+            for block in range(remote_offset - remote_offset % BLOCK, remote_offset + length, BLOCK):
+                first = max(remote_offset, block)
+                end = min(remote_offset + length, block + BLOCK)
+                by_offset[block].append((first - block, end - first, local_offset + first - remote_offset))
+        return by_offset
 
 
 class HostFiles:
@@ -73,7 +73,7 @@ class HostFiles:
 
     def __init__(self, link: Link) -> None:
         self._link = link
-        self._patient = False
+        self._waits_for_host = False
         self._used: dict[str, int] = {}
 
     def ask(self, command: Command) -> Result:
@@ -86,31 +86,31 @@ class HostFiles:
                 raise SourceError
 
         with contextlib.suppress(SourceError):
-            self._retried(attempt)
+            self._retry(attempt)
         return results[-1]
 
     def measure(self, paths: Sequence[str], packed: int = 0) -> list[HostFile]:
         """Look at these files. They are compressed on trial until that has given ``packed`` bytes in all."""
-        words = [f"{self._used.get(path, 0)}:{path}" for path in paths]
-        result = self.ask(script(MEASURE, str(packed), *words, timeout=120, changes=False))
+        arguments = [f"{self._used.get(path, 0)}:{path}" for path in paths]
+        result = self.ask(script(MEASURE, str(packed), *arguments, timeout=120, changes=False))
         with contextlib.suppress(ValueError, TypeError):
             rows = zip(paths, result.out.splitlines(), strict=True)
-            found = [HostFile(path, *map(int, row.split())) for path, row in rows]
-            if result.ok and all(0 <= file.used <= file.size < 1 << 50 for file in found):
-                self._used |= {file.path: file.used for file in found}
-                return found
+            files = [HostFile(path, *map(int, row.split())) for path, row in rows]
+            if result.ok and all(0 <= file.used <= file.size < 1 << 50 for file in files):
+                self._used |= {file.path: file.used for file in files}
+                return files
         why = result.err.strip() or "the host did not report its size"
-        kind = SourceError if result.unknown else Failed
-        raise kind(f"cannot read {listed(paths)} on {self._link.address.label}: {why}")
+        error_class = SourceError if result.unknown else Failed
+        raise error_class(f"cannot read {listed(paths)} on {self._link.address.label}: {why}")
 
     def whole(
-        self, path: str, at_hand: Callable[[HostFile], AtHand | None] = lambda _: None
+        self, path: str, local_parts: Callable[[HostFile], AtHand | None] = lambda _: None
     ) -> Generator[bytes, None, None]:
         """Yield all of a file, for a reader that needs no copy on this machine's disk."""
         (file,) = self.measure([path])
-        yield from self.blocks(file, at_hand(file))
-        for at in range(file.used, file.size, BLOCK):
-            yield bytes(min(BLOCK, file.size - at))
+        yield from self.blocks(file, local_parts(file))
+        for offset in range(file.used, file.size, BLOCK):
+            yield bytes(min(BLOCK, file.size - offset))
 
     def download(self, path: str, out: IO[bytes]) -> HostFile:
         """Replace the content of ``out``, a file in ``scratch``, with that of the host's file."""
@@ -120,47 +120,51 @@ class HostFiles:
         out.seek(file.size)
         return file
 
-    def copy(self, file: HostFile, out: IO[bytes], at_hand: AtHand | None = None) -> None:
+    def copy(self, file: HostFile, out: IO[bytes], local_parts: AtHand | None = None) -> None:
         """Replace the content of ``out`` with the used bytes of a file."""
         _make_room(out, file.used)
-        with contextlib.closing(self.blocks(file, at_hand)) as blocks:
+        with contextlib.closing(self.blocks(file, local_parts)) as blocks:
             for block in blocks:
                 _write(block, out)
 
-    def blocks(self, file: HostFile, at_hand: AtHand | None = None) -> Generator[bytes, None, None]:
+    def blocks(self, file: HostFile, local_parts: AtHand | None = None) -> Generator[bytes, None, None]:
         """Yield the used bytes of a file."""
         kept = self.kept(file.used)
-        with progress.shown(self._link.address.name, file.used) as shown:
-            reconnects = self._reconnecting(shown)
-            while shown.came < file.used:
+        with progress.shown(self._link.address.name, file.used) as transfer:
+            reconnect = self._make_reconnector(transfer)
+            while transfer.came < file.used:
                 try:
-                    yield from self._rest(file, at_hand, kept, shown)
+                    yield from self._fetch_rest(file, local_parts, kept, transfer)
                 except SourceError as error:
-                    if not reconnects(error):
+                    if not reconnect(error):
                         raise type(error)(f"cannot read {file.path} on {self._link.address.label}: {error}") from error
 
-    def _rest(self, file: HostFile, at_hand: AtHand | None, kept: Blocks, shown: progress.Copy) -> Iterator[bytes]:
-        first = shown.came
-        parts = at_hand.by_block() if at_hand else {}
-        blanks = {at: [part[:2] for part in own] for at, own in parts.items() if at >= first}
-        words = ("file", file.path, str(first), str(file.used))
-        with self._received(words, kept, blanks, python=bool(blanks or kept.names())) as data:
+    def _fetch_rest(
+        self, file: HostFile, local_parts: AtHand | None, kept: Blocks, transfer: progress.Copy
+    ) -> Iterator[bytes]:
+        first = transfer.came
+        parts = local_parts.by_block() if local_parts else {}
+        blanks = {
+            offset: [part[:2] for part in block_parts] for offset, block_parts in parts.items() if offset >= first
+        }
+        arguments = ("file", file.path, str(first), str(file.used))
+        with self._received(arguments, kept, blanks, python=bool(blanks or kept.names())) as data:
             for block in _blocks(data):
-                if len(block) != min(BLOCK, file.used - shown.came):
+                if len(block) != min(BLOCK, file.used - transfer.came):
                     break
-                for at, length, here in parts.get(shown.came, ()):
-                    block[at : at + length] = at_hand.read(here, length) if at_hand else b""
+                for offset, length, local_offset in parts.get(transfer.came, ()):
+                    block[offset : offset + length] = local_parts.read(local_offset, length) if local_parts else b""
                 kept.add(bytes(block))
-                shown.reached(shown.came + len(block))
+                transfer.reached(transfer.came + len(block))
                 yield bytes(block)
-        if shown.came == first:
+        if transfer.came == first:
             raise Failed(f"only {first} of {file.used} bytes arrived")
 
-    def snapshot(self, words: Sequence[str], size: int, out: IO[bytes]) -> bool:
+    def snapshot(self, arguments: Sequence[str], size: int, out: IO[bytes]) -> bool:
         """Replace the content of ``out`` with the database of a running etcd. Return False if etcd gives none.
 
-        ``words`` are etcd's address, CA, certificate and key. After a lost connection etcd begins a new snapshot, most
-        of whose blocks are then in the shared copy.
+        ``arguments`` are etcd's address, CA, certificate and key. After a lost connection etcd begins a new snapshot,
+        most of whose blocks are then in the shared copy.
         """
         _make_room(out, size)
         kept = self.kept(size)
@@ -170,40 +174,40 @@ class HostFiles:
             digest = hashlib.sha256()
             last = b""
             try:
-                with self._received(("snapshot", *words), kept, python=bool(kept.names())) as data:
+                with self._received(("snapshot", *arguments), kept, python=bool(kept.names())) as data:
                     for block in map(bytes, _blocks(data)):
                         _write(block, out)
                         kept.add(block)
-                        shown.reached(out.tell())
-                        digest.update((last + block)[:-_TRAILER])
-                        last = (last + block)[-_TRAILER:]
+                        transfer.reached(out.tell())
+                        digest.update((last + block)[:-_TRAILER_BYTES])
+                        last = (last + block)[-_TRAILER_BYTES:]
             except SourceError:
-                if shown.came:  # otherwise the silence may be etcd's own
+                if transfer.came:  # otherwise the silence may be etcd's own
                     raise
-            out.truncate(out.seek(max(0, out.tell() - _TRAILER)))
+            out.truncate(out.seek(max(0, out.tell() - _TRAILER_BYTES)))
             return last == digest.digest()
 
-        with progress.shown(self._link.address.name, size) as shown:
-            return self._retried(attempt, shown)
+        with progress.shown(self._link.address.name, size) as transfer:
+            return self._retry(attempt, transfer)
 
     def read(self, path: str, first: int, end: int) -> bytes:
         """Return a part of a file; less if the file ends before."""
 
         def attempt() -> bytes:
-            found = bytearray()
+            content = bytearray()
             with self._received(("range", path, str(first), str(end)), Blocks()) as data:
                 for piece in data:
-                    found += piece
-                    if len(found) > end - first:
+                    content += piece
+                    if len(content) > end - first:
                         raise Failed(f"{path}: the host's answer has more data than requested")
-            return bytes(found)
+            return bytes(content)
 
-        return self._retried(attempt)
+        return self._retry(attempt)
 
-    def task(self, name: str, *words: str, order: object = None, kept: Blocks | None = None) -> Iterator[list[Any]]:
+    def task(self, name: str, *arguments: str, order: object = None, kept: Blocks | None = None) -> Iterator[list[Any]]:
         """Yield the rows of a task in ``on_host``. Raises NoPython if the host cannot run it."""
         rest = b""
-        with self._received((name, *words), kept or Blocks(), order, python=True) as data:
+        with self._received((name, *arguments), kept or Blocks(), order, python=True) as data:
             for piece in data:
                 *lines, rest = (rest + piece).split(b"\n")
                 try:
@@ -211,61 +215,61 @@ class HostFiles:
                 except ValueError:
                     raise Failed("the host's answer is damaged") from None
 
-    def kept(self, coming: int) -> Blocks:
+    def kept(self, size: int) -> Blocks:
         """Return the shared copy for a file of this size."""
-        return Blocks(self._link.address.host, coming) if coming >= LARGE else Blocks()
+        return Blocks(self._link.address.host, size) if size >= LARGE else Blocks()
 
     @contextlib.contextmanager
     def _received(
-        self, words: Sequence[str], kept: Blocks, order: object = None, *, python: bool = False
+        self, arguments: Sequence[str], kept: Blocks, order: object = None, *, python: bool = False
     ) -> Iterator[Iterator[bytes]]:
         program = Path(__file__).with_name("on_host.py").read_text(encoding="utf-8") if python else ""
-        given = (program, json.dumps(order, separators=(",", ":")), " ".join(kept.names()), *words)
-        with contextlib.closing(self._output(given)) as pieces:
+        script_arguments = (program, json.dumps(order, separators=(",", ":")), " ".join(kept.names()), *arguments)
+        with contextlib.closing(self._output(script_arguments)) as pieces:
             yield wire.unpacked(pieces, kept.get)
 
-    def _retried(self, attempt: Callable[[], T], shown: progress.Copy | None = None) -> T:
-        reconnects = self._reconnecting(shown)
+    def _retry(self, attempt: Callable[[], T], transfer: progress.Copy | None = None) -> T:
+        reconnect = self._make_reconnector(transfer)
         while True:
             try:
                 return attempt()
             except SourceError as error:
-                if not reconnects(error):
+                if not reconnect(error):
                     raise
 
-    def _reconnecting(self, shown: progress.Copy | None) -> Callable[[SourceError], bool]:
+    def _make_reconnector(self, transfer: progress.Copy | None) -> Callable[[SourceError], bool]:
         """Return a function that prepares another attempt after an error, or else returns False.
 
         Once much data is at stake, the attempts go on until there was no progress for as long as a reboot takes.
         """
         furthest = -1
         until = 0.0
-        if shown and shown.whole >= LARGE:
-            self._patient = True
+        if transfer and transfer.whole >= LARGE:
+            self._waits_for_host = True
 
-        def reconnects(error: SourceError) -> bool:
+        def reconnect(error: SourceError) -> bool:
             nonlocal furthest, until
-            if isinstance(error, Failed) or not self._patient:
+            if isinstance(error, Failed) or not self._waits_for_host:
                 return False
             self._link.drop()
-            if shown:
-                shown.lost = True
-            came = shown.came if shown else 0
-            if came > furthest:
-                furthest = came
+            if transfer:
+                transfer.lost = True
+            received = transfer.came if transfer else 0
+            if received > furthest:
+                furthest = received
                 until = time.monotonic() + WAITS.lost_host
             else:
                 time.sleep(WAITS.lost_host / 30)
-            self._patient = time.monotonic() < until
-            return self._patient
+            self._waits_for_host = time.monotonic() < until
+            return self._waits_for_host
 
-        return reconnects
+        return reconnect
 
     def _answer(self, command: Command) -> Result:
         return remote_command.ask(self._link, [command])[0]
 
-    def _output(self, words: Sequence[str]) -> Generator[bytes, None, None]:
-        return script_output(self._link, SEND, words)
+    def _output(self, arguments: Sequence[str]) -> Generator[bytes, None, None]:
+        return script_output(self._link, SEND, arguments)
 
 
 def _blocks(data: Iterable[bytes]) -> Iterator[bytearray]:
@@ -291,17 +295,17 @@ def _write(block: bytes, out: IO[bytes]) -> None:
         out.flush()
 
 
-def script_output(link: Link, script: str, words: Sequence[str]) -> Generator[bytes, None, None]:
+def script_output(link: Link, script: str, arguments: Sequence[str]) -> Generator[bytes, None, None]:
     """Yield blocks of output. The script first sends one frame, and waits for a line. Raises SourceError.
 
     A lost connection may look like the end, so the data itself must show that it is complete.
     """
-    word = new_nonce()
+    nonce = new_nonce()
     try:
         with Session(
-            link, remote_script.shell_command(link.address.uses_sudo), word, remote_script.TAIL_BYTES
+            link, remote_script.shell_command(link.address.uses_sudo), nonce, remote_script.TAIL_BYTES
         ) as session:
-            session.send_script(remote_script.streaming_script(word, words, script))
+            session.send_script(remote_script.streaming_script(nonce, arguments, script))
             session.next_frame(WAITS.shell_start)
             session.next_frame(WAITS.shell_start)
             session.send_script(b"go\n")

@@ -254,16 +254,16 @@ class Excerpt:
 
 def excerpt(out: Output, order: dict[str, Any], *paths: str) -> Iterator[list[Any]]:
     """Yield the rows of an excerpt. Unless it is to be ``counted``, most entries need not be parsed."""
-    found = Excerpt(order)
+    collected = Excerpt(order)
     for path in paths:
         for _, record in entry_records(out, path):
-            if order["counted"] or any(key in record for key in found.keys["put"]) or MAY_DELETE.search(record):
+            if order["counted"] or any(key in record for key in collected.keys["put"]) or MAY_DELETE.search(record):
                 request = Request(record)
                 if 0 < request.index <= order["last"]:
-                    found.take(request)
-    yield from found.entries
-    yield ["entry", order["last"], found.writes, found.lasting, b"", b"", b""]
-    yield from (["revision", write, revision] for write, revision in found.revisions.items() if revision)
+                    collected.take(request)
+    yield from collected.entries
+    yield ["entry", order["last"], collected.writes, collected.lasting, b"", b"", b""]
+    yield from (["revision", write, revision] for write, revision in collected.revisions.items() if revision)
 
 
 def newest_first(out: Output, path: str, name: bytes = b"key") -> Iterator[tuple[bytes, bytes]]:
@@ -271,38 +271,38 @@ def newest_first(out: Output, path: str, name: bytes = b"key") -> Iterator[tuple
     with open(path, "rb") as file:
         fd = file.fileno()
         (size,) = struct.unpack("<I", os.pread(fd, 4, 24))
-        left = os.fstat(fd).st_size // size
+        pages_left = os.fstat(fd).st_size // size
 
         def meta() -> tuple[int, ...]:
             return max(struct.unpack("<Q24xQ", os.pread(fd, 40, at + 32))[::-1] for at in (0, size))
 
         def page(number: int) -> bytes:
-            nonlocal left
+            nonlocal pages_left
             out.tick()
             data = os.pread(fd, size, number * size)
-            claims, overflow = struct.unpack_from("<Q4xI", data)
-            left -= 1 + overflow
-            if claims != number or left < 0 or overflow * size > 64 * BLOCK:
+            stored_number, overflow = struct.unpack_from("<Q4xI", data)
+            pages_left -= 1 + overflow
+            if stored_number != number or pages_left < 0 or overflow * size > 64 * BLOCK:
                 raise ValueError
             return data + os.pread(fd, overflow * size, (number + 1) * size)
 
-        def below(data: bytes) -> Iterator[tuple[bytes, bytes]]:
+        def walk(data: bytes) -> Iterator[tuple[bytes, bytes]]:
             flags, count = struct.unpack_from("<HH", data, 8)
             for at in range(16 * count, 0, -16):
                 if flags == 1:
-                    yield from below(page(*struct.unpack_from("<Q", data, at + 8)))
+                    yield from walk(page(*struct.unpack_from("<Q", data, at + 8)))
                 else:
                     distance, key, value = struct.unpack_from("<III", data, at + 4)
                     start = at + distance + key
                     yield data[start - key : start], data[start : start + value]
 
         before = meta()
-        buckets = dict(below(page(before[1])))
+        buckets = dict(walk(page(before[1])))
         if name not in buckets and b"key" in buckets:
             return
         bucket = buckets[name]
         root = int.from_bytes(bucket[:8], "little")
-        yield from below(page(root) if root else bucket[16:])
+        yield from walk(page(root) if root else bucket[16:])
         if meta() != before:
             raise ValueError
 
@@ -389,9 +389,9 @@ def log_end(out: Output, _: object, *paths: str) -> Iterator[list[Any]]:
         for _ in ("checksum", "metadata"):
             size = int.from_bytes(file.read(8)[:7], "little") % BLOCK
             record = file.read(size + -size % 8)[:size]
-    last = collections.deque((found for path in paths for _, found in entry_records(out, path)), 20)
-    requests = [Request(found) for found in last]
-    writes = [one.index for one in requests if one.kind in (PUT, DELETE, TXN, REVOKE)]
+    last = collections.deque((entry for path in paths for _, entry in entry_records(out, path)), 20)
+    requests = [Request(entry) for entry in last]
+    writes = [request.index for request in requests if request.kind in (PUT, DELETE, TXN, REVOKE)]
     yield [dict(fields(dict(fields(record))[3]))[2], requests[-1].index, max([requests[0].index, *writes])]
 
 
@@ -405,21 +405,21 @@ TASKS: dict[str, Any] = {
 }
 
 
-def main(packer: str, task: str, *words: str) -> None:
+def main(packer: str, task: str, *arguments: str) -> None:
     """Carry out a task. An error is named only by its kind, because its text might quote a Secret."""
     order = json.loads(sys.stdin.readline())
     out = Output(packer, sys.stdin.readline())
     try:
         if task == "file":
-            with open(words[0], "rb") as file:
-                for at in range(file.seek(int(words[1])), int(words[2]), BLOCK):
-                    out.block(file.read(min(BLOCK, int(words[2]) - at)), order.get(str(at), ()))
+            with open(arguments[0], "rb") as file:
+                for at in range(file.seek(int(arguments[1])), int(arguments[2]), BLOCK):
+                    out.block(file.read(min(BLOCK, int(arguments[2]) - at)), order.get(str(at), ()))
         elif task == "snapshot":
             with open(3, "rb") as stream:
                 while block := stream.read(BLOCK):
                     out.block(block)
         else:
-            out.rows(TASKS[task](out, order, *words))
+            out.rows(TASKS[task](out, order, *arguments))
     except Exception as error:
         out.write(f"!{getattr(error, 'strerror', '') or type(error).__name__}\n".encode())
     else:

@@ -11,37 +11,37 @@ from runbook.base.text import duration, listed, size, so_far
 
 SLOW = 30.0
 """Seconds of a copy from which a restore takes minutes, because it sends the data back to each host."""
-_RATE_OVER = 20
+_RATE_WINDOW = 20
 """Seconds. Blocks from the shared copy arrive at once, and must soon stop counting."""
-_MEASURED = 2.0
+_MIN_RATE_SECONDS = 2.0
 
 
 class Copy:
     """One file on its way. Bytes are those of the file, not the compressed ones."""
 
-    def __init__(self, host: str, whole: int) -> None:
+    def __init__(self, host: str, total: int) -> None:
         self.host = host
-        self.whole = whole
+        self.whole = total
         self.came = 0
         self.lost = False
-        self._marks = deque([(time.monotonic(), 0)], _RATE_OVER)
+        self._marks = deque([(time.monotonic(), 0)], _RATE_WINDOW)
 
-    def reached(self, came: int) -> None:
+    def reached(self, received: int) -> None:
         """Note the bytes so far. The rate counts from the first data, and anew after a lost connection."""
         now = time.monotonic()
         if self.lost or not self.came:
-            self._marks = deque([(now, came)], _RATE_OVER)
+            self._marks = deque([(now, received)], _RATE_WINDOW)
         elif now >= self._marks[-1][0] + 1:
-            self._marks.append((now, came))
-        self.came = came
+            self._marks.append((now, received))
+        self.came = received
         self.lost = False
 
     @property
     def rate(self) -> float:
         """Bytes per second; 0 if that is not known yet."""
-        then, came = self._marks[0]
+        then, received = self._marks[0]
         seconds = time.monotonic() - then
-        return (self.came - came) / seconds if seconds >= _MEASURED and not self.lost else 0
+        return (self.came - received) / seconds if seconds >= _MIN_RATE_SECONDS and not self.lost else 0
 
 
 _RUNNING: list[Copy] = []
@@ -61,9 +61,9 @@ def warnings() -> Iterator[str]:
 
 
 @contextlib.contextmanager
-def shown(host: str, whole: int) -> Iterator[Copy]:
+def shown(host: str, total: int) -> Iterator[Copy]:
     """Yield a copy that :func:`current` reports."""
-    copy = Copy(host, whole)
+    copy = Copy(host, total)
     _RUNNING.append(copy)
     try:
         yield copy
@@ -81,14 +81,14 @@ def current() -> str:
     copies = list(_RUNNING)
     if not copies:
         return ""
-    came = sum(copy.came for copy in copies)
-    whole = sum(copy.whole for copy in copies)
-    said = f"copying from {listed(sorted({copy.host for copy in copies}))}: {so_far(came, whole)}"
+    received = sum(copy.came for copy in copies)
+    total = sum(copy.whole for copy in copies)
+    text = f"copying from {listed(sorted({copy.host for copy in copies}))}: {so_far(received, total)}"
     if any(copy.lost for copy in copies):
-        return f"{said}, connecting again"
+        return f"{text}, connecting again"
     if left := _seconds_left(copies):
-        return f"{said}, {size(round(sum(copy.rate for copy in copies)))}/s, {duration(round(left))} left"
-    return said
+        return f"{text}, {size(round(sum(copy.rate for copy in copies)))}/s, {duration(round(left))} left"
+    return text
 
 
 def advice() -> str:

@@ -34,10 +34,10 @@ from runbook.stores.copying.on_host import BLOCK, checksum
 
 LONGEST = 24 * 3600
 """Seconds after a screen has last named a copy, at which it is given up."""
-_LONGEST_OF_A_RUN = 7 * LONGEST
-_NONCE = 12
-_ORDER = ".order"
-_HELD = ".held"
+_MAX_AGE_IF_HELD = 7 * LONGEST
+_NONCE_BYTES = 12
+_ORDER_SUFFIX = ".order"
+_HELD_SUFFIX = ".held"
 _NAME = re.compile(r"[0-9a-f]{32}")
 _LOCK = threading.Lock()
 
@@ -66,40 +66,40 @@ class Keeping:
         """Ask the hosts, if a copy has no spare key yet. For the only copy, their secrets must be today's."""
         if not self.hosts or (all(map(spare_keys.holders, self.used)) and not self.has_the_only_copy):
             return
-        given = dict(spare_keys.secrets(self.hosts))
+        host_secrets = dict(spare_keys.secrets(self.hosts))
         for directory in self.used:
             with contextlib.suppress(OSError):
-                if given and (key := _key(directory)):
-                    spare_keys.add(directory, key, given)
+                if host_secrets and (key := _read_key(directory)):
+                    spare_keys.add(directory, key, host_secrets)
 
     def notes(self) -> Iterator[str]:
         """Yield what the screen must say about the copy."""
         if self.used:
-            said = f"An encrypted copy of the data is kept in {place()} for a day, so that it travels only once."
-            said += " `runbook finish` removes it."
+            note = f"An encrypted copy of the data is kept in {place()} for a day, so that it travels only once."
+            note += " `runbook finish` removes it."
             holders = set.intersection(*(set(spare_keys.holders(directory)) for directory in self.used))
             local = {node.name for node in self.hosts.members if node.ssh.is_local} if self.hosts else set()
             if holders - local:
-                yield f"{said} Its key is in memory, and {' or '.join(sorted(holders - local))} can give it again."
+                yield f"{note} Its key is in memory, and {' or '.join(sorted(holders - local))} can give it again."
             elif holders:
-                yield f"{said} A reboot destroys its key."
+                yield f"{note} A reboot destroys its key."
             else:
-                yield said
+                yield note
                 yield "warning: no host has given a key for this copy, so a logout or a reboot here can destroy it"
         if self.failure:
             yield f"New data cannot be kept in {place()}, so the next command fetches it again: {self.failure}."
 
 
-_KEEPING: list[Keeping] = []
+_KEEPING_COMMANDS: list[Keeping] = []
 
 
 @contextlib.contextmanager
 def keeping(tell: Callable[[str], object], hosts: Plan | None = None) -> Iterator[Keeping]:
     """Keep what is fetched in this block. Outside of it, a copy is only read. At its end, ``tell`` names the copy."""
     command = Keeping()
-    _KEEPING.append(command)
+    _KEEPING_COMMANDS.append(command)
     try:
-        _tidy()
+        _remove_unusable()
         if hosts:
             take_keys_from(hosts)
         yield command
@@ -107,7 +107,7 @@ def keeping(tell: Callable[[str], object], hosts: Plan | None = None) -> Iterato
         command.hosts = None  # Ctrl-C waits for no host
         raise
     finally:
-        _KEEPING.remove(command)
+        _KEEPING_COMMANDS.remove(command)
         if not command.is_brief:
             command.make_spare_keys()
             for directory in command.used:
@@ -130,10 +130,10 @@ def meanwhile(hosts: Plan | None = None) -> Iterator[None]:
 
 def take_keys_from(hosts: Plan) -> None:
     """Name the hosts for the spare keys of a command that keeps copies, and bring back the keys that were lost."""
-    if not _KEEPING:
+    if not _KEEPING_COMMANDS:
         return
-    _KEEPING[-1].hosts = hosts
-    locked = [directory for directory in _directories() if not _key(directory)]
+    _KEEPING_COMMANDS[-1].hosts = hosts
+    locked = [directory for directory in _directories() if not _read_key(directory)]
     names = {name for directory in locked for name in spare_keys.holders(directory)}
     with contextlib.closing(spare_keys.secrets(hosts, names)) as answers:
         for name, secret in answers:
@@ -141,14 +141,14 @@ def take_keys_from(hosts: Plan) -> None:
                 if key := spare_keys.recover(directory, name, secret):
                     with contextlib.suppress(OSError):
                         boot_key.create(_key_name(directory), key)
-            if all(map(_key, locked)):
+            if all(map(_read_key, locked)):
                 return
 
 
 def awaited_hosts(cluster: str, name: str) -> list[str]:
     """Return the hosts of which one must answer before this file can be decrypted."""
-    locked = (directory for directory in _directories(cluster) if not _key(directory))
-    with_file = (directory for directory in locked if (directory / (name + _ORDER)).exists())
+    locked = (directory for directory in _directories(cluster) if not _read_key(directory))
+    with_file = (directory for directory in locked if (directory / (name + _ORDER_SUFFIX)).exists())
     return sorted({host for directory in with_file for host in spare_keys.holders(directory)})
 
 
@@ -166,34 +166,34 @@ def note_database(host: str) -> None:
 
 def has_database(host: str) -> bool:
     """Return True if that was noted."""
-    return any(os.path.exists(directory / "database") for directory in _directories(host) if _key(directory))
+    return any(os.path.exists(directory / "database") for directory in _directories(host) if _read_key(directory))
 
 
 def remove_fetched() -> bool:
     """Remove the copies of all hosts, but no file that a run holds. Return True if there were any."""
-    found = [directory for directory in _directories() if not _is_held(directory)]
-    for directory in found:
+    directories = [directory for directory in _directories() if not _is_held(directory)]
+    for directory in directories:
         _remove(directory)
-    return bool(found)
+    return bool(directories)
 
 
-def keep_whole(cluster: str, name: str, about: bytes, path: Path) -> bool:
+def keep_whole(cluster: str, name: str, metadata: bytes, path: Path) -> bool:
     """Keep a file that no host has, with the cluster in the place of a host. Return False if that has failed."""
     try:
-        with keeping(lambda _: None) as own, path.open("rb") as file:
+        with keeping(lambda _: None) as this_command, path.open("rb") as file:
             blocks = Blocks(cluster, 1)  # the room is checked for each block
             order: list[str] = []
-            for block in itertools.chain([about], iter(lambda: file.read(BLOCK), b"")):
+            for block in itertools.chain([metadata], iter(lambda: file.read(BLOCK), b"")):
                 blocks.add(block)
                 if not blocks.grows:
-                    own.discard()
+                    this_command.discard()
                     return False
                 order.append(checksum(block))
             blocks.name_file(name, order)
     except OSError:
         return False
-    for command in _KEEPING:
-        command.used |= own.used
+    for command in _KEEPING_COMMANDS:
+        command.used |= this_command.used
         command.has_the_only_copy = True
     return True
 
@@ -205,19 +205,19 @@ def downloaded_once(
 
     Only a command that keeps copies uses one. The others, such as a drill, are to show what the store gives now.
     """
-    seen = version() if _KEEPING else ""
-    if not seen:
+    first_version = version() if _KEEPING_COMMANDS else ""
+    if not first_version:
         yield from download()
         return
-    name = _label(seen)
-    given = 0
-    command = _KEEPING[-1]
+    name = _label(first_version)
+    yielded_bytes = 0
+    command = _KEEPING_COMMANDS[-1]
     with contextlib.suppress(SourceError):
         for block in whole(url, name):
-            given += len(block)
+            yielded_bytes += len(block)
             yield block
-        if given == size:
-            command.used.update(filter(_key, _directories(url)))
+        if yielded_bytes == size:
+            command.used.update(filter(_read_key, _directories(url)))
             return
     for directory in _directories(url):  # of another version, or damaged
         command.used.discard(directory)
@@ -228,22 +228,22 @@ def downloaded_once(
         if blocks.grows:
             blocks.add(piece)
             order.append(checksum(piece))
-        if given < len(piece):
-            yield piece[given:]
-        given = max(0, given - len(piece))
-    if blocks.grows and version() == seen:
+        if yielded_bytes < len(piece):
+            yield piece[yielded_bytes:]
+        yielded_bytes = max(0, yielded_bytes - len(piece))
+    if blocks.grows and version() == first_version:
         with contextlib.suppress(OSError):
             blocks.name_file(name, order)
 
 
 def whole_files(cluster: str) -> list[str]:
     """Return the names of those files."""
-    return sorted({file.stem for directory in _directories(cluster) for file in directory.glob(f"*{_ORDER}")})
+    return sorted({file.stem for directory in _directories(cluster) for file in directory.glob(f"*{_ORDER_SUFFIX}")})
 
 
 def whole(cluster: str, name: str) -> Iterator[bytes]:
     """Yield ``about``, then the blocks. The name may be that of a run that holds the file. Raises SourceError."""
-    for directory, suffix in itertools.product(filter(_key, _directories(cluster)), (_ORDER, _HELD)):
+    for directory, suffix in itertools.product(filter(_read_key, _directories(cluster)), (_ORDER_SUFFIX, _HELD_SUFFIX)):
         with contextlib.suppress(OSError, ValueError):
             if order := (directory / (name + suffix)).read_text().split():
                 return map(Blocks(among=[directory]).get, order)
@@ -254,19 +254,19 @@ def hold(cluster: str, name: str, run: str) -> None:
     """Let a file outlast `finish` and a newer one of its name, because this run may need it again."""
     for directory in _directories(cluster):
         with contextlib.suppress(OSError):
-            replace_file(directory / (run + _HELD), (directory / (name + _ORDER)).read_bytes())
+            replace_file(directory / (run + _HELD_SUFFIX), (directory / (name + _ORDER_SUFFIX)).read_bytes())
 
 
 def release(run: str) -> None:
     """End a run's hold."""
     for directory in _directories():
         with contextlib.suppress(OSError):
-            (directory / (run + _HELD)).unlink()
+            (directory / (run + _HELD_SUFFIX)).unlink()
 
 
 def _is_held(directory: Path) -> bool:
     with contextlib.suppress(OSError):
-        return any(directory.glob(f"*{_HELD}"))
+        return any(directory.glob(f"*{_HELD_SUFFIX}"))
     return False
 
 
@@ -286,7 +286,7 @@ def _key_name(directory: Path) -> str:
     return directory.suffix[1:]
 
 
-def _key(directory: Path) -> bytes | None:
+def _read_key(directory: Path) -> bytes | None:
     return boot_key.read(_key_name(directory))
 
 
@@ -301,42 +301,42 @@ def remove_expired() -> None:
     """Remove the copies whose time is over."""
     for directory in _directories():
         with contextlib.suppress(OSError):
-            longest = _LONGEST_OF_A_RUN if _is_held(directory) else LONGEST
-            if directory.stat().st_mtime < time.time() - longest:
+            max_age = _MAX_AGE_IF_HELD if _is_held(directory) else LONGEST
+            if directory.stat().st_mtime < time.time() - max_age:
                 _remove(directory)
 
 
-def _tidy() -> None:
+def _remove_unusable() -> None:
     remove_expired()
     for directory in _directories():
         with contextlib.suppress(OSError):
-            if not (_key(directory) or spare_keys.exist(directory)):
+            if not (_read_key(directory) or spare_keys.exist(directory)):
                 _remove(directory)
 
 
 class Blocks:
     """What is kept of one host. Without a host, nothing is. ``grows``: whether new blocks are kept."""
 
-    def __init__(self, host: str = "", coming: int = 0, *, among: Sequence[Path] = ()) -> None:
-        """``coming`` is the size of the file that is about to be fetched. ``among`` are directories to read."""
+    def __init__(self, host: str = "", incoming_bytes: int = 0, *, among: Sequence[Path] = ()) -> None:
+        """``incoming_bytes`` is the size of the file that is about to be fetched. ``among`` are directories to read."""
         self.grows = False
         self._directory = Path()
         self._cipher: AESGCM | None = None
         self._unreadable = False
         with _LOCK:
             for directory in _directories(host) if host else among:
-                if key := _key(directory):
+                if key := _read_key(directory):
                     self._directory = directory
                     self._cipher = AESGCM(key)
-            if host and coming and _KEEPING:
-                self._prepare(host, coming, _KEEPING[-1])
+            if host and incoming_bytes and _KEEPING_COMMANDS:
+                self._prepare(host, incoming_bytes, _KEEPING_COMMANDS[-1])
 
-    def _prepare(self, host: str, coming: int, command: Keeping) -> None:
+    def _prepare(self, host: str, incoming_bytes: int, command: Keeping) -> None:
         try:
             state_path().mkdir(mode=0o700, parents=True, exist_ok=True)
             # The plain file and the snapshot from it come first, if they are on the same disk.
             is_shared = state_path().stat().st_dev == Path(scratch.place()).stat().st_dev
-            scratch.require_room(str(state_path()), 4 * coming if is_shared else coming)
+            scratch.require_room(str(state_path()), 4 * incoming_bytes if is_shared else incoming_bytes)
             if not self._cipher:
                 directory = place() / f"{_label(host)}.{secrets.token_hex(8)}"
                 key = boot_key.create(_key_name(directory))
@@ -353,7 +353,7 @@ class Blocks:
 
     def name_file(self, name: str, order: Sequence[str]) -> None:
         """Record that these blocks make up a whole file. Raises OSError."""
-        replace_file(self._directory / (name + _ORDER), " ".join(order).encode())
+        replace_file(self._directory / (name + _ORDER_SUFFIX), " ".join(order).encode())
 
     def names(self) -> list[str]:
         """Return the checksums of the blocks that the host need not send."""
@@ -367,7 +367,9 @@ class Blocks:
         with contextlib.suppress(OSError, ValueError, InvalidTag):
             if self._cipher and _NAME.fullmatch(name):
                 sealed = (self._directory / name).read_bytes()
-                return zstandard.decompress(self._cipher.decrypt(sealed[:_NONCE], sealed[_NONCE:], name.encode()))
+                return zstandard.decompress(
+                    self._cipher.decrypt(sealed[:_NONCE_BYTES], sealed[_NONCE_BYTES:], name.encode())
+                )
         self._unreadable = True
         raise SourceError(f"the copy in {place()} is damaged")
 
@@ -376,7 +378,7 @@ class Blocks:
         if not (self.grows and self._cipher):
             return
         path = self._directory / checksum(block)
-        nonce = os.urandom(_NONCE)
+        nonce = os.urandom(_NONCE_BYTES)
         try:
             if self._unreadable or not path.exists():
                 scratch.require_room(str(self._directory), len(block))

@@ -35,14 +35,14 @@ BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 GRACE = 3.0
 """Seconds to wait for the other hosts once one has given its secret."""
 _FILE = "spare-keys-v1.json"
-_NONCE = 12
+_NONCE_BYTES = 12
 
 
 def secrets(plan: Plan, names: Collection[str] | None = None) -> Generator[tuple[str, bytes], None, None]:
     """Yield the name and the secret of each member's host as it answers. Hosts that are named are all waited for."""
     nodes = [node for node in plan.members if names is None or node.name in names]
     links = [Link(Address.from_ssh(node.name, node.host, node.ssh)) for node in nodes]
-    pending = {_begin(plan, node, link) for node, link in zip(nodes, links, strict=True)}
+    pending = {_start_fetching(plan, node, link) for node, link in zip(nodes, links, strict=True)}
     until = 0.0
     try:
         while pending and not 0 < until <= time.monotonic():
@@ -58,7 +58,7 @@ def secrets(plan: Plan, names: Collection[str] | None = None) -> Generator[tuple
             link.drop()
 
 
-def _begin(plan: Plan, node: Node, link: Link) -> Future[tuple[str, bytes]]:
+def _start_fetching(plan: Plan, node: Node, link: Link) -> Future[tuple[str, bytes]]:
     answer: Future[tuple[str, bytes]] = Future()
 
     def work() -> None:
@@ -66,7 +66,7 @@ def _begin(plan: Plan, node: Node, link: Link) -> Future[tuple[str, bytes]]:
         try:
             with contextlib.suppress(RunbookError, OSError):
                 enter_lab(plan)  # only this thread, because no store can be reached from a lab's network
-                secret = _secret_in(_ask(link, node), is_local=node.ssh.is_local)
+                secret = _parse_secret(_ask(link, node), is_local=node.ssh.is_local)
         finally:
             link.drop()
             answer.set_result((node.name, secret))
@@ -80,15 +80,15 @@ def _ask(link: Link, node: Node) -> Result:
     return remote_command.ask(link, [script(HOST_KEY, where, node.paths.etcd_key, timeout=20, changes=False)])[0]
 
 
-def _secret_in(result: Result, *, is_local: bool) -> bytes:
+def _parse_secret(result: Result, *, is_local: bool) -> bytes:
     """Return b"" if there is none, or if SSH has led to this very machine, on whose disk the secret then lies."""
-    found = re.match(r"boot:(\S*)\n([0-9a-f]{64})\b", result.out)
-    if not (result.ok and found):
+    match = re.match(r"boot:(\S*)\n([0-9a-f]{64})\b", result.out)
+    if not (result.ok and match):
         return b""
     with contextlib.suppress(OSError):
-        if not is_local and found[1] == BOOT_ID.read_text().strip():
+        if not is_local and match[1] == BOOT_ID.read_text().strip():
             return b""
-    return bytes.fromhex(found[2])
+    return bytes.fromhex(match[2])
 
 
 def holders(directory: Path) -> dict[str, str]:
@@ -103,11 +103,11 @@ def exist(directory: Path) -> bool:
     return any(directory.glob("spare-keys-v*.json"))
 
 
-def add(directory: Path, key: bytes, given: Mapping[str, bytes]) -> None:
+def add(directory: Path, key: bytes, host_secrets: Mapping[str, bytes]) -> None:
     """Encrypt the key with the secret that each of these hosts has given. Raises OSError."""
     spares = holders(directory)
-    for name, secret in given.items():
-        nonce = os.urandom(_NONCE)
+    for name, secret in host_secrets.items():
+        nonce = os.urandom(_NONCE_BYTES)
         spares[name] = (nonce + AESGCM(secret).encrypt(nonce, key, directory.name.encode())).hex()
     replace_file(directory / _FILE, json.dumps(spares, sort_keys=True).encode(), 0o600)
 
@@ -116,5 +116,5 @@ def recover(directory: Path, name: str, secret: bytes) -> bytes | None:
     """Return the key; None if that host's secret does not decrypt it."""
     with contextlib.suppress(KeyError, ValueError, InvalidTag):
         spare = bytes.fromhex(holders(directory)[name])
-        return AESGCM(secret).decrypt(spare[:_NONCE], spare[_NONCE:], directory.name.encode())
+        return AESGCM(secret).decrypt(spare[:_NONCE_BYTES], spare[_NONCE_BYTES:], directory.name.encode())
     return None

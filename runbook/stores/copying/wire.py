@@ -16,7 +16,7 @@ import zstandard
 from runbook.base.text import printable
 from runbook.hosts.upload import SourceError
 
-_STEP = 1024
+_STEP_BYTES = 1024
 """Bytes that are decompressed at once. They can become 32 MiB."""
 
 
@@ -33,12 +33,12 @@ class _Input:
         self.pieces = iter(pieces)
         self.buffer = memoryview(b"")
 
-    def peek(self, most: int) -> bytes:
+    def peek(self, max_bytes: int) -> bytes:
         while not self.buffer:
             if (piece := next(self.pieces, None)) is None:
                 raise SourceError("the connection was lost during a copy")
             self.buffer = memoryview(piece)
-        return bytes(self.buffer[:most])
+        return bytes(self.buffer[:max_bytes])
 
     def take(self, count: int) -> bytes:
         data = b""
@@ -49,16 +49,16 @@ class _Input:
         return data
 
 
-def unpacked(pieces: Iterable[bytes], known: Callable[[str], bytes]) -> Iterator[bytes]:
-    """Yield the data. ``known`` returns a block by its checksum. Raises SourceError."""
+def unpacked(pieces: Iterable[bytes], get_block: Callable[[str], bytes]) -> Iterator[bytes]:
+    """Yield the data. ``get_block`` returns a block by its checksum. Raises SourceError."""
     source = _Input(pieces)
     while (kind := source.peek(1)) != b".":
         if kind == b"\x28":
-            yield from _frame(source, zstandard.ZstdDecompressor().decompressobj())
+            yield from _unpack_frame(source, zstandard.ZstdDecompressor().decompressobj())
         elif kind == b"\x1f":
-            yield from _frame(source, zlib.decompressobj(wbits=31))
+            yield from _unpack_frame(source, zlib.decompressobj(wbits=31))
         elif kind == b"=":
-            yield known(source.take(33)[1:].decode("ascii", "replace"))
+            yield get_block(source.take(33)[1:].decode("ascii", "replace"))
         elif kind == b"\n":
             source.take(1)
         elif kind == b"r":
@@ -73,9 +73,9 @@ def unpacked(pieces: Iterable[bytes], known: Callable[[str], bytes]) -> Iterator
             raise Failed("the host's answer is damaged")
 
 
-def _frame(source: _Input, unpacker: Any) -> Iterator[bytes]:
+def _unpack_frame(source: _Input, unpacker: Any) -> Iterator[bytes]:
     while not unpacker.eof:
-        packed = source.peek(_STEP)
+        packed = source.peek(_STEP_BYTES)
         try:
             data = unpacker.decompress(packed)
         except (zlib.error, zstandard.ZstdError) as error:

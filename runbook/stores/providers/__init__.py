@@ -25,10 +25,10 @@ class Access:
     certificate: bytes = b""
 
 
-def refuse_s3_encryption(place: StoreLocation) -> None:
+def refuse_s3_encryption(location: StoreLocation) -> None:
     """Raise StoreTrouble if the place has settings that only S3 knows."""
-    if place.server_side or place.kms_key:
+    if location.server_side or location.kms_key:
         raise StoreTrouble(
-            f"serverSideEncryption and kmsKey are for S3 only, and the store is {place.url}",
+            f"serverSideEncryption and kmsKey are for S3 only, and the store is {location.url}",
             "remove both from the plan: with this provider, the bucket's own settings decide about encryption",
         )

@@ -26,12 +26,12 @@ _IN_ENVIRONMENT = (
 """Variables from which the library gets credentials by itself."""
 
 
-def access(place: StoreLocation, env: Mapping[str, str]) -> Access:
+def access(location: StoreLocation, env: Mapping[str, str]) -> Access:
     """Raises StoreTrouble for invalid settings."""
     in_environment = any(env.get(name) for name in _IN_ENVIRONMENT)
-    profile = aws_profile.read(place.url, env, needed=not in_environment)
-    endpoint = place.endpoint or next((env[name] for name in _ENDPOINTS if env.get(name)), "") or profile.endpoint()
-    region = place.region or env.get("AWS_REGION") or env.get("AWS_DEFAULT_REGION") or profile.get("region")
+    profile = aws_profile.read(location.url, env, needed=not in_environment)
+    endpoint = location.endpoint or next((env[name] for name in _ENDPOINTS if env.get(name)), "") or profile.endpoint()
+    region = location.region or env.get("AWS_REGION") or env.get("AWS_DEFAULT_REGION") or profile.get("region")
     options: dict[str, Any] = {"region": region or DEFAULT_REGION}
     options["disable_bulk_delete"] = True  # not every server has it
     if endpoint:  # under both names: the environment's endpoint for S3 would override the plan's
@@ -40,20 +40,20 @@ def access(place: StoreLocation, env: Mapping[str, str]) -> Access:
         options["checksum_algorithm"] = "SHA256"  # Object Lock needs it; some other servers refuse it
     if metadata := env.get("AWS_METADATA_ENDPOINT") or env.get("AWS_EC2_METADATA_SERVICE_ENDPOINT"):
         options["metadata_endpoint"] = metadata.rstrip("/")
-    if place.server_side:
-        options["server_side_encryption"] = place.server_side
-    if place.kms_key:
-        options["sse_kms_key_id"] = place.kms_key
+    if location.server_side:
+        options["server_side_encryption"] = location.server_side
+    if location.kms_key:
+        options["sse_kms_key_id"] = location.kms_key
 
-    def nowhere() -> dict[str, Any]:
-        raise StoreTrouble(f"cannot use {place.url}: no credentials found", f"set {CREDENTIALS}", "no-credentials")
+    def refuse_login() -> dict[str, Any]:
+        raise StoreTrouble(f"cannot use {location.url}: no credentials found", f"set {CREDENTIALS}", "no-credentials")
 
     login: Callable[[], dict[str, Any]] | None = None
     if not in_environment and profile.has_login():
         login = partial(profile.login, options["region"])
     elif not in_environment and env.get("AWS_EC2_METADATA_DISABLED", "").lower() == "true":
-        login = None if env.get("AWS_SECRET_ACCESS_KEY") else nowhere  # the library names the missing half
-    return Access(options, login, _certificate(place, env, profile))
+        login = None if env.get("AWS_SECRET_ACCESS_KEY") else refuse_login  # the library names the missing half
+    return Access(options, login, _read_ca_bundle(location, env, profile))
 
 
 def _is_amazon(endpoint: str) -> bool:
@@ -61,12 +61,13 @@ def _is_amazon(endpoint: str) -> bool:
     return not endpoint or host.endswith((".amazonaws.com", ".amazonaws.com.cn", ".api.aws"))
 
 
-def _certificate(place: StoreLocation, env: Mapping[str, str], profile: aws_profile.Profile) -> bytes:
+def _read_ca_bundle(location: StoreLocation, env: Mapping[str, str], profile: aws_profile.Profile) -> bytes:
     path = env.get("AWS_CA_BUNDLE") or profile.get("ca_bundle")
     setting = "AWS_CA_BUNDLE" if env.get("AWS_CA_BUNDLE") else f"ca_bundle of the profile {profile.name}"
     try:
         return Path(path).expanduser().read_bytes() if path else b""
     except OSError as error:
         raise StoreTrouble(
-            f"cannot use {place.url}: cannot read {path} ({setting}): {error.strerror}", f"correct or unset {setting}"
+            f"cannot use {location.url}: cannot read {path} ({setting}): {error.strerror}",
+            f"correct or unset {setting}",
         ) from None

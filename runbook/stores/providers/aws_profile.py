@@ -18,9 +18,9 @@ from typing import Any
 from runbook.stores.base import StoreTrouble, server_message
 
 INSTALL = 'install runbook with botocore, in its source directory: pip install ".[aws]"'
-_INDIRECT = ("role_arn", "sso_session", "sso_start_url", "login_session", "credential_process")
+_INDIRECT_LOGIN_KEYS = ("role_arn", "sso_session", "sso_start_url", "login_session", "credential_process")
 """Settings with which a profile gets its keys from elsewhere."""
-_VALID = timedelta(minutes=6)
+_CREDENTIALS_LIFETIME = timedelta(minutes=6)
 """The library asks again five minutes before the end, so every minute. botocore knows when to renew."""
 
 
@@ -41,7 +41,7 @@ class Profile:
 
     def has_login(self) -> bool:
         """Return True if the profile says where its credentials come from."""
-        return any(map(self.get, (*_INDIRECT, "aws_access_key_id")))
+        return any(map(self.get, (*_INDIRECT_LOGIN_KEYS, "aws_access_key_id")))
 
     def endpoint(self) -> str:
         """Return the endpoint for S3, or "". Raises StoreTrouble."""
@@ -51,16 +51,16 @@ class Profile:
             what = f"cannot use {self._url}: the profile {self.name} needs a section [services {section}]"
             raise StoreTrouble(what, "correct the profile")
         nested = (line.partition("=") for line in self._services.get("s3", "").splitlines())
-        own = {key.strip(): value.strip() for key, _, value in nested}
-        return own.get("endpoint_url") or self.get("endpoint_url")
+        s3_settings = {key.strip(): value.strip() for key, _, value in nested}
+        return s3_settings.get("endpoint_url") or self.get("endpoint_url")
 
     def login(self, region: str) -> dict[str, Any]:
         """Return the credentials; a role is assumed in ``region``. Raises StoreTrouble."""
-        if key := next(filter(self.get, _INDIRECT), ""):
+        if key := next(filter(self.get, _INDIRECT_LOGIN_KEYS), ""):
             what = f"cannot use {self._url}: the profile {self.name} has {key}, which needs botocore"
             do = f'{INSTALL}; or first run eval "$(aws configure export-credentials --format env)"'
             raise StoreTrouble(what, do, "no-credentials")
-        return _keys(*map(self.get, ("aws_access_key_id", "aws_secret_access_key", "aws_session_token")))
+        return _as_credentials(*map(self.get, ("aws_access_key_id", "aws_secret_access_key", "aws_session_token")))
 
 
 class _BotocoreProfile(Profile):
@@ -83,13 +83,13 @@ class _BotocoreProfile(Profile):
         try:
             with self._mutex:
                 self._session.set_config_variable("region", self.get("region") or region)
-                found = self._session.get_credentials().get_frozen_credentials()
+                credentials = self._session.get_credentials().get_frozen_credentials()
         except Exception as error:  # a credential process or a cache file can cause any kind
             sso = self.get("sso_session") or self.get("sso_start_url")
             do = "log in again: aws sso login" if sso else "try the profile: aws sts get-caller-identity"
             what = f"cannot use {self._url}: the profile {self.name} does not work: {server_message(str(error))}"
             raise StoreTrouble(what, f"{do} --profile {self.name}", "no-credentials") from None
-        return _keys(found.access_key, found.secret_key, found.token)
+        return _as_credentials(credentials.access_key, credentials.secret_key, credentials.token)
 
 
 def read(url: str, env: Mapping[str, str], *, needed: bool) -> Profile:
@@ -102,7 +102,11 @@ def read(url: str, env: Mapping[str, str], *, needed: bool) -> Profile:
     profile = None
     if any(map(os.path.isfile, files)):  # else botocore need not be imported
         try:
-            profile = _by_botocore(url, name, *files) if find_spec("botocore") else _plain(url, name, *files)
+            profile = (
+                _read_with_botocore(url, name, *files)
+                if find_spec("botocore")
+                else _read_without_botocore(url, name, *files)
+            )
         except ValueError as error:
             if needed:
                 do = "correct it, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
@@ -113,7 +117,7 @@ def read(url: str, env: Mapping[str, str], *, needed: bool) -> Profile:
     return profile or Profile(url, name, {})
 
 
-def _by_botocore(url: str, name: str, config: Path, credentials: Path) -> Profile | None:
+def _read_with_botocore(url: str, name: str, config: Path, credentials: Path) -> Profile | None:
     """Raises ValueError with the name of an invalid file."""
     from botocore.config import Config
     from botocore.exceptions import ConfigParseError
@@ -129,7 +133,7 @@ def _by_botocore(url: str, name: str, config: Path, credentials: Path) -> Profil
         raise ValueError(error.kwargs["path"]) from None
 
 
-def _plain(url: str, name: str, config: Path, credentials: Path) -> Profile | None:
+def _read_without_botocore(url: str, name: str, config: Path, credentials: Path) -> Profile | None:
     """Raises ValueError with the name of an invalid file."""
     sections = []
     parsers = []
@@ -151,6 +155,6 @@ def _plain(url: str, name: str, config: Path, credentials: Path) -> Profile | No
     return Profile(url, name, settings, services) if sections else None
 
 
-def _keys(key: str, secret: str, token: str | None) -> dict[str, Any]:
-    until = datetime.now(UTC) + _VALID
+def _as_credentials(key: str, secret: str, token: str | None) -> dict[str, Any]:
+    until = datetime.now(UTC) + _CREDENTIALS_LIFETIME
     return {"access_key_id": key, "secret_access_key": secret, "token": token or None, "expires_at": until}

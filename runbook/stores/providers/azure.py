@@ -27,41 +27,41 @@ _AZURE_VM = "7783-7084-3265-9085-8269-3286-77"
 """The asset tag of every virtual machine in Azure."""
 
 
-def access(place: StoreLocation, env: Mapping[str, str]) -> Access:
+def access(location: StoreLocation, env: Mapping[str, str]) -> Access:
     """Raises StoreTrouble for invalid settings."""
-    refuse_s3_encryption(place)
+    refuse_s3_encryption(location)
     account = env.get("AZURE_STORAGE_ACCOUNT_NAME") or env.get("AZURE_STORAGE_ACCOUNT")
     has_secret = any(env.get(name) for name in _SECRETS)
     options: dict[str, Any] = {"account_name": account}
-    given = _connection(env.get("AZURE_STORAGE_CONNECTION_STRING", ""))
-    if given and (not account or (account == given["account_name"] and not has_secret)):
-        options = given
+    connection = _parse_connection_string(env.get("AZURE_STORAGE_CONNECTION_STRING", ""))
+    if connection and (not account or (account == connection["account_name"] and not has_secret)):
+        options = connection
     elif not account:
-        raise StoreTrouble(f"cannot use {place.url}: no storage account given", f"set {CREDENTIALS}")
+        raise StoreTrouble(f"cannot use {location.url}: no storage account given", f"set {CREDENTIALS}")
     elif key := env.get("AZURE_STORAGE_KEY"):  # the variable of the az command; the library knows the others
         options["account_key"] = key
     elif not has_secret and "AZURE_USE_AZURE_CLI" not in env and shutil.which("az") and not _has_identity(env):
         options["use_azure_cli"] = True
-    if endpoint := place.endpoint or env.get("AZURE_STORAGE_ENDPOINT") or env.get("AZURE_ENDPOINT"):
+    if endpoint := location.endpoint or env.get("AZURE_STORAGE_ENDPOINT") or env.get("AZURE_ENDPOINT"):
         options["endpoint"] = endpoint
     return Access(options)
 
 
-def _connection(text: str) -> dict[str, Any]:
+def _parse_connection_string(text: str) -> dict[str, Any]:
     """Return the library's options for a connection string; none if it names no account."""
     pairs = (part.partition("=") for part in text.split(";"))
-    given = {key.strip().lower(): value.strip() for key, _, value in pairs}
-    endpoint = given.get("blobendpoint", "")
-    account = given.get("accountname") or endpoint.partition("://")[2].partition(".")[0]
+    settings = {key.strip().lower(): value.strip() for key, _, value in pairs}
+    endpoint = settings.get("blobendpoint", "")
+    account = settings.get("accountname") or endpoint.partition("://")[2].partition(".")[0]
     if not account:
         return {}
-    protocol = given.get("defaultendpointsprotocol", "https")
-    suffix = given.get("endpointsuffix", "core.windows.net")
+    protocol = settings.get("defaultendpointsprotocol", "https")
+    suffix = settings.get("endpointsuffix", "core.windows.net")
     options = {
         "account_name": account,
         "endpoint": endpoint.rstrip("/") or f"{protocol}://{account}.blob.{suffix}",
-        "account_key": given.get("accountkey"),
-        "sas_key": given.get("sharedaccesssignature"),
+        "account_key": settings.get("accountkey"),
+        "sas_key": settings.get("sharedaccesssignature"),
     }
     return {key: value for key, value in options.items() if value}
 

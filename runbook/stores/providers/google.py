@@ -20,37 +20,38 @@ NAME = "Google Cloud Storage"
 CREDENTIALS = "GOOGLE_APPLICATION_CREDENTIALS or GOOGLE_SERVICE_ACCOUNT (a file), or the machine's service account"
 _PREFERRED = ("GOOGLE_SERVICE_ACCOUNT", "GOOGLE_SERVICE_ACCOUNT_PATH", "GOOGLE_SERVICE_ACCOUNT_KEY", "SERVICE_ACCOUNT")
 """With one of these, the library does not read the application default credentials."""
-_KNOWN = ("service_account", "authorized_user")
+_KNOWN_TYPES = ("service_account", "authorized_user")
 """The types of credential files that the library reads. gcloud turns any other into a token."""
 _PRINT_TOKEN = ("auth", "application-default", "print-access-token")
-_VALID = timedelta(minutes=10)
+_TOKEN_LIFETIME = timedelta(minutes=10)
 """The shortest life that a token can be given."""
 
 
-def access(place: StoreLocation, env: Mapping[str, str]) -> Access:
+def access(location: StoreLocation, env: Mapping[str, str]) -> Access:
     """Raises StoreTrouble for invalid settings."""
-    refuse_s3_encryption(place)
-    endpoint = place.endpoint or env.get("GOOGLE_BASE_URL", "")
+    refuse_s3_encryption(location)
+    endpoint = location.endpoint or env.get("GOOGLE_BASE_URL", "")
     options: dict[str, Any] = {"base_url": endpoint.rstrip("/")} if endpoint else {}
     if endpoint.startswith("http://"):  # a test server: a real token would be sent in the clear
         return Access(options | {"bearer_token": "none"})
     if any(env.get(name) for name in (*_PREFERRED, "GOOGLE_BEARER_TOKEN")):
         return Access(options)
-    usual = os.path.expanduser("~/.config/gcloud/application_default_credentials.json")
-    file = env.get("GOOGLE_APPLICATION_CREDENTIALS") or usual
-    kind = _type_of(file)
-    if kind in ("", *_KNOWN):
+    default_file = os.path.expanduser("~/.config/gcloud/application_default_credentials.json")
+    file = env.get("GOOGLE_APPLICATION_CREDENTIALS") or default_file
+    kind = _read_credentials_type(file)
+    if kind in ("", *_KNOWN_TYPES):
         return Access(options)
     if gcloud := shutil.which("gcloud"):
-        return Access(options, partial(_token, place.url, gcloud))
+        return Access(options, partial(_fetch_token, location.url, gcloud))
     raise StoreTrouble(
-        f"cannot use {place.url}: {file} has credentials of the type {server_message(kind)}, and gcloud is not on PATH",
+        f"cannot use {location.url}: {file} has credentials of the type {server_message(kind)}, "
+        "and gcloud is not on PATH",
         "install gcloud, which gets a token with them, or use a service account's key",
         "no-credentials",
     )
 
 
-def _type_of(file: str) -> str:
+def _read_credentials_type(file: str) -> str:
     """Return "" for a missing or invalid file, which the library reports."""
     try:
         return str(json.loads(Path(file).read_bytes())["type"])
@@ -58,16 +59,16 @@ def _type_of(file: str) -> str:
         return ""
 
 
-def _token(url: str, gcloud: str) -> dict[str, Any]:
+def _fetch_token(url: str, gcloud: str) -> dict[str, Any]:
     try:
-        done = subprocess.run(
+        process = subprocess.run(
             [gcloud, *_PRINT_TOKEN], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60, check=False
         )
     except (OSError, subprocess.TimeoutExpired) as error:
-        said = str(error)
+        reason = str(error)
     else:
-        if done.returncode == 0 and done.stdout.strip():
-            return {"token": done.stdout.strip(), "expires_at": datetime.now(UTC) + _VALID}
-        said = done.stderr
-    what = f"cannot use {url}: gcloud cannot log in: {server_message(said)}"
+        if process.returncode == 0 and process.stdout.strip():
+            return {"token": process.stdout.strip(), "expires_at": datetime.now(UTC) + _TOKEN_LIFETIME}
+        reason = process.stderr
+    what = f"cannot use {url}: gcloud cannot log in: {server_message(reason)}"
     raise StoreTrouble(what, f"try it: gcloud {' '.join(_PRINT_TOKEN)}", "no-credentials")

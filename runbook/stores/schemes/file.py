@@ -11,6 +11,6 @@ from runbook.stores.files import Files
 from runbook.stores.stall_warning import Tell
 
 
-def open_store(place: StoreLocation, hosts: Plan | None, tell: Tell) -> Store:
-    """Return the store at ``place``."""
-    return Files(Path(unquote(place.url.partition("://")[2])))
+def open_store(location: StoreLocation, hosts: Plan | None, tell: Tell) -> Store:
+    """Return the store at ``location``."""
+    return Files(Path(unquote(location.url.partition("://")[2])))

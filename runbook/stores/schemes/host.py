@@ -8,9 +8,9 @@ from runbook.stores.host import HostFiles
 from runbook.stores.stall_warning import Tell
 
 
-def open_store(place: StoreLocation, hosts: Plan | None, tell: Tell) -> Store:
-    """Return the store at ``place``. Raises StoreTrouble for a node that is not in the plan."""
-    node, _, directory = place.url.partition("://")[2].partition("/")
+def open_store(location: StoreLocation, hosts: Plan | None, tell: Tell) -> Store:
+    """Return the store at ``location``. Raises StoreTrouble for a node that is not in the plan."""
+    node, _, directory = location.url.partition("://")[2].partition("/")
     if hosts is None or node not in (plan_node.name for plan_node in hosts.nodes):
-        raise StoreTrouble(f"{place.url}: node {node} is not in the plan", "use the name of a node in the plan")
+        raise StoreTrouble(f"{location.url}: node {node} is not in the plan", "use the name of a node in the plan")
     return HostFiles(hosts, node, f"/{directory}")

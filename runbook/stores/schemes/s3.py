@@ -8,6 +8,6 @@ from runbook.stores.objects import Objects
 from runbook.stores.stall_warning import Tell
 
 
-def open_store(place: StoreLocation, hosts: Plan | None, tell: Tell) -> Store:
-    """Return the store at ``place``."""
-    return Objects(place, tell)
+def open_store(location: StoreLocation, hosts: Plan | None, tell: Tell) -> Store:
+    """Return the store at ``location``."""
+    return Objects(location, tell)
