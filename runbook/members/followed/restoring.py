@@ -129,13 +129,13 @@ def bases(
     good = usable(store, listed, None, now, cluster)
     names, latest, disks = sorted(names_of(listed.items, good[0].cluster)), _time(until), missing_disks(store)
     every = []
-    for one in good:
-        unread = [item for own in names for item in listed.unread(own, one.taken)]
-        faulty = [item for own in names for item in listed.faulty(own, one.taken, latest)]
-        every.append(Base(store, one, listed.segments(one.name), unread, faulty, disks))
+    for sidecar in good:
+        unread = [item for alias in names for item in listed.unread(alias, sidecar.taken)]
+        faulty = [item for alias in names for item in listed.faulty(alias, sidecar.taken, latest)]
+        every.append(Base(store, sidecar, listed.segments(sidecar.name), unread, faulty, disks))
     if followed and not (every := [base for base in every if base.segments]):
         raise Refused(f"no snapshot in {store.url} has a shipped log", reference="followed-log-missing")
-    early = [base for base in every if (base.sidecar.name == name if name else _is_before(base.sidecar, until))]
+    early = [base for base in every if _is_requested(base.sidecar, name, until)]
     if name and not early:
         raise Refused(f"{store.url} no longer has an intact {name}", reference="snapshot-unavailable")
     if not early:
@@ -146,10 +146,18 @@ def bases(
         refuse_gap(store, listed, early[0].sidecar, _latest_base(until, every[: every.index(early[0])]))
     if until.startswith(BEFORE_DELETE):  # every base may be tried, so none is downloaded to choose
         return list(_not_covered(early, continues_by_metadata))
-    found = _not_covered(early, continues)
-    tries = [next(found)]
+    return _take_bases_to_try(_not_covered(early, continues), until)
+
+
+def _is_requested(sidecar: Sidecar, name: str, until: str) -> bool:
+    return sidecar.name == name if name else _is_before(sidecar, until)
+
+
+def _take_bases_to_try(newest_first: Iterator[Base], until: str) -> list[Base]:
+    """Take the newest base, and older ones as long as the time is just after the last one that was taken."""
+    tries = [next(newest_first)]
     if until and not until.isdecimal():
-        while parse_time(until) - tries[-1].sidecar.taken < catalogue.AHEAD and (older := next(found, None)):
+        while parse_time(until) - tries[-1].sidecar.taken < catalogue.AHEAD and (older := next(newest_first, None)):
             tries.append(older)
     return tries
 
@@ -250,7 +258,8 @@ def _latest_base(until: str, too_new: Sequence[Base]) -> datetime | None:
 
 
 def _time(until: str) -> datetime | None:
-    return None if not until or until.isdecimal() or until.startswith(BEFORE_DELETE) else parse_time(until)
+    is_no_time = not until or until.isdecimal() or until.startswith(BEFORE_DELETE)
+    return None if is_no_time else parse_time(until)
 
 
 def _is_before(sidecar: Sidecar, until: str) -> bool:
@@ -364,6 +373,10 @@ class StoredLog:
             return f"{self.base.store.url}/{segment_name(sidecar.name, good)} {error}"
         return ""
 
+    def _ends_before(self, snapshot: catalogue.Item) -> bool:
+        taken = named_time(snapshot.name)
+        return bool(taken and taken.timestamp() > self.end)
+
     def _note(self, account: RecoveryReport, fault: str, until: str) -> None:
         name, end = self.base.sidecar.name, rfc3339(self.end)
         if self.base.segments:
@@ -376,7 +389,7 @@ class StoredLog:
             )
         if self.base.unread:
             account.add_note(LATER, not_read(self.base.unread), formats.UPGRADE)
-        faulty = [one for one in self.base.faulty if (at := named_time(one.name)) and at.timestamp() > self.end]
+        faulty = [item for item in self.base.faulty if self._ends_before(item)]
         if faulty and (not until or until.startswith(BEFORE_DELETE)):  # a time or a revision is in this log, or refused
             warning = not_good(faulty)
             account.add_note(warning.id, warning.saw, warning.do)

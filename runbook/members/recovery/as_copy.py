@@ -115,15 +115,20 @@ def with_log(copy: Copy, keyspace: Keyspace, disk: Disk, prefix: str) -> Copy:
     certain = replay(keyspace, LogToApply(disk.entries, commit)).certain
     raft = replace(copy.raft, term=max(copy.raft.term, log.last_term))
     if log.restored:
-        first = next(events(disk, uncertain=True), None)
-        raft = replace(
-            raft, restored_at=max(1, first.revision - 1 if first.exact else 0) if first else keyspace.revision
-        )
+        raft = replace(raft, restored_at=_find_restored_revision(disk, keyspace))
     copy = of_keyspace(replace(copy, raft=raft), keyspace, prefix)
     if certain == keyspace.revision:
         return copy
     writes, _ = _writes(keyspace, prefix, certain)
     return replace(copy, committed=replace(copy, revision=certain, writes=writes, raft=replace(raft, index=commit)))
+
+
+def _find_restored_revision(disk: Disk, keyspace: Keyspace) -> int:
+    """Return the revision at which a restore has begun this log; 1 if it is unknown."""
+    first_write = next(events(disk, uncertain=True), None)
+    if not first_write:
+        return keyspace.revision
+    return max(1, first_write.revision - 1 if first_write.exact else 0)
 
 
 def of_keyspace(copy: Copy, keyspace: Keyspace, etcd_prefix: str) -> Copy:

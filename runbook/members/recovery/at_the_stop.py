@@ -126,8 +126,11 @@ def count(
     beside = []
     rest = list(disks)
     for hosts in _empty_clusters(disks):
-        if not _is_in_account(hosts[0], account) and (own := last_keys(hosts)) and not _continues(own[1], keys()):
-            beside.append(_beside(hosts, own[1]))
+        if _is_in_account(hosts[0], account) or not (readable_member := last_keys(hosts)):
+            continue
+        _, member_keys = readable_member
+        if not _continues(member_keys, keys()):
+            beside.append(_beside(hosts, member_keys))
             rest = [disk for disk in rest if disk not in hosts]
     source = account.member if account and set_aside else ""
     while history := _history(disks, rest):
@@ -245,9 +248,7 @@ def count_without_logs(disks: Sequence[HostDisk], snapshot: Callable[[], IO[byte
     """
     in_parallel(disks, Disk.read_position)
     best = max(disks, key=lambda disk: disk.applied)
-    if not all(
-        disk.applied and 0 <= best.revision - disk.revision <= best.applied - disk.applied <= IN_STEP for disk in disks
-    ):
+    if not all(_stopped_in_step(disk, best) for disk in disks):
         return None
     try:
         ends = in_parallel(disks, log_end)
@@ -264,6 +265,11 @@ def count_without_logs(disks: Sequence[HostDisk], snapshot: Callable[[], IO[byte
     if not _continues(last, restored):
         return None
     return compared(best.name, last, restored)
+
+
+def _stopped_in_step(disk: Disk, best: Disk) -> bool:
+    """Return True if a database is only a few entries behind the best one, and these explain its lower revision."""
+    return bool(disk.applied) and 0 <= best.revision - disk.revision <= best.applied - disk.applied <= IN_STEP
 
 
 def _uncounted(missing: Sequence[str], source: str) -> str:

@@ -114,11 +114,15 @@ class Candidate:
         """Whether the log has a write that shows the cluster's setup."""
         wanted = self.setup.parts
         for _, data in self.entries.between(0, self.log_end[1]):
-            if any(part in data for part in wanted):
-                writes = requests.possible_writes(*requests.request(data))
-                if any(k == requests.PUT and self.setup.is_shown_by(w.get(requests.KEY, b"")) for k, w in writes):
-                    return True
+            if any(part in data for part in wanted) and self._puts_setup(data):
+                return True
         return False
+
+    def _puts_setup(self, entry: bytes) -> bool:
+        writes = requests.possible_writes(*requests.request(entry))
+        return any(
+            kind == requests.PUT and self.setup.is_shown_by(write.get(requests.KEY, b"")) for kind, write in writes
+        )
 
     def is_newer_than(self, log_end: tuple[int, int]) -> bool:
         """Return True if the database has entries that a log with this end lacks."""

@@ -93,7 +93,8 @@ def _is_past_the_log(keyspace: Keyspace, entries: Entries) -> None:
         return
     # Deletions alone prove nothing: the log does not name the keys of a revoke or of a range.
     # Nor do values that a client writes again and again.
-    if keyspace.revision > 1 and all(c.deletes or _is_repeated(keyspace, c) for changes in newest for c in changes):
+    newest_changes = (change for changes in newest for change in changes)
+    if keyspace.revision > 1 and all(change.deletes or _is_repeated(keyspace, change) for change in newest_changes):
         return
     for index, kind, body in later:
         if keyspace.would_write(kind, body):

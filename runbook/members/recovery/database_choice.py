@@ -49,16 +49,16 @@ class Shortlist:
 
     def in_order(self) -> list[Disk]:
         """Return the disks whose databases may fit the winner's log, the best first; of equal ones, the cheapest."""
-        winner, fit = self.winner, (Standing.SAME, Standing.NO_LOG)
-        fitting = [
-            disk
-            for disk in self.usable
-            if disk is winner or (self.election.standing[disk.name] in fit and (disk.log or disk.applied))
-        ] or list(self.usable)
+        winner = self.winner
+        fitting = [disk for disk in self.usable if disk is winner or self._may_fit_log(disk)] or list(self.usable)
         fitting.sort(key=lambda disk: (disk.is_at_hand(), disk is winner, disk.applied), reverse=True)
         by_name = {disk.name: disk for disk in fitting}
         ranked = rank([self._as_copy(disk) for disk in fitting]).copies
         return [by_name[one.source] for one in sorted(ranked, key=lambda one: bool(one.withheld))]
+
+    def _may_fit_log(self, disk: Disk) -> bool:
+        may_share_history = self.election.standing[disk.name] in (Standing.SAME, Standing.NO_LOG)
+        return may_share_history and bool(disk.log or disk.applied)
 
     def _as_copy(self, disk: Disk) -> Copy:
         """Describe the state that a database has once the log is applied. One that is ahead of the log stays so."""

@@ -12,6 +12,7 @@ from runbook.base.errors import Refused
 from runbook.base.text import listed
 from runbook.etcd_files.format.bolt import NotBolt
 from runbook.etcd_files.wal.entries import Entries
+from runbook.etcd_files.wal.summary import Log
 from runbook.hosts.upload import SourceError
 from runbook.members.recovery import comparison
 from runbook.members.recovery.byte_sources import is_silence
@@ -158,13 +159,7 @@ class _Vote:
             if not (fits or copy.disk.log or copy.disk is self.winner):
                 raise Unreadable("nothing shows that its database belongs to this log")
             if copy.logged:
-                comparison.has_the_logged_values(keyspace, entries)
-                comparison.has_its_leases(keyspace)
-                if not fits:
-                    comparison.explains_its_last_revision(keyspace, entries)
-                    comparison.is_not_ahead_of_its_index(keyspace, entries)
-                if log and not log.restored:
-                    comparison.equals_the_whole_log(keyspace, entries)
+                _require_agreement_with_log(keyspace, entries, log, has_fitting_end=fits)
                 keyspace.ttls |= granted(entries)  # the log has checksums
             replayed = replay(keyspace, LogToApply(entries, min(self.committed, entries.last), landmarks))
         self._loaded = copy, replayed
@@ -215,6 +210,19 @@ class _Vote:
             shown = [f"{copy.disk.name}: {copy.disk.candidate().described()}" for copy in left]
             return Refused("; ".join([f"{said}which is right", *shown, *faults]), reference="members-disagree")
         return Refused("; ".join(faults), reference="member-data-unreadable")
+
+
+def _require_agreement_with_log(
+    keyspace: Keyspace, entries: Entries, log: Log | None, *, has_fitting_end: bool
+) -> None:
+    """Compare a database's values with the log, before any replay. Raises NotBolt and OSError."""
+    comparison.has_the_logged_values(keyspace, entries)
+    comparison.has_its_leases(keyspace)
+    if not has_fitting_end:
+        comparison.explains_its_last_revision(keyspace, entries)
+        comparison.is_not_ahead_of_its_index(keyspace, entries)
+    if log and not log.restored:
+        comparison.equals_the_whole_log(keyspace, entries)
 
 
 def _are_apart(one: _Copy, other: _Copy) -> bool:

@@ -261,7 +261,8 @@ class Disk:
                     return
             except (Unreadable, SourceError) as error:
                 self.log, self.silent = None, is_silence(error)
-                self.why = str(error) if self.applied or self.silent else self.why or str(error)
+                replaces_reason = self.applied or self.silent or not self.why
+                self.why = str(error) if replaces_reason else self.why
                 if isinstance(error, Unanswered):
                     return
                 if isinstance(error, _NoEntries) and not after:
@@ -534,7 +535,8 @@ class HostDisk(Disk):
         Without quorum the file comes first: a member that started without quorum accepts a request, but never answers.
         """
         ways = (self._copied, self._streamed) if self._no_quorum else (self._streamed, self._copied)
-        if not (self._copied(out) if self.detached else any(way(out) for way in ways)):
+        is_copied = self._copied(out) if self.detached else any(way(out) for way in ways)
+        if not is_copied:
             raise Changing("etcd writes to its database, and gives no snapshot; use a snapshot with until=")
         shared_copy.note_database(self._link.address.host)
 

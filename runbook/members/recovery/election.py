@@ -123,10 +123,14 @@ def _prevails(chosen: Election, field: Field) -> bool:
     revision = max(one.database.revision for one in ours)
     if any(one.database.revision > max(own.reach for own in ours) for one in field.running):
         return False
-    return any(one.log and one.log.restored for one in ours) and all(
-        one.log and not one.log.restored and len(one.database.members) > 1 and one.database.revision < revision
-        for one in others
-    )
+    was_restored = any(one.log and one.log.restored for one in ours)
+    return was_restored and all(_is_left_from_before_restore(one, revision) for one in others)
+
+
+def _is_left_from_before_restore(candidate: Candidate, restored_revision: int) -> bool:
+    database = candidate.database
+    was_never_restored = bool(candidate.log and not candidate.log.restored)
+    return was_never_restored and len(database.members) > 1 and database.revision < restored_revision
 
 
 def _database_ahead(field: Field, by_logs: Election) -> Election | None:
@@ -250,7 +254,8 @@ def as_sources(history: Sequence[Candidate], with_database: Sequence[Candidate])
 def unstarted_hosts(chosen: Election, candidates: Sequence[Candidate]) -> set[str]:
     """Return the candidates that stand for such members; none if that is unclear."""
     names = _published_names(chosen, candidates)
-    unknown = {c.name for c in candidates if c.name not in names.values() and not (c.log_end[1] or c.database.applied)}
+    without_data = (candidate for candidate in candidates if not (candidate.log_end[1] or candidate.database.applied))
+    unknown = {candidate.name for candidate in without_data if candidate.name not in names.values()}
     unnamed = (chosen.voters | chosen.learners) - names.keys()
     return unknown if names and len(unknown) <= len(unnamed) else set()
 

@@ -149,6 +149,22 @@ def _numbered(db: sqlite3.Connection) -> Iterator[Event]:
         yield Event(max(0, write + near[0][2]) if near else 0, exact, *rest)
 
 
+def _name_put(value: bytes, existed: int | None) -> str:
+    """Return the verb of a put. ``existed`` is None if nothing shows whether its key did."""
+    if terminating(value):
+        return "terminate"
+    if existed is None:
+        return "put"
+    return "update" if existed else "create"
+
+
+def _upper_bound(start: bytes, end: bytes) -> bytes:
+    """In etcd, a range without an end is one key, and one that ends in a zero byte has all later keys."""
+    if not end:
+        return start + b"\0"
+    return b"\xff" * 8 if end == b"\0" else end
+
+
 class _Tracker:
     """What the requests so far show about each key."""
 
@@ -189,7 +205,8 @@ class _Tracker:
 
     def _holds(self, compare: pb.Message) -> bool:
         key, target = compare.get(pb.COMPARED_KEY, b""), compare.get(pb.TARGET, 0)
-        if target <= pb.BY_CHANGE and pb.RELATION not in compare and pb.COMPARED_END not in compare:
+        is_equality_of_one_key = pb.RELATION not in compare and pb.COMPARED_END not in compare
+        if target <= pb.BY_CHANGE and is_equality_of_one_key:
             number = min(compare.get(pb.OPERANDS + target, 0), _HIGHEST)
             self.compared[key] = (target, number)
             alive, seen, write, guesses = self._known(key)
@@ -209,14 +226,13 @@ class _Tracker:
         key, value = request.get(pb.KEY, b""), request.get(pb.VALUE, b"")
         self.time = lease_time(key, value) or self.time
         existed = self.compared[key][1] if key in self.compared else self._known(key)[0]
-        verb = "terminate" if terminating(value) else "put" if existed is None else "update" if existed else "create"
-        self._event(verb, key, size=len(value))
+        self._event(_name_put(value, existed), key, size=len(value))
         self._remember(key, True, request.get(pb.LEASE, 0))
         return True
 
     def _delete(self, request: pb.Message) -> bool:
         start, end = request.get(pb.KEY, b""), request.get(pb.END, b"")
-        bounds = (start, start + b"\0" if not end else b"\xff" * 8 if end == b"\0" else end)
+        bounds = (start, _upper_bound(start, end))
         keys = self.db.execute("SELECT key FROM keys WHERE alive AND key >= ? AND key < ?", bounds).fetchall()
         if not keys and not end and self._known(start)[0] is not None and not self.compared.get(start, (0, 0))[1]:
             return False

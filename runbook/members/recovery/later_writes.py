@@ -159,15 +159,19 @@ def _continued(
             reader.begin(file)
             offset, length = 0, STRIDE
             (answer,) = hosts.ask({name: [_piece(directory, file, offset, length)]})[name]
-        while (
-            reader.feed(data := remote_reader.piece(remote_reader.checked(answer, file), file)) and len(data) == length
-        ):
+        while _feed_piece(reader, answer, file, length):
             offset, length = offset + length, STRIDE
             (answer,) = hosts.ask({name: [_piece(directory, file, offset, length)]})[name]
         reader.finish()
         if reader.broken:
             break
     return reader.log(files).tail is not Tail.CORRUPT
+
+
+def _feed_piece(reader: Reader, answer: Result, file: str, length: int) -> bool:
+    """Return True if the reader needs more, and the file may have more. Raises Unreadable."""
+    data = remote_reader.piece(remote_reader.checked(answer, file), file)
+    return reader.feed(data) and len(data) == length
 
 
 def _of_whole_disk(disk: Disk, built: _Built) -> Later:

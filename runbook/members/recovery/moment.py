@@ -126,7 +126,8 @@ def _before_delete(
     how = f"the last revision before the deletion of {name} began"
     for change in keyspace.newest_first():
         only = start.key if start else name.key.encode()  # never a prefix: it has many deletions
-        if not (change.key == only if only else matches(name, change.key)):
+        is_of_object = change.key == only if only else matches(name, change.key)
+        if not is_of_object:
             continue
         value = change.parsed().value
         if wanted.decrypt:
@@ -179,4 +180,10 @@ def changes_between(keyspace: Keyspace, after: int, last: int) -> Iterator[tuple
             existed[change.key] = change.parsed().version != 1
     for key in sorted(exists):
         if exists[key] or existed[key]:
-            yield ("created" if not existed[key] else "changed" if exists[key] else "deleted"), key
+            yield _name_change(existed=existed[key], exists=exists[key]), key
+
+
+def _name_change(*, existed: bool, exists: bool) -> str:
+    if not existed:
+        return "created"
+    return "changed" if exists else "deleted"

@@ -176,7 +176,8 @@ def _objection(
     # A majority that lacks the winner's first entry could not have committed it.
     voters, begins = membership(winner).voters, winner.log.first_index if winner.log else 0
     behind = [c.log for c in candidates if standing[c.name] is Standing.BEHIND and c.log]
-    if len({log.node_id for log in behind if log.last_index < begins - 1} & voters) * 2 >= len(voters) > 0:
+    voters_left_behind = {log.node_id for log in behind if log.last_index < begins - 1} & voters
+    if len(voters_left_behind) * 2 >= len(voters) > 0:
         return f"the logs of most members end before that of {winner.name} begins, so they may have diverged"
     highest = _highest_revision(history)
     end = winner.log_end if winner.log else (winner.database.term, winner.database.applied)

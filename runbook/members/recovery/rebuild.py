@@ -171,16 +171,19 @@ def _describe(keyspace: Keyspace, window: moment.Window, exact: str, how: Recove
         account.add_note(
             "kept", f"changes that the log adds to the snapshot: {by_kind_and_name(kept)}", count=len(kept)
         )
-    lost = undone(keyspace, revision)
+    _note_undone_changes(undone(keyspace, revision), account)
+    if any(alarm == requests.CORRUPT for _, alarm in keyspace.alarms) and not how.base:
+        saw = "the cluster has a CORRUPT alarm: its members have different data, and this member's may be wrong"
+        account.add_note("corrupt", saw, "prefer a snapshot from before the alarm, with until=")
+
+
+def _note_undone_changes(lost: Changes, account: RecoveryReport) -> None:
     account.add_note("changes", changes.effects(lost.summary()) or "the log has no later change", **lost.summary())
     for verb, keys in lost.keys().items():
         said, account.lost[verb] = _LOST[verb], len(keys)
         if keys:
             do = "" if verb == "deleted" else "save what you need first; `runbook history` lists every change"
             account.add_note(verb, f"{said}: {by_kind_and_name(keys)}", do, count=len(keys), names=names(keys[:NAMES]))
-    if any(alarm == requests.CORRUPT for _, alarm in keyspace.alarms) and not how.base:
-        saw = "the cluster has a CORRUPT alarm: its members have different data, and this member's may be wrong"
-        account.add_note("corrupt", saw, "prefer a snapshot from before the alarm, with until=")
 
 
 def write_at(keyspace: Keyspace, revision: int, out: IO[bytes]) -> str:

@@ -54,7 +54,8 @@ def weigh(disk: HostDisk, small: int) -> Weight:
 def skim(disk: HostDisk, *, serves: bool) -> bool:
     """Read the end of the log. Return True if it is intact, and fits the database, whose position was read."""
     disk.skimmed = True
-    for _ in range(0 if disk.silent else ATTEMPTS if serves else 1):
+    attempts = ATTEMPTS if serves else 1
+    for _ in range(0 if disk.silent else attempts):
         try:
             if _read_end(disk, serves):
                 return bool(disk.applied) and (serves or _is_ordinary(disk))

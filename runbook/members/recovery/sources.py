@@ -87,8 +87,8 @@ def from_snapshot(base: IO[bytes], disks: Sequence[Disk], how: Recovery, out: IO
         try:
             if not disk.log:
                 raise Refused(disk.why, reference="member-data-unreadable")
-            known = any(b"%x" % member in members for member in (disk.log.node_id, *(disk.log.voters or ())))
-            if not known or disk.log.last_term < database.term() or disk.log.last_index < database.applied():
+            shares_member = any(b"%x" % member in members for member in (disk.log.node_id, *(disk.log.voters or ())))
+            if not shares_member or disk.log.last_term < database.term() or disk.log.last_index < database.applied():
                 raise Refused("its log does not continue this snapshot", reference="wal-of-other-cluster")
             account = RecoveryReport(disk.name, complete=disk.log.tail is not Tail.CORRUPT)
             election_notes.note_damage(disk, account)

@@ -64,13 +64,21 @@ def align(remains: Remains, log: Log) -> list[Stretch]:
     found.append(stretch(steps[done:], start, ENDLESS))
     if log.first != 1 or log.restored:
         found[0].steps.insert(0, Gap(0))
-    for one in found:
-        if most_revisions(one.steps) < (remains.revision if one is found[-1] else one.end) - one.start:
-            one.steps.insert(len(one.steps) if one is found[-1] else 0, Gap(one.steps[0].index if one.steps else 0))
+    _add_missing_gaps(found, remains.revision)
     refuted = [Span(revision, revision) for one in found for revision in _refute(one)]
     remains.holes = Spans([*remains.holes, *refuted])
     remains.is_whole &= not refuted
     return found
+
+
+def _add_missing_gaps(stretches: Sequence[Stretch], last_revision: int) -> None:
+    """Give a gap to each stretch that has more revisions than its steps can have made."""
+    for stretch in stretches:
+        is_last = stretch is stretches[-1]
+        end = last_revision if is_last else stretch.end
+        if most_revisions(stretch.steps) < end - stretch.start:
+            gap = Gap(stretch.steps[0].index if stretch.steps else 0)
+            stretch.steps.insert(len(stretch.steps) if is_last else 0, gap)
 
 
 def _anchors(entries: Sequence[Stored], steps: Steps) -> Iterator[tuple[int, int]]:

@@ -87,7 +87,8 @@ def _read(disk: Disk, copy: IO[bytes], spool: IO[bytes]) -> tuple[database.Remai
         logged = log.read(disk.log_files(), spool, alarms)
     except Unreadable as error:
         raise Refused(f"{disk.name}: {error}", reference="member-data-unreadable") from error
-    if [len(rows(commit, b"members")) for commit in newest] != [1]:  # a single member commits all it has logged
+    is_only_member = [len(rows(commit, b"members")) for commit in newest] == [1]
+    if not is_only_member:  # a single member commits all it has logged
         applied = remains.applied if remains.applied <= logged.last else 0
         for step in logged.steps:
             if isinstance(step, log.Request) and step.index > max(logged.commit, applied):

@@ -102,12 +102,7 @@ def _tree(pages: Pages, commit: Database) -> Remains:
     _reject_outdated(leaves, finished)
     entries = [entry for leaf in leaves for entry in leaf.entries or ()]
     damaged = [leaf for leaf in leaves if leaf.entries is None]
-    holes = [*(leaf.span for leaf in damaged), *_skipped(entries, compacted)]
-    holes += [Span(entry.revision, entry.revision) for entry in entries if entry.torn]
-    if leaves[0].entries is None:  # its first revision may be what is damaged
-        holes.append(Span(0, leaves[0].span.high))
-    if entries and last < compacted:  # the top page may be that of a part of the tree
-        holes.append(Span(0, entries[0].revision - 1))
+    holes = _find_holes(leaves, entries, last, compacted)
     unlocated = _lacks_versions(entries, compacted, Spans(holes))
     return Remains(
         entries=[entry for entry in entries if entry.key],
@@ -123,6 +118,17 @@ def _tree(pages: Pages, commit: Database) -> Remains:
         scraps=[entry for leaf in damaged for entry in pages.unnamed(leaf) if entry.revision <= ceiling],
         used={page for leaf in leaves if leaf.entries for page in leaf.pages},
     )
+
+
+def _find_holes(leaves: Sequence[Leaf], entries: Sequence[Stored], last: int, compacted: int) -> list[Span]:
+    """Return the revisions up to the ``last`` one that a tree does not vouch for."""
+    holes = [*(leaf.span for leaf in leaves if leaf.entries is None), *_skipped(entries, compacted)]
+    holes += [Span(entry.revision, entry.revision) for entry in entries if entry.torn]
+    if leaves[0].entries is None:  # its first revision may be what is damaged
+        holes.append(Span(0, leaves[0].span.high))
+    if entries and last < compacted:  # the top page may be that of a part of the tree
+        holes.append(Span(0, entries[0].revision - 1))
+    return holes
 
 
 def _ceiling(entries: Iterable[Stored], compacted: int) -> int:

@@ -60,9 +60,12 @@ def _edited(value: bytes, path: Sequence[int], edit: Callable[[_Fields], _Fields
     def inside(message: bytes, path: Sequence[int]) -> bytes:
         old = list(fields(message))
         new = [(n, inside(v, path[1:]) if n == path[0] else v) for n, v in old] if path else edit(old)
-        return b"".join(
-            written(n << 3) + written(v) if isinstance(v, int) else written(n << 3 | 2) + written(len(v)) + v
-            for n, v in new
-        )
+        return b"".join(_encode_field(number, content) for number, content in new)
 
     return PROTOBUF + inside(value.removeprefix(PROTOBUF), path)
+
+
+def _encode_field(number: int, content: int | bytes) -> bytes:
+    if isinstance(content, int):
+        return written(number << 3) + written(content)
+    return written(number << 3 | 2) + written(len(content)) + content

@@ -150,7 +150,8 @@ class _Reader:
         if log.first and (lost := entry.index - kept - 1):
             log.lost += lost
             self._found.append((kept + 1, Gap(kept + 1, lost, tuple(self._keys))))
-        if found := Gap(entry.index) if is_forced else step:
+        found = Gap(entry.index) if is_forced else step
+        if found:
             self._found.append((entry.index, found))
         log.first, log.last = log.first or entry.index, entry.index
         self._term, self._skipped, self._keys = entry.term, 0, []

@@ -72,6 +72,15 @@ def examine(found: Survivors, keys: Sequence[EncryptionKey]) -> Objects:
         objects.outlines[key] = outline
         if not (survivor.is_verified or key.decode(errors="replace").endswith(str(body["metadata"].get("name", "")))):
             found.stale.add(key)
+    _judge_undecodable(found, objects, failed, balance)
+    return objects
+
+
+def _judge_undecodable(found: Survivors, objects: Objects, failed: dict[bytes, bytes], balance: Counter[bytes]) -> None:
+    """Drop the damaged values among the ``failed`` ones, which are given with their encodings.
+
+    ``balance`` says for each encoding how many more of its values could be decoded than not.
+    """
     kinds, good = Counter(map(_place, objects.outlines)), [form for form, count in balance.items() if count > 0]
     kinds.subtract(map(_place, failed))
     for key, form in failed.items():
@@ -89,7 +98,6 @@ def examine(found: Survivors, keys: Sequence[EncryptionKey]) -> Objects:
             objects.closed.add(key)
         elif not (form or survivor.is_verified) and place_of(key) and len(objects.outlines) > len(failed):
             found.stale.add(key)
-    return objects
 
 
 def _place(key: bytes) -> bytes:
@@ -131,11 +139,15 @@ def _needs(body: Json) -> Iterator[str]:
     if is_token and (account := at(body, ("metadata", "annotations", "kubernetes.io/service-account.name"))):
         yield f"serviceaccounts/{namespace}/{account}"
     if kind == "Pod":
-        if node := at(body, ("spec", "nodeName")):
-            yield f"minions/{node}"
-        if account := at(body, ("spec", "serviceAccountName")):
-            yield f"serviceaccounts/{namespace}/{account}"
-        for volume in _maps(at(body, ("spec", "volumes"))):
-            for path, place in _MOUNTED.items():
-                if (name := at(volume, path)) and not at(volume, (path[0], "optional")):
-                    yield f"{place}/{namespace}/{name}"
+        yield from _find_needs_of_pod(body, namespace)
+
+
+def _find_needs_of_pod(pod: Json, namespace: str | None) -> Iterator[str]:
+    if node := at(pod, ("spec", "nodeName")):
+        yield f"minions/{node}"
+    if account := at(pod, ("spec", "serviceAccountName")):
+        yield f"serviceaccounts/{namespace}/{account}"
+    for volume in _maps(at(pod, ("spec", "volumes"))):
+        for path, place in _MOUNTED.items():
+            if (name := at(volume, path)) and not at(volume, (path[0], "optional")):
+                yield f"{place}/{namespace}/{name}"

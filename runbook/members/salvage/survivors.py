@@ -80,10 +80,7 @@ def _settle(found: Survivors, replay: Replay, key: bytes, last: State) -> None:
         state = state.otherwise
     doubtful = last.doubtful or state.doubtful
     if not state.value:
-        if doubtful or _may_have_survived(replay, state) or (state is not last and _was_lost(replay, last.tried)):
-            found.missing.add(key)
-        elif state.high and all(span.high <= state.low for span in found.lost):
-            found.deleted.add(key)
+        _settle_absent(found, replay, key, state, last, doubtful=doubtful)
         return
     if state.value.lease in replay.log.revoked and not replay.unseen_until(state):
         return
@@ -95,6 +92,20 @@ def _settle(found: Survivors, replay: Replay, key: bytes, last: State) -> None:
                 return  # a later write has replaced it, and a compaction has removed both
             found.unlocated = doubtful = True
         doubtful |= bool(state.otherwise) or replay.forgotten > state.low
+    _keep(found, key, state, state.value, doubtful=doubtful)
+
+
+def _settle_absent(found: Survivors, replay: Replay, key: bytes, state: State, last: State, *, doubtful: bool) -> None:
+    """Say of a key without a value whether it may be missing, or is known to be deleted."""
+    if doubtful or _may_have_survived(replay, state) or (state is not last and _was_lost(replay, last.tried)):
+        found.missing.add(key)
+    elif state.high and all(span.high <= state.low for span in found.lost):
+        found.deleted.add(key)
+
+
+def _keep(found: Survivors, key: bytes, state: State, value: Value, *, doubtful: bool) -> None:
+    """Restore a key with the value of this state."""
+    stored = state.stored
     is_verified = stored.logged if stored else not state.doubtful
     if stored and not is_verified:
         doubtful |= stored.torn or stored.mended or stored.suspect or not stored.in_tree
@@ -103,7 +114,7 @@ def _settle(found: Survivors, replay: Replay, key: bytes, last: State) -> None:
     is_torn = bool(stored and stored.torn and not is_verified)
     created = state.created if 0 < state.created <= state.low else state.low
     version = max(state.version, 1 if created == state.low else 2)
-    found.live[key] = Survivor(state.value, state.low, created, version, is_verified, is_torn)
+    found.live[key] = Survivor(value, state.low, created, version, is_verified, is_torn)
     if doubtful:
         found.stale.add(key)
 
