@@ -22,42 +22,46 @@ from runbook.stores.cluster_names import names_of
 from runbook.stores.sidecar import Sidecar
 
 
-def about(store: Store, reference: SnapshotReference, found: Found) -> Iterator[ChoiceWarning]:
+def about(store: Store, reference: SnapshotReference, selected: Found) -> Iterator[ChoiceWarning]:
     """Yield the warnings about what ``reference`` has selected. Raises StoreTrouble."""
-    chosen, listed = found.sidecar, found.among
-    if ahead := reference.warn_if_future(datetime.now(UTC)):
-        yield ahead
+    chosen, listed = selected.sidecar, selected.among
+    if future_warning := reference.warn_if_future(datetime.now(UTC)):
+        yield future_warning
     if chosen and chosen.suspect:
         saw = f"{chosen.name} is suspect: it is a snapshot of {described(chosen.suspect)}"
         yield ChoiceWarning("suspect", saw, f"the newest good snapshot is {store.url}?latest=verified")
-    if found.chosen:
-        yield from found.chosen.warnings()
-    if found.overtaken and listed and found.chosen and (best := found.chosen.ranking.chosen):
-        at = rfc3339(best.last_write) or found.overtaken.at
-        yield from _about_later(
-            store, listed, replace(found.overtaken, at=at, revision=best.revision), reference.moment
+    if selected.chosen:
+        yield from selected.chosen.warnings()
+    if selected.overtaken and listed and selected.chosen and (best := selected.chosen.ranking.chosen):
+        at = rfc3339(best.last_write) or selected.overtaken.at
+        yield from _warn_of_newer_data(
+            store, listed, replace(selected.overtaken, at=at, revision=best.revision), reference.moment
         )
     if not chosen or not listed:
         return
-    yield from found.beside
+    yield from selected.beside
     yield from missing_disks(store)
     yield from strange_owner(store, chosen.name)
     for name in sorted(names_of(listed.items, chosen.cluster)):
-        yield from _about_later(store, listed, replace(chosen, cluster=name), reference.moment)
+        yield from _warn_of_newer_data(store, listed, replace(chosen, cluster=name), reference.moment)
 
 
-def _about_later(store: Store, listed: Catalogue, chosen: Sidecar, moment: datetime | None) -> Iterator[ChoiceWarning]:
-    if later := [one for one in listed.suspects(chosen.cluster, chosen.taken) if not moment or one.taken <= moment]:
-        yield passed_over(later)
+def _warn_of_newer_data(
+    store: Store, listed: Catalogue, chosen: Sidecar, moment: datetime | None
+) -> Iterator[ChoiceWarning]:
+    if suspects := [
+        suspect for suspect in listed.suspects(chosen.cluster, chosen.taken) if not moment or suspect.taken <= moment
+    ]:
+        yield passed_over(suspects)
     if unread := listed.unread(chosen.cluster, chosen.taken, moment):
         yield ChoiceWarning(LATER, not_read(unread), formats.UPGRADE)
     if faulty := listed.faulty(chosen.cluster, chosen.taken, moment):
         yield not_good(faulty)
     if not moment:
-        yield from _about_log(store, listed, chosen)
+        yield from _warn_of_newer_log(store, listed, chosen)
 
 
-def _about_log(store: Store, listed: Catalogue, chosen: Sidecar) -> Iterator[ChoiceWarning]:
+def _warn_of_newer_log(store: Store, listed: Catalogue, chosen: Sidecar) -> Iterator[ChoiceWarning]:
     item = listed.followed(chosen.cluster)
     if not (item and item.good and item.sidecar):
         return

@@ -61,32 +61,32 @@ def checked(result: Result | None, what: str) -> str:
 
 def sizes(result: Result, directory: str) -> dict[str, int]:
     """Parse the answer to :data:`LIST`: bytes by file name. Raises Unreadable."""
-    found = {}
+    size_by_name = {}
     for line in checked(result, directory).splitlines():
         size, _, name = line.partition(" ")
         if NAME.fullmatch(name) and size.isdecimal() and len(size) < 16:
-            found[name] = int(size)
-    return found
+            size_by_name[name] = int(size)
+    return size_by_name
 
 
-def piece(text: str, what: str, most: int = STRIDE) -> bytes:
-    """Decode a piece of a file, at most ``most`` bytes. Raises Unreadable."""
+def piece(text: str, what: str, max_bytes: int = STRIDE) -> bytes:
+    """Decode a piece of a file, at most ``max_bytes`` bytes. Raises Unreadable."""
     try:
         data = base64.b64decode(text.removeprefix("gzip:"), validate=True)
     except (binascii.Error, ValueError):
         raise Unreadable(f"{what}: the host's answer is not valid base64") from None
     if text.startswith("gzip:"):
-        data = _unpacked(data, what, most + 1)
-    if len(data) > most:
+        data = _unpack(data, what, max_bytes + 1)
+    if len(data) > max_bytes:
         raise Unreadable(f"{what}: the host's answer has more data than requested")
     return data
 
 
-def _unpacked(packed: bytes, what: str, most: int) -> bytes:
+def _unpack(packed: bytes, what: str, max_bytes: int) -> bytes:
     """An answer that was cut must not look like the end of the file."""
     unpacker = zlib.decompressobj(wbits=31)
     with contextlib.suppress(zlib.error):
-        data = unpacker.decompress(packed, most)
-        if unpacker.eof or len(data) == most:
+        data = unpacker.decompress(packed, max_bytes)
+        if unpacker.eof or len(data) == max_bytes:
             return data
     raise Unreadable(f"{what}: the host's answer is damaged")

@@ -89,8 +89,8 @@ def end_of(base: Base, snapshot: Read | None, identities: Sequence[Any]) -> End:
             return _applied(base, copy, snapshot.intact, identities)
     end = End(copy, copy.last_write)
     try:
-        for found in base.read_segments():
-            end = End(base.copy_at(found.header), found.header.at)
+        for segment in base.read_segments():
+            end = End(base.copy_at(segment.header), segment.header.at)
     except Unsealable as error:
         return replace(end, fault=f"a segment of the shipped log {error}", may_go_on=isinstance(error, LaterSegment))
     except StoreTrouble as error:

@@ -40,7 +40,7 @@ AT_ONCE = 8
 """Segments that are read in parallel. A log of six hours has 4,320."""
 TOO_NEW = ("deletion-not-found", "moment-outside-window")
 """After these errors, an older base may have the moment."""
-_BACKUPS = 5
+_MAX_BACKUPS_TRIED = 5
 """How many of another tool's backups are tried for a moment. A member's log rarely reaches further back."""
 LATER = "later-release"
 """The ID of warnings and notes about a file that this program is too old for."""
@@ -68,11 +68,11 @@ class Base:
         previous = self.sidecar.sha256
         for start in range(0, len(names), AT_ONCE):
             reads = [beside(partial(segment.read, self.store, name)) for name in names[start : start + AT_ONCE]]
-            for found in (read.result() for read in reads):
-                if found.header.previous != previous:
+            for next_segment in (read.result() for read in reads):
+                if next_segment.header.previous != previous:
                     raise Unsealable("does not continue the log")
-                previous = found.header.sha256
-                yield found
+                previous = next_segment.header.sha256
+                yield next_segment
 
     @cached_property
     def end(self) -> segment.Header | None:
@@ -81,8 +81,10 @@ class Base:
 
     def copy_at(self, end: segment.Header) -> Copy:
         """Describe the snapshot with its log, up to this segment."""
-        own = of_sidecar(f"{self.store.url}?latest", self.sidecar)
-        return replace(own, revision=max(own.revision, end.revision), last_write=max(own.last_write, end.at))
+        snapshot = of_sidecar(f"{self.store.url}?latest", self.sidecar)
+        return replace(
+            snapshot, revision=max(snapshot.revision, end.revision), last_write=max(snapshot.last_write, end.at)
+        )
 
     def end_reaching(self, later: Sidecar) -> segment.Header | None:
         """Return the end of the log if it may continue a later snapshot. Raises StoreTrouble and LaterSegment."""
@@ -125,28 +127,34 @@ def bases(
     Raises StoreTrouble, and Refused if no snapshot is old enough.
     """
     now = datetime.now(UTC)
-    listed = listed or _catalogue_for(store, now, until, name)
+    listed = listed or _read_catalogue(store, now, until, name)
     good = usable(store, listed, None, now, cluster)
-    names, latest, disks = sorted(names_of(listed.items, good[0].cluster)), _time(until), missing_disks(store)
-    every = []
+    names, latest, disk_warnings = (
+        sorted(names_of(listed.items, good[0].cluster)),
+        _parse_until_time(until),
+        missing_disks(store),
+    )
+    all_bases = []
     for sidecar in good:
         unread = [item for alias in names for item in listed.unread(alias, sidecar.taken)]
         faulty = [item for alias in names for item in listed.faulty(alias, sidecar.taken, latest)]
-        every.append(Base(store, sidecar, listed.segments(sidecar.name), unread, faulty, disks))
-    if followed and not (every := [base for base in every if base.segments]):
+        all_bases.append(Base(store, sidecar, listed.segments(sidecar.name), unread, faulty, disk_warnings))
+    if followed and not (all_bases := [base for base in all_bases if base.segments]):
         raise Refused(f"no snapshot in {store.url} has a shipped log", reference="followed-log-missing")
-    early = [base for base in every if _is_requested(base.sidecar, name, until)]
-    if name and not early:
+    old_enough = [base for base in all_bases if _is_requested(base.sidecar, name, until)]
+    if name and not old_enough:
         raise Refused(f"{store.url} no longer has an intact {name}", reference="snapshot-unavailable")
-    if not early:
-        oldest = every[-1].sidecar
-        said = f"until={until} is before the oldest base in {store.url}, from {oldest.at}"
-        raise Refused(f"{said}; the store has nothing from before that moment", reference="moment-outside-window")
+    if not old_enough:
+        oldest = all_bases[-1].sidecar
+        message = f"until={until} is before the oldest base in {store.url}, from {oldest.at}"
+        raise Refused(f"{message}; the store has nothing from before that moment", reference="moment-outside-window")
     if not name:
-        refuse_gap(store, listed, early[0].sidecar, _latest_base(until, every[: every.index(early[0])]))
+        refuse_gap(
+            store, listed, old_enough[0].sidecar, _latest_base_time(until, all_bases[: all_bases.index(old_enough[0])])
+        )
     if until.startswith(BEFORE_DELETE):  # every base may be tried, so none is downloaded to choose
-        return list(_not_covered(early, continues_by_metadata))
-    return _take_bases_to_try(_not_covered(early, continues), until)
+        return list(_skip_covered_bases(old_enough, continues_by_metadata))
+    return _take_bases_to_try(_skip_covered_bases(old_enough, continues), until)
 
 
 def _is_requested(sidecar: Sidecar, name: str, until: str) -> bool:
@@ -174,50 +182,50 @@ def of_any_tool(
 ) -> Iterator[Base]:
     """Like :func:`bases`, with other tools' backups. Beside runbook's own, one is taken only if it is the latest."""
     with store.one_listing():
-        return _of_any_tool(Shelf.of(store, wanted), cluster, until, name, needs_bundle, continues)
+        return _find_bases_of_any_tool(Shelf.of(store, wanted), cluster, until, name, needs_bundle, continues)
 
 
-def _catalogue_for(store: Store, now: datetime, until: str, name: str) -> catalogue.Catalogue:
+def _read_catalogue(store: Store, now: datetime, until: str, name: str) -> catalogue.Catalogue:
     """Names show where a time is, but not where a revision or a deletion is."""
     if is_name(name):
         return catalogue.read_newest(store, now, named_time(name))
-    if until and not _time(until):
+    if until and not _parse_until_time(until):
         return catalogue.read(store, now)
-    return catalogue.read_newest(store, now, _time(until))
+    return catalogue.read_newest(store, now, _parse_until_time(until))
 
 
-def _of_any_tool(
+def _find_bases_of_any_tool(
     shelf: Shelf, cluster: str, until: str, name: str, needs_bundle: bool, continues: Continues
 ) -> Iterator[Base]:
     store = shelf.store
     now = datetime.now(UTC)
-    listed = _catalogue_for(store, now, until, name)
+    listed = _read_catalogue(store, now, until, name)
     if not is_name(name) and (name or only_others_count(shelf, listed)):
-        named = tuple(one for one in shelf.backups if name in ("", one.entry.name))
-        return _among_backups(replace(shelf, backups=named), until, listed)
+        named = tuple(backup for backup in shelf.backups if name in ("", backup.entry.name))
+        return _find_foreign_bases(replace(shelf, backups=named), until, listed)
     if until and shelf.backups and not (name or needs_bundle):
-        return _own_then_others(shelf, cluster, until, listed, continues)
-    own = bases(store, cluster, until, name, listed=listed, continues=continues)
+        return _find_own_then_foreign_bases(shelf, cluster, until, listed, continues)
+    own_bases = bases(store, cluster, until, name, listed=listed, continues=continues)
     if until or name:
-        return iter(own)
-    (base,) = own
+        return iter(own_bases)
+    (base,) = own_bases
     try:
         end = base.end
     except segment.LaterSegment:  # the restore from that log names the format
-        return iter(own)
+        return iter(own_bases)
     good = usable(store, listed, None, now, cluster)
-    found = beside_own(shelf, good, base.copy_at(end) if end else None, needs_bundle=needs_bundle)
-    if found.chosen:
-        return iter([_of_another_tool(found.chosen, found)])
-    return iter([replace(base, warnings=(*base.warnings, *found.warnings()))])
+    choice = beside_own(shelf, good, base.copy_at(end) if end else None, needs_bundle=needs_bundle)
+    if choice.chosen:
+        return iter([_base_of_foreign_backup(choice.chosen, choice)])
+    return iter([replace(base, warnings=(*base.warnings, *choice.warnings()))])
 
 
-def _own_then_others(
+def _find_own_then_foreign_bases(
     shelf: Shelf, cluster: str, until: str, listed: catalogue.Catalogue, continues: Continues
 ) -> Iterator[Base]:
     """A snapshot that was saved after an accident must not hide cron's backup from before it."""
     oldest = usable(shelf.store, listed, None, datetime.now(UTC), cluster)[-1]
-    others = _among_backups(shelf, until, None, partial(of_another_cluster, oldest))
+    others = _find_foreign_bases(shelf, until, None, partial(of_another_cluster, oldest))
     if not _is_before(oldest, until):
         with contextlib.suppress(StoreTrouble):
             yield from others
@@ -227,37 +235,37 @@ def _own_then_others(
         yield from others
 
 
-def _among_backups(
+def _find_foreign_bases(
     shelf: Shelf, until: str, listed: catalogue.Catalogue | None, objection: Callable[[Content], str] = lambda _: ""
 ) -> Iterator[Base]:
     """Each is read only when its turn comes. Only the first raises StoreTrouble: later, the caller knows better."""
     revision = int(until) if until.isdecimal() else None
-    for number in range(_BACKUPS):
+    for number in range(_MAX_BACKUPS_TRIED):
         try:
-            best, chosen = newest_good(shelf, _time(until), revision, listed, objection)
+            best, chosen = newest_good(shelf, _parse_until_time(until), revision, listed, objection)
         except StoreTrouble:
             if number:
                 return
             raise
-        yield _of_another_tool(best, chosen)
-        shelf = replace(shelf, backups=tuple(one for one in shelf.backups if one != best.backup))
+        yield _base_of_foreign_backup(best, chosen)
+        shelf = replace(shelf, backups=tuple(backup for backup in shelf.backups if backup != best.backup))
 
 
-def _of_another_tool(best: Read, chosen: Choice) -> Base:
+def _base_of_foreign_backup(best: Read, chosen: Choice) -> Base:
     entry, facts = best.backup.entry, best.intact.facts
-    at = rfc3339(best.copy.last_write or int(best.backup.taken.timestamp()))
-    described = Sidecar(entry.name, "", at, facts.sha256, facts.size, Stored(entry.size, ""), facts.revision)
-    return Base(best.backup.store, described, (), warnings=chosen.warnings())
+    taken = rfc3339(best.copy.last_write or int(best.backup.taken.timestamp()))
+    sidecar = Sidecar(entry.name, "", taken, facts.sha256, facts.size, Stored(entry.size, ""), facts.revision)
+    return Base(best.backup.store, sidecar, (), warnings=chosen.warnings())
 
 
-def _latest_base(until: str, too_new: Sequence[Base]) -> datetime | None:
+def _latest_base_time(until: str, too_new: Sequence[Base]) -> datetime | None:
     """Return the time after which no snapshot can be a base for the moment; None if any can."""
     if until.isdecimal():
         return too_new[-1].sidecar.taken if too_new else None
-    return _time(until)
+    return _parse_until_time(until)
 
 
-def _time(until: str) -> datetime | None:
+def _parse_until_time(until: str) -> datetime | None:
     is_no_time = not until or until.isdecimal() or until.startswith(BEFORE_DELETE)
     return None if is_no_time else parse_time(until)
 
@@ -268,7 +276,7 @@ def _is_before(sidecar: Sidecar, until: str) -> bool:
     return not until or until.startswith(BEFORE_DELETE) or sidecar.taken < parse_time(until)
 
 
-def _not_covered(newest_first: Sequence[Base], continues: Continues) -> Iterator[Base]:
+def _skip_covered_bases(newest_first: Sequence[Base], continues: Continues) -> Iterator[Base]:
     """Leave out each snapshot that the log of an older base continues. Each name has a log of its own."""
     followed: dict[str, Base] = {}
     rivals = []
@@ -279,7 +287,7 @@ def _not_covered(newest_first: Sequence[Base], continues: Continues) -> Iterator
     proven: set[str] = set()  # such a log also hides the snapshots between its base and the one that it continues
     for base, older_bases in zip(newest_first, reversed(rivals), strict=True):
         with contextlib.suppress(segment.LaterSegment):  # that log may go further: the restore from it names the format
-            further = [(older, end) for older in older_bases if (end := _end_beyond(older, base))]
+            further = [(older, end) for older in older_bases if (end := _find_end_beyond(older, base))]
             for older, _ in further:
                 if older.sidecar.name in proven or continues(older, base.sidecar):
                     proven.add(older.sidecar.name)
@@ -289,7 +297,7 @@ def _not_covered(newest_first: Sequence[Base], continues: Continues) -> Iterator
                 yield replace(base, warnings=(*base.warnings, *warnings)) if warnings else base
 
 
-def _end_beyond(older: Base, base: Base) -> segment.Header | None:
+def _find_end_beyond(older: Base, base: Base) -> segment.Header | None:
     end = older.end_reaching(base.sidecar)
     return end if end and (base.end is None or base.end.revision < end.revision) else None
 
@@ -326,73 +334,73 @@ class StoredLog:
     later: bool = False
     """The log continues with a segment of a later release."""
 
-    def build(self, snapshot: IO[bytes], how: Recovery, out: IO[bytes]) -> RecoveryReport:
+    def build(self, snapshot: IO[bytes], recovery: Recovery, out: IO[bytes]) -> RecoveryReport:
         """Apply the log to the verified ``snapshot`` of the base. Raises Refused, StoreTrouble and OSError.
 
         The part before a bad segment can be restored, but only by asking for a moment in that part.
         """
-        account, name = RecoveryReport(complete=False), self.base.sidecar.name
-        until, wanted = how.until, Recovery(base=name, until=how.until, decrypt=how.decrypt)
+        report, name = RecoveryReport(complete=False), self.base.sidecar.name
+        until, wanted = recovery.until, Recovery(base=name, until=recovery.until, decrypt=recovery.decrypt)
         with contextlib.closing(Entries()) as entries:
             try:
                 fault = self.load(opened(snapshot).applied(), entries)
-                self._note(account, fault, until)
-                rebuild(snapshot, LogToApply(entries, entries.last), wanted, out, account)
+                self._add_notes(report, fault, until)
+                rebuild(snapshot, LogToApply(entries, entries.last), wanted, out, report)
             except NotBolt as error:
                 raise Refused(f"{name} {error}", reference="snapshot-invalid") from error
             except Refused as error:
                 if fault and error.reference in TOO_NEW:
-                    raise self._unusable(f"{fault}; {error.message}") from error
+                    raise self._refusal(f"{fault}; {error.message}") from error
                 raise
         if fault and not until:
-            said = f"{fault}; the intact part ends at until={account.revision} ({rfc3339(self.end)})"
-            raise self._unusable(said)
-        return account
+            message = f"{fault}; the intact part ends at until={report.revision} ({rfc3339(self.end)})"
+            raise self._refusal(message)
+        return report
 
-    def _unusable(self, said: str) -> Refused:
+    def _refusal(self, message: str) -> Refused:
         if self.later:
-            return Refused(said, reference="later-release")
-        return Refused(said, reference="followed-log-broken")
+            return Refused(message, reference="later-release")
+        return Refused(message, reference="followed-log-broken")
 
     def load(self, index: int, entries: Entries) -> str:
         """Add the entries after ``index``. Return what is wrong with the first bad segment, or ""."""
         sidecar, keys = self.base.sidecar, sshsig.public_keys(self.signed_by)
-        self.end, good = int(sidecar.taken.timestamp()), 0
+        self.end, good_segments = int(sidecar.taken.timestamp()), 0
         try:
-            for found in self.base.read_segments():
-                if self.signed_by and not found.is_signed(keys):
+            for next_segment in self.base.read_segments():
+                if self.signed_by and not next_segment.is_signed(keys):
                     raise Unsealable("is not signed by a key in signedBy")
-                data = list(found.entries(self.identities))
-                if found.header.last != index + len(data):
+                data = list(next_segment.entries(self.identities))
+                if next_segment.header.last != index + len(data):
                     raise Unsealable("does not continue the log")
-                for number, one in enumerate(data, index + 1):
-                    entries.add(records.Entry(number, 0, records.NORMAL, one))
-                index, self.end, good = found.header.last, found.header.at, good + 1
+                for number, entry in enumerate(data, index + 1):
+                    entries.add(records.Entry(number, 0, records.NORMAL, entry))
+                index, self.end, good_segments = next_segment.header.last, next_segment.header.at, good_segments + 1
         except Unsealable as error:
             self.later = isinstance(error, segment.LaterSegment)
-            return f"{self.base.store.url}/{segment_name(sidecar.name, good)} {error}"
+            return f"{self.base.store.url}/{segment_name(sidecar.name, good_segments)} {error}"
         return ""
 
     def _ends_before(self, snapshot: catalogue.Item) -> bool:
         taken = named_time(snapshot.name)
         return bool(taken and taken.timestamp() > self.end)
 
-    def _note(self, account: RecoveryReport, fault: str, until: str) -> None:
+    def _add_notes(self, report: RecoveryReport, fault: str, until: str) -> None:
         name, end = self.base.sidecar.name, rfc3339(self.end)
         if self.base.segments:
             saw = f"applies the shipped log to {name}; the log has the writes up to {end}"
-            account.add_note("followed", saw, end=end, segments=len(self.base.segments))
+            report.add_note("followed", saw, end=end, segments=len(self.base.segments))
         else:
             saw = f"{name} has no shipped log, so the data ends at {end}"
-            account.add_note(
+            report.add_note(
                 "not-followed", saw, "if a member's disk is left, member://freshest has newer data", end=end
             )
         if self.base.unread:
-            account.add_note(LATER, not_read(self.base.unread), formats.UPGRADE)
+            report.add_note(LATER, not_read(self.base.unread), formats.UPGRADE)
         faulty = [item for item in self.base.faulty if self._ends_before(item)]
         if faulty and (not until or until.startswith(BEFORE_DELETE)):  # a time or a revision is in this log, or refused
             warning = not_good(faulty)
-            account.add_note(warning.id, warning.saw, warning.do)
+            report.add_note(warning.id, warning.saw, warning.do)
         if fault:
             do = formats.UPGRADE if self.later else "find out who changed the store"
-            account.add_note("broken", f"{fault}; later changes are unknown", do)
+            report.add_note("broken", f"{fault}; later changes are unknown", do)

@@ -55,10 +55,10 @@ class Header:
         values = untrusted.load(line)
         if not isinstance(values, dict):
             raise Unsealable("has no valid header")
-        named = values.get(formats.KEY, str(formats.SEGMENT))
-        if later := formats.SEGMENT.later(named):
-            raise LaterSegment(f"is {later}")
-        if named != str(formats.SEGMENT) or any(type(values.get(key)) is not kind for key, kind in _KEYS.items()):
+        format_name = values.get(formats.KEY, str(formats.SEGMENT))
+        if later_format := formats.SEGMENT.later(format_name):
+            raise LaterSegment(f"is {later_format}")
+        if format_name != str(formats.SEGMENT) or any(type(values.get(key)) is not kind for key, kind in _KEYS.items()):
             raise Unsealable("is damaged")
         header = cls(**{key: values[key] for key in _KEYS})
         object.__setattr__(header, "stored", line)
@@ -126,16 +126,16 @@ def read(store: Store, name: str) -> Segment:
         line, _, rest = bytes(data).partition(b"\n")
         header = Header.of(line)  # first: a later format may continue in another way
         signature, body = rest.split(b"\n", 1)
-        found = Segment(header, bytes.fromhex(signature.decode()), body)
+        segment = Segment(header, bytes.fromhex(signature.decode()), body)
     except NotThere:
         raise Unsealable("is missing") from None
     except Unsealable:
         raise
     except ValueError:
         raise Unsealable("has no valid header") from None
-    if not 0 <= found.header.at < _YEAR_3000 or found.header.body != hashlib.sha256(body).hexdigest():
+    if not 0 <= segment.header.at < _YEAR_3000 or segment.header.body != hashlib.sha256(body).hexdigest():
         raise Unsealable("is damaged")
-    return found
+    return segment
 
 
 def newest_header(store: Store, names: Sequence[str]) -> Header | None:

@@ -39,4 +39,4 @@ class PassedOver:
     def joined(self, other: PassedOver) -> PassedOver:
         """Return the members and the losses of both."""
         everyone = tuple(dict.fromkeys((*self.names, *other.names)))
-        return PassedOver(everyone, "; ".join(said for said in (self.loses, other.loses) if said))
+        return PassedOver(everyone, "; ".join(loss for loss in (self.loses, other.loses) if loss))

@@ -46,7 +46,7 @@ def at_a_glance(source: str, kind: Kind, disk: Disk, log: Disk | None = None) ->
 def last_write(disk: Disk) -> int:
     """Return the time that the Leases at the end of a log show; 0 if it has none."""
     renewals: dict[bytes, int] = {}
-    for key, value in reversed(_last(disk)):
+    for key, value in reversed(_read_last_writes(disk)):
         if key not in renewals:
             renewals[key] = lease_time(key[key.find(b"/leases/") :].replace(b"/leases/", LEASES, 1), value)
     return believed(lease_clock.agreed(list(renewals.values())))
@@ -54,7 +54,7 @@ def last_write(disk: Disk) -> int:
 
 def is_just_restored(disk: Disk) -> bool:
     """Return True if a restore has made this data, and no client has written since."""
-    return bool(disk.log and disk.log.restored and disk.log.last_index < _LAST_ENTRIES) and not _last(disk)
+    return bool(disk.log and disk.log.restored and disk.log.last_index < _LAST_ENTRIES) and not _read_last_writes(disk)
 
 
 def has_never_run(disk: Disk) -> bool:
@@ -74,14 +74,14 @@ def before_its_restore(copy: Copy) -> Copy:
     return replace(copy, revision=revision, writes=writes, raft=Raft(addresses=copy.raft.addresses))
 
 
-def _last(disk: Disk) -> list[tuple[bytes, bytes]]:
-    found: list[tuple[bytes, bytes]] = []
+def _read_last_writes(disk: Disk) -> list[tuple[bytes, bytes]]:
+    last_writes: list[tuple[bytes, bytes]] = []
     if log := disk.log:
         for _, data in disk.entries.between(max(log.first_index - 1, log.last_index - _LAST_ENTRIES), log.last_index):
             with contextlib.suppress(IndexError, ValueError):
                 writes = requests.possible_writes(*requests.request(data))
-                found += [(one.get(requests.KEY, b""), one.get(requests.VALUE, b"")) for _, one in writes]
-    return found
+                last_writes += [(write.get(requests.KEY, b""), write.get(requests.VALUE, b"")) for _, write in writes]
+    return last_writes
 
 
 @contextlib.contextmanager
@@ -119,7 +119,7 @@ def with_log(copy: Copy, keyspace: Keyspace, disk: Disk, prefix: str) -> Copy:
     copy = of_keyspace(replace(copy, raft=raft), keyspace, prefix)
     if certain == keyspace.revision:
         return copy
-    writes, _ = _writes(keyspace, prefix, certain)
+    writes, _ = _collect_writes(keyspace, prefix, certain)
     return replace(copy, committed=replace(copy, revision=certain, writes=writes, raft=replace(raft, index=commit)))
 
 
@@ -133,7 +133,7 @@ def _find_restored_revision(disk: Disk, keyspace: Keyspace) -> int:
 
 def of_keyspace(copy: Copy, keyspace: Keyspace, etcd_prefix: str) -> Copy:
     """Add the objects, the position and the last write of a database whose log was applied."""
-    writes, renewed = _writes(keyspace, etcd_prefix, keyspace.revision)
+    writes, renewed = _collect_writes(keyspace, etcd_prefix, keyspace.revision)
     marks = keyspace.marks(BY_KUBEADM)
     return replace(
         copy,
@@ -147,10 +147,10 @@ def of_keyspace(copy: Copy, keyspace: Keyspace, etcd_prefix: str) -> Copy:
     )
 
 
-def _writes(keyspace: Keyspace, etcd_prefix: str, revision: int) -> tuple[Writes, float]:
+def _collect_writes(keyspace: Keyspace, etcd_prefix: str, revision: int) -> tuple[Writes, float]:
     """Return the objects at a revision, and the time that their Leases show."""
     prefix = f"{etcd_prefix.rstrip('/')}/".encode()
-    usual = f"{ETCD_PREFIX}/".encode()
+    usual_prefix = f"{ETCD_PREFIX}/".encode()
     seen = set()
     live, created, deleted = [], [], []
     renewals = []
@@ -158,7 +158,7 @@ def _writes(keyspace: Keyspace, etcd_prefix: str, revision: int) -> tuple[Writes
     for change in keyspace.newest_first():
         if not change.stored:
             bumped_to = bumped_to or change.revision
-        key = usual + change.key.removeprefix(prefix) if change.key.startswith(prefix) else change.key
+        key = usual_prefix + change.key.removeprefix(prefix) if change.key.startswith(prefix) else change.key
         if key in seen or not place_of(key) or change.revision > revision:
             continue
         seen.add(key)
@@ -167,8 +167,8 @@ def _writes(keyspace: Keyspace, etcd_prefix: str, revision: int) -> tuple[Writes
             continue
         live.append(change.name[:8] + key)
         length, start = varint(change.stored, 1)
-        if first := inventory.creation(change.stored, start + length, change.name):
-            created.append(first + key)
+        if creation := inventory.creation(change.stored, start + length, change.name):
+            created.append(creation + key)
         if key.startswith(LEASES):
             renewals.append((change.revision, lease_time(key, change.parsed().value)))
     writes = Writes(

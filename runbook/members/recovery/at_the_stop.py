@@ -112,49 +112,50 @@ class _History:
 def count(
     disks: Sequence[Disk],
     snapshot: Callable[[], IO[bytes]],
-    account: RecoveryReport | None = None,
+    report: RecoveryReport | None = None,
     *,
     set_aside: bool = False,
 ) -> Loss:
     """Count the loss. ``disks``: all members, also unread ones; the others have their positions and the logs' ends.
 
-    ``snapshot`` opens the restored snapshot, and ``account`` is its own if it was built from a log. ``set_aside``:
+    ``snapshot`` opens the restored snapshot, and ``report`` is its own if it was built from a log. ``set_aside``:
     that log was in a directory that had been set aside, and so is none of these. Raises Refused, SourceTrouble and
     OSError.
     """
-    keys = functools.cache(lambda: stored_keys(snapshot()))
-    beside = []
+    restored_keys = functools.cache(lambda: stored_keys(snapshot()))
+    other_clusters = []
     rest = list(disks)
-    for hosts in _empty_clusters(disks):
-        if _is_in_account(hosts[0], account) or not (readable_member := last_keys(hosts)):
+    for hosts in _group_empty_clusters(disks):
+        if _is_in_report(hosts[0], report) or not (readable_member := last_keys(hosts)):
             continue
         _, member_keys = readable_member
-        if not _continues(member_keys, keys()):
-            beside.append(_beside(hosts, member_keys))
+        if not _continues(member_keys, restored_keys()):
+            other_clusters.append(_describe_other_cluster(hosts, member_keys))
             rest = [disk for disk in rest if disk not in hosts]
-    source = account.member if account and set_aside else ""
-    while history := _history(disks, rest):
-        counted = _counted(history, keys, account)
+    source = report.member if report and set_aside else ""
+    while history := _choose_history(disks, rest):
+        counted = _count_in_history(history, restored_keys, report)
         if isinstance(counted, Beside):
-            beside.append(counted)
+            other_clusters.append(counted)
             rest = [disk for disk in rest if disk.name not in counted.hosts]
             continue
-        gaps = _gaps(disks, history, counted.member, account, source) if counted.changes else []
-        return replace(counted, beside=beside, why=", and ".join(filter(None, [counted.why, *gaps])))
+        gaps = _describe_gaps(disks, history, counted.member, report, source) if counted.changes else []
+        return replace(counted, beside=other_clusters, why=", and ".join(filter(None, [counted.why, *gaps])))
     if source:
         return Loss(
-            why=f"no host had any data of the old cluster but that which was set aside on {source}", beside=beside
+            why=f"no host had any data of the old cluster but that which was set aside on {source}",
+            beside=other_clusters,
         )
-    return Loss(why="no host had the old cluster's data any more", beside=beside)
+    return Loss(why="no host had the old cluster's data any more", beside=other_clusters)
 
 
-def _beside(hosts: Sequence[Disk], keys: Keys) -> Beside:
+def _describe_other_cluster(hosts: Sequence[Disk], keys: Keys) -> Beside:
     return Beside([disk.name for disk in hosts], keys.revision - 1, sorted(keys.stamps))
 
 
-def _history(disks: Sequence[Disk], rest: Sequence[Disk]) -> _History | None:
+def _choose_history(disks: Sequence[Disk], rest: Sequence[Disk]) -> _History | None:
     """Choose among the ``rest`` of the disks. Return None if none of them has data."""
-    election = _elected(disks, rest)
+    election = _hold_election(disks, rest)
     if not election:
         return None
     members = [disk for disk in rest if election.standing[disk.name] is Standing.SAME]
@@ -163,31 +164,33 @@ def _history(disks: Sequence[Disk], rest: Sequence[Disk]) -> _History | None:
     return _History(election, members, behind) if members else None
 
 
-def _counted(history: _History, restored: Callable[[], Keys], account: RecoveryReport | None) -> Loss | Beside:
+def _count_in_history(history: _History, restored: Callable[[], Keys], report: RecoveryReport | None) -> Loss | Beside:
     """Read the first member that can be read, and compare it, unless it has another cluster than the snapshot."""
     newest = history.members[0]
-    if account and _is_in_account(newest, account) and _is_unchanged(newest, account):
-        return Loss(Changes(), newest.name, account.revision)
+    if report and _is_in_report(newest, report) and _is_unchanged(newest, report):
+        return Loss(Changes(), newest.name, report.revision)
     readable_member = last_keys(history.members)
     if not readable_member:
         reasons = "; ".join(f"{disk.name}: {disk.why}" for disk in history.members)
         return Loss(why=f"the old data cannot be read: {reasons}")
     disk, last = readable_member
     if _is_another_cluster(last, restored()):
-        return _beside(sorted([*history.members, *history.behind], key=lambda member: member.name), last)
+        return _describe_other_cluster(
+            sorted([*history.members, *history.behind], key=lambda member: member.name), last
+        )
     # The index in a snapshot that was built need not be that of its last write.
-    return compared(disk.name, last, replace(restored(), index=0) if account else restored())
+    return compared(disk.name, last, replace(restored(), index=0) if report else restored())
 
 
 def compared(member: str, last: Keys, restored: Keys) -> Loss:
     """Return what the snapshot lacks of a member's last keys. It is "nothing" only with the proof."""
     if last.revision < restored.revision and changes.continues(restored.stamps, last.stamps, last.revision):
-        return replace(_of_lower_revision(member, last, restored), stamps=last.stamps)
+        return replace(_compare_lower_revision(member, last, restored), stamps=last.stamps)
     undone = changes.compare(restored.stamps, last.stamps, restored.unfinished.__contains__)
     return Loss(undone, member, last.revision, was_restored=_was_restored_since(last, restored), stamps=last.stamps)
 
 
-def _of_lower_revision(member: str, last: Keys, restored: Keys) -> Loss:
+def _compare_lower_revision(member: str, last: Keys, restored: Keys) -> Loss:
     """The member was behind, or has used revisions again after a restore without a bump. Its last write tells which."""
     newest = max(last.stamps, key=lambda key: last.stamps[key].changed, default=None)
     if newest is None or restored.has_write(newest, last.stamps[newest]):
@@ -206,21 +209,21 @@ def _was_restored_since(last: Keys, restored: Keys) -> bool:
     return bool(last.index and restored.index) and last.index - restored.index < last.revision - restored.revision
 
 
-def _gaps(
-    disks: Sequence[Disk], history: _History, member: str, account: RecoveryReport | None, source: str
+def _describe_gaps(
+    disks: Sequence[Disk], history: _History, member: str, report: RecoveryReport | None, source: str
 ) -> list[str]:
-    """Say what a count on this member lacks. ``source`` is as for :func:`_uncounted`."""
+    """Say what a count on this member lacks. ``source`` is as for :func:`_describe_uncounted`."""
     end = next(disk.candidate().log_end for disk in history.members if disk.name == member)
     covered = replace(history, members=[disk for disk in history.members if disk.candidate().log_end <= end])
-    gaps = [_on_other_members(disks, covered, member, account, source)]
+    gaps = [_describe_gap_on_other_members(disks, covered, member, report, source)]
     points = [point_of(disk) for disk in covered.members]
     if any(first.differs_from(second) for first, second in itertools.permutations(points, 2)):
         gaps.append("objects that only some members had, since their data differed")
     return gaps
 
 
-def _on_other_members(
-    disks: Sequence[Disk], covered: _History, member: str, account: RecoveryReport | None, source: str
+def _describe_gap_on_other_members(
+    disks: Sequence[Disk], covered: _History, member: str, report: RecoveryReport | None, source: str
 ) -> str:
     """Name the writes that only members outside the ``covered`` history may have had; "" if there can be none."""
     election = covered.election
@@ -232,12 +235,12 @@ def _on_other_members(
     ran = [disk for disk in disks if disk.name not in unstarted_hosts(election, candidates)]
     missing = [disk for disk in ran if disk not in covered.members or not disk.candidate().intact]
     names = [disk.name for disk in missing]
-    if not account or _is_cut(account):
-        return _uncounted(names, "")
-    if source or account.member not in rivals:
-        return _uncounted(names, source)
+    if not report or _is_cut(report):
+        return _describe_uncounted(names, "")
+    if source or report.member not in rivals:
+        return _describe_uncounted(names, source)
     other_side = "" if election.complete else f"any writes of the other side that {member} lacked"
-    return _beside_a_rival(missing, account) or other_side
+    return _describe_gap_beside_rival(missing, report) or other_side
 
 
 def count_without_logs(disks: Sequence[HostDisk], snapshot: Callable[[], IO[bytes]]) -> Loss | None:
@@ -272,7 +275,7 @@ def _stopped_in_step(disk: Disk, best: Disk) -> bool:
     return bool(disk.applied) and 0 <= best.revision - disk.revision <= best.applied - disk.applied <= IN_STEP
 
 
-def _uncounted(missing: Sequence[str], source: str) -> str:
+def _describe_uncounted(missing: Sequence[str], source: str) -> str:
     """``source`` is the member whose set-aside data was restored in full, so only its later writes can be lost."""
     others = [name for name in missing if name != source]
     parts = [f"writes that only {listed(others) or 'other members'} had"] if others or not missing else []
@@ -280,16 +283,18 @@ def _uncounted(missing: Sequence[str], source: str) -> str:
     return ", and ".join(parts)
 
 
-def _beside_a_rival(missing: Sequence[Disk], account: RecoveryReport) -> str:
+def _describe_gap_beside_rival(missing: Sequence[Disk], report: RecoveryReport) -> str:
     """Return what is not counted if a rival was compared. The restored history can only lose its later writes."""
-    noted = [note["data"] for note in account.notes if note["id"] == "disk"]
-    restored = {one["name"] for one in noted if one.get("standing") == Standing.SAME}
-    own = [d for d in missing if d.name in restored and d.candidate().intact]
+    noted = [note["data"] for note in report.notes if note["id"] == "disk"]
+    restored = {figures["name"] for figures in noted if figures.get("standing") == Standing.SAME}
+    of_restored_history = [disk for disk in missing if disk.name in restored and disk.candidate().intact]
     parts = []
-    if others := [d.name for d in missing if d not in own]:
+    if others := [disk.name for disk in missing if disk not in of_restored_history]:
         parts.append(f"writes that only {listed(others)} had")
-    last = account.last_index
-    if later := [d.name for d in own if not _is_in_account(d, account) or d.entries.last > last]:
+    last = report.last_index
+    if later := [
+        disk.name for disk in of_restored_history if not _is_in_report(disk, report) or disk.entries.last > last
+    ]:
         parts.append(f"any writes that {listed(later)} took after the restored data was read")
     return ", and ".join(parts)
 
@@ -300,16 +305,16 @@ def read_ends(disks: Sequence[Disk]) -> None:
     in_parallel(disks, lambda disk: disk.read_log(disk.applied))
 
 
-def _empty_clusters(disks: Sequence[Disk]) -> list[list[Disk]]:
+def _group_empty_clusters(disks: Sequence[Disk]) -> list[list[Disk]]:
     """Group the members that look as if they had started empty, the newest log first."""
-    found: dict[object, list[Disk]] = {}
+    clusters: dict[object, list[Disk]] = {}
     for disk in sorted(disks, key=lambda disk: disk.candidate().log_end, reverse=True):
         if disk.log and started_empty(disk.candidate()):
-            found.setdefault((disk.log.cluster_id, disk.log.voters), []).append(disk)
-    return list(found.values())
+            clusters.setdefault((disk.log.cluster_id, disk.log.voters), []).append(disk)
+    return list(clusters.values())
 
 
-def _elected(disks: Sequence[Disk], rest: Sequence[Disk]) -> Election | None:
+def _hold_election(disks: Sequence[Disk], rest: Sequence[Disk]) -> Election | None:
     """If the histories compete, the one with the highest revision has the most to lose."""
     candidates = [disk.candidate() if disk in rest else Candidate(disk.name, None, disk.entries) for disk in disks]
     best = max(rest, key=lambda disk: disk.revision, default=None)
@@ -321,50 +326,52 @@ def _elected(disks: Sequence[Disk], rest: Sequence[Disk]) -> Election | None:
     return None
 
 
-def _is_in_account(disk: Disk, account: RecoveryReport | None) -> bool:
+def _is_in_report(disk: Disk, report: RecoveryReport | None) -> bool:
     """Return True if the snapshot was built from this member's history, and its log has not changed since."""
-    if not account:
+    if not report:
         return False
-    disks = {note["data"]["name"]: note["data"] for note in account.notes if note["id"] == "disk"}
+    disks = {note["data"]["name"]: note["data"] for note in report.notes if note["id"] == "disk"}
     noted = disks.get(disk.name, {})
     end = (noted.get("term"), noted.get("index"))
     return noted.get("standing") == Standing.SAME and end == disk.candidate().log_end
 
 
-def _is_unchanged(disk: Disk, account: RecoveryReport) -> bool:
+def _is_unchanged(disk: Disk, report: RecoveryReport) -> bool:
     """Return True if the snapshot has all of this log. Then nothing needs to be copied."""
-    cut = any(note["id"] in ("window", "uncertain") for note in account.notes)
-    return not cut and disk.entries.last == account.last_index
+    is_cut = any(note["id"] in ("window", "uncertain") for note in report.notes)
+    return not is_cut and disk.entries.last == report.last_index
 
 
-def _is_cut(account: RecoveryReport) -> bool:
+def _is_cut(report: RecoveryReport) -> bool:
     """Return True if the snapshot may end before its log does."""
-    return any(note["id"] == "window" or note["data"].get("kept") is False for note in account.notes)
+    return any(note["id"] == "window" or note["data"].get("kept") is False for note in report.notes)
 
 
 def _is_set_up(keys: Iterable[bytes]) -> bool:
     return any(is_kubeadm_config(key) or is_workload(key) for key in keys)
 
 
-def _is_another_cluster(own: Keys, restored: Keys) -> bool:
+def _is_another_cluster(member_keys: Keys, restored: Keys) -> bool:
     """An outline has no UIDs. But in one cluster, these namespaces are created once, and a revision has one content."""
-    if _is_set_up(own.stamps) and not _is_set_up(restored.stamps):  # the snapshot is the empty one
+    if _is_set_up(member_keys.stamps) and not _is_set_up(restored.stamps):  # the snapshot is the empty one
         return False
     pairs = [
-        (own.stamps[key], restored.stamps[key]) for key in _UNDELETABLE if key in own.stamps and key in restored.stamps
+        (member_keys.stamps[key], restored.stamps[key])
+        for key in _UNDELETABLE
+        if key in member_keys.stamps and key in restored.stamps
     ]
     if any(now == then for now, then in pairs):
         return False
     return any(now.created != then.created or now.changed == then.changed for now, then in pairs)
 
 
-def _continues(own: Keys, restored: Keys) -> bool:
+def _continues(member_keys: Keys, restored: Keys) -> bool:
     """An etcd that is not kubeadm's looks like an empty cluster, but the snapshot is of its history."""
-    shared = any(restored.stamps.get(key) == stamp for key, stamp in own.stamps.items())
+    shares_write = any(restored.stamps.get(key) == stamp for key, stamp in member_keys.stamps.items())
     return (
-        shared
-        and own.revision >= restored.revision
-        and changes.continues(own.stamps, restored.stamps, restored.revision)
+        shares_write
+        and member_keys.revision >= restored.revision
+        and changes.continues(member_keys.stamps, restored.stamps, restored.revision)
     )
 
 
@@ -399,7 +406,7 @@ def stored_keys(file: IO[bytes], *, with_values: bool = True) -> Keys:
 
 
 def _keys(revision: int, newest_first: Iterable[Change], *, with_values: bool = False) -> Keys:
-    found, seen = Keys(revision, {}, set()), {b""}
+    keys, seen = Keys(revision, {}, set()), {b""}
     for change in newest_first:
         key = change.key
         if key.startswith(RESTLESS):
@@ -407,31 +414,31 @@ def _keys(revision: int, newest_first: Iterable[Change], *, with_values: bool = 
         if key in seen:
             if with_values and key and not change.deletes:
                 entry = change.parsed()
-                found.superseded.add((key, Stamp(entry.changed, entry.created, hash(shortened(entry.value)))))
+                keys.superseded.add((key, Stamp(entry.changed, entry.created, hash(shortened(entry.value)))))
             continue
         seen.add(key)
         if not change.deletes:
             entry = change.parsed()
-            found.stamps[key] = Stamp(entry.changed, entry.created, hash(shortened(entry.value)))
+            keys.stamps[key] = Stamp(entry.changed, entry.created, hash(shortened(entry.value)))
             if with_values and b"/jobs/" in key and not job_ended(entry.value):
-                found.unfinished.add(key)
-    return _below_registry(found)
+                keys.unfinished.add(key)
+    return _move_below_registry(keys)
 
 
-def _below_registry(found: Keys) -> Keys:
+def _move_below_registry(keys: Keys) -> Keys:
     """Put ``/registry`` in the place of a cluster's own prefix, so that its keys are known as objects."""
-    own, usual = f"{prefix_of(found.stamps)}/".encode(), f"{ETCD_PREFIX}/".encode()
-    if own == usual:
-        return found
+    cluster_prefix, usual_prefix = f"{prefix_of(keys.stamps)}/".encode(), f"{ETCD_PREFIX}/".encode()
+    if cluster_prefix == usual_prefix:
+        return keys
 
-    def moved(key: bytes) -> bytes:
-        return usual + key.removeprefix(own) if key.startswith(own) else key
+    def move(key: bytes) -> bytes:
+        return usual_prefix + key.removeprefix(cluster_prefix) if key.startswith(cluster_prefix) else key
 
     return replace(
-        found,
-        stamps={moved(key): stamp for key, stamp in found.stamps.items() if not moved(key).startswith(RESTLESS)},
-        unfinished=set(map(moved, found.unfinished)),
-        superseded={(moved(key), stamp) for key, stamp in found.superseded},
+        keys,
+        stamps={move(key): stamp for key, stamp in keys.stamps.items() if not move(key).startswith(RESTLESS)},
+        unfinished=set(map(move, keys.unfinished)),
+        superseded={(move(key), stamp) for key, stamp in keys.superseded},
     )
 
 
@@ -446,12 +453,12 @@ def copy_outline(disk: Disk, out: IO[bytes]) -> None:
         return
     rows = disk.files.task("outline", disk.database_path, *OUTLINE_BUCKETS)
 
-    def bucket() -> Iterator[tuple[bytes, bytes]]:
+    def read_bucket() -> Iterator[tuple[bytes, bytes]]:
         for name, head, rest in iter(lambda: next(rows, []), []):
             yield bytes.fromhex(name), head.encode("latin-1") + bytes.fromhex(rest)
 
     try:
-        write_snapshot(out, {name.encode(): bucket() for name in OUTLINE_BUCKETS})
+        write_snapshot(out, {name.encode(): read_bucket() for name in OUTLINE_BUCKETS})
         next(rows, None)  # the host may still report an error
     except Failed:
         disk.copy_database(out)

@@ -65,12 +65,12 @@ class OnThisMachine(ByteSource):
 
     def logs(self, directory: str) -> dict[str, int]:
         """See :class:`ByteSource`."""
-        found = {}
+        sizes = {}
         for path in Path(directory).glob("*.wal"):
             if remote_reader.NAME.fullmatch(path.name):
                 with contextlib.suppress(FileNotFoundError):  # a running etcd removes old files
-                    found[path.name] = path.stat().st_size
-        return found
+                    sizes[path.name] = path.stat().st_size
+        return sizes
 
     def read(self, path: str, offset: int, length: int) -> bytes:
         """See :class:`ByteSource`."""
@@ -92,7 +92,7 @@ class OnThisMachine(ByteSource):
             raise Unreadable(f"{path}: {error.strerror}") from error
 
 
-class _OnHost(ByteSource):
+class _RemoteSource(ByteSource):
     @abstractmethod
     def _ask(self, command: Command) -> Result: ...
 
@@ -107,7 +107,7 @@ class _OnHost(ByteSource):
         return remote_database.remote_database(self._ask, path)
 
 
-class InAnswers(_OnHost):
+class InAnswers(_RemoteSource):
     """Pieces in the answers to a run's own questions. That needs no further login, and no room on this machine."""
 
     parallel = False  # the run's sessions belong to the engine's thread
@@ -120,7 +120,9 @@ class InAnswers(_OnHost):
         """The first request is small, because many files are."""
         offsets, count = range(0, MOST_BYTES, STRIDE), 1
         while offsets:
-            for answer in self._ask_all(remote_database.piece_command(path, at, STRIDE) for at in offsets[:count]):
+            for answer in self._ask_all(
+                remote_database.piece_command(path, offset, STRIDE) for offset in offsets[:count]
+            ):
                 _, data = remote_database.parsed_piece(answer, STRIDE, path)
                 yield data
                 if len(data) < STRIDE:
@@ -137,7 +139,7 @@ class InAnswers(_OnHost):
         return [*results, *[Result(None)] * (len(asked) - len(results))]
 
 
-class Streamed(_OnHost):
+class Streamed(_RemoteSource):
     """Compressed, over a connection of its own. The ``values`` that a database has already do not travel."""
 
     def __init__(self, files: HostFiles) -> None:
@@ -171,8 +173,8 @@ class Streamed(_OnHost):
             (file,) = self._files.measure([path])
             self._files.copy(file, self._copy, self.values.in_log(self._files, file) if self.values else None)
             self._copied = file
-        for at in range(0, self._copied.size, BLOCK):
-            yield self.read(path, at, BLOCK)
+        for offset in range(0, self._copied.size, BLOCK):
+            yield self.read(path, offset, BLOCK)
 
     def _ask(self, command: Command) -> Result:
         return self._files.ask(command)

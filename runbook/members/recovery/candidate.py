@@ -112,9 +112,9 @@ class Candidate:
     @cached_property
     def configured(self) -> bool:
         """Whether the log has a write that shows the cluster's setup."""
-        wanted = self.setup.parts
+        key_parts = self.setup.parts
         for _, data in self.entries.between(0, self.log_end[1]):
-            if any(part in data for part in wanted) and self._puts_setup(data):
+            if any(part in data for part in key_parts) and self._puts_setup(data):
                 return True
         return False
 
@@ -166,18 +166,20 @@ def memberships(candidate: Candidate) -> list[records.Members]:
     # Up to 3.5.19, etcd does not write a promotion into the database. So the log must agree that a member is a learner.
     learners = frozenset(id_ for id_, peer in database.members.items() if peer.learner)
     if log:
-        promoted = {c.node for c in log.changes if c.kind == records.ADD_NODE and c.index > database.applied}
+        promoted = {
+            change.node for change in log.changes if change.kind == records.ADD_NODE and change.index > database.applied
+        }
         learners &= promoted | (logged.learners if logged else set())
-    found = [records.Members(frozenset(database.members) - learners, learners)]
+    history = [records.Members(frozenset(database.members) - learners, learners)]
     urls = {id_: peer.peer_urls for id_, peer in database.members.items()}
     for change in log.changes if log else ():
         # As in ValidateConfigurationChange of etcd's membership/cluster.go.
-        taken = any(change.peer_urls & own for id_, own in urls.items() if id_ != change.node)
-        if change.index <= database.applied or change.node in database.removed or taken:
+        is_url_taken = any(change.peer_urls & peer_urls for id_, peer_urls in urls.items() if id_ != change.node)
+        if change.index <= database.applied or change.node in database.removed or is_url_taken:
             continue
         urls[change.node] = frozenset() if change.kind == records.REMOVE_NODE else change.peer_urls
-        found.append(found[-1].changed(change.kind, change.node))
-    return found
+        history.append(history[-1].changed(change.kind, change.node))
+    return history
 
 
 def voters_at_start(candidate: Candidate) -> frozenset[int]:
@@ -189,14 +191,18 @@ def voters_at_start(candidate: Candidate) -> frozenset[int]:
     log, database = candidate.log, candidate.database
     if not log or not log.committed_members:
         return frozenset()
-    pending = {c.node for c in log.changes if c.kind == records.REMOVE_NODE and c.index > log.known_commit}
-    voters = log.committed_members.voters & (membership(candidate).voters | pending)  # etcd may have refused an add
+    pending_removals = {
+        change.node for change in log.changes if change.kind == records.REMOVE_NODE and change.index > log.known_commit
+    }
+    voters = log.committed_members.voters & (
+        membership(candidate).voters | pending_removals
+    )  # etcd may have refused an add
     return voters if database.series in ("", "3.4", "3.5", "3.6") else voters - database.removed
 
 
-def may_have_forced_out(one: Candidate, other: Candidate) -> bool:
+def may_have_forced_out(candidate: Candidate, other: Candidate) -> bool:
     """Return True if the first database has removed a voter that the other member counts, and no log shows how."""
-    return one.is_past_its_log and bool(one.database.removed & membership(other).voters)
+    return candidate.is_past_its_log and bool(candidate.database.removed & membership(other).voters)
 
 
 class Relation(StrEnum):
@@ -207,32 +213,36 @@ class Relation(StrEnum):
     UNKNOWN = "unknown"
 
 
-def relation(one: Candidate, other: Candidate) -> Relation:
+def relation(candidate: Candidate, other: Candidate) -> Relation:
     """Compare two logs. They are of one history if they share a request, and no committed entries differ."""
-    first, second = one.log, other.log
+    first, second = candidate.log, other.log
     if not first or not second:
         return Relation.UNKNOWN
-    if first.cluster_id != second.cluster_id or _forked(first, second) or _forked(second, first):
+    if first.cluster_id != second.cluster_id or _has_forked(first, second) or _has_forked(second, first):
         return Relation.DIFFERENT
     begin, end = max(first.first_index, second.first_index), min(first.last_index, second.last_index)
     committed = min(first.known_commit, second.known_commit, end)
 
-    def pairs(after: int, last: int) -> Iterator[tuple[bytes, bytes]]:
-        both = (candidate.entries.between(max(after, begin - 1), last) for candidate in (one, other))
-        return ((a, b) for (_, a), (_, b) in zip(*both, strict=False))
+    def pair_entries(after: int, last: int) -> Iterator[tuple[bytes, bytes]]:
+        both = (member.entries.between(max(after, begin - 1), last) for member in (candidate, other))
+        return ((entry, other_entry) for (_, entry), (_, other_entry) in zip(*both, strict=False))
 
-    shared = one.name in other.continues or other.name in one.continues
-    for a, b in pairs(committed - COMPARED, committed):
-        if a != b:
+    share_request = candidate.name in other.continues or other.name in candidate.continues
+    for entry, other_entry in pair_entries(committed - COMPARED, committed):
+        if entry != other_entry:
             return Relation.DIFFERENT
-        shared |= bool(a)
-    if shared or any(a and a == b for a, b in pairs(committed, end)):
+        share_request |= bool(entry)
+    if share_request or any(entry and entry == other_entry for entry, other_entry in pair_entries(committed, end)):
         return Relation.SAME
     # Members that were restored together, and have taken no request since.
-    alike = [(c.log_end, c.database.revision, c.log and c.log.changes) for c in (one, other)]
-    return Relation.SAME if first.restored and second.restored and alike[0] == alike[1] else Relation.UNKNOWN
+    figures = [
+        (member.log_end, member.database.revision, member.log and member.log.changes) for member in (candidate, other)
+    ]
+    return Relation.SAME if first.restored and second.restored and figures[0] == figures[1] else Relation.UNKNOWN
 
 
-def _forked(forced: Log, other: Log) -> bool:
+def _has_forked(forced: Log, other: Log) -> bool:
     """Return True if ``--force-new-cluster`` has cut the first log, and the other one is from before that."""
-    return any(c.forced and other.first_index <= c.index and c not in other.changes for c in forced.changes)
+    return any(
+        change.forced and other.first_index <= change.index and change not in other.changes for change in forced.changes
+    )

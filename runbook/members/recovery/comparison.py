@@ -41,9 +41,9 @@ def may_contradict(keyspace: Keyspace, entries: Entries) -> bool:
         has_the_logged_values(keyspace, entries)
     except NotBolt:
         return True
-    at = min(keyspace.applied, entries.last) + 1
-    for changes in _revisions(keyspace):
-        if not (at := _writer(entries, at - 1, changes)):
+    entry_index = min(keyspace.applied, entries.last) + 1
+    for changes in _group_by_revision(keyspace):
+        if not (entry_index := _find_writing_entry(entries, entry_index - 1, changes)):
             return True
         if not all(change.deletes for change in changes):  # any revoke fits a deletion, so only a put is a proof
             break
@@ -63,13 +63,13 @@ def ends_as_the_log(keyspace: Keyspace, entries: Entries, *, grown: bool = False
     if entries.last < applied and keyspace.database.last_revision() < keyspace.database.compacted():
         raise NotBolt(f"lacks its last revision {keyspace.revision}, and the log ends too early to explain that")
     if applied > entries.last:
-        _is_past_the_log(keyspace, entries)
+        _require_end_past_log(keyspace, entries)
     if not entries.first <= applied <= entries.last:
         return False
-    last = next(_revisions(keyspace), [])
+    last = next(_group_by_revision(keyspace), [])
     if last and last[0].revision < keyspace.revision:  # a compaction has removed it
         last = []
-    for index, kind, body in _backwards(entries, applied):
+    for index, kind, body in _read_requests_backwards(entries, applied):
         pending = kind == pb.REVOKE and keyspace.would_write(kind, body)  # a revoke does not name its keys
         if last and _may_have_written(kind, body, last) and not pending:
             return True
@@ -81,13 +81,13 @@ def ends_as_the_log(keyspace: Keyspace, entries: Entries, *, grown: bool = False
     return False
 
 
-def _is_past_the_log(keyspace: Keyspace, entries: Entries) -> None:
+def _require_end_past_log(keyspace: Keyspace, entries: Entries) -> None:
     """Check that a database which claims later entries than the log has does not end within it. Raises NotBolt."""
-    newest, at, writers = list(itertools.islice(_revisions(keyspace), ALIGNED)), entries.last + 1, []
+    newest, entry_index, writers = list(itertools.islice(_group_by_revision(keyspace), ALIGNED)), entries.last + 1, []
     for changes in newest:
-        if not (at := _writer(entries, at - 1, changes)):
+        if not (entry_index := _find_writing_entry(entries, entry_index - 1, changes)):
             return
-        writers.append(at)
+        writers.append(entry_index)
     later = [(index, *pb.request(data)) for index, data in entries.between(max(writers, default=0), entries.last)]
     if keyspace.alarms or any(kind == pb.ALARM for _, kind, _ in later):
         return
@@ -103,9 +103,11 @@ def _is_past_the_log(keyspace: Keyspace, entries: Entries) -> None:
 
 def _is_repeated(keyspace: Keyspace, change: Change) -> bool:
     """Return True if the key had this value at an earlier revision."""
-    own = change.parsed()
-    earlier = (one for one in keyspace.newest_first() if one.name < change.name and one.key == change.key)
-    return own.version > 1 and any(one.parsed().value == own.value for one in earlier)
+    current = change.parsed()
+    earlier = (
+        version for version in keyspace.newest_first() if version.name < change.name and version.key == change.key
+    )
+    return current.version > 1 and any(version.parsed().value == current.value for version in earlier)
 
 
 def explains_its_last_revision(keyspace: Keyspace, entries: Entries) -> None:
@@ -117,7 +119,7 @@ def explains_its_last_revision(keyspace: Keyspace, entries: Entries) -> None:
     compacted = keyspace.database.compacted()
     if keyspace.database.last_revision() >= compacted or not entries.first - 1 <= keyspace.applied <= entries.last:
         return
-    requests = _backwards(entries, keyspace.applied)
+    requests = _read_requests_backwards(entries, keyspace.applied)
     if not any(kind == pb.COMPACT and numbers(body, 1)[0] == compacted for _, kind, body in requests):
         raise NotBolt(f"lacks its last revision {keyspace.revision}, and the log has no compaction that removed it")
 
@@ -127,15 +129,21 @@ def is_not_ahead_of_its_index(keyspace: Keyspace, entries: Entries) -> None:
 
     For a database whose last revision was not found before its index: that index is then too low.
     """
-    last = next(_revisions(keyspace), [])
-    if not last or not entries.first <= keyspace.applied <= entries.last or _writer(entries, keyspace.applied, last):
+    last = next(_group_by_revision(keyspace), [])
+    if (
+        not last
+        or not entries.first <= keyspace.applied <= entries.last
+        or _find_writing_entry(entries, keyspace.applied, last)
+    ):
         return
-    if not any(any(pb.possible_writes(kind, body)) for _, kind, body in _backwards(entries, keyspace.applied)):
+    if not any(
+        any(pb.possible_writes(kind, body)) for _, kind, body in _read_requests_backwards(entries, keyspace.applied)
+    ):
         return  # the last revision is older than the log, and a client may write the same value again
-    earlier = next(itertools.islice(_revisions(keyspace), 1, None), [])
-    at = _writer(entries, entries.last, last)
-    if at and earlier and _writer(entries, at - 1, earlier):
-        raise NotBolt(f"ends at entry {keyspace.applied}, but has the write of log entry {at}")
+    earlier = next(itertools.islice(_group_by_revision(keyspace), 1, None), [])
+    entry_index = _find_writing_entry(entries, entries.last, last)
+    if entry_index and earlier and _find_writing_entry(entries, entry_index - 1, earlier):
+        raise NotBolt(f"ends at entry {keyspace.applied}, but has the write of log entry {entry_index}")
 
 
 def has_the_logged_values(keyspace: Keyspace, entries: Entries) -> None:
@@ -143,19 +151,19 @@ def has_the_logged_values(keyspace: Keyspace, entries: Entries) -> None:
     applied = keyspace.applied
     if not entries.first <= applied <= entries.last:
         return
-    puts = (changes for changes in _revisions(keyspace) if not all(change.deletes for change in changes))
+    puts = (changes for changes in _group_by_revision(keyspace) if not all(change.deletes for change in changes))
     end = applied
     for changes in puts:
-        if found := _writer(entries, end, changes):
-            end = found - 1
+        if writing_entry := _find_writing_entry(entries, end, changes):
+            end = writing_entry - 1
             continue
         # Either the log begins after this revision, or the revision is damaged.
-        older, at = [], end
-        for one in itertools.islice(puts, ALIGNED):
-            if not (at := _writer(entries, at, one)):
+        older, entry_index = [], end
+        for older_changes in itertools.islice(puts, ALIGNED):
+            if not (entry_index := _find_writing_entry(entries, entry_index, older_changes)):
                 break
-            older.append(at)
-            at -= 1
+            older.append(entry_index)
+            entry_index -= 1
         if len(older) == ALIGNED or (older and _has_a_similar_put(entries, older[0], end, changes)):
             raise NotBolt(f"has another key or value at revision {changes[0].revision} than the log")
         return
@@ -165,7 +173,11 @@ def _has_a_similar_put(entries: Entries, after: int, last: int, changes: Sequenc
     """Return True if one of these entries puts the same key, or the same value."""
     writes = (write for _, data in entries.between(after, last) for write in pb.possible_writes(*pb.request(data)))
     puts = (request for kind, request in writes if kind == pb.PUT)
-    return any(put.get(pb.KEY) == c.key or put.get(pb.VALUE) == c.parsed().value for put in puts for c in changes)
+    return any(
+        put.get(pb.KEY) == change.key or put.get(pb.VALUE) == change.parsed().value
+        for put in puts
+        for change in changes
+    )
 
 
 def has_its_leases(keyspace: Keyspace) -> None:
@@ -185,28 +197,31 @@ def equals_the_whole_log(keyspace: Keyspace, entries: Entries) -> None:
         for _, data in entries.between(0, keyspace.applied):
             logged.apply(data)
         horizon = keyspace.database.compacted()
-        ours, theirs = (replace(one.fingerprint(horizon), leases=0) for one in (keyspace, logged))
+        of_database, of_log = (replace(side.fingerprint(horizon), leases=0) for side in (keyspace, logged))
         # With another revision, etcd may have been started on a database from elsewhere.
-        if ours.revision == theirs.revision and ours.agrees(theirs) is False:
+        if of_database.revision == of_log.revision and of_database.agrees(of_log) is False:
             raise NotBolt("has other data than its log, which has every write since the cluster began")
 
 
-def _revisions(keyspace: Keyspace) -> Iterator[list[Change]]:
+def _group_by_revision(keyspace: Keyspace) -> Iterator[list[Change]]:
     changes = (change for change in keyspace.newest_first() if change.stored)
     return (list(group) for _, group in itertools.groupby(changes, lambda change: change.revision))
 
 
-def _backwards(entries: Entries, last: int) -> Iterator[tuple[int, int, bytes]]:
+def _read_requests_backwards(entries: Entries, last: int) -> Iterator[tuple[int, int, bytes]]:
     """Stop where the log was rewritten: ``--force-new-cluster`` drops entries that the database may have already."""
     for index in range(last, max(entries.first - 1, entries.rewritten), -1):
         yield index, *pb.request(entries.at(index))
 
 
-def _writer(entries: Entries, last: int, changes: Sequence[Change]) -> int:
+def _find_writing_entry(entries: Entries, last: int, changes: Sequence[Change]) -> int:
     """Return the last entry up to ``last`` that may have written this revision; 0 if there is none."""
     key = changes[0].key if not changes[0].deletes else b""
-    requests = _backwards(entries, last)
-    return next((at for at, kind, body in requests if key in body and _may_have_written(kind, body, changes)), 0)
+    requests = _read_requests_backwards(entries, last)
+    return next(
+        (entry_index for entry_index, kind, body in requests if key in body and _may_have_written(kind, body, changes)),
+        0,
+    )
 
 
 def _may_have_written(kind: int, body: bytes, changes: Sequence[Change]) -> bool:

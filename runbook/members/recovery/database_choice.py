@@ -15,7 +15,7 @@ from runbook.members.recovery.raft_order import figures
 from runbook.sources.copies.copy import Copy, Kind
 from runbook.sources.copies.ranking import rank
 
-_ABOUT_DATA = ("members-disagree", "member-data-unreadable")
+_DATA_REFUSALS = ("members-disagree", "member-data-unreadable")
 _ONLY_ETCD_CAN_APPLY = ("wal-needs-auth", "wal-ambiguous")
 
 
@@ -54,7 +54,7 @@ class Shortlist:
         fitting.sort(key=lambda disk: (disk.is_at_hand(), disk is winner, disk.applied), reverse=True)
         by_name = {disk.name: disk for disk in fitting}
         ranked = rank([self._as_copy(disk) for disk in fitting]).copies
-        return [by_name[one.source] for one in sorted(ranked, key=lambda one: bool(one.withheld))]
+        return [by_name[copy.source] for copy in sorted(ranked, key=lambda copy: bool(copy.withheld))]
 
     def _may_fit_log(self, disk: Disk) -> bool:
         may_share_history = self.election.standing[disk.name] in (Standing.SAME, Standing.NO_LOG)
@@ -82,7 +82,7 @@ class Shortlist:
         with databases.trusted(ordered, self.winner, self.election.committed, only_first=only_first) as choice:
             if not self.named:
                 self._weigh_dissent(choice)
-                self._undisputed(choice.disk)
+                self._require_undisputed(choice.disk)
             yield choice
 
     def best(self) -> tuple[Disk, str]:
@@ -96,7 +96,7 @@ class Shortlist:
             if error.reference not in _ONLY_ETCD_CAN_APPLY:
                 raise
             why = error.message
-        return self._undisputed(self.in_order()[0]), why
+        return self._require_undisputed(self.in_order()[0]), why
 
     def best_of_verified(self) -> Disk:
         """Like :meth:`chosen`, if each database was verified with its own log, and compared with the others.
@@ -110,9 +110,9 @@ class Shortlist:
         except Disputed:
             raise
         except Refused as error:
-            if error.reference in _ABOUT_DATA and not any(disk.silent for disk in ordered):
+            if error.reference in _DATA_REFUSALS and not any(disk.silent for disk in ordered):
                 raise self._dispute("no database agrees with both the freshest log and the other databases") from error
-        return self._undisputed(ordered[0])
+        return self._require_undisputed(ordered[0])
 
     def _needs_vote(self, ordered: Sequence[Disk]) -> bool:
         winner = self.winner
@@ -125,18 +125,22 @@ class Shortlist:
 
     def _weigh_dissent(self, choice: databases.Choice) -> None:
         """Let the larger side replace the smaller one only if its objects allow that."""
-        ours, others = (choice.disk.name, *choice.confirmed_by), tuple(disk.name for disk in choice.dissenters)
-        said = f"the database of {choice.disk.name} has other data than that of {listed(others)}"
+        agreeing, dissenting = (choice.disk.name, *choice.confirmed_by), tuple(disk.name for disk in choice.dissenters)
+        difference = f"the database of {choice.disk.name} has other data than that of {listed(dissenting)}"
         for other in choice.dissenters:
-            own, theirs = dissent.compared(choice.disk, other, self.winner.entries)
-            if not choice.confirmed_by and len(others) > 1 and theirs.outweighs(own):
-                raise Refused(said, reference="member-data-unreadable")
-            if not (choice.confirmed_by and own.outweighs(theirs)):
-                raise Disputed(f"{said}: {dissent.described(own, theirs)}", (ours, others), self.disks)
-            if lacks := own.lacks(theirs):
+            chosen_holdings, other_holdings = dissent.compared(choice.disk, other, self.winner.entries)
+            if not choice.confirmed_by and len(dissenting) > 1 and other_holdings.outweighs(chosen_holdings):
+                raise Refused(difference, reference="member-data-unreadable")
+            if not (choice.confirmed_by and chosen_holdings.outweighs(other_holdings)):
+                raise Disputed(
+                    f"{difference}: {dissent.described(chosen_holdings, other_holdings)}",
+                    (agreeing, dissenting),
+                    self.disks,
+                )
+            if lacks := chosen_holdings.lacks(other_holdings):
                 choice.gives_up[other.name] = lacks
 
-    def _undisputed(self, used: Disk) -> Disk:
+    def _require_undisputed(self, used: Disk) -> Disk:
         if not self.named and (why := passed_over.dispute(used, self.disks, self.of_all or self.election)):
             raise self._dispute(why)
         return used

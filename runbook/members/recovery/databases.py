@@ -28,7 +28,7 @@ _TRY_ANOTHER = ("member-data-unreadable", "wal-gap", "wal-of-other-cluster")
 
 
 @dataclass(eq=False)
-class _Copy:
+class _DatabaseCopy:
     """One member's database on this machine. ``fault`` says why it cannot be used; ``damaged``: it was read."""
 
     disk: Disk
@@ -54,22 +54,22 @@ class Choice:
     gives_up: dict[str, str] = field(default_factory=dict)
     """Says for dissenters which of their objects this database lacks."""
 
-    def note(self, account: RecoveryReport) -> None:
+    def note(self, report: RecoveryReport) -> None:
         """Say what was verified, and what was not."""
         name = self.disk.name
         for other, fault in self.faults.items():
-            account.add_note("database-unused", f"the database of {other} is not used: {fault}", name=other)
+            report.add_note("database-unused", f"the database of {other} is not used: {fault}", name=other)
         for other, lacks in self.gives_up.items():
-            account.add_note("passed-over", lacks, f"to keep those instead, use member://{other}", names=[other])
+            report.add_note("passed-over", lacks, f"to keep those instead, use member://{other}", names=[other])
         if self.dissenters and not self.confirmed_by:
-            saw = f"the database of {name} has other data than that of {listed(d.name for d in self.dissenters)}"
-            account.add_note("database-differs", saw, "one of them is damaged; make sure that you named the right one")
+            saw = f"the database of {name} has other data than that of {listed(disk.name for disk in self.dissenters)}"
+            report.add_note("database-differs", saw, "one of them is damaged; make sure that you named the right one")
         elif self.confirmed_by:
             saw = f"the database of {name} is verified, and has the same data as that of {listed(self.confirmed_by)}"
-            account.add_note("verified", saw, name=name, confirmed_by=self.confirmed_by)
+            report.add_note("verified", saw, name=name, confirmed_by=self.confirmed_by)
         else:
             saw = f"the database of {name} has all of its revisions, but there is no second one to compare it with, so "
-            account.add_note("verified", saw + "a changed value may go unnoticed", name=name, confirmed_by=[])
+            report.add_note("verified", saw + "a changed value may go unnoticed", name=name, confirmed_by=[])
 
 
 @contextlib.contextmanager
@@ -78,20 +78,20 @@ def trusted(disks: Sequence[Disk], winner: Disk, committed: int, *, only_first: 
 
     With ``only_first``, the other disks are only compared with it. Raises Refused and OSError.
     """
-    with contextlib.ExitStack() as held:
-        copies = [_Copy(disk, held.enter_context(scratch.room(0))) for disk in disks]
-        yield held.enter_context(contextlib.closing(_Vote(copies, winner, committed, only_first))).choice()
+    with contextlib.ExitStack() as stack:
+        copies = [_DatabaseCopy(disk, stack.enter_context(scratch.room(0))) for disk in disks]
+        yield stack.enter_context(contextlib.closing(_Vote(copies, winner, committed, only_first))).choice()
 
 
 class _Vote:
     """Only one keyspace is in memory at a time. The first two copies usually decide, so the others wait."""
 
-    def __init__(self, copies: list[_Copy], winner: Disk, committed: int, only_first: bool) -> None:
+    def __init__(self, copies: list[_DatabaseCopy], winner: Disk, committed: int, only_first: bool) -> None:
         self.copies, self.winner, self.committed = copies, winner, committed
         self.wanted = copies[:1] if only_first else copies
         self.only_first = only_first
         self._held = contextlib.ExitStack()
-        self._loaded: tuple[_Copy, Replayed] | None = None
+        self._loaded: tuple[_DatabaseCopy, Replayed] | None = None
         self._horizon = 0
 
     def close(self) -> None:
@@ -99,52 +99,60 @@ class _Vote:
         self._held.close()
 
     def choice(self) -> Choice:
-        first = {copy.disk: copy for copy in self.copies[:2]}
-        in_parallel(list(first), lambda disk: self._fetch(first[disk]))
-        apart = minority([copy.disk for copy in self.copies])
-        self._horizon = max(self._compacted(copy) for copy in self.copies if copy.disk.name not in apart)
-        for copy in (*reversed(first.values()), *self.copies[2:]):
-            if copy in first.values() or not self._decided() or any(_are_apart(copy, one) for one in self.copies):
+        first_two = {copy.disk: copy for copy in self.copies[:2]}
+        in_parallel(list(first_two), lambda disk: self._fetch(first_two[disk]))
+        in_minority = minority([copy.disk for copy in self.copies])
+        self._horizon = max(self._read_compacted(copy) for copy in self.copies if copy.disk.name not in in_minority)
+        for copy in (*reversed(first_two.values()), *self.copies[2:]):
+            if (
+                copy in first_two.values()
+                or not self._is_decided()
+                or any(_have_diverged(copy, other) for other in self.copies)
+            ):
                 self._examine(copy)
-        if not self._decided():
-            for copy in self._verified():
+        if not self._is_decided():
+            for copy in self._verified_copies():
                 self._examine(copy, with_values=True)
-        chosen = self._preferred()
+        chosen = self._find_preferred()
         if not chosen:
             raise self._refusal()
-        agree, differ = self._votes(chosen)
+        agree, differ = self._collect_votes(chosen)
         # Members whose databases could not be copied have still told their revisions.
-        unread = [c.disk for c in self.copies if c.fault and not c.damaged and c.disk.settled and c.disk.log]
+        unread = [
+            copy.disk for copy in self.copies if copy.fault and not copy.damaged and copy.disk.settled and copy.disk.log
+        ]
         landmarks = () if agree else tuple((disk.applied, disk.revision) for disk in unread)
         replayed = self._load(chosen, landmarks)
-        faults = {c.disk.name: c.fault for c in self.copies if c.damaged}
+        faults = {copy.disk.name: copy.fault for copy in self.copies if copy.damaged}
         if agree:
-            faults |= {c.disk.name: f"its data differs from that of {chosen.disk.name}" for c in differ}
-        return Choice(chosen.disk, replayed, [c.disk.name for c in agree], [c.disk for c in differ], faults)
+            faults |= {copy.disk.name: f"its data differs from that of {chosen.disk.name}" for copy in differ}
+        return Choice(chosen.disk, replayed, [copy.disk.name for copy in agree], [copy.disk for copy in differ], faults)
 
-    def _fetch(self, copy: _Copy) -> None:
+    def _fetch(self, copy: _DatabaseCopy) -> None:
         if not copy.fetched:
             copy.fetched = True
-            with self._failing(copy):
+            with self._recording_faults(copy):
                 copy.disk.copy_database(copy.file)
 
-    def _compacted(self, copy: _Copy) -> int:
+    def _read_compacted(self, copy: _DatabaseCopy) -> int:
         with contextlib.suppress(NotBolt):
             if copy.fetched and not copy.fault:
                 return opened(copy.file).compacted()
         return copy.disk.compacted
 
-    def _examine(self, copy: _Copy, *, with_values: bool = False) -> None:
+    def _examine(self, copy: _DatabaseCopy, *, with_values: bool = False) -> None:
         self._fetch(copy)
         if copy.fault:
             return
-        with self._failing(copy):
+        with self._recording_faults(copy):
             copy.logged = with_values or len(self.copies) == 1
             keyspace = self._load(copy, again=with_values and len(self.copies) > 1).keyspace
             if len(self.copies) > 1 and not copy.fingerprint:
                 copy.fingerprint = keyspace.fingerprint(self._horizon)
 
-    def _load(self, copy: _Copy, landmarks: tuple[tuple[int, int], ...] = (), *, again: bool = False) -> Replayed:
+    def _load(
+        self, copy: _DatabaseCopy, landmarks: tuple[tuple[int, int], ...] = (), *, again: bool = False
+    ) -> Replayed:
         if self._loaded and self._loaded[0] is copy and not landmarks and not again:
             return self._loaded[1]
         self.close()
@@ -166,7 +174,7 @@ class _Vote:
         return replayed
 
     @contextlib.contextmanager
-    def _failing(self, copy: _Copy) -> Iterator[None]:
+    def _recording_faults(self, copy: _DatabaseCopy) -> Iterator[None]:
         try:
             with readable():
                 yield
@@ -178,37 +186,39 @@ class _Vote:
                 raise
             copy.fault, copy.damaged = error.message, True
 
-    def _verified(self) -> list[_Copy]:
+    def _verified_copies(self) -> list[_DatabaseCopy]:
         return [copy for copy in self.copies if copy.fetched and not copy.fault]
 
-    def _votes(self, copy: _Copy) -> tuple[list[_Copy], list[_Copy]]:
+    def _collect_votes(self, copy: _DatabaseCopy) -> tuple[list[_DatabaseCopy], list[_DatabaseCopy]]:
         """Return the copies that have the same data, and those that have other data."""
-        votes = [(other, _agree(copy, other)) for other in self._verified() if other is not copy]
+        votes = [(other, _have_same_data(copy, other)) for other in self._verified_copies() if other is not copy]
         return [other for other, vote in votes if vote], [other for other, vote in votes if vote is False]
 
-    def _preferred(self) -> _Copy | None:
-        for copy in (copy for copy in self._verified() if copy in self.wanted):
-            agree, differ = self._votes(copy)
+    def _find_preferred(self) -> _DatabaseCopy | None:
+        for copy in (copy for copy in self._verified_copies() if copy in self.wanted):
+            agree, differ = self._collect_votes(copy)
             if agree or not differ or self.only_first:
                 return copy
         return None
 
-    def _decided(self) -> bool:
+    def _is_decided(self) -> bool:
         """Return True if a second database confirms all of the preferred one."""
-        copy = self._preferred()
+        copy = self._find_preferred()
         if not copy or not copy.fingerprint:
             return self.only_first and not copy
         revision = copy.fingerprint.revision
-        return any(other.fingerprint and other.fingerprint.revision >= revision for other in self._votes(copy)[0])
+        return any(
+            other.fingerprint and other.fingerprint.revision >= revision for other in self._collect_votes(copy)[0]
+        )
 
     def _refusal(self) -> Refused:
         if self.only_first:  # the caller knows whose it is
             return Refused(self.copies[0].fault, reference="member-data-unreadable")
         faults = [f"{copy.disk.name}: {copy.fault}" for copy in self.wanted if copy.fault]
-        if left := [copy for copy in self._verified() if copy in self.wanted]:
-            said = f"the databases of {listed(copy.disk.name for copy in left)} have different data, and nothing shows "
-            shown = [f"{copy.disk.name}: {copy.disk.candidate().described()}" for copy in left]
-            return Refused("; ".join([f"{said}which is right", *shown, *faults]), reference="members-disagree")
+        if verified := [copy for copy in self._verified_copies() if copy in self.wanted]:
+            message = f"the databases of {listed(copy.disk.name for copy in verified)} have different data, and nothing shows "
+            figures = [f"{copy.disk.name}: {copy.disk.candidate().described()}" for copy in verified]
+            return Refused("; ".join([f"{message}which is right", *figures, *faults]), reference="members-disagree")
         return Refused("; ".join(faults), reference="member-data-unreadable")
 
 
@@ -225,14 +235,14 @@ def _require_agreement_with_log(
         comparison.equals_the_whole_log(keyspace, entries)
 
 
-def _are_apart(one: _Copy, other: _Copy) -> bool:
-    return point_of(one.disk).differs_from(point_of(other.disk))
+def _have_diverged(copy: _DatabaseCopy, other: _DatabaseCopy) -> bool:
+    return point_of(copy.disk).differs_from(point_of(other.disk))
 
 
-def _agree(one: _Copy, other: _Copy) -> bool | None:
+def _have_same_data(copy: _DatabaseCopy, other: _DatabaseCopy) -> bool | None:
     """Return None if nothing shows it. Members that run are copied at different entries."""
-    if not (one.fingerprint and other.fingerprint):
+    if not (copy.fingerprint and other.fingerprint):
         return None
-    if one.fingerprint.applied != other.fingerprint.applied and _are_apart(one, other):
+    if copy.fingerprint.applied != other.fingerprint.applied and _have_diverged(copy, other):
         return False
-    return one.fingerprint.agrees(other.fingerprint)
+    return copy.fingerprint.agrees(other.fingerprint)

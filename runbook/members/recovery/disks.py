@@ -140,8 +140,12 @@ class Disk:
     def copied_from(self) -> str:
         """The peer URL of the member whose log this is, if the database lists this host as another one; else ""."""
         members = self.position.members
-        own = [number for number, peer in members.items() if peer.name == self.name and peer.peer_urls & self.peer_urls]
-        if not (own and self.log) or self.log.node_id in own or self.log.node_id not in members:
+        own_ids = [
+            member_id
+            for member_id, peer in members.items()
+            if peer.name == self.name and peer.peer_urls & self.peer_urls
+        ]
+        if not (own_ids and self.log) or self.log.node_id in own_ids or self.log.node_id not in members:
             return ""
         return min(members[self.log.node_id].peer_urls, default="")
 
@@ -156,22 +160,22 @@ class Disk:
 
     def candidate(self) -> Candidate:
         """Return what was read, for the election."""
-        read = Candidate(self.name, self.log, self.entries, self.position, self.why, self.shortened, self.setup)
+        candidate = Candidate(self.name, self.log, self.entries, self.position, self.why, self.shortened, self.setup)
         return replace(
-            read, marks=self.marks, serves=self.serves, continues=self.continues, copy=bool(self.copied_from)
+            candidate, marks=self.marks, serves=self.serves, continues=self.continues, copy=bool(self.copied_from)
         )
 
     def read_marks(self) -> None:
         """Read which cluster the database holds, if it can be read. That takes a copy of it."""
         if self.marks or self.silent or self.skimmed or self.revision <= 1:
             return
-        with contextlib.suppress(Refused, *_NOT_COPIED), self._keyspace() as keyspace:
+        with contextlib.suppress(Refused, *_NOT_COPIED), self._open_keyspace() as keyspace:
             self.marks = keyspace.marks(self.setup)
 
     def fingerprint(self) -> Fingerprint | None:
         """Return the checksums of the database, if it can be read. That takes a copy, unless it was verified."""
         if not (self._fingerprint or self.silent or self.skimmed):
-            with contextlib.suppress(Refused, *_NOT_COPIED), self._keyspace() as keyspace:
+            with contextlib.suppress(Refused, *_NOT_COPIED), self._open_keyspace() as keyspace:
                 self._fingerprint = keyspace.fingerprint(self.compacted)
         return self._fingerprint
 
@@ -183,13 +187,13 @@ class Disk:
 
     def _may_contradict(self, entries: Entries) -> bool:
         try:
-            with self._keyspace() as keyspace:
+            with self._open_keyspace() as keyspace:
                 return comparison.may_contradict(keyspace, entries)
         except (Refused, *_NOT_COPIED):  # a salvage can get writes out of a damaged database too
             return True
 
     @contextlib.contextmanager
-    def _keyspace(self) -> Iterator[Keyspace]:
+    def _open_keyspace(self) -> Iterator[Keyspace]:
         with scratch.room(0) as copy, scratch.room(0) as spool, readable():
             self._copy_without_quorum(copy)
             yield Keyspace(opened(copy), spool)
@@ -292,7 +296,9 @@ class Disk:
 
         Its last file has at least ``size`` bytes. Raises Unreadable.
         """
-        self.shortened = log.tail is not Tail.CORRUPT and (size <= log.end.offset or size < self._end_of_torn(log))
+        self.shortened = log.tail is not Tail.CORRUPT and (
+            size <= log.end.offset or size < self._find_end_of_torn_record(log)
+        )
         if log.snapshot_index > self.applied:
             self._take_leaders_snapshot(log.snapshot_index)
         if log.last_index < self.applied:
@@ -318,7 +324,7 @@ class Disk:
         try:
             if self.silent:
                 raise Unanswered(self.why)
-            applied, fingerprint = self._verified_database(horizon)
+            applied, fingerprint = self._verify_database(horizon)
         except Changing as error:
             return Verdict(State.UNKNOWN, "changed-while-read", str(error))
         except (Unreadable, SourceError) as error:
@@ -341,11 +347,11 @@ class Disk:
             return Verdict(State.DAMAGED, "database-behind-snap-file", why)
         return Verdict(State.VERIFIED, fingerprint=fingerprint)
 
-    def _verified_database(self, horizon: int | None) -> tuple[int, Fingerprint | None]:
+    def _verify_database(self, horizon: int | None) -> tuple[int, Fingerprint | None]:
         """Return the index of its last entry and its fingerprint, and keep its marks. Raises Refused for damage."""
-        with scratch.room(0) as copy, scratch.room(0) as spool, readable(), contextlib.ExitStack() as held:
+        with scratch.room(0) as copy, scratch.room(0) as spool, readable(), contextlib.ExitStack() as stack:
             self.copy_database(copy)
-            held.enter_context(_ONE_KEYSPACE)
+            stack.enter_context(_ONE_KEYSPACE)
             database = opened(copy)
             comparison.has_a_logged_term(database, self.log)
             if database.asks_for_a_login():  # then the log does not show which requests were refused
@@ -388,7 +394,7 @@ class Disk:
         except ValueError as error:
             raise Unreadable(f"{self._logs}: {error}") from None
 
-    def _end_of_torn(self, log: Log) -> int:
+    def _find_end_of_torn_record(self, log: Log) -> int:
         """Return where the torn record would end; 0 if there is none."""
         if log.tail is not Tail.TORN:
             return 0
@@ -478,7 +484,7 @@ class HostDisk(Disk):
         super().__init__(target.name, self.stream, f"{member}/snap", logs)
         self.setup, self.peer_urls = identity.setup_of(target.plan), frozenset(target.node.peer_urls)
         self.detached = bool(member_dir)
-        self._again = partial(type(self), target, window, member_dir=member_dir, wal_dir=wal_dir)
+        self._open_twin = partial(type(self), target, window, member_dir=member_dir, wal_dir=wal_dir)
         self._other_logs: list[str] = []
         if member_dir and not wal_dir and self._paths.wal_dir:  # where a repair and a restore put a separate log
             hidden = PurePosixPath(member_dir).parent
@@ -505,7 +511,7 @@ class HostDisk(Disk):
 
     def copy_beside(self, out: IO[bytes], *, if_serving: bool) -> None:
         """Copy the database over a second connection, while another thread uses this disk."""
-        with contextlib.closing(self._again()) as twin:
+        with contextlib.closing(self._open_twin()) as twin:
             twin.detached = self.detached
             if not twin.has_quorum() or if_serving:
                 twin.copy_database(out)
@@ -534,8 +540,10 @@ class HostDisk(Disk):
 
         Without quorum the file comes first: a member that started without quorum accepts a request, but never answers.
         """
-        ways = (self._copied, self._streamed) if self._no_quorum else (self._streamed, self._copied)
-        is_copied = self._copied(out) if self.detached else any(way(out) for way in ways)
+        methods = (
+            (self._copied, self._try_etcd_snapshot) if self._no_quorum else (self._try_etcd_snapshot, self._copied)
+        )
+        is_copied = self._copied(out) if self.detached else any(method(out) for method in methods)
         if not is_copied:
             raise Changing("etcd writes to its database, and gives no snapshot; use a snapshot with until=")
         shared_copy.note_database(self._link.address.host)
@@ -560,7 +568,7 @@ class HostDisk(Disk):
                 return True
         return False
 
-    def _streamed(self, out: IO[bytes]) -> bool:
+    def _try_etcd_snapshot(self, out: IO[bytes]) -> bool:
         paths, address = self._paths, urlsplit(self._target.node.client_urls[0]).netloc
         size = 0
         with contextlib.suppress(SourceError):  # etcd may run on a file that was removed
@@ -595,23 +603,23 @@ def read_whole_logs(disks: Sequence[Disk], member: str = "", *, if_serving: bool
     Without ``if_serving``, the caller needs no database of a cluster with quorum. ``after`` is for ``read_log``.
     """
     remote = [disk for disk in disks if isinstance(disk, HostDisk)]
-    with contextlib.ExitStack() as held:
+    with contextlib.ExitStack() as stack:
         if stored := [disk for disk in remote if disk.applied]:
             best = max(stored, key=lambda disk: (disk.name == member, disk.is_at_hand(), disk.applied))
             values = StoredValues(partial(best.copy_beside, if_serving=if_serving))
-            held.callback(values.close)
+            stack.callback(values.close)
             for disk in remote:
                 disk.stream.values = values
-                held.callback(setattr, disk.stream, "values", None)
+                stack.callback(setattr, disk.stream, "values", None)
         in_parallel(disks, lambda disk: disk.read_log(after))
 
 
 @contextlib.contextmanager
 def host_disks(nodes: Sequence[Target], window: int = WINDOW_SIZE, member_dir: str = "") -> Iterator[list[HostDisk]]:
     """Yield the disks of these nodes, with the positions of their databases."""
-    with contextlib.ExitStack() as held:
+    with contextlib.ExitStack() as stack:
         disks = [
-            held.enter_context(contextlib.closing(HostDisk(target, window, member_dir=member_dir))) for target in nodes
+            stack.enter_context(contextlib.closing(HostDisk(target, window, member_dir=member_dir))) for target in nodes
         ]
         in_parallel(disks, Disk.read_position)
         yield disks

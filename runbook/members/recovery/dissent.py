@@ -24,7 +24,7 @@ from runbook.sources.copies.lineage import spans_a_bump
 
 IN_ONE_PAGE = 30
 """The most deleted objects that a page with its earlier content brings back."""
-_NAMED = 3
+_MAX_NAMED = 3
 _NOT_READ = (Refused, Unreadable, SourceError)
 
 
@@ -63,13 +63,13 @@ class Holdings:
         """Return the objects that the other member lacks, or has with an older content, apart from routine ones."""
         if self.objects is None or other.objects is None:
             return []
-        found = []
-        for key, own in self.objects.items():
-            theirs = other.objects.get(key)
-            is_later = not theirs or own.is_later_than(theirs)
+        keys = []
+        for key, version in self.objects.items():
+            other_version = other.objects.get(key)
+            is_later = not other_version or version.is_later_than(other_version)
             if is_later and not _is_routine(key):
-                found.append(key)
-        return found
+                keys.append(key)
+        return keys
 
     def outweighs(self, other: Holdings) -> bool:
         """Return True if a majority with this data may replace the other member's without a person's choice."""
@@ -103,8 +103,8 @@ class Holdings:
                 extra = plural(len(self.beyond(other)), "object")
                 return f"{self.name} still has {extra} that {other.name} may have deleted"
             return ""
-        more = " and more" if len(keys) > _NAMED else ""
-        return f"{self.name} lacks {plural(len(keys), 'object')} of {other.name} ({listed(names(keys[:_NAMED]))}{more})"
+        more = " and more" if len(keys) > _MAX_NAMED else ""
+        return f"{self.name} lacks {plural(len(keys), 'object')} of {other.name} ({listed(names(keys[:_MAX_NAMED]))}{more})"
 
 
 def _is_routine(key: bytes) -> bool:
@@ -113,10 +113,10 @@ def _is_routine(key: bytes) -> bool:
     return (b"/registry/" + below_prefix).startswith(ROUTINE)
 
 
-def described(one: Holdings, other: Holdings) -> str:
+def described(holdings: Holdings, other: Holdings) -> str:
     """Say what each of two members lacks."""
-    lacking = [said for said in (one.lacks(other), other.lacks(one)) if said]
-    return ", and ".join(lacking) or f"neither {one.name} nor {other.name} lacks an object"
+    lacking = [lack for lack in (holdings.lacks(other), other.lacks(holdings)) if lack]
+    return ", and ".join(lacking) or f"neither {holdings.name} nor {other.name} lacks an object"
 
 
 def point_of(disk: Disk) -> Point:
@@ -128,26 +128,26 @@ def point_of(disk: Disk) -> Point:
 
 def minority(disks: Sequence[Disk]) -> set[str]:
     """Return the members whose revisions differ from those of a larger side. Their compactions say nothing of it."""
-    found = sides({disk.name: point_of(disk) for disk in disks})
-    return {name for side in found if len(side) < len(found[0]) for name in side}
+    largest_first = sides({disk.name: point_of(disk) for disk in disks})
+    return {name for side in largest_first if len(side) < len(largest_first[0]) for name in side}
 
 
-def compared(one: Disk, other: Disk, log: Entries) -> tuple[Holdings, Holdings]:
+def compared(disk: Disk, other: Disk, log: Entries) -> tuple[Holdings, Holdings]:
     """Read both databases at the same entry, as far as the log allows. Raises OSError for this machine's disk."""
-    index = max(one.applied, other.applied)
-    return _holdings(one, log, index), _holdings(other, log, index)
+    index = max(disk.applied, other.applied)
+    return _read_holdings(disk, log, index), _read_holdings(other, log, index)
 
 
 def fingerprint_at(disk: Disk, log: Entries, index: int, horizon: int) -> Fingerprint | None:
     """Return the checksums that a member which lags will have at this entry; None if unknown. Raises OSError."""
     if log.first - 1 <= disk.applied < index:
-        with contextlib.suppress(*_NOT_READ), _brought_to(disk, log, index) as keyspace:
+        with contextlib.suppress(*_NOT_READ), _open_at_index(disk, log, index) as keyspace:
             return keyspace.fingerprint(horizon)
     return None
 
 
-def _holdings(disk: Disk, log: Entries, index: int) -> Holdings:
-    with contextlib.suppress(*_NOT_READ), _brought_to(disk, log, index) as keyspace:
+def _read_holdings(disk: Disk, log: Entries, index: int) -> Holdings:
+    with contextlib.suppress(*_NOT_READ), _open_at_index(disk, log, index) as keyspace:
         point = Point(keyspace.applied, keyspace.revision)
         if keyspace.applied > index and disk.settled and disk.revision >= keyspace.database.compacted():
             point = Point(disk.applied, disk.revision)  # it runs, and all positions were read at one moment
@@ -159,7 +159,7 @@ def _holdings(disk: Disk, log: Entries, index: int) -> Holdings:
 
 
 @contextlib.contextmanager
-def _brought_to(disk: Disk, log: Entries, index: int) -> Iterator[Keyspace]:
+def _open_at_index(disk: Disk, log: Entries, index: int) -> Iterator[Keyspace]:
     with scratch.room(0) as copy, scratch.room(0) as spool, readable():
         disk.copy_database(copy)
         keyspace = Keyspace(opened(copy), spool)

@@ -32,14 +32,14 @@ def take(disk: Disk, out: IO[bytes], members: int = 1) -> bool:
         return False
     with contextlib.suppress(SourceError, Unreadable, NotBolt, OSError):
         size = disk.files.measure([disk.database_path])[0].used
-        if (size >= LARGE or size + members * _logged(disk) >= LARGE) and disk.has_quorum() and _has_room(size):
+        if (size >= LARGE or size + members * _measure_log(disk) >= LARGE) and disk.has_quorum() and _has_room(size):
             disk.copy_database(out)
             return True
     out.truncate(0)
     return False
 
 
-def _logged(disk: HostDisk) -> int:
+def _measure_log(disk: HostDisk) -> int:
     """Return the bytes in a member's log. If etcd removes a file meanwhile, the log is at its longest."""
     try:
         return sum(file.used for file in disk.files.measure(disk.log_paths()))

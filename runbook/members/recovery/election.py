@@ -37,7 +37,7 @@ class Field:
     @property
     def running(self) -> list[Candidate]:
         """The candidates that are not left out as empty."""
-        return [one for one in self.candidates if one.name not in self.emptied]
+        return [candidate for candidate in self.candidates if candidate.name not in self.emptied]
 
     def count(self, member: str) -> Election:
         """Choose by the figures alone. Raises Refused if there is no data."""
@@ -47,9 +47,11 @@ class Field:
 def field_of(candidates: Sequence[Candidate], snapshot: Marks = NO_SNAPSHOT) -> Field:
     """Tell the empty clusters from the others. A snapshot of the cluster is further evidence."""
     candidates = emptiness.with_witnesses(candidates, snapshot)
-    suspects = [one for one in candidates if emptiness.looks_empty(one, candidates)]
-    emptied = frozenset(one.name for one in suspects if emptiness.is_proven(one, candidates, snapshot))
-    return Field(candidates, emptied, frozenset(one.name for one in suspects) - emptied)
+    suspects = [candidate for candidate in candidates if emptiness.looks_empty(candidate, candidates)]
+    emptied = frozenset(
+        candidate.name for candidate in suspects if emptiness.is_proven(candidate, candidates, snapshot)
+    )
+    return Field(candidates, emptied, frozenset(candidate.name for candidate in suspects) - emptied)
 
 
 def elect(candidates: Sequence[Candidate], member: str = FRESHEST, snapshot: Marks = NO_SNAPSHOT) -> Election:
@@ -57,74 +59,82 @@ def elect(candidates: Sequence[Candidate], member: str = FRESHEST, snapshot: Mar
 
     A member that is named wins without a dispute. Raises Refused (``member-data-unreadable``) if there is no data.
     """
-    field = field_of(candidates, snapshot)
-    chosen = field.count(member)
-    if member == FRESHEST and chosen.dispute:
-        chosen = _prevailing(field) or _database_ahead(field, chosen) or chosen
-    strangers = _of_other_clusters(field, chosen)
+    ballot = field_of(candidates, snapshot)
+    election = ballot.count(member)
+    if member == FRESHEST and election.dispute:
+        election = _find_prevailing(ballot) or _find_database_ahead(ballot, election) or election
+    of_other_clusters = _find_other_clusters(ballot, election)
     dispute = ""
     if member == FRESHEST:
-        dispute = _serving_in_doubt(field) or chosen.dispute or _two_clusters(field, chosen, strangers)
-    standing = {**chosen.standing, **dict.fromkeys(strangers, Standing.OTHER)}
-    return replace(chosen, standing=standing, dispute=dispute, histories=_histories(field) if dispute else ())
+        dispute = (
+            _doubt_serving_cluster(ballot)
+            or election.dispute
+            or _describe_two_clusters(ballot, election, of_other_clusters)
+        )
+    standing = {**election.standing, **dict.fromkeys(of_other_clusters, Standing.OTHER)}
+    return replace(election, standing=standing, dispute=dispute, histories=_group_histories(ballot) if dispute else ())
 
 
 def undisputed(candidates: Sequence[Candidate], member: str = FRESHEST) -> Election:
     """Like :func:`elect`, for those who act on the result. Raises Refused (``members-disagree``) after a dispute."""
-    chosen = elect(candidates, member)
-    if chosen.dispute:
-        raise Refused(f"{chosen.dispute}; {figures(candidates)}", reference="members-disagree")
-    return chosen
+    election = elect(candidates, member)
+    if election.dispute:
+        raise Refused(f"{election.dispute}; {figures(candidates)}", reference="members-disagree")
+    return election
 
 
 def gather(disks: Sequence[Disk]) -> None:
     """Ask what each member serves and holds, unless the logs, which were read, already show one history."""
-    field = field_of([disk.candidate() for disk in disks])
-    rivals = {one.name for one in field.running if one.log or one.database.applied}
+    ballot = field_of([disk.candidate() for disk in disks])
+    rivals = {candidate.name for candidate in ballot.running if candidate.log or candidate.database.applied}
     if len(rivals) < 2:
         return
-    standing = field.count(FRESHEST).standing
+    standing = ballot.count(FRESHEST).standing
     if any(standing[name] is not Standing.SAME for name in rivals):
-        in_parallel([disk for disk in disks if disk.name in rivals], _ask)
+        in_parallel([disk for disk in disks if disk.name in rivals], _ask_member)
 
 
-def _ask(disk: Disk) -> None:
+def _ask_member(disk: Disk) -> None:
     disk.serves = disk.has_quorum()
     disk.read_marks()
 
 
-def choose(disks: Sequence[Disk], member: str, account: RecoveryReport) -> Election:
+def choose(disks: Sequence[Disk], member: str, report: RecoveryReport) -> Election:
     """Hold the election among disks that were read, and enter its result in the account. Raises Refused."""
     gather(disks)
     candidates = [disk.candidate() for disk in disks]
-    chosen = undisputed(candidates, member)
-    account.member, account.complete = chosen.winner, has_every_write(chosen, candidates)
-    return chosen
+    election = undisputed(candidates, member)
+    report.member, report.complete = election.winner, has_every_write(election, candidates)
+    return election
 
 
-def _prevailing(field: Field) -> Election | None:
+def _find_prevailing(ballot: Field) -> Election | None:
     """Choose the history that prevails over the others, if one does."""
-    for one in field.running:
-        if one.log and _prevails(chosen := field.count(one.name), field):
-            return field.count(chosen.best)
+    for candidate in ballot.running:
+        if candidate.log and _prevails(election := ballot.count(candidate.name), ballot):
+            return ballot.count(election.best)
     return None
 
 
-def _prevails(chosen: Election, field: Field) -> bool:
+def _prevails(election: Election, ballot: Field) -> bool:
     """Return True if most hosts serve this history or were restored to it, and none serves another."""
-    half = len(field.candidates) // 2
-    fitting = [one for one in field.running if chosen.standing[one.name] not in APART]
-    ours = [one for one in fitting if chosen.standing[one.name] is Standing.SAME or one.takes_writes]
-    others = [one for one in field.running if one.log and one not in ours]
-    if len(ours) <= half or any(one.takes_writes for one in others):
+    half = len(ballot.candidates) // 2
+    fitting = [candidate for candidate in ballot.running if election.standing[candidate.name] not in APART]
+    supporters = [
+        candidate
+        for candidate in fitting
+        if election.standing[candidate.name] is Standing.SAME or candidate.takes_writes
+    ]
+    others = [candidate for candidate in ballot.running if candidate.log and candidate not in supporters]
+    if len(supporters) <= half or any(candidate.takes_writes for candidate in others):
         return False
-    if sum(one.takes_writes for one in ours) > half:
+    if sum(candidate.takes_writes for candidate in supporters) > half:
         return True
-    revision = max(one.database.revision for one in ours)
-    if any(one.database.revision > max(own.reach for own in ours) for one in field.running):
+    revision = max(candidate.database.revision for candidate in supporters)
+    if any(candidate.database.revision > max(member.reach for member in supporters) for candidate in ballot.running):
         return False
-    was_restored = any(one.log and one.log.restored for one in ours)
-    return was_restored and all(_is_left_from_before_restore(one, revision) for one in others)
+    was_restored = any(candidate.log and candidate.log.restored for candidate in supporters)
+    return was_restored and all(_is_left_from_before_restore(candidate, revision) for candidate in others)
 
 
 def _is_left_from_before_restore(candidate: Candidate, restored_revision: int) -> bool:
@@ -133,110 +143,145 @@ def _is_left_from_before_restore(candidate: Candidate, restored_revision: int) -
     return was_never_restored and len(database.members) > 1 and database.revision < restored_revision
 
 
-def _database_ahead(field: Field, by_logs: Election) -> Election | None:
+def _find_database_ahead(ballot: Field, by_logs: Election) -> Election | None:
     """Choose a database without a log, if no member takes writes and all other data is an earlier state of it.
 
     The logs of a majority have every committed entry of their history, so a database that is ahead of them has left it.
     """
     if by_logs.complete:
         return None
-    with_database = (one for one in field.running if one.database.applied)
-    best = max(with_database, key=lambda one: (one.database.applied, not one.log), default=None)
-    if not best or best.log or any(one.takes_writes for one in field.running):
+    with_database = (candidate for candidate in ballot.running if candidate.database.applied)
+    best = max(with_database, key=lambda candidate: (candidate.database.applied, not candidate.log), default=None)
+    if not best or best.log or any(candidate.takes_writes for candidate in ballot.running):
         return None
-    others = [one for one in field.running if one is not best and (one.log or one.database.applied)]
-    if not all(_precedes(one, best) for one in others):
+    others = [
+        candidate
+        for candidate in ballot.running
+        if candidate is not best and (candidate.log or candidate.database.applied)
+    ]
+    if not all(_precedes(candidate, best) for candidate in others):
         return None
-    chosen = field.count(best.name)
-    behind = {one.name: Standing.BEHIND for one in others if chosen.standing[one.name] is Standing.OTHER}
-    return replace(chosen, standing={**chosen.standing, **behind})
+    election = ballot.count(best.name)
+    behind = {
+        candidate.name: Standing.BEHIND for candidate in others if election.standing[candidate.name] is Standing.OTHER
+    }
+    return replace(election, standing={**election.standing, **behind})
 
 
-def _precedes(one: Candidate, later: Candidate) -> bool:
+def _precedes(candidate: Candidate, later: Candidate) -> bool:
     """Return True if the first member's data can only be an earlier state of the second one's database.
 
     A restore by hand begins a new history with the same IDs. Without one, each revision has an entry.
     Without a database, only a whole log with kubeadm's setup shows that there was no restore.
     ``--force-new-cluster`` begins one too, and the database may show only some of its removals, so none is accepted.
     """
-    own, theirs = one.database, later.database
-    if own.members:
-        ids, spare = frozenset(own.members), own.applied - own.revision
-        earlier = 0 < own.revision <= theirs.revision and 0 <= spare <= theirs.applied - theirs.revision
+    database, later_database = candidate.database, later.database
+    if database.members:
+        ids, entries_without_revision = frozenset(database.members), database.applied - database.revision
+        is_earlier = (
+            0 < database.revision <= later_database.revision
+            and 0 <= entries_without_revision <= later_database.applied - later_database.revision
+        )
     else:
-        ids = membership(one).voters
-        whole = bool(one.log and one.log.first_index == 1) and one.intact and not one.shortened
-        earlier = whole and len(ids) > 1 and one.configured
+        ids = membership(candidate).voters
+        is_whole_log = (
+            bool(candidate.log and candidate.log.first_index == 1) and candidate.intact and not candidate.shortened
+        )
+        is_earlier = is_whole_log and len(ids) > 1 and candidate.configured
     return (
-        earlier
-        and not (one.log and one.log.restored)
-        and len(theirs.members) > 1
-        and ids <= theirs.members.keys()
-        and max(own.term, one.log_end[0]) <= theirs.term
-        and max(own.applied, one.log_end[1]) <= theirs.applied
+        is_earlier
+        and not (candidate.log and candidate.log.restored)
+        and len(later_database.members) > 1
+        and ids <= later_database.members.keys()
+        and max(database.term, candidate.log_end[0]) <= later_database.term
+        and max(database.applied, candidate.log_end[1]) <= later_database.applied
     )
 
 
-def _serving_in_doubt(field: Field) -> str:
+def _doubt_serving_cluster(ballot: Field) -> str:
     """Return why the cluster that serves must not overrule another disk; "" if it may.
 
     A cluster that started empty may have purged the log that shows it, and anybody may write a Deployment into it.
     Only kubeadm's ConfigMap, or a restore, shows that somebody has chosen the data that serves.
     """
-    ours = [one for one in field.running if one.serves and one.log]
-    if not ours or any(one.setup is BY_KUBEADM and one.is_set_up and not one.vouched for one in ours):
+    serving_members = [candidate for candidate in ballot.running if candidate.serves and candidate.log]
+    if not serving_members or any(
+        candidate.setup is BY_KUBEADM and candidate.is_set_up and not candidate.vouched for candidate in serving_members
+    ):
         return ""
-    restored = any(one.log and one.log.restored for one in ours)
-    for one in (one for one in field.running if not one.serves):
-        relations = {relation(one, other) for other in ours}
-        ahead = (one.database.revision or one.log_end[1]) > max(other.reach for other in ours)
-        if Relation.SAME not in relations and (ahead or (Relation.DIFFERENT in relations and not restored)):
-            serving = listed(other.name for other in ours)
-            return f"{one.name} has diverged from the cluster on {serving}, which may have started empty"
+    was_restored = any(candidate.log and candidate.log.restored for candidate in serving_members)
+    for candidate in (candidate for candidate in ballot.running if not candidate.serves):
+        relations = {relation(candidate, other) for other in serving_members}
+        is_ahead = (candidate.database.revision or candidate.log_end[1]) > max(other.reach for other in serving_members)
+        if Relation.SAME not in relations and (is_ahead or (Relation.DIFFERENT in relations and not was_restored)):
+            serving = listed(other.name for other in serving_members)
+            return f"{candidate.name} has diverged from the cluster on {serving}, which may have started empty"
     return ""
 
 
-def _uids(field: Field) -> dict[str, str]:
-    return {one.name: one.marks.real_uid for one in field.running if one.marks and one.marks.real_uid}
+def _cluster_uids(ballot: Field) -> dict[str, str]:
+    return {
+        candidate.name: candidate.marks.real_uid
+        for candidate in ballot.running
+        if candidate.marks and candidate.marks.real_uid
+    }
 
 
-def _of_other_clusters(field: Field, chosen: Election) -> list[str]:
+def _find_other_clusters(ballot: Field, election: Election) -> list[str]:
     """Return the members whose figures fit the winner's, although they hold another Kubernetes cluster.
 
     A cluster that is built anew has the old IDs, and any figures in time. Only the data shows that it is another.
     """
-    uids = _uids(field)
-    own = {uid for name, uid in uids.items() if chosen.standing[name] is Standing.SAME}
-    return [name for name, uid in uids.items() if own and uid not in own and chosen.standing[name] not in APART]
+    uids = _cluster_uids(ballot)
+    winner_uids = {uid for name, uid in uids.items() if election.standing[name] is Standing.SAME}
+    return [
+        name
+        for name, uid in uids.items()
+        if winner_uids and uid not in winner_uids and election.standing[name] not in APART
+    ]
 
 
-def _two_clusters(field: Field, chosen: Election, strangers: Sequence[str]) -> str:
+def _describe_two_clusters(ballot: Field, election: Election, of_other_clusters: Sequence[str]) -> str:
     """Return the dispute between two Kubernetes clusters; "" if there is one, or if a restore shows the choice."""
-    if not strangers or any(one.name == chosen.winner and one.log and one.log.restored for one in field.running):
+    if not of_other_clusters or any(
+        candidate.name == election.winner and candidate.log and candidate.log.restored for candidate in ballot.running
+    ):
         return ""
-    uids = listed(f"{uid} on {name}" for name, uid in _uids(field).items())
+    uids = listed(f"{uid} on {name}" for name, uid in _cluster_uids(ballot).items())
     return f"the databases are of different Kubernetes clusters: kube-system has the UID {uids}"
 
 
-def _histories(field: Field) -> tuple[tuple[str, ...], ...]:
+def _group_histories(ballot: Field) -> tuple[tuple[str, ...], ...]:
     """Group the members whose logs show one history. A database that may hide a fork stands alone."""
-    left = sorted((one for one in field.running if one.log or one.database.applied), key=lambda one: one.name)
-    found = []
-    while left:
-        first, *rest = left
-        standing = field.count(first.name).standing
-        same = [first, *(one for one in rest if standing[one.name] is Standing.SAME and not _are_apart(one, first))]
-        found.extend(as_sources(same, [one for one in same if one.database.applied or one.serves]))
-        left = [one for one in rest if one not in same]
-    return tuple(found)
+    remaining = sorted(
+        (candidate for candidate in ballot.running if candidate.log or candidate.database.applied),
+        key=lambda candidate: candidate.name,
+    )
+    histories = []
+    while remaining:
+        first, *rest = remaining
+        standing = ballot.count(first.name).standing
+        same = [
+            first,
+            *(
+                candidate
+                for candidate in rest
+                if standing[candidate.name] is Standing.SAME and not _may_have_diverged(candidate, first)
+            ),
+        ]
+        histories.extend(
+            as_sources(same, [candidate for candidate in same if candidate.database.applied or candidate.serves])
+        )
+        remaining = [candidate for candidate in rest if candidate not in same]
+    return tuple(histories)
 
 
-def _are_apart(one: Candidate, other: Candidate) -> bool:
+def _may_have_diverged(candidate: Candidate, other: Candidate) -> bool:
     """Return True if two databases may be of different histories, although their members' logs are of one."""
-    if may_have_forced_out(one, other) or may_have_forced_out(other, one):
+    if may_have_forced_out(candidate, other) or may_have_forced_out(other, candidate):
         return True
-    began_a_new_log_together = all(member.serves and member.is_past_its_log for member in (one, other))
-    return (one.may_hide_a_fork or other.may_hide_a_fork) and not began_a_new_log_together
+    began_a_new_log_together = all(member.serves and member.is_past_its_log for member in (candidate, other))
+    return (candidate.may_hide_a_fork or other.may_hide_a_fork) and not began_a_new_log_together
 
 
 def as_sources(history: Sequence[Candidate], with_database: Sequence[Candidate]) -> list[tuple[str, ...]]:
@@ -244,38 +289,45 @@ def as_sources(history: Sequence[Candidate], with_database: Sequence[Candidate])
 
     A named member gets no other member's log. So a log that goes beyond all those ``with_database`` stands apart.
     """
-    ranked = sorted(history, key=lambda one: (one in with_database, one.end, one.intact), reverse=True)
-    covered = tuple(one.name for one in ranked if one.end <= ranked[0].end)
-    beyond = tuple(one.name for one in ranked if one.name not in covered)
+    ranked = sorted(
+        history, key=lambda candidate: (candidate in with_database, candidate.end, candidate.intact), reverse=True
+    )
+    covered = tuple(candidate.name for candidate in ranked if candidate.end <= ranked[0].end)
+    beyond = tuple(candidate.name for candidate in ranked if candidate.name not in covered)
     return [group for group in (covered, beyond) if group]
 
 
 # Members that were added and never ran, as after a failed join. They have no writes of their own to lose.
-def unstarted_hosts(chosen: Election, candidates: Sequence[Candidate]) -> set[str]:
+def unstarted_hosts(election: Election, candidates: Sequence[Candidate]) -> set[str]:
     """Return the candidates that stand for such members; none if that is unclear."""
-    names = _published_names(chosen, candidates)
+    names = _published_names(election, candidates)
     without_data = (candidate for candidate in candidates if not (candidate.log_end[1] or candidate.database.applied))
     unknown = {candidate.name for candidate in without_data if candidate.name not in names.values()}
-    unnamed = (chosen.voters | chosen.learners) - names.keys()
+    unnamed = (election.voters | election.learners) - names.keys()
     return unknown if names and len(unknown) <= len(unnamed) else set()
 
 
-def has_every_write(chosen: Election, candidates: Sequence[Candidate]) -> bool:
+def has_every_write(election: Election, candidates: Sequence[Candidate]) -> bool:
     """Return True if the winner's log has every acknowledged write: by a majority, or by all members that ever ran."""
-    if chosen.complete:
+    if election.complete:
         return True
-    names, idle = _published_names(chosen, candidates), unstarted_hosts(chosen, candidates)
-    ran = [one for one in candidates if one.name not in idle]
-    if chosen.winner != chosen.best or not names:
+    names, unstarted = _published_names(election, candidates), unstarted_hosts(election, candidates)
+    ran = [candidate for candidate in candidates if candidate.name not in unstarted]
+    if election.winner != election.best or not names:
         return False
-    if not all(c.intact and not (c.shortened or c.copy) and chosen.standing[c.name] is Standing.SAME for c in ran):
+    if not all(
+        candidate.intact
+        and not (candidate.shortened or candidate.copy)
+        and election.standing[candidate.name] is Standing.SAME
+        for candidate in ran
+    ):
         return False
-    unread = (chosen.voters | chosen.learners) - {c.log.node_id for c in ran if c.log}
+    unread = (election.voters | election.learners) - {candidate.log.node_id for candidate in ran if candidate.log}
     # The database may be too old to have a name. Without a majority, those members still acknowledged nothing alone.
-    return bool(unread) and unread.isdisjoint(names) and 2 * len(unread & chosen.voters) <= len(chosen.voters)
+    return bool(unread) and unread.isdisjoint(names) and 2 * len(unread & election.voters) <= len(election.voters)
 
 
-def _published_names(chosen: Election, candidates: Sequence[Candidate]) -> dict[int, str]:
+def _published_names(election: Election, candidates: Sequence[Candidate]) -> dict[int, str]:
     """Return the names by ID. A member publishes its name when it first starts."""
-    history = (one for one in candidates if chosen.standing[one.name] is Standing.SAME)
-    return {id_: peer.name for one in history for id_, peer in one.database.members.items() if peer.name}
+    history = (candidate for candidate in candidates if election.standing[candidate.name] is Standing.SAME)
+    return {id_: peer.name for candidate in history for id_, peer in candidate.database.members.items() if peer.name}

@@ -20,69 +20,69 @@ from runbook.model.recovery_url import FRESHEST
 _ANOTHER_DISK = "if another member's disk can be brought back, do that first"
 
 
-def note(chosen: Election, database: Choice, disks: Sequence[Disk], member: str, account: RecoveryReport) -> None:
+def note(election: Election, database: Choice, disks: Sequence[Disk], member: str, report: RecoveryReport) -> None:
     """Note each disk's figures, the data that is used, and what is left out. ``member``: a name, or ``freshest``."""
     for disk in disks:
-        _note_disk(disk, chosen.standing[disk.name], account)
-    winner = next(disk for disk in disks if disk.name == chosen.winner)
-    note_damage(winner, account)
+        _note_disk(disk, election.standing[disk.name], report)
+    winner = next(disk for disk in disks if disk.name == election.winner)
+    note_damage(winner, report)
     for disk in disks:
-        if chosen.standing[disk.name] in (Standing.EMPTY, Standing.OTHER):
+        if election.standing[disk.name] in (Standing.EMPTY, Standing.OTHER):
             saw = f"{disk.name} has diverged, up to revision {disk.revision}; its writes are not restored"
-            account.add_note("other-history", saw, "no action needed if it started with an empty disk", name=disk.name)
-    if chosen.empty and len(disks) > 1:
+            report.add_note("other-history", saw, "no action needed if it started with an empty disk", name=disk.name)
+    if election.empty and len(disks) > 1:
         saw = f"{winner.name} started on an empty disk, and its cluster never had a {winner.setup.name}"
-        account.add_note("empty", saw, "this is what a wiped node looks like; use another member, or a snapshot")
-    if winner.shortened and not chosen.complete:
+        report.add_note("empty", saw, "this is what a wiped node looks like; use another member, or a snapshot")
+    if winner.shortened and not election.complete:
         saw = f"the log of {winner.name} may have been cut after entry {winner.entries.last}: its last file lacks the "
-        account.add_note(
+        report.add_note(
             "shortened", f"{saw}zeros that etcd preallocates", "if this is a copy, make sure that it is whole"
         )
     if winner.log:
-        _note_log(chosen, database, disks, member, account)
+        _note_log(election, database, disks, member, report)
     else:
-        _note_no_log(database.disk, account)
+        _note_no_log(database.disk, report)
     if (used := database.disk.name) != winner.name:
         how = "the log is applied to" if winner.log else f"in place of that of {winner.name}, the data is from"
-        account.add_note("database", f"{how} the database of {used}", name=used)
-    database.note(account)
+        report.add_note("database", f"{how} the database of {used}", name=used)
+    database.note(report)
 
 
-def note_damage(disk: Disk, account: RecoveryReport) -> None:
+def note_damage(disk: Disk, report: RecoveryReport) -> None:
     """Warn if the log that is used was cut."""
     if disk.log and disk.log.tail is Tail.CORRUPT:
         saw = f"the log of {disk.name} is damaged, and its entries after {disk.log.last_index} are lost: {disk.log.why}"
-        account.add_note("damaged", saw, _ANOTHER_DISK)
+        report.add_note("damaged", saw, _ANOTHER_DISK)
 
 
-def _note_no_log(used: Disk, account: RecoveryReport) -> None:
+def _note_no_log(used: Disk, report: RecoveryReport) -> None:
     saw = f"uses the database of {used.name} without a log, so all writes after revision {used.revision} are lost; "
     saw += "a running member's database is up to 0.1 s behind its log"
-    account.add_note("no-log", saw, _ANOTHER_DISK, name=used.name, revision=used.revision)
+    report.add_note("no-log", saw, _ANOTHER_DISK, name=used.name, revision=used.revision)
 
 
-def _note_log(chosen: Election, database: Choice, disks: Sequence[Disk], member: str, account: RecoveryReport) -> None:
-    winner = next(disk for disk in disks if disk.name == chosen.winner)
+def _note_log(election: Election, database: Choice, disks: Sequence[Disk], member: str, report: RecoveryReport) -> None:
+    winner = next(disk for disk in disks if disk.name == election.winner)
     why = "its log ends with the highest term and index of its cluster" if member == FRESHEST else "the plan names it"
     saw = f"uses the data of {winner.name}, because {why}"
-    best = next(disk for disk in disks if disk.name == chosen.best)
-    own, newest = winner.candidate(), best.candidate().log_end
-    if account.complete:
-        logs = "a majority of the logs" if chosen.complete else "the log of every member that has ever run"
+    best = next(disk for disk in disks if disk.name == election.best)
+    candidate, newest = winner.candidate(), best.candidate().log_end
+    if report.complete:
+        logs = "a majority of the logs" if election.complete else "the log of every member that has ever run"
         saw += f"; {logs} is intact, so it has every write that a majority has acknowledged so far"
-        account.add_note("majority", saw)
-    elif own.log_end == newest:
+        report.add_note("majority", saw)
+    elif candidate.log_end == newest:
         saw += "; no majority of the logs is intact, so writes that only the other members had are lost"
-        account.add_note("minority", saw, _ANOTHER_DISK)
-    elif own.end >= newest and winner.applied >= best.entries.last:
+        report.add_note("minority", saw, _ANOTHER_DISK)
+    elif candidate.end >= newest and winner.applied >= best.entries.last:
         saw += f"; the log of {best.name} is longer, but goes no further than this database"
-        account.add_note("behind", saw, _ANOTHER_DISK, source="")
+        report.add_note("behind", saw, _ANOTHER_DISK, source="")
     else:
-        source, do = _to_the_newest_log(winner, best, disks, database)
-        account.add_note("behind", f"{saw}; but the log of {best.name} is newer", do, source=source)
+        source, do = _advise_newest_log(winner, best, disks, database)
+        report.add_note("behind", f"{saw}; but the log of {best.name} is newer", do, source=source)
 
 
-def _to_the_newest_log(named: Disk, best: Disk, disks: Sequence[Disk], database: Choice) -> tuple[str, str]:
+def _advise_newest_log(named: Disk, best: Disk, disks: Sequence[Disk], database: Choice) -> tuple[str, str]:
     """Return the source that takes the log of ``best``, or "", and the advice. The databases may still refuse it."""
     first = best.log.first_index if best.log else 0
     usable = [disk for disk in disks if disk.applied and disk.applied + 1 >= first and disk.name not in database.faults]
@@ -99,33 +99,33 @@ def _to_the_newest_log(named: Disk, best: Disk, disks: Sequence[Disk], database:
     return source, f"put {source} in place of member://{named.name}: that uses the newer log, unless {unless}"
 
 
-def _note_disk(disk: Disk, standing: Standing, account: RecoveryReport) -> None:
+def _note_disk(disk: Disk, standing: Standing, report: RecoveryReport) -> None:
     facts: dict[str, object] = {"name": disk.name, "revision": disk.revision, "standing": str(standing)}
     if log := disk.log:
         facts |= {"term": log.last_term, "index": log.last_index, "commit": log.known_commit, "tail": log.tail}
         facts |= {"cluster_id": f"{log.cluster_id:x}", "end": [log.end.file, log.end.offset, log.end.crc]}
-    account.add_note("disk", f"{disk.name}: {disk.candidate().described()}", "", **facts)
+    report.add_note("disk", f"{disk.name}: {disk.candidate().described()}", "", **facts)
 
 
 # Name the writes of the histories that a restore gives up. Triage has shown them too, but a cluster that serves goes on
 # writing until somebody runs the plan.
-def note_given_up(others: Sequence[Disk], snapshot: IO[bytes], account: RecoveryReport) -> None:
+def note_given_up(others: Sequence[Disk], snapshot: IO[bytes], report: RecoveryReport) -> None:
     """Add a warning for each history on these disks, whose logs were read. Raises Refused and OSError."""
     if not others:
         return
     snapshot.flush()
     restored = stored_keys(snapshot)
-    for history in _histories(others):
+    for history in _group_histories(others):
         hosts = sorted(disk.name for disk in history)
-        if found := last_keys(history, may_run=True):
-            disk, theirs = found
-            _compare(hosts, disk.name, theirs, restored, account)
+        if readable_member := last_keys(history, may_run=True):
+            disk, diverged = readable_member
+            _note_diverged_writes(hosts, disk.name, diverged, restored, report)
         else:
             saw = f"the writes that are only on {listed(hosts)} cannot be named: {history[0].why}"
-            account.add_note("given-up", saw, "make sure that you need none of them", hosts=hosts)
+            report.add_note("given-up", saw, "make sure that you need none of them", hosts=hosts)
 
 
-def _histories(disks: Sequence[Disk]) -> Iterator[list[Disk]]:
+def _group_histories(disks: Sequence[Disk]) -> Iterator[list[Disk]]:
     """Group the disks, the newest log first, so that only one database of each history travels."""
     rest = sorted(disks, key=lambda disk: disk.candidate().log_end, reverse=True)
     while rest:
@@ -135,14 +135,23 @@ def _histories(disks: Sequence[Disk]) -> Iterator[list[Disk]]:
         yield [first, *same]
 
 
-def _compare(hosts: list[str], member: str, theirs: Keys, restored: Keys, account: RecoveryReport) -> None:
+def _note_diverged_writes(
+    hosts: list[str], member: str, diverged: Keys, restored: Keys, report: RecoveryReport
+) -> None:
     """Only the content counts, because the revisions of two histories cannot be compared."""
-    ours = restored.stamps
-    own = [key for key, stamp in theirs.stamps.items() if key not in ours or ours[key].digest != stamp.digest]
-    own.sort(key=lambda key: (key.startswith(ROUTINE), -theirs.stamps[key].changed))
-    named, lacks = changes.named(own), changes.named([key for key in ours if key not in theirs.stamps])
-    saw = f"the diverged data, on {listed(hosts)}, now has {plural(len(own), 'object')} with writes of its own"
-    if own:
+    restored_stamps = restored.stamps
+    own_writes = [
+        key
+        for key, stamp in diverged.stamps.items()
+        if key not in restored_stamps or restored_stamps[key].digest != stamp.digest
+    ]
+    own_writes.sort(key=lambda key: (key.startswith(ROUTINE), -diverged.stamps[key].changed))
+    named, lacks = (
+        changes.named(own_writes),
+        changes.named([key for key in restored_stamps if key not in diverged.stamps]),
+    )
+    saw = f"the diverged data, on {listed(hosts)}, now has {plural(len(own_writes), 'object')} with writes of its own"
+    if own_writes:
         saw += f", which are given up; the latest first: {changes.some(named)}"
     if lacks["count"]:
         saw += f"; it has deleted, or never had: {changes.some(lacks)}"
@@ -150,4 +159,4 @@ def _compare(hosts: list[str], member: str, theirs: Keys, restored: Keys, accoun
         f"save what you need first, with `runbook snapshot extract` from member://{member}; "
         "while that cluster serves, it takes further writes"
     )
-    account.add_note("given-up", saw, do, hosts=hosts, own=named, lacks=lacks)
+    report.add_note("given-up", saw, do, hosts=hosts, own=named, lacks=lacks)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from google_crc32c import extend
 
-_NAME = 17
+_REVISION_NAME_BYTES = 17
 """Bytes of a revision's name. That of a deletion is longer."""
 
 
@@ -50,5 +50,5 @@ class Checksums:
             if revision > self._finished:
                 self._seen.add(key)
             # Not all versions of etcd keep a deletion at the compacted revision, or the empty entry of a bump.
-            if stored and len(name) == _NAME:
+            if stored and len(name) == _REVISION_NAME_BYTES:
                 self.settled = extend(extend(self.settled, name), stored)

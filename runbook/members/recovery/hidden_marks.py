@@ -18,45 +18,47 @@ from runbook.model.recovery_report import RecoveryReport
 NAMESPACES, _SECRETS = b"/registry/namespaces/", b"/registry/secrets/"
 _ADMISSION_LAG = 1000
 """Revisions after a namespace's mark within which an API server with a stale cache may still create an object in it."""
-_SHOWN = 5
+_MAX_SHOWN = 5
 
 
-def first_step(keyspace: Keyspace, known: Change, first: int, name: ObjectName, account: RecoveryReport) -> Change:
+def first_step(
+    keyspace: Keyspace, known: Change, first_revision: int, name: ObjectName, report: RecoveryReport
+) -> Change:
     """Return a change before which the object was not being deleted. Raises Refused if none can be shown.
 
-    ``known`` is the earliest change that is known to belong to the deletion, and ``first`` the window's first revision.
+    ``known`` is the earliest change that is known to belong to the deletion, and ``first_revision`` the window's first revision.
     """
-    earlier = (one for one in keyspace.newest_first() if one.key == known.key and one.name < known.name)
-    versions = list(itertools.takewhile(lambda one: not one.deletes, earlier))
+    earlier = (change for change in keyspace.newest_first() if change.key == known.key and change.name < known.name)
+    versions = list(itertools.takewhile(lambda change: not change.deletes, earlier))
     if versions[0].parsed().version == 1:
         return known
-    if known.revision <= first:  # the caller refuses a moment outside the window
+    if known.revision <= first_revision:  # the caller refuses a moment outside the window
         return known
     if known.key.startswith(_SECRETS):  # nothing belongs to a Secret, and a marked one still has its data
         saw = f"{name} is encrypted, so it may already be marked for deletion at this revision"
-        account.add_note("encrypted", saw, "if it had finalizers, take an earlier revision from `runbook history`")
+        report.add_note("encrypted", saw, "if it had finalizers, take an earlier revision from `runbook history`")
         return known
-    start = _of_namespace(keyspace, known, versions) if known.key.startswith(NAMESPACES) else None
+    start = _find_first_step_of_namespace(keyspace, known, versions) if known.key.startswith(NAMESPACES) else None
     if not start:
-        raise Refused(_choices(known, versions, first, name), reference="deletion-encrypted")
+        raise Refused(_describe_choices(known, versions, first_revision, name), reference="deletion-encrypted")
     if start is not known:
         saw = f"{name} is encrypted, so this is the moment before its first update that can have begun the deletion"
-        account.add_note("encrypted", saw, "if that is too early, take a later revision from `runbook history`")
+        report.add_note("encrypted", saw, "if that is too early, take a later revision from `runbook history`")
     return start
 
 
-def _of_namespace(keyspace: Keyspace, known: Change, versions: list[Change]) -> Change | None:
+def _find_first_step_of_namespace(keyspace: Keyspace, known: Change, versions: list[Change]) -> Change | None:
     """Return the first update after the last creation in a namespace; None if the mark may be still earlier.
 
     The admission plugin NamespaceLifecycle lets nothing be created in a namespace that is marked.
     """
     namespace, created, deletions = known.key.removeprefix(NAMESPACES), versions[0].parsed().created, []
-    for one in keyspace.newest_first():
-        if one.revision < known.revision and namespace in one.key and namespace_of(one.key) == namespace:
-            if not one.deletes:
-                created = max(created, one.parsed().created)
-            elif not one.key.startswith(RESTLESS):
-                deletions.append(one.revision)
+    for change in keyspace.newest_first():
+        if change.revision < known.revision and namespace in change.key and namespace_of(change.key) == namespace:
+            if not change.deletes:
+                created = max(created, change.parsed().created)
+            elif not change.key.startswith(RESTLESS):
+                deletions.append(change.revision)
     for start, before in itertools.pairwise([known, *versions]):
         if before.revision <= created:
             emptied = any(before.revision < revision < start.revision for revision in deletions)
@@ -65,11 +67,15 @@ def _of_namespace(keyspace: Keyspace, known: Change, versions: list[Change]) -> 
     return None
 
 
-def _choices(known: Change, versions: list[Change], first: int, name: ObjectName) -> str:
-    said = f"{name} is encrypted, so runbook cannot see which of its updates began the deletion"
+def _describe_choices(known: Change, versions: list[Change], first_revision: int, name: ObjectName) -> str:
+    message = f"{name} is encrypted, so runbook cannot see which of its updates began the deletion"
     if not known.key.startswith(NAMESPACES):
-        said += f"; if it had no finalizers, use until={known.revision - 1}"
-    updates = [f"until={one.revision - 1}" for one in versions if one.parsed().version > 1 and one.revision > first]
+        message += f"; if it had no finalizers, use until={known.revision - 1}"
+    updates = [
+        f"until={change.revision - 1}"
+        for change in versions
+        if change.parsed().version > 1 and change.revision > first_revision
+    ]
     if not updates:
-        return f"{said}; the moment before its last update needs an older snapshot"
-    return f"{said}; the moments before its last updates are {listed(updates[:_SHOWN])}"
+        return f"{message}; the moment before its last update needs an older snapshot"
+    return f"{message}; the moments before its last updates are {listed(updates[:_MAX_SHOWN])}"

@@ -74,8 +74,8 @@ def events(disk: Disk, *, uncertain: bool = False) -> Iterator[Event]:
                 tracker.take(*pb.request(data))
             if index == disk.applied and disk.settled:
                 tracker.hint(tracker.writes, tracker.guesses, disk.revision)
-        _confirm(db)
-        yield from _numbered(db)
+        _confirm_hints(db)
+        yield from _number_events(db)
 
 
 @dataclass(frozen=True)
@@ -107,12 +107,12 @@ def events_of_excerpt(entries: Sequence[Picked], revisions: Mapping[int, int]) -
                 tracker.take(*pb.request(entry.data))
         for write, revision in revisions.items():
             tracker.hint(write, write, revision)
-        _confirm(db)
-        for event in _numbered(db):
+        _confirm_hints(db)
+        for event in _number_events(db):
             yield from [event] if event.key or event.end else itertools.repeat(replace(event, size=0), event.size)
 
 
-def _confirm(db: sqlite3.Connection) -> None:
+def _confirm_hints(db: sqlite3.Connection) -> None:
     """Keep the hints that agree with later ones: each wrong guess lowers the shift by one.
 
     Only writes that the log lacks raise the shift, as after ``--force-new-cluster``. Two equal hints show that.
@@ -131,7 +131,7 @@ def _confirm(db: sqlite3.Connection) -> None:
         later, doubted = (guesses, shift), None
 
 
-def _numbered(db: sqlite3.Connection) -> Iterator[Event]:
+def _number_events(db: sqlite3.Connection) -> Iterator[Event]:
     anchors = db.execute("SELECT * FROM anchors ORDER BY write")
     before, after = None, anchors.fetchone()
     for write, guesses, guessed, *rest in db.execute("SELECT * FROM events ORDER BY rowid"):
@@ -181,7 +181,7 @@ class _Tracker:
         self.db.execute("REPLACE INTO hints VALUES (?, ?, ?)", (write, guesses, min(revision, _HIGHEST) - write))
 
     def left_out(self, puts: int) -> None:
-        self._event("put", b"", size=puts)
+        self._add_event("put", b"", size=puts)
 
     def take(self, kind: int, body: bytes) -> None:
         self.compared, self.guessed = {}, False
@@ -194,14 +194,17 @@ class _Tracker:
         elif kind == pb.REVOKE:
             self.writes += self._revoke(pb.message(body).get(1, 0))
         elif kind in (pb.PUT, pb.DELETE, pb.TXN):
-            asked = [pair for pair in pb.operations(kind, body, self._holds) if pair[0] != pb.RANGE]
-            wrote = [self._put(request) if what == pb.PUT else self._delete(request) for what, request in asked]
+            operations = [pair for pair in pb.operations(kind, body, self._holds) if pair[0] != pb.RANGE]
+            wrote = [
+                self._put(request) if operation == pb.PUT else self._delete(request)
+                for operation, request in operations
+            ]
             self.writes += any(wrote)
 
-    def _known(self, key: bytes) -> tuple[int | None, int, int, int]:
+    def _look_up_key(self, key: bytes) -> tuple[int | None, int, int, int]:
         """Whether the key exists; the highest number that it was compared with; its last guarded write and guesses."""
-        found = self.db.execute("SELECT alive, seen, write, guesses FROM keys WHERE key = ?", (key,)).fetchone()
-        return found or (None, 0, 0, 0)
+        row = self.db.execute("SELECT alive, seen, write, guesses FROM keys WHERE key = ?", (key,)).fetchone()
+        return row or (None, 0, 0, 0)
 
     def _holds(self, compare: pb.Message) -> bool:
         key, target = compare.get(pb.COMPARED_KEY, b""), compare.get(pb.TARGET, 0)
@@ -209,7 +212,7 @@ class _Tracker:
         if target <= pb.BY_CHANGE and is_equality_of_one_key:
             number = min(compare.get(pb.OPERANDS + target, 0), _HIGHEST)
             self.compared[key] = (target, number)
-            alive, seen, write, guesses = self._known(key)
+            alive, seen, write, guesses = self._look_up_key(key)
             if 0 < number <= seen and target != pb.BY_CREATION:
                 return False
             if alive is not None and not number and (write != _GUESSED or not seen):
@@ -225,8 +228,8 @@ class _Tracker:
     def _put(self, request: pb.Message) -> bool:
         key, value = request.get(pb.KEY, b""), request.get(pb.VALUE, b"")
         self.time = lease_time(key, value) or self.time
-        existed = self.compared[key][1] if key in self.compared else self._known(key)[0]
-        self._event(_name_put(value, existed), key, size=len(value))
+        existed = self.compared[key][1] if key in self.compared else self._look_up_key(key)[0]
+        self._add_event(_name_put(value, existed), key, size=len(value))
         self._remember(key, True, request.get(pb.LEASE, 0))
         return True
 
@@ -234,32 +237,32 @@ class _Tracker:
         start, end = request.get(pb.KEY, b""), request.get(pb.END, b"")
         bounds = (start, _upper_bound(start, end))
         keys = self.db.execute("SELECT key FROM keys WHERE alive AND key >= ? AND key < ?", bounds).fetchall()
-        if not keys and not end and self._known(start)[0] is not None and not self.compared.get(start, (0, 0))[1]:
+        if not keys and not end and self._look_up_key(start)[0] is not None and not self.compared.get(start, (0, 0))[1]:
             return False
         self.guesses += not keys and start not in self.compared
         if end:
-            self._event("delete-range", start, end)
+            self._add_event("delete-range", start, end)
         for (key,) in keys if end else [(start,)]:
-            self._event("delete", key)
+            self._add_event("delete", key)
             self._remember(key, False)
         return True
 
     def _revoke(self, lease: int) -> bool:
         keys = self.db.execute("SELECT key FROM keys WHERE lease = ? ORDER BY key", (str(lease),)).fetchall()
         for (key,) in keys:
-            self._event("expire", key)
+            self._add_event("expire", key)
             self._remember(key, False)
         guessed = not keys and lease not in self.granted
         self.guesses += guessed
         return bool(keys) or guessed
 
-    def _event(self, verb: str, key: bytes, end: bytes = b"", size: int = 0) -> None:
+    def _add_event(self, verb: str, key: bytes, end: bytes = b"", size: int = 0) -> None:
         row = (self.writes + 1, self.guesses, self.guessed, self.time, verb, key, end, size)
         self.db.execute("INSERT INTO events VALUES (?, ?, ?, ?, ?, ?, ?, ?)", row)
 
     def _remember(self, key: bytes, alive: bool, lease: int = 0) -> None:
         write = _GUESSED if self.guessed else (self.writes + 1) * (key in self.compared)
-        seen = max(self._known(key)[1], self.compared.get(key, (0, 0))[1])
+        seen = max(self._look_up_key(key)[1], self.compared.get(key, (0, 0))[1])
         row = (
             key,
             alive,

@@ -38,7 +38,7 @@ Build = Callable[[Sequence[HostDisk]], RecoveryReport]
 
 
 @dataclass(frozen=True)
-class _Kept:
+class _KeptData:
     disk: HostDisk
     path: str
     time: int
@@ -53,17 +53,17 @@ class _Kept:
 
 def first_revision(nodes: Sequence[Target], disks: Sequence[HostDisk], logged: int) -> int | None:
     """Return the oldest revision in the saved databases that a log from revision ``logged`` continues, if any."""
-    found = []
+    revisions = []
     for kept in (kept for kept in _find(nodes, disks) if kept.is_database):
         with contextlib.suppress(NotBolt, Unreadable):
             position = position_of(remote_database(kept.disk.ask, kept.path))
             if position.revision + 1 >= logged:
-                found.append(position.compacted)
-    return min(found, default=None)
+                revisions.append(position.compacted)
+    return min(revisions, default=None)
 
 
 def reaching_back(
-    build: Build, nodes: Sequence[Target], disks: Sequence[HostDisk], how: Recovery, out: IO[bytes]
+    build: Build, nodes: Sequence[Target], disks: Sequence[HostDisk], recovery: Recovery, out: IO[bytes]
 ) -> RecoveryReport:
     """Return ``build(disks)``. If those disks have forgotten the deletion, try what was kept, the newest first.
 
@@ -72,91 +72,100 @@ def reaching_back(
     try:
         return build(disks)
     except Refused as refusal:
-        name = parse_deleted_object(how.until)
-        if not name or how.member_dir or refusal.reference not in _FORGOTTEN:
+        name = parse_deleted_object(recovery.until)
+        if not name or recovery.member_dir or refusal.reference not in _FORGOTTEN:
             raise
         kept = _find(nodes, disks)
-        if kept and (account := _from_kept(build, kept, nodes, disks, name, how, out)):
-            return account
+        if kept and (report := _build_from_kept(build, kept, nodes, disks, name, recovery, out)):
+            return report
         raise
 
 
-def _from_kept(
+def _build_from_kept(
     build: Build,
-    kept: Sequence[_Kept],
+    kept: Sequence[_KeptData],
     nodes: Sequence[Target],
     disks: Sequence[Disk],
     name: ObjectName,
-    how: Recovery,
+    recovery: Recovery,
     out: IO[bytes],
 ) -> RecoveryReport | None:
     """Stop at the first log that shows the deletion: older data could only have an earlier one of the same name."""
-    databases = [one for one in kept if one.is_database and not how.base]
-    if (account := _from_database(databases, disks, how, out)) or _shows(disks, name):
-        return account
-    for directory in dict.fromkeys(posixpath.basename(one.path) for one in kept if not one.is_database):
-        with _old_disks(nodes, directory, kept) as old:
+    databases = [data for data in kept if data.is_database and not recovery.base]
+    if (report := _build_from_database(databases, disks, recovery, out)) or _shows_deletion(disks, name):
+        return report
+    for directory in dict.fromkeys(posixpath.basename(data.path) for data in kept if not data.is_database):
+        with _open_old_disks(nodes, directory, kept) as old:
             try:
-                account = build(old)
+                report = build(old)
             except Refused:
-                account = _from_database(databases, old, how, out)
-            if account:
-                return _without_later_changes(account, f"the old data in {directory}")
-            if _shows(old, name):
+                report = _build_from_database(databases, old, recovery, out)
+            if report:
+                return _note_later_changes_lost(report, f"the old data in {directory}")
+            if _shows_deletion(old, name):
                 return None
-    return _from_database(databases, (), how, out)
+    return _build_from_database(databases, (), recovery, out)
 
 
-def _from_database(
-    databases: Sequence[_Kept], logs: Sequence[Disk], how: Recovery, out: IO[bytes]
+def _build_from_database(
+    databases: Sequence[_KeptData], logs: Sequence[Disk], recovery: Recovery, out: IO[bytes]
 ) -> RecoveryReport | None:
     """Build from the first database that has the moment: with one of these logs, or alone if there is none."""
     for kept in databases:
         with contextlib.suppress(Refused, NotBolt), scratch.room(0) as file:
             kept.disk.download(kept.path, file)
             if logs:
-                account = from_snapshot(file, logs, how, out)
-                account.add_note("saved", f"etcd has compacted; the old revisions are from {kept}", path=kept.path)
-                return account
-            account = RecoveryReport(kept.disk.name)
+                report = from_snapshot(file, logs, recovery, out)
+                report.add_note("saved", f"etcd has compacted; the old revisions are from {kept}", path=kept.path)
+                return report
+            report = RecoveryReport(kept.disk.name)
             out.truncate(out.seek(0))
             with contextlib.closing(Entries()) as no_entries:
-                rebuild(file, LogToApply(no_entries, 0), how, out, account)
-            return _without_later_changes(account, str(kept))
+                rebuild(file, LogToApply(no_entries, 0), recovery, out, report)
+            return _note_later_changes_lost(report, str(kept))
     return None
 
 
-def _without_later_changes(account: RecoveryReport, source: str) -> RecoveryReport:
+def _note_later_changes_lost(report: RecoveryReport, source: str) -> RecoveryReport:
     saw = f"the deletion was found only in {source}, which a run has kept; every change since that run is lost too"
-    account.add_note("earlier-run", saw, "make sure that this is the deletion that you mean")
-    return account
+    report.add_note("earlier-run", saw, "make sure that this is the deletion that you mean")
+    return report
 
 
-def _shows(disks: Sequence[Disk], name: ObjectName) -> bool:
+def _shows_deletion(disks: Sequence[Disk], name: ObjectName) -> bool:
     in_parallel(disks, Disk.read_log)
-    return any(one.verb in DELETIONS and matches(name, one.key) for disk in disks if disk.log for one in events(disk))
+    return any(
+        event.verb in DELETIONS and matches(name, event.key) for disk in disks if disk.log for event in events(disk)
+    )
 
 
-def _find(nodes: Sequence[Target], disks: Sequence[HostDisk]) -> list[_Kept]:
+def _find(nodes: Sequence[Target], disks: Sequence[HostDisk]) -> list[_KeptData]:
     """Return what the hosts have, the newest first."""
-    found = []
+    kept_data = []
     for target, disk in zip(nodes, disks, strict=True):
         if not disk.silent:
             hits = search.Listing.of(disk.ask(search.question("of_runs", target.node.paths))).every(
                 "kept", "history", "old"
             )
-            found += [_Kept(disk, one.path, one.at) for one in hits if not one.path.endswith("/snapshot.db")]
-    return sorted(found, key=lambda kept: -kept.time)
+            kept_data += [_KeptData(disk, hit.path, hit.at) for hit in hits if not hit.path.endswith("/snapshot.db")]
+    return sorted(kept_data, key=lambda kept: -kept.time)
 
 
 @contextlib.contextmanager
-def _old_disks(nodes: Sequence[Target], directory: str, kept: Sequence[_Kept]) -> Iterator[list[HostDisk]]:
-    with contextlib.ExitStack() as held:
-        disks, paths = [], {one.disk.name: one.path for one in kept if posixpath.basename(one.path) == directory}
+def _open_old_disks(nodes: Sequence[Target], directory: str, kept: Sequence[_KeptData]) -> Iterator[list[HostDisk]]:
+    with contextlib.ExitStack() as stack:
+        disks, paths = (
+            [],
+            {
+                kept_data.disk.name: kept_data.path
+                for kept_data in kept
+                if posixpath.basename(kept_data.path) == directory
+            },
+        )
         for target in nodes:
             data, wal = target.node.paths.data_dir, target.node.paths.wal_dir
             old = paths.get(target.name, f"{data}/{directory}")
             disk = HostDisk(target, member_dir=f"{old}/member", wal_dir=f"{wal}/{directory}" if wal else "")
-            disks.append(held.enter_context(contextlib.closing(disk)))
+            disks.append(stack.enter_context(contextlib.closing(disk)))
         in_parallel(disks, Disk.read_position)
         yield disks

@@ -31,7 +31,7 @@ _LONGEST_TTL = 9_000_000_000
 _SHORT_TTL = 10
 """etcd stores at least one and a half election timeouts for a lease, whatever the log asks for."""
 _RELATIONS = dict(enumerate((operator.eq, operator.gt, operator.lt, operator.ne)))
-_CHANGING = (pb.PUT, pb.DELETE, pb.TXN, pb.COMPACT, pb.GRANT, pb.REVOKE)
+_CHANGING_REQUESTS = (pb.PUT, pb.DELETE, pb.TXN, pb.COMPACT, pb.GRANT, pb.REVOKE)
 _LEASE_AT_END = re.compile(rb"\x30[\x80-\xff]*[\x00-\x7f]\Z")
 _REVISION = struct.Struct(">QcQ")
 
@@ -92,11 +92,11 @@ class Keyspace:
         self.database, self._spool = database, spool
         self.applied, self.revision = database.applied(), database.revision()
         self.compactions = [(0, database.compacted())]
-        self.alarms = {_pair(key) for key, *_ in database.newest_first(b"alarm")}
+        self.alarms = {_parse_pair(key) for key, *_ in database.newest_first(b"alarm")}
         self._is_3_5 = (database.value(b"cluster", b"clusterVersion") or b"3.5.").startswith(b"3.5.")
         self._obeyed = set(self.alarms)
         """The alarms that a member obeys if it was not restarted."""
-        self.ttls = dict(_pair(value) for _, value, *_ in database.newest_first(b"lease"))
+        self.ttls = dict(_parse_pair(value) for _, value, *_ in database.newest_first(b"lease"))
         self._granted = set(self.ttls)
         self._attached: dict[int, set[bytes]] = defaultdict(set)
         self._live: dict[bytes, tuple[int, int]] = {}
@@ -145,28 +145,28 @@ class Keyspace:
         if kind == pb.ENABLE_AUTH:
             raise no_auth()
         if kind == pb.ALARM:
-            self._alarm(body)
-        elif kind not in _CHANGING or self._stopped(kind, body):
+            self._apply_alarm(body)
+        elif kind not in _CHANGING_REQUESTS or self._is_stopped_by_alarm(kind, body):
             return
         elif kind in (pb.PUT, pb.DELETE, pb.TXN):
             self._write(list(pb.operations(kind, body, self._holds)))
-        elif kind == pb.COMPACT and self.compactions[-1][1] < _pair(body)[0] <= self.revision:
-            self.compactions.append((self.revision, _pair(body)[0]))
+        elif kind == pb.COMPACT and self.compactions[-1][1] < _parse_pair(body)[0] <= self.revision:
+            self.compactions.append((self.revision, _parse_pair(body)[0]))
         elif kind == pb.GRANT:
-            ttl, lease = _pair(body)
-            if lease and lease not in self._granted and _signed(ttl) <= _LONGEST_TTL:
+            ttl, lease = _parse_pair(body)
+            if lease and lease not in self._granted and _to_signed(ttl) <= _LONGEST_TTL:
                 self._granted.add(lease)
                 self.ttls[lease] = ttl
-        elif kind == pb.REVOKE and (lease := _pair(body)[0]) in self._granted:
+        elif kind == pb.REVOKE and (lease := _parse_pair(body)[0]) in self._granted:
             self._granted.remove(lease)
             self._write([(pb.DELETE, {pb.KEY: key}) for key in sorted(self._attached[lease])])
 
     def would_write(self, kind: int, body: bytes) -> bool:
         """Return True if the request would make a new revision now, without an alarm. It is not applied."""
         if kind == pb.REVOKE:
-            return bool(self._attached.get(_pair(body)[0]))
+            return bool(self._attached.get(_parse_pair(body)[0]))
         operations = list(pb.operations(kind, body, self._holds)) if kind in (pb.PUT, pb.DELETE, pb.TXN) else []
-        return all(self._allowed(*operation) for operation in operations) and any(
+        return all(self._is_allowed(*operation) for operation in operations) and any(
             kind == pb.PUT or (kind == pb.DELETE and self._keys(request.get(pb.KEY, b""), request.get(pb.END, b"")))
             for kind, request in operations
         )
@@ -195,14 +195,14 @@ class Keyspace:
         """Return the leases that keys have now."""
         return {lease for lease, keys in self._attached.items() if keys}
 
-    def _alarm(self, body: bytes) -> None:
+    def _apply_alarm(self, body: bytes) -> None:
         before = set(self.alarms)
         pb.change_alarms(self.alarms, body)
         if {alarm for _, alarm in before} != {alarm for _, alarm in self.alarms}:
             # 3.5 obeys only the kind that was raised last, and none after any kind is disarmed.
             self._obeyed = self.alarms - before if self._is_3_5 else set(self.alarms)
 
-    def _stopped(self, kind: int, body: bytes) -> bool:
+    def _is_stopped_by_alarm(self, kind: int, body: bytes) -> bool:
         """Return True if an alarm stops the request. Raises Refused if the log does not show that.
 
         A wrong guess would shift all later revisions, so the later updates would fail their comparisons.
@@ -221,8 +221,8 @@ class Keyspace:
 
     def _load(self) -> None:
         deleted = set()
-        each = self._checksums.add if self._checksums else None
-        for key, deletes, lease, offset, size in verified_changes(self.database, each):
+        on_entry = self._checksums.add if self._checksums else None
+        for key, deletes, lease, offset, size in verified_changes(self.database, on_entry):
             if key in self._live or key in deleted:
                 continue
             if deletes:
@@ -236,7 +236,7 @@ class Keyspace:
         if key not in self._live:
             return KeyValue()
         offset, size = self._live[key]
-        return (self._spooled(size) if offset < 0 else Change(b"", self.database.read(offset, size))).parsed()
+        return (self._read_spooled(size) if offset < 0 else Change(b"", self.database.read(offset, size))).parsed()
 
     def _keys(self, start: bytes, end: bytes) -> list[bytes]:
         if not end:
@@ -253,15 +253,15 @@ class Keyspace:
         if target == pb.BY_VALUE:  # never true of a missing key
             value = compare.get(pb.OPERANDS + target, b"")
             return bool(keys) and all(relation(self._get(key).value, value) for key in keys)
-        number = _signed(compare.get(pb.OPERANDS + target, 0))
-        found = [_signed(int(self._get(key)[target])) for key in keys or [b""]]
-        if target == pb.BY_CHANGE and number in found:
+        number = _to_signed(compare.get(pb.OPERANDS + target, 0))
+        actual_numbers = [_to_signed(int(self._get(key)[target])) for key in keys or [b""]]
+        if target == pb.BY_CHANGE and number in actual_numbers:
             self.confirmed = max(self.confirmed, number)
-        return all(relation(own, number) for own in found)
+        return all(relation(actual, number) for actual in actual_numbers)
 
-    def _allowed(self, kind: int, request: pb.Message) -> bool:
-        if kind == pb.RANGE and (at := _signed(request.get(pb.AT_REVISION, 0))):
-            return (self.compactions[-1][1] or -1) <= at <= self.revision
+    def _is_allowed(self, kind: int, request: pb.Message) -> bool:
+        if kind == pb.RANGE and (revision := _to_signed(request.get(pb.AT_REVISION, 0))):
+            return (self.compactions[-1][1] or -1) <= revision <= self.revision
         if kind != pb.PUT:
             return True
         keeps, lease = request.get(pb.KEEP_VALUE) or request.get(pb.KEEP_LEASE), request.get(pb.LEASE)
@@ -269,7 +269,7 @@ class Keyspace:
 
     def _write(self, operations: list[tuple[int, pb.Message]]) -> None:
         """All changes of one request share one revision. Without a change, there is no new revision."""
-        if not all(self._allowed(kind, request) for kind, request in operations):
+        if not all(self._is_allowed(kind, request) for kind, request in operations):
             return
         self._written = 0
         for kind, request in operations:
@@ -300,22 +300,22 @@ class Keyspace:
 
     def _applied(self) -> Iterator[Change]:
         """Yield the changes from the log, newest first."""
-        return map(self._spooled, reversed(range(len(self._ends) - 1)))
+        return map(self._read_spooled, reversed(range(len(self._ends) - 1)))
 
-    def _spooled(self, number: int) -> Change:
+    def _read_spooled(self, number: int) -> Change:
         self._spool.flush()
         start, end = self._ends[number : number + 2]
         data = os.pread(self._spool.fileno(), end - start, start)
         return Change(data[1 : data[0] + 1], data[data[0] + 1 :])
 
 
-def _pair(data: bytes) -> tuple[int, int]:
+def _parse_pair(data: bytes) -> tuple[int, int]:
     """Return the first two fields of a message."""
-    found = pb.message(data)
-    return found.get(1, 0), found.get(2, 0)
+    message = pb.message(data)
+    return message.get(1, 0), message.get(2, 0)
 
 
-def _signed(number: int) -> int:
+def _to_signed(number: int) -> int:
     return number - (number >> 63 << 64)
 
 

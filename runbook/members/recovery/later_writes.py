@@ -28,8 +28,8 @@ from runbook.model.recovery_report import RecoveryReport
 from runbook.model.step import Command, Result
 from runbook.model.transport import Hosts
 
-_WRITING = (requests.PUT, requests.DELETE, requests.TXN, requests.REVOKE)
-_FIRST = 2 * AHEAD
+_WRITING_REQUESTS = (requests.PUT, requests.DELETE, requests.TXN, requests.REVOKE)
+_FIRST_PIECE_BYTES = 2 * AHEAD
 """Bytes in the first request."""
 
 
@@ -43,7 +43,7 @@ class Later:
 
 
 @dataclass(frozen=True)
-class _Built:
+class _ReportedDisks:
     """What an account says about the members. ``end`` has term and index of the last entry that was used."""
 
     disks: Mapping[str, Mapping[str, Any]]
@@ -53,21 +53,21 @@ class _Built:
     setup: Setup
 
     @classmethod
-    def of(cls, account: RecoveryReport, setup: Setup) -> _Built:
+    def of(cls, report: RecoveryReport, setup: Setup) -> _ReportedDisks:
         """An account of runbook 0.2.0 has no standing, no cluster ID and no position."""
-        notes = account.notes
+        notes = report.notes
         others = {note["data"]["name"] for note in notes if note["id"] == "other-history"}
         disks = {}
         for data in (note["data"] for note in notes if note["id"] == "disk"):
             usual = Standing.SAME if "index" in data else Standing.NO_LOG
             disks[data["name"]] = {"standing": Standing.OTHER if data["name"] in others else usual, **data}
-        winner = disks.get(account.member, {})
-        end = (winner.get("term", 0), max(winner.get("index", 0), account.last_index))
-        return cls(disks, end, account.revision, winner.get("cluster_id", ""), setup)
+        winner = disks.get(report.member, {})
+        end = (winner.get("term", 0), max(winner.get("index", 0), report.last_index))
+        return cls(disks, end, report.revision, winner.get("cluster_id", ""), setup)
 
 
 @dataclass
-class _Writes:
+class _WriteCollector:
     """The writing entries after ``end``, by index, each with its first key. A sink for a reader."""
 
     end: tuple[int, int]
@@ -83,7 +83,7 @@ class _Writes:
     def take(self, index: int, data: bytes) -> None:
         with contextlib.suppress(IndexError, ValueError, RecursionError):  # etcd could not apply it either
             kind, body = requests.request(data)
-            if kind in _WRITING:
+            if kind in _WRITING_REQUESTS:
                 keys = (write.get(requests.KEY, b"") for _, write in requests.possible_writes(kind, body))
                 self.found.append((index, next(keys, b"")))
 
@@ -97,37 +97,42 @@ class _Writes:
 
 
 def later_writes(
-    hosts: Hosts, places: Mapping[str, tuple[str, str]], account: RecoveryReport, setup: Setup = BY_KUBEADM
+    hosts: Hosts, places: Mapping[str, tuple[str, str]], report: RecoveryReport, setup: Setup = BY_KUBEADM
 ) -> dict[str, Later]:
     """Return the members of the account's history that have later writes, and those whose hosts do not answer.
 
     ``places`` has each member's data directory and the directory of its log. A write counts once it is in a log: etcd
     does not record in time whether it has acknowledged one. Raises OSError for this machine's disk.
     """
-    built = _Built.of(account, setup)
-    noted = {name: built.disks.get(name, {}) for name in places}
-    asked = {n: data for n, data in noted.items() if data.get("standing") not in (Standing.EMPTY, Standing.OTHER)}
+    reported = _ReportedDisks.of(report, setup)
+    noted = {name: reported.disks.get(name, {}) for name in places}
+    asked = {name: data for name, data in noted.items() if data.get("standing") not in (Standing.EMPTY, Standing.OTHER)}
     ends = {name: Cut(data["index"], *data["end"]) for name, data in asked.items() if "end" in data}
-    asks = {name: [remote_reader.command(remote_reader.LIST, places[name][1])] for name in asked}
+    commands = {name: [remote_reader.command(remote_reader.LIST, places[name][1])] for name in asked}
     for name, end in ends.items():
-        asks[name].append(_piece(places[name][1], end.file, end.offset, _FIRST))
-    found = {}
-    for name, answers in (hosts.ask(asks) if asks else {}).items():
+        commands[name].append(_piece_command(places[name][1], end.file, end.offset, _FIRST_PIECE_BYTES))
+    by_member = {}
+    for name, answers in (hosts.ask(commands) if commands else {}).items():
         try:
-            found[name] = _of_member(hosts, name, places[name], answers, ends.get(name), built)
+            by_member[name] = _find_on_member(hosts, name, places[name], answers, ends.get(name), reported)
         except Unanswered as error:
-            found[name] = Later(silent=str(error))
-    return {name: later for name, later in found.items() if later.writes or later.silent}
+            by_member[name] = Later(silent=str(error))
+    return {name: later for name, later in by_member.items() if later.writes or later.silent}
 
 
-def _of_member(
-    hosts: Hosts, name: str, place: tuple[str, str], answers: Sequence[Result], end: Cut | None, built: _Built
+def _find_on_member(
+    hosts: Hosts,
+    name: str,
+    place: tuple[str, str],
+    answers: Sequence[Result],
+    end: Cut | None,
+    reported: _ReportedDisks,
 ) -> Later:
     """Raises Unanswered."""
-    writes = _Writes(built.end)
+    writes = _WriteCollector(reported.end)
     try:
         files = sorted(remote_reader.sizes(answers[0], place[1]))
-        if end and end.file in files and _continued(hosts, name, place[1], files, end, answers[1], writes):
+        if end and end.file in files and _read_continuation(hosts, name, place[1], files, end, answers[1], writes):
             return writes.later()
     except Unanswered:
         raise
@@ -139,29 +144,29 @@ def _of_member(
         return writes.later()
     data, logs = place
     with contextlib.closing(Disk(name, InAnswers(hosts, name), f"{data}/member/snap", logs)) as disk:
-        disk.setup = built.setup
-        return _of_whole_disk(disk, built)
+        disk.setup = reported.setup
+        return _find_on_whole_disk(disk, reported)
 
 
-def _piece(directory: str, file: str, offset: int, length: int) -> Command:
+def _piece_command(directory: str, file: str, offset: int, length: int) -> Command:
     return remote_reader.command(remote_reader.PIECE, directory, file, str(offset + 1), str(length))
 
 
-def _continued(
-    hosts: Hosts, name: str, directory: str, files: Sequence[str], end: Cut, first: Result, writes: _Writes
+def _read_continuation(
+    hosts: Hosts, name: str, directory: str, files: Sequence[str], end: Cut, first: Result, writes: _WriteCollector
 ) -> bool:
     """Read the log after ``end``. Return False if something else follows there. Raises Unreadable."""
     reader = Reader(sink=writes)
     reader.resume(end)
-    answer, offset, length = first, end.offset, _FIRST
+    answer, offset, length = first, end.offset, _FIRST_PIECE_BYTES
     for file in files[files.index(end.file) :]:
         if file != end.file:
             reader.begin(file)
             offset, length = 0, STRIDE
-            (answer,) = hosts.ask({name: [_piece(directory, file, offset, length)]})[name]
+            (answer,) = hosts.ask({name: [_piece_command(directory, file, offset, length)]})[name]
         while _feed_piece(reader, answer, file, length):
             offset, length = offset + length, STRIDE
-            (answer,) = hosts.ask({name: [_piece(directory, file, offset, length)]})[name]
+            (answer,) = hosts.ask({name: [_piece_command(directory, file, offset, length)]})[name]
         reader.finish()
         if reader.broken:
             break
@@ -174,23 +179,23 @@ def _feed_piece(reader: Reader, answer: Result, file: str, length: int) -> bool:
     return reader.feed(data) and len(data) == length
 
 
-def _of_whole_disk(disk: Disk, built: _Built) -> Later:
+def _find_on_whole_disk(disk: Disk, reported: _ReportedDisks) -> Later:
     """For a log that was unreadable then, or is damaged or replaced now. Raises Unanswered."""
     disk.read_position()
     disk.read_log(ALL_FILES)
     if disk.silent:
         raise Unanswered(disk.why)
-    noted, candidate, writes = built.disks.get(disk.name, {}), disk.candidate(), _Writes(built.end)
-    if disk.log and built.cluster_id not in ("", f"{disk.log.cluster_id:x}"):
+    noted, candidate, writes = reported.disks.get(disk.name, {}), disk.candidate(), _WriteCollector(reported.end)
+    if disk.log and reported.cluster_id not in ("", f"{disk.log.cluster_id:x}"):
         return Later()
     if "end" in noted or "index" not in noted:
         if started_empty(candidate):
             return Later()
     elif candidate.intact and candidate.log_end < (noted["term"], noted["index"]):
         return Later()
-    if candidate.log_end > built.end:
-        for index, data in disk.entries.between(built.end[1], disk.entries.last):
+    if candidate.log_end > reported.end:
+        for index, data in disk.entries.between(reported.end[1], disk.entries.last):
             writes.take(index, data)
     # A later leader has replaced the end of the log that the snapshot was built from, so its entries are all new.
-    replaced = candidate.log_end > built.end and candidate.log_end[1] <= built.end[1]
-    return writes.later(max(int(replaced), disk.revision - max(built.revision, noted.get("revision", 0))))
+    is_replaced = candidate.log_end > reported.end and candidate.log_end[1] <= reported.end[1]
+    return writes.later(max(int(is_replaced), disk.revision - max(reported.revision, noted.get("revision", 0))))

@@ -15,7 +15,7 @@ from runbook.members.remote_reader import command
 from runbook.stores.copying.wire import Failed
 
 FIND = load(__file__, "find_deletion", "log_search.FIND")
-_CLOCKS = 3600
+_CLOCK_SKEW_SECONDS = 3600
 """Seconds by which a host's clock may be behind."""
 
 
@@ -49,4 +49,6 @@ def events(disk: HostDisk, put: Sequence[str], deleted: Sequence[str], *, counte
 
 def may_have_deleted(disk: HostDisk, prefixes: Sequence[str], since: float) -> bool:
     """Search with grep, which finds a key's removal, but no deletion that is still under way. Raises Unreadable."""
-    return disk.ask(command(FIND, str(int(since) - _CLOCKS), "|".join(prefixes), *disk.log_paths())).code != 1
+    return (
+        disk.ask(command(FIND, str(int(since) - _CLOCK_SKEW_SECONDS), "|".join(prefixes), *disk.log_paths())).code != 1
+    )

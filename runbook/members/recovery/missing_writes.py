@@ -55,21 +55,21 @@ def writes_of(database: Database, disk: Candidate) -> Iterator[Write]:
 
 def compare(writes: Iterable[Write], revision_of: Callable[[bytes], int], prefix: bytes) -> Difference:
     """Look the writes up. ``revision_of`` returns a key's revision in the cluster, or 0; ``prefix`` is Kubernetes'."""
-    found, seen, routine_lookups = Difference(), set[bytes](), 0
+    difference, seen, routine_lookups = Difference(), set[bytes](), 0
     for write in writes:
         is_routine = write.key.replace(prefix, b"/registry", 1).startswith(ROUTINE)
         if write.key in seen or (is_routine and routine_lookups == ROUTINE_LOOKUPS):
             continue
         seen.add(write.key)
-        theirs = revision_of(write.key)
-        if theirs == write.revision and write.is_in_database:
+        cluster_revision = revision_of(write.key)
+        if cluster_revision == write.revision and write.is_in_database:
             break
         if is_routine:
             routine_lookups += 1
-        elif theirs >= write.revision:
-            found.overwritten.append(write.key)
-        elif theirs or not write.deletes:
-            found.missing.append(write.key)
-        if len(seen) == LOOKUPS or len(found.missing) == ENOUGH:
+        elif cluster_revision >= write.revision:
+            difference.overwritten.append(write.key)
+        elif cluster_revision or not write.deletes:
+            difference.missing.append(write.key)
+        if len(seen) == LOOKUPS or len(difference.missing) == ENOUGH:
             break
-    return found
+    return difference

@@ -47,12 +47,14 @@ class Window:
     @property
     def skew(self) -> int:
         """The most seconds by which the time goes back from one renewal to the next."""
-        return max((one - then for (_, one), (_, then) in itertools.pairwise(self.clock)), default=0)
+        return max((earlier - later for (_, earlier), (_, later) in itertools.pairwise(self.clock)), default=0)
 
     def around(self, revision: int) -> tuple[str, str]:
         """Return the times of the renewals before and after a revision; "" if there is none."""
-        before = next((at for written, at in reversed(self.clock) if written <= revision), 0)
-        return rfc3339(before), rfc3339(next((at for written, at in self.clock if written > revision), 0))
+        before = next((renewed_at for written, renewed_at in reversed(self.clock) if written <= revision), 0)
+        return rfc3339(before), rfc3339(
+            next((renewed_at for written, renewed_at in self.clock if written > revision), 0)
+        )
 
     def __str__(self) -> str:
         if self.first == self.last:
@@ -65,101 +67,101 @@ def window_of(keyspace: Keyspace, first: int) -> Window:
     """Return the window from the revision ``first`` to the end."""
     clock = []
     for change in keyspace.newest_first():
-        if change.key.startswith(LEASES) and (at := lease_time(change.key, change.parsed().value)):
-            clock.append((change.revision, at))
+        if change.key.startswith(LEASES) and (renewed_at := lease_time(change.key, change.parsed().value)):
+            clock.append((change.revision, renewed_at))
             if change.revision <= first:
                 break
     return Window(first, keyspace.revision, tuple(reversed(clock)))
 
 
-def find(keyspace: Keyspace, window: Window, wanted: Recovery, account: RecoveryReport) -> tuple[int, str]:
+def find(keyspace: Keyspace, window: Window, wanted: Recovery, report: RecoveryReport) -> tuple[int, str]:
     """Return the revision, and how exact it is. Raises Refused if it is outside the window."""
     until = wanted.until
     if name := parse_deleted_object(until):
-        revision, how = _before_delete(keyspace, window, name, wanted, account)
+        revision, precision = _find_revision_before_delete(keyspace, window, name, wanted, report)
     elif until.isdecimal():
-        revision, how = int(until), "exactly the requested revision"
+        revision, precision = int(until), "exactly the requested revision"
     elif until:
-        revision, how = _at_time(window, until), f"the last Lease renewal before {until}"
+        revision, precision = _find_revision_at_time(window, until), f"the last Lease renewal before {until}"
     else:
-        revision, how = window.last, "the end of the log"
+        revision, precision = window.last, "the end of the log"
     if not window.first <= revision <= window.last:
-        said = f"until={until} is outside the window of this source, which has {window}"
-        said += "" if until.startswith(BEFORE_DELETE) else f"; {_instead(window, until)}"
-        raise Refused(said, reference="moment-outside-window")
-    return revision, how
+        message = f"until={until} is outside the window of this source, which has {window}"
+        message += "" if until.startswith(BEFORE_DELETE) else f"; {_suggest_alternative(window, until)}"
+        raise Refused(message, reference="moment-outside-window")
+    return revision, precision
 
 
 def nearest(window: Window, until: str) -> int | None:
     """Return the last revision that is certainly not after a moment outside the window; None if there is none."""
     if until.isdecimal():
         return window.last if int(until) > window.last else None
-    return max(window.clock[-1][0], window.first) if _at_time(window, until) > window.last else None
+    return max(window.clock[-1][0], window.first) if _find_revision_at_time(window, until) > window.last else None
 
 
-def _instead(window: Window, until: str) -> str:
+def _suggest_alternative(window: Window, until: str) -> str:
     """A point after the moment is never suggested, because it may include the accident."""
     if revision := nearest(window, until):
         return f"the nearest point is until={revision}"
     return "it has nothing from before that moment, so use an older snapshot"
 
 
-def _at_time(window: Window, until: str) -> int:
+def _find_revision_at_time(window: Window, until: str) -> int:
     """The fastest clock decides, because a moment after the accident is worse than one that is too early."""
     if not window.clock:
-        said = f"until={until}: no Lease shows the time in {window}; give a revision"
-        raise Refused(said, reference="moment-outside-window")
-    wanted, revision = int(parse_time(until).timestamp()), 0
-    for written, at in window.clock:
-        if at >= wanted:
+        message = f"until={until}: no Lease shows the time in {window}; give a revision"
+        raise Refused(message, reference="moment-outside-window")
+    wanted_time, revision = int(parse_time(until).timestamp()), 0
+    for written, renewed_at in window.clock:
+        if renewed_at >= wanted_time:
             return revision
         revision = max(written, window.first)
     return window.last + 1
 
 
-def _before_delete(
-    keyspace: Keyspace, window: Window, name: ObjectName, wanted: Recovery, account: RecoveryReport
+def _find_revision_before_delete(
+    keyspace: Keyspace, window: Window, name: ObjectName, recovery: Recovery, report: RecoveryReport
 ) -> tuple[int, str]:
     """Find the start of the newest deletion. Kubernetes first marks an object, and removes its key last."""
     start: Change | None = None
-    unread = False
-    how = f"the last revision before the deletion of {name} began"
+    is_encrypted = False
+    precision = f"the last revision before the deletion of {name} began"
     for change in keyspace.newest_first():
-        only = start.key if start else name.key.encode()  # never a prefix: it has many deletions
-        is_of_object = change.key == only if only else matches(name, change.key)
+        exact_key = start.key if start else name.key.encode()  # never a prefix: it has many deletions
+        is_of_object = change.key == exact_key if exact_key else matches(name, change.key)
         if not is_of_object:
             continue
         value = change.parsed().value
-        if wanted.decrypt:
+        if recovery.decrypt:
             with contextlib.suppress(Refused):
-                value = wanted.decrypt(change.key, value)
-        unread = value.startswith(ENCRYPTED)
+                value = recovery.decrypt(change.key, value)
+        is_encrypted = value.startswith(ENCRYPTED)
         if (change.deletes and not start) or terminating(value):
             start = change
         elif start:
-            if unread:
-                start = hidden_marks.first_step(keyspace, start, window.first, name, account)
+            if is_encrypted:
+                start = hidden_marks.first_step(keyspace, start, window.first, name, report)
             break
     if start is None:
-        raise _not_deleted(keyspace, window, name, encrypted=unread)
+        raise _not_deleted_error(keyspace, window, name, encrypted=is_encrypted)
     if start.deletes and start.key.startswith(NAMESPACES):
-        return _before_emptying(keyspace, start), how
-    return start.revision - 1, how
+        return _find_revision_before_emptying(keyspace, start), precision
+    return start.revision - 1, precision
 
 
-def _not_deleted(keyspace: Keyspace, window: Window, name: ObjectName, *, encrypted: bool) -> NotFound:
+def _not_deleted_error(keyspace: Keyspace, window: Window, name: ObjectName, *, encrypted: bool) -> NotFound:
     recent = itertools.takewhile(lambda change: change.revision > window.first, keyspace.newest_first())
     lasting = (change for change in recent if not change.key.startswith(RESTLESS))
     near = similar(name, (change.key for change in lasting if change.deletes or terminating(change.parsed().value)))
-    said = f"{name} {name.fault}" if name.fault else f"{name} was not deleted in {window}"
+    message = f"{name} {name.fault}" if name.fault else f"{name} was not deleted in {window}"
     if near:
-        said += visible(f"; the nearest names that were deleted: {listed(near)}")
+        message += visible(f"; the nearest names that were deleted: {listed(near)}")
     if encrypted:
-        said += "; it is encrypted, so a deletion that is still under way cannot be seen"
-    return NotFound(said, reference="deletion-not-found", wanted=str(name), nearest=near)
+        message += "; it is encrypted, so a deletion that is still under way cannot be seen"
+    return NotFound(message, reference="deletion-not-found", wanted=str(name), nearest=near)
 
 
-def _before_emptying(keyspace: Keyspace, deletion: Change) -> int:
+def _find_revision_before_emptying(keyspace: Keyspace, deletion: Change) -> int:
     """A namespace without a mark was deleted directly in etcd. Include the deletions in it that came just before."""
     revision, namespace = deletion.revision, deletion.key.removeprefix(NAMESPACES)
     for change in keyspace.newest_first():

@@ -61,29 +61,34 @@ class Election:
 
 def count(candidates: Sequence[Candidate], member: str, emptied: frozenset[str]) -> Election:
     """Choose by the figures. Those in ``emptied`` lose to any other data. Raises Refused if there is no data."""
-    named = [c for c in candidates if member in (c.name, FRESHEST)]
-    usable = _with_data([c for c in named if c.name not in emptied])
+    named = [candidate for candidate in candidates if member in (candidate.name, FRESHEST)]
+    usable = _with_data([candidate for candidate in named if candidate.name not in emptied])
     if not usable:
         among_others = member == FRESHEST and len(candidates) > 1
-        usable = _with_data([c for c in named if not (among_others and is_wiped(c))])
+        usable = _with_data([candidate for candidate in named if not (among_others and is_wiped(candidate))])
     if not usable:
         raise Refused(f"found no usable data of a member; {figures(candidates)}", reference="member-data-unreadable")
-    winner = _best(usable)
-    later = [c for c in named if _continues(c, winner, candidates)]
-    passed = _history(winner, candidates) if later else []
-    winner = _best(later) if later else winner
-    history = _history(winner, candidates)
-    standing = {c.name: Standing.BEHIND if c in passed else _standing(c, history, emptied) for c in candidates}
-    best = _best(history)
-    members = membership(max(history, key=lambda c: (c.intact, c.log_end, c.database.applied)))
-    leads = winner.log_end == best.log_end
+    winner = _pick_best(usable)
+    later = [candidate for candidate in named if _continues(candidate, winner, candidates)]
+    passed = _find_history(winner, candidates) if later else []
+    winner = _pick_best(later) if later else winner
+    history = _find_history(winner, candidates)
+    standing = {
+        candidate.name: Standing.BEHIND if candidate in passed else _judge_standing(candidate, history, emptied)
+        for candidate in candidates
+    }
+    best = _pick_best(history)
+    members = membership(
+        max(history, key=lambda candidate: (candidate.intact, candidate.log_end, candidate.database.applied))
+    )
+    has_newest_log = winner.log_end == best.log_end
     majority = _has_majority(history, winner)
-    dispute = _objection(candidates, history, standing, majority) if member == FRESHEST else ""
+    dispute = _find_objection(candidates, history, standing, majority) if member == FRESHEST else ""
     # A cluster of one may have been started beside the real one, whose hosts were not read.
-    complete = leads and majority and (len(members.voters) > 1 or len(candidates) == 1)
+    complete = has_newest_log and majority and (len(members.voters) > 1 or len(candidates) == 1)
     # Another member's commit says nothing about a log that it has overtaken.
-    known = max(_known_commit(c, winner) for c in (history if leads else [winner]))
-    committed = winner.log_end[1] if complete else min(known, winner.log_end[1])
+    known_commit = max(_known_commit(candidate, winner) for candidate in (history if has_newest_log else [winner]))
+    committed = winner.log_end[1] if complete else min(known_commit, winner.log_end[1])
     empty = winner.name in emptied
     return Election(
         winner.name, best.name, standing, members.voters, members.learners, complete, committed, empty, dispute
@@ -91,20 +96,22 @@ def count(candidates: Sequence[Candidate], member: str, emptied: frozenset[str])
 
 
 def _with_data(candidates: Sequence[Candidate]) -> list[Candidate]:
-    return [c for c in candidates if c.log] or [c for c in candidates if c.database.applied]
+    return [candidate for candidate in candidates if candidate.log] or [
+        candidate for candidate in candidates if candidate.database.applied
+    ]
 
 
 def figures(candidates: Sequence[Candidate]) -> str:
     """Return each host's figures."""
-    return "; ".join(f"{c.name}: {c.described()}" for c in candidates)
+    return "; ".join(f"{candidate.name}: {candidate.described()}" for candidate in candidates)
 
 
-def _best(candidates: Sequence[Candidate]) -> Candidate:
-    def rank(c: Candidate) -> tuple[object, ...]:
-        end = c.log_end if c.log else (c.database.term, c.database.applied)
-        return end, c.intact, bool(c.log and c.log.first_index <= c.log.last_index)
+def _pick_best(candidates: Sequence[Candidate]) -> Candidate:
+    def rank(candidate: Candidate) -> tuple[object, ...]:
+        end = candidate.log_end if candidate.log else (candidate.database.term, candidate.database.applied)
+        return end, candidate.intact, bool(candidate.log and candidate.log.first_index <= candidate.log.last_index)
 
-    return max(sorted(candidates, key=lambda c: c.name), key=rank)
+    return max(sorted(candidates, key=lambda candidate: candidate.name), key=rank)
 
 
 def _continues(candidate: Candidate, logged: Candidate, candidates: Sequence[Candidate]) -> bool:
@@ -113,33 +120,39 @@ def _continues(candidate: Candidate, logged: Candidate, candidates: Sequence[Can
     That log is then a deposed leader's. A disk from before a restore by hand also has a later term, so the log's own
     database must show that it was never restored: only then has each of its revisions an entry.
     """
-    log, own, theirs = logged.log, candidate.database, logged.database
-    if candidate.log or not log or log.restored or not 0 < theirs.revision <= theirs.applied:
+    log, database, logged_database = logged.log, candidate.database, logged.database
+    if candidate.log or not log or log.restored or not 0 < logged_database.revision <= logged_database.applied:
         return False
-    history = _history(logged, candidates)
+    history = _find_history(logged, candidates)
     return (
-        own.term > log.last_term
-        and len(own.members) > 1
-        and own.members.keys() == theirs.members.keys()
-        and all(own.applied >= c.log.known_commit and own.revision >= c.database.revision for c in history if c.log)
-        and own.applied - own.revision >= theirs.applied - theirs.revision
+        database.term > log.last_term
+        and len(database.members) > 1
+        and database.members.keys() == logged_database.members.keys()
+        and all(
+            database.applied >= member.log.known_commit and database.revision >= member.database.revision
+            for member in history
+            if member.log
+        )
+        and database.applied - database.revision >= logged_database.applied - logged_database.revision
         and candidate.configured >= logged.configured
         and not _has_majority(history, logged)
     )
 
 
-def _history(winner: Candidate, candidates: Sequence[Candidate]) -> list[Candidate]:
+def _find_history(winner: Candidate, candidates: Sequence[Candidate]) -> list[Candidate]:
     """Return the winner, and all whose logs share its history, also by way of a third log."""
-    found = [winner]
-    for known in found:
+    history = [winner]
+    for known in history:
         for other in candidates:
-            relations = {} if other in found else {c.name: relation(c, other) for c in found}
+            relations = (
+                {} if other in history else {candidate.name: relation(candidate, other) for candidate in history}
+            )
             if relations.get(known.name) is Relation.SAME and Relation.DIFFERENT not in relations.values():
-                found.append(other)
-    return found
+                history.append(other)
+    return history
 
 
-def _standing(candidate: Candidate, history: Sequence[Candidate], emptied: frozenset[str]) -> Standing:
+def _judge_standing(candidate: Candidate, history: Sequence[Candidate], emptied: frozenset[str]) -> Standing:
     if candidate in history:
         return Standing.SAME
     if candidate.name in emptied:
@@ -153,51 +166,81 @@ def _standing(candidate: Candidate, history: Sequence[Candidate], emptied: froze
 
 def _may_precede(candidate: Candidate, log: Log, history: Sequence[Candidate]) -> bool:
     """Return True if nothing speaks against a member that was merely down while the others purged their logs."""
-    best = _best(history)
+    best = _pick_best(history)
     if not best.log or log.last_term > best.log.last_term or log.known_commit > best.log.last_index:
         return False
     if candidate.database.revision > (_highest_revision(history) or candidate.database.revision):
         return False
-    ever = {id_ for c in history for id_ in (*c.database.members, *c.database.removed, *membership(c).voters)}
-    own = membership(candidate).voters
-    if not own <= ever or (len(own) == 1 and (log.restored or len(membership(best).voters) > 1)):
+    known_ids = {
+        id_
+        for member in history
+        for id_ in (*member.database.members, *member.database.removed, *membership(member).voters)
+    }
+    voters = membership(candidate).voters
+    if not voters <= known_ids or (len(voters) == 1 and (log.restored or len(membership(best).voters) > 1)):
         return False
     # A restore by hand keeps the IDs and begins a new log. Only a majority shows that it was the earlier event.
     return not log.restored or _has_majority(history, best)
 
 
-def _objection(
+def _find_objection(
     candidates: Sequence[Candidate], history: Sequence[Candidate], standing: Mapping[str, Standing], majority: bool
 ) -> str:
     """Return why the winner's history cannot be taken without a person's choice; "" if it can."""
     winner = history[0]
-    if others := [name for name, stands in standing.items() if stands is Standing.OTHER]:
+    if others := [name for name, member_standing in standing.items() if member_standing is Standing.OTHER]:
         return f"{others[0]} and {winner.name} do not show one history"
     # A majority that lacks the winner's first entry could not have committed it.
-    voters, begins = membership(winner).voters, winner.log.first_index if winner.log else 0
-    behind = [c.log for c in candidates if standing[c.name] is Standing.BEHIND and c.log]
-    voters_left_behind = {log.node_id for log in behind if log.last_index < begins - 1} & voters
+    voters, first_index = membership(winner).voters, winner.log.first_index if winner.log else 0
+    behind = [
+        candidate.log for candidate in candidates if standing[candidate.name] is Standing.BEHIND and candidate.log
+    ]
+    voters_left_behind = {log.node_id for log in behind if log.last_index < first_index - 1} & voters
     if len(voters_left_behind) * 2 >= len(voters) > 0:
         return f"the logs of most members end before that of {winner.name} begins, so they may have diverged"
     highest = _highest_revision(history)
     end = winner.log_end if winner.log else (winner.database.term, winner.database.applied)
-    for c in (c for c in candidates if standing[c.name] is Standing.NO_LOG and c.database.applied):
+    for candidate in (
+        candidate
+        for candidate in candidates
+        if standing[candidate.name] is Standing.NO_LOG and candidate.database.applied
+    ):
         # A damaged disk may claim anything. It cannot overrule a majority of intact logs.
-        if (c.is_newer_than(end) or c.database.revision > highest > 0) and not (c.log and majority):
-            return f"{c.name} has no usable log, but its database is newer than the data of {winner.name}"
-    alone = [c for c in candidates if c.database.members and (c is winner or not c.log)] if not winner.log else []
-    if any(not a.database.members.keys() & b.database.members.keys() for a, b in itertools.combinations(alone, 2)):
+        if (candidate.is_newer_than(end) or candidate.database.revision > highest > 0) and not (
+            candidate.log and majority
+        ):
+            return f"{candidate.name} has no usable log, but its database is newer than the data of {winner.name}"
+    alone = (
+        [
+            candidate
+            for candidate in candidates
+            if candidate.database.members and (candidate is winner or not candidate.log)
+        ]
+        if not winner.log
+        else []
+    )
+    if any(
+        not first.database.members.keys() & second.database.members.keys()
+        for first, second in itertools.combinations(alone, 2)
+    ):
         return "the databases are of different clusters"
-    for c, other in itertools.product(candidates, alone or [winner]):
-        if standing[c.name] is not Standing.EMPTY and may_have_forced_out(c, other):
-            return f"the database of {c.name} has removed members that {other.name} counts, as --force-new-cluster does"
+    for candidate, other in itertools.product(candidates, alone or [winner]):
+        if standing[candidate.name] is not Standing.EMPTY and may_have_forced_out(candidate, other):
+            return f"the database of {candidate.name} has removed members that {other.name} counts, as --force-new-cluster does"
     return ""
 
 
 def _highest_revision(history: Sequence[Candidate]) -> int:
     """An upper bound for the revision at the end of the history; 0 if no database was read."""
-    last = _best(history).log_end[1]
-    return max((c.highest_revision + max(0, last - c.log_end[1]) for c in history if c.database.revision), default=0)
+    last = _pick_best(history).log_end[1]
+    return max(
+        (
+            candidate.highest_revision + max(0, last - candidate.log_end[1])
+            for candidate in history
+            if candidate.database.revision
+        ),
+        default=0,
+    )
 
 
 def _has_majority(history: Sequence[Candidate], winner: Candidate) -> bool:
@@ -205,9 +248,15 @@ def _has_majority(history: Sequence[Candidate], winner: Candidate) -> bool:
 
     A change of the members takes effect when a member applies it, so those before and after it both count.
     """
-    intact = {c.log.node_id for c in history if c.log and c.intact and not (c.shortened or c.copy)}
-    informed = [c for c in history if c.log_end == winner.log_end and c.intact] or [winner]
-    newest = max(informed, key=lambda c: (bool(c.database.members), c.database.applied))
+    intact = {
+        candidate.log.node_id
+        for candidate in history
+        if candidate.log and candidate.intact and not (candidate.shortened or candidate.copy)
+    }
+    informed = [candidate for candidate in history if candidate.log_end == winner.log_end and candidate.intact] or [
+        winner
+    ]
+    newest = max(informed, key=lambda candidate: (bool(candidate.database.members), candidate.database.applied))
     if newest.is_unknown_to_its_database and newest.log and newest.log.voters == frozenset(intact):
         return True
     return all(len(intact & members.voters) > len(members.voters) // 2 for members in memberships(newest))

@@ -75,27 +75,27 @@ def readable() -> Iterator[None]:
     except NotBolt as error:
         raise Refused(f"the database {error}", reference="member-data-unreadable") from error
     except (IndexError, ValueError, TypeError, RecursionError) as error:
-        said = "the database or the log has an entry that etcd did not write"
-        raise Refused(said, reference="member-data-unreadable") from error
+        message = "the database or the log has an entry that etcd did not write"
+        raise Refused(message, reference="member-data-unreadable") from error
 
 
-def rebuild(base: IO[bytes], log: LogToApply, how: Recovery, out: IO[bytes], account: RecoveryReport) -> None:
+def rebuild(base: IO[bytes], log: LogToApply, recovery: Recovery, out: IO[bytes], report: RecoveryReport) -> None:
     """Apply a log to the snapshot ``base``, and continue as :func:`write_moment`. Raises Refused and OSError."""
     with readable(), scratch.room(0) as spool:
-        write_moment(replay(Keyspace(opened(base), spool), log), how, out, account)
+        write_moment(replay(Keyspace(opened(base), spool), log), recovery, out, report)
 
 
 def replay(keyspace: Keyspace, log: LogToApply) -> Replayed:
     """Apply all of the log. Raises Refused, and what :func:`readable` translates."""
     base = keyspace.revision
-    _at_landmark(keyspace, log)
-    _replay(keyspace, log, log.committed)
+    _require_landmarks(keyspace, log)
+    _replay_up_to(keyspace, log, log.committed)
     certain = keyspace.revision
-    _replay(keyspace, log, log.entries.last)
+    _replay_up_to(keyspace, log, log.entries.last)
     return Replayed(keyspace, log.entries, base, certain)
 
 
-def write_moment(replayed: Replayed, how: Recovery, out: IO[bytes], account: RecoveryReport) -> None:
+def write_moment(replayed: Replayed, recovery: Recovery, out: IO[bytes], report: RecoveryReport) -> None:
     """Write a snapshot to ``out``, and complete the account. Raises Refused and OSError.
 
     The database is a snapshot if ``how.base`` is set. Otherwise it is a member's, and the window also has the revisions
@@ -103,45 +103,47 @@ def write_moment(replayed: Replayed, how: Recovery, out: IO[bytes], account: Rec
     """
     keyspace, certain = replayed.keyspace, replayed.certain
     with readable():
-        window = moment.window_of(keyspace, replayed.base if how.base else max(1, keyspace.database.compacted()))
-        revision, exact = moment.find(keyspace, window, how, account)
+        window = moment.window_of(keyspace, replayed.base if recovery.base else max(1, keyspace.database.compacted()))
+        revision, precision = moment.find(keyspace, window, recovery, report)
         if revision > certain:
-            _uncertain(keyspace, certain, revision, how.drop_uncertain, account)
-            if how.drop_uncertain:
-                revision, exact = certain, "the last revision that is known to be committed"
-        account.revision, account.last_index = revision, keyspace.applied
-        _describe(keyspace, window, exact, how, account)
-        if revision < window.last and not how.base:  # at the end of the log, every lease that is in use is known
+            _note_uncertain(keyspace, certain, revision, recovery.drop_uncertain, report)
+            if recovery.drop_uncertain:
+                revision, precision = certain, "the last revision that is known to be committed"
+        report.revision, report.last_index = revision, keyspace.applied
+        _note_moment(keyspace, window, precision, recovery, report)
+        if revision < window.last and not recovery.base:  # at the end of the log, every lease that is in use is known
             keyspace.ttls |= granted(replayed.entries)
-        account.objects_sha256 = write_at(keyspace, revision, out)
+        report.objects_sha256 = write_at(keyspace, revision, out)
 
 
-def _replay(keyspace: Keyspace, log: LogToApply, last: int) -> None:
+def _replay_up_to(keyspace: Keyspace, log: LogToApply, last: int) -> None:
     if keyspace.applied < last and not log.entries.first - 1 <= keyspace.applied <= last <= log.entries.last:
-        has = f"the log has only the entries {log.entries.first} to {log.entries.last}"
-        said = f"the data ends at entry {keyspace.applied} (revision {keyspace.revision}), but {has}"
-        raise Refused(said, reference="wal-gap")
+        log_range = f"the log has only the entries {log.entries.first} to {log.entries.last}"
+        message = f"the data ends at entry {keyspace.applied} (revision {keyspace.revision}), but {log_range}"
+        raise Refused(message, reference="wal-gap")
     for _, data in log.entries.between(keyspace.applied, last):
         keyspace.apply(data)
-        _at_landmark(keyspace, log)
+        _require_landmarks(keyspace, log)
 
 
-def _at_landmark(keyspace: Keyspace, log: LogToApply) -> None:
+def _require_landmarks(keyspace: Keyspace, log: LogToApply) -> None:
     for index, revision in log.landmarks:
         if index == keyspace.applied:
             if revision != keyspace.revision:
-                said = f"at entry {index}, a member has revision {revision}, but the replay has {keyspace.revision}"
-                raise Refused(said, reference="wal-of-other-cluster")
+                message = f"at entry {index}, a member has revision {revision}, but the replay has {keyspace.revision}"
+                raise Refused(message, reference="wal-of-other-cluster")
             keyspace.confirmed = revision
 
 
 def granted(entries: Entries) -> dict[int, int]:
     """Return the seconds of all leases in the log: a member's database has forgotten those that have expired."""
-    asked = (requests.request(data) for _, data in entries.between(0, entries.last))
-    return {lease: ttl for ttl, lease in (numbers(body, 1, 2) for kind, body in asked if kind == requests.GRANT)}
+    logged_requests = (requests.request(data) for _, data in entries.between(0, entries.last))
+    return {
+        lease: ttl for ttl, lease in (numbers(body, 1, 2) for kind, body in logged_requests if kind == requests.GRANT)
+    }
 
 
-def _uncertain(keyspace: Keyspace, certain: int, last: int, drop: bool, account: RecoveryReport) -> None:
+def _note_uncertain(keyspace: Keyspace, certain: int, last: int, drop: bool, report: RecoveryReport) -> None:
     keys: dict[str, None] = {}
     for change in keyspace.newest_first():
         if change.revision <= certain:
@@ -151,39 +153,43 @@ def _uncertain(keyspace: Keyspace, certain: int, last: int, drop: bool, account:
     saw = f"{revisions(certain + 1, last)} may or may not have been acknowledged to clients"
     saw += f", and will be {'dropped' if drop else 'kept'}; written there: {', '.join(reversed(keys))}"
     other = "to keep them, remove uncertain=drop from" if drop else "to drop them, add the option uncertain=drop to"
-    account.add_note("uncertain", saw, f"{other} spec.snapshot.from", keys=list(reversed(keys)), kept=not drop)
+    report.add_note("uncertain", saw, f"{other} spec.snapshot.from", keys=list(reversed(keys)), kept=not drop)
 
 
-def _describe(keyspace: Keyspace, window: moment.Window, exact: str, how: Recovery, account: RecoveryReport) -> None:
-    revision = account.revision
+def _note_moment(
+    keyspace: Keyspace, window: moment.Window, precision: str, recovery: Recovery, report: RecoveryReport
+) -> None:
+    revision = report.revision
     before, after = window.around(revision)
     when = f"; the next Lease renewal is at {after}" if after else ""
-    account.add_note("moment", f"restores revision {revision}: {exact}{when}", revision=revision, times=[before, after])
-    if how.base and keyspace.confirmed <= window.first < revision:
+    report.add_note(
+        "moment", f"restores revision {revision}: {precision}{when}", revision=revision, times=[before, after]
+    )
+    if recovery.base and keyspace.confirmed <= window.first < revision:
         saw = "no member and no client confirms the revisions after the snapshot"
-        account.add_note("unconfirmed", saw, "make sure that the cluster was not set up anew after the snapshot")
+        report.add_note("unconfirmed", saw, "make sure that the cluster was not set up anew after the snapshot")
     if window.skew > CLOCKS_AGREE:
         saw = f"the nodes' clocks differ by {window.skew} s; until=TIME goes by the fastest one"
-        account.add_note("skew", saw, "to be exact, take a revision from `runbook history`", seconds=window.skew)
-    if how.until:
-        account.add_note("window", f"this source can restore {window}", first=window.first, last=window.last)
-    if how.base and (kept := [key for _, key in moment.changes_between(keyspace, window.first, revision)]):
-        account.add_note(
-            "kept", f"changes that the log adds to the snapshot: {by_kind_and_name(kept)}", count=len(kept)
-        )
-    _note_undone_changes(undone(keyspace, revision), account)
-    if any(alarm == requests.CORRUPT for _, alarm in keyspace.alarms) and not how.base:
+        report.add_note("skew", saw, "to be exact, take a revision from `runbook history`", seconds=window.skew)
+    if recovery.until:
+        report.add_note("window", f"this source can restore {window}", first=window.first, last=window.last)
+    if recovery.base and (kept := [key for _, key in moment.changes_between(keyspace, window.first, revision)]):
+        report.add_note("kept", f"changes that the log adds to the snapshot: {by_kind_and_name(kept)}", count=len(kept))
+    _note_undone_changes(undone(keyspace, revision), report)
+    if any(alarm == requests.CORRUPT for _, alarm in keyspace.alarms) and not recovery.base:
         saw = "the cluster has a CORRUPT alarm: its members have different data, and this member's may be wrong"
-        account.add_note("corrupt", saw, "prefer a snapshot from before the alarm, with until=")
+        report.add_note("corrupt", saw, "prefer a snapshot from before the alarm, with until=")
 
 
-def _note_undone_changes(lost: Changes, account: RecoveryReport) -> None:
-    account.add_note("changes", changes.effects(lost.summary()) or "the log has no later change", **lost.summary())
+def _note_undone_changes(lost: Changes, report: RecoveryReport) -> None:
+    report.add_note("changes", changes.effects(lost.summary()) or "the log has no later change", **lost.summary())
     for verb, keys in lost.keys().items():
-        said, account.lost[verb] = _LOST[verb], len(keys)
+        message, report.lost[verb] = _LOST[verb], len(keys)
         if keys:
             do = "" if verb == "deleted" else "save what you need first; `runbook history` lists every change"
-            account.add_note(verb, f"{said}: {by_kind_and_name(keys)}", do, count=len(keys), names=names(keys[:NAMES]))
+            report.add_note(
+                verb, f"{message}: {by_kind_and_name(keys)}", do, count=len(keys), names=names(keys[:NAMES])
+            )
 
 
 def write_at(keyspace: Keyspace, revision: int, out: IO[bytes]) -> str:
@@ -193,7 +199,7 @@ def write_at(keyspace: Keyspace, revision: int, out: IO[bytes]) -> str:
     they would differ when a resumed run builds its snapshot again.
     """
     database, leases = keyspace.database, set[int]()
-    compacted = max(to for at, to in keyspace.compactions if at < revision)
+    compacted = max(compacted_to for applied_at, compacted_to in keyspace.compactions if applied_at < revision)
     objects = hashlib.sha256()
 
     def history() -> Iterator[Pair]:
@@ -203,20 +209,22 @@ def write_at(keyspace: Keyspace, revision: int, out: IO[bytes]) -> str:
                 objects.update(len(change.stored).to_bytes(8, "big") + change.stored)
             yield change
 
-    def copied(bucket: bytes) -> Iterator[Pair]:
+    def copy_bucket(bucket: bytes) -> Iterator[Pair]:
         return ((key, value) for key, value, _, _ in database.newest_first(bucket, MOST))
 
-    def in_use() -> Iterator[Pair]:
+    def leases_in_use() -> Iterator[Pair]:
         for lease in sorted(leases - {0}, reverse=True):
             yield lease.to_bytes(8, "big"), sparse(lease, keyspace.ttls.get(lease, UNKNOWN_TTL))
 
-    meta = dict(copied(b"meta"))
+    meta = dict(copy_bucket(b"meta"))
     meta |= {name: (1).to_bytes(8, "big") for name in (b"consistent_index", b"term") if name in meta}
     if compacted:
         meta[b"scheduledCompactRev"] = meta[b"finishedCompactRev"] = compacted.to_bytes(8, "big") + b"_" + bytes(8)
-    own = {b"key": history(), b"lease": in_use(), b"alarm": iter(())}
-    own[b"meta"] = iter(sorted(meta.items(), reverse=True))
-    write_snapshot(out, own | {name: copied(name) for name in database.buckets() if name not in own})
+    rebuilt_buckets = {b"key": history(), b"lease": leases_in_use(), b"alarm": iter(())}
+    rebuilt_buckets[b"meta"] = iter(sorted(meta.items(), reverse=True))
+    write_snapshot(
+        out, rebuilt_buckets | {name: copy_bucket(name) for name in database.buckets() if name not in rebuilt_buckets}
+    )
     return objects.hexdigest()
 
 
@@ -239,7 +247,7 @@ def undone(keyspace: Keyspace, revision: int) -> Changes:
             jobs.remove(change.key)
             if job_ended(change.parsed().value):
                 ended.add(change.key)
-    created, _, deleted = ({key for key, verb in verbs.items() if verb == one} for one in VERBS)
+    created, _, deleted = ({key for key, verb in verbs.items() if verb == wanted_verb} for wanted_verb in VERBS)
     return Changes.of(
         created | replaced, changed - replaced, deleted | replaced, lambda key: key not in ended, nodes - unseen
     )

@@ -24,7 +24,7 @@ from runbook.stores.copying.host_files import HostFile
 
 FIND = load(__file__, "find_bytes", "skimming.FIND")
 FIND_ZEROS = load(__file__, "find_zeros", "skimming.FIND_ZEROS")
-_WHOLE_FILE = 600.0
+_SEARCH_TIMEOUT = 600.0
 """Seconds for a search through 8 GB on a slow disk."""
 
 
@@ -74,10 +74,10 @@ def _read_end(disk: HostDisk, serves: bool) -> bool:
     """A member that serves has gone on since its position was read, so its log need not reach back that far."""
     files = {posixpath.basename(file.path): file for file in disk.files.measure(disk.log_paths()[-2:])}
     lengths = {name: file.used for name, file in files.items()}
-    for log in log_end.longer_ends(lengths, lambda name, *at: disk.files.read(files[name].path, *at), disk.entries):
+    for log in log_end.longer_ends(lengths, lambda name, *part: disk.files.read(files[name].path, *part), disk.entries):
         if log.tail is Tail.CORRUPT:
             return False
-        if _last_request(disk, log.last_index) and (serves or log.first_index <= disk.applied + 1):
+        if _find_last_request(disk, log.last_index) and (serves or log.first_index <= disk.applied + 1):
             if not serves and _may_have_hole(disk, files[log.end.file].path, log.end.offset):
                 return False
             taken = disk.take_log(log, files[log.end.file].size)
@@ -87,10 +87,10 @@ def _read_end(disk: HostDisk, serves: bool) -> bool:
 
 def _may_have_hole(disk: HostDisk, path: str, length: int) -> bool:
     """Search the part that was not copied, too. A starting etcd takes any sector of zeros for the end of its log."""
-    return disk.ask(replace(command(FIND_ZEROS, path, str(length)), timeout=_WHOLE_FILE)).out.strip() != "none"
+    return disk.ask(replace(command(FIND_ZEROS, path, str(length)), timeout=_SEARCH_TIMEOUT)).out.strip() != "none"
 
 
-def _last_request(disk: HostDisk, upto: int) -> tuple[int, int] | None:
+def _find_last_request(disk: HostDisk, upto: int) -> tuple[int, int] | None:
     """Return index and ID of the last request up to that entry, or else of the next one."""
     first, last = disk.entries.first, disk.entries.last
     for index in itertools.chain(range(min(upto, last), first - 1, -1), range(max(upto, first), last + 1)):
@@ -119,38 +119,38 @@ def share_one_history(disks: Sequence[HostDisk]) -> bool:
 
 
 def _continues(newer: HostDisk, older: HostDisk) -> bool:
-    request = _last_request(older, max(older.applied, older.log.known_commit if older.log else 0))
+    request = _find_last_request(older, max(older.applied, older.log.known_commit if older.log else 0))
     if not request:
         return False
     paths = [path for path in newer.log_paths() if first_index(path) <= request[0]]
     if not paths:  # purged: only the databases can show that both are of one Kubernetes cluster
-        return bool(own := _kube_system(newer)) and own == _kube_system(older)
+        return bool(cluster := _read_kube_system(newer)) and cluster == _read_kube_system(older)
     # All bytes of a number but its last are above 127, so none of them ends a line.
-    if found := _has(newer, records.written(request[1])[:-1], paths[-1]):
+    if has_request := _file_contains(newer, records.written(request[1])[:-1], paths[-1]):
         newer.continues |= {older.name}
-    return found
+    return has_request
 
 
 def was_set_up(disk: HostDisk) -> bool:
     """Return True if the database has, or has had, the key that a cluster which started empty lacks."""
-    return _has(disk, disk.setup.key.encode(), disk.database_path)
+    return _file_contains(disk, disk.setup.key.encode(), disk.database_path)
 
 
-def _has(disk: HostDisk, wanted: bytes, path: str) -> bool:
-    return disk.ask(replace(command(FIND, "any", _escaped(wanted), path), timeout=_WHOLE_FILE)).ok
+def _file_contains(disk: HostDisk, wanted: bytes, path: str) -> bool:
+    return disk.ask(replace(command(FIND, "any", _escape_bytes(wanted), path), timeout=_SEARCH_TIMEOUT)).ok
 
 
-def _kube_system(disk: HostDisk) -> object:
+def _read_kube_system(disk: HostDisk) -> object:
     """Return the namespace's UID, or its stored bytes if it is encrypted; None if it was not found."""
     key = KUBE_SYSTEM.encode()
     with contextlib.suppress(IndexError, ValueError, StopIteration, AttributeError):
         # The key is followed by the tag of its first revision.
-        at = int(disk.ask(command(FIND, "offset", _escaped(key + b"\x10"), disk.database_path)).out) + len(key)
-        stored = fields(disk.files.read(disk.database_path, at, at + 8192), cut=True)
+        offset = int(disk.ask(command(FIND, "offset", _escape_bytes(key + b"\x10"), disk.database_path)).out) + len(key)
+        stored = fields(disk.files.read(disk.database_path, offset, offset + 8192), cut=True)
         value = next(value for number, value in stored if number == 5)
         return origin(value)[0] or value
     return None
 
 
-def _escaped(data: bytes) -> str:
+def _escape_bytes(data: bytes) -> str:
     return "".join(f"\\0{byte:03o}" for byte in data)

@@ -19,92 +19,94 @@ from runbook.model.recovery_report import RecoveryReport
 from runbook.model.recovery_url import FRESHEST
 
 
-def from_members(disks: Sequence[Disk], how: Recovery, out: IO[bytes]) -> RecoveryReport:
+def from_members(disks: Sequence[Disk], recovery: Recovery, out: IO[bytes]) -> RecoveryReport:
     """Write the snapshot to ``out``. The disks' positions were read. Raises Refused and OSError."""
-    first = max(disks, key=lambda disk: (disk.name == how.member, disk.is_at_hand(), disk.applied))
+    first = max(disks, key=lambda disk: (disk.name == recovery.member, disk.is_at_hand(), disk.applied))
     with scratch.room(0) as early:
-        is_secured = how.until and early_copy.take(first, early, len(disks))
-        return _from_members(disks, how, out, {first.name: early} if is_secured else {})
+        is_secured = recovery.until and early_copy.take(first, early, len(disks))
+        return _build_from_members(disks, recovery, out, {first.name: early} if is_secured else {})
 
 
-def _from_members(
-    disks: Sequence[Disk], how: Recovery, out: IO[bytes], early: Mapping[str, IO[bytes]]
+def _build_from_members(
+    disks: Sequence[Disk], recovery: Recovery, out: IO[bytes], early: Mapping[str, IO[bytes]]
 ) -> RecoveryReport:
-    read_whole_logs(disks, how.member, if_serving=bool(how.until or how.force))
-    account = RecoveryReport()
-    chosen = choose(disks, how.member or FRESHEST, account)
+    read_whole_logs(disks, recovery.member, if_serving=bool(recovery.until or recovery.force))
+    report = RecoveryReport()
+    election = choose(disks, recovery.member or FRESHEST, report)
     # An etcd that was started on a database without its log answers reads, and drops writes.
     history = [
-        disk for disk in disks if chosen.standing[disk.name] is Standing.SAME and disk.entries.last >= disk.applied
+        disk for disk in disks if election.standing[disk.name] is Standing.SAME and disk.entries.last >= disk.applied
     ]
-    if not (how.until or how.force) and any(in_parallel(history, lambda disk: disk.has_quorum())):
+    if not (recovery.until or recovery.force) and any(in_parallel(history, lambda disk: disk.has_quorum())):
         raise Refused("the cluster has quorum, and serves this data already", reference="restore-needless")
-    used = _write(disks, chosen, how, out, early, account)
-    passed_over.note(used, disks, chosen, account)
-    election_notes.note_given_up([disk for disk in disks if chosen.standing[disk.name] is Standing.OTHER], out, account)
-    return account
+    used = _write(disks, election, recovery, out, early, report)
+    passed_over.note(used, disks, election, report)
+    election_notes.note_given_up(
+        [disk for disk in disks if election.standing[disk.name] is Standing.OTHER], out, report
+    )
+    return report
 
 
 def _write(
     disks: Sequence[Disk],
-    chosen: Election,
-    how: Recovery,
+    election: Election,
+    recovery: Recovery,
     out: IO[bytes],
     early: Mapping[str, IO[bytes]],
-    account: RecoveryReport,
+    report: RecoveryReport,
 ) -> Disk:
     """Write the snapshot, and return whose database it has. An ``early`` copy counts if its later one is trusted."""
-    winner = next(disk for disk in disks if disk.name == chosen.winner)
-    member = how.member or FRESHEST
-    with Shortlist(disks, disks, chosen, named=member != FRESHEST).chosen() as choice:
-        election_notes.note(chosen, choice, disks, member, account)
+    winner = next(disk for disk in disks if disk.name == election.winner)
+    member = recovery.member or FRESHEST
+    with Shortlist(disks, disks, election, named=member != FRESHEST).chosen() as choice:
+        election_notes.note(election, choice, disks, member, report)
         out.truncate(out.seek(0))
         try:
-            write_moment(choice.replayed, how, out, account)
+            write_moment(choice.replayed, recovery, out, report)
         except Refused as error:
             name = next((name for name in (choice.disk.name, *choice.confirmed_by) if name in early), "")
             if not name or error.reference not in early_copy.COMPACTED:
                 raise
-            log = LogToApply(winner.entries, min(chosen.committed, winner.entries.last))
+            log = LogToApply(winner.entries, min(election.committed, winner.entries.last))
             with readable(), scratch.room(0) as spool:
                 keyspace = Keyspace(opened(early[name]), spool)
                 if keyspace.database.compacted() >= choice.replayed.keyspace.database.compacted():
                     raise
                 comparison.has_the_logged_values(keyspace, log.entries)
-                write_moment(replay(keyspace, log), how, out, account)
+                write_moment(replay(keyspace, log), recovery, out, report)
             saw = f"etcd has just compacted, so the old revisions are from the first copy of {name} alone"
             do = "they were compared only with the log, as far as it reaches; look at the objects that come back"
-            account.add_note("early-copy", saw, do)
+            report.add_note("early-copy", saw, do)
     return choice.disk
 
 
-def from_snapshot(base: IO[bytes], disks: Sequence[Disk], how: Recovery, out: IO[bytes]) -> RecoveryReport:
+def from_snapshot(base: IO[bytes], disks: Sequence[Disk], recovery: Recovery, out: IO[bytes]) -> RecoveryReport:
     """Like :func:`from_members`, for a verified snapshot. One log is enough, so the others are read only if needed."""
     database = opened(base)
     members = {key for key, *_ in database.newest_first(b"members")}
     failures = []
-    for disk in _intact_first(disks, database.applied()):
+    for disk in _read_logs_intact_first(disks, database.applied()):
         try:
             if not disk.log:
                 raise Refused(disk.why, reference="member-data-unreadable")
             shares_member = any(b"%x" % member in members for member in (disk.log.node_id, *(disk.log.voters or ())))
             if not shares_member or disk.log.last_term < database.term() or disk.log.last_index < database.applied():
                 raise Refused("its log does not continue this snapshot", reference="wal-of-other-cluster")
-            account = RecoveryReport(disk.name, complete=disk.log.tail is not Tail.CORRUPT)
-            election_notes.note_damage(disk, account)
-            account.add_note("log", f"applies the log of {disk.name} to the snapshot of revision {database.revision()}")
+            report = RecoveryReport(disk.name, complete=disk.log.tail is not Tail.CORRUPT)
+            election_notes.note_damage(disk, report)
+            report.add_note("log", f"applies the log of {disk.name} to the snapshot of revision {database.revision()}")
             committed = min(max(disk.applied, disk.log.known_commit), disk.log.last_index)
             landmarks = ((disk.applied, disk.revision),) if disk.settled else ()
             out.truncate(out.seek(0))
-            rebuild(base, LogToApply(disk.entries, committed, landmarks), how, out, account)
-            return account
+            rebuild(base, LogToApply(disk.entries, committed, landmarks), recovery, out, report)
+            return report
         except Refused as error:
             error.message = f"{disk.name}: {error.message}"
             failures.append(error)
     raise min(failures, key=lambda error: error.reference == "member-data-unreadable")
 
 
-def _intact_first(disks: Sequence[Disk], after: int) -> Iterator[Disk]:
+def _read_logs_intact_first(disks: Sequence[Disk], after: int) -> Iterator[Disk]:
     """Read one log after the other, the newest first. Yield damaged ones last."""
     damaged = []
     for disk in sorted(disks, key=lambda disk: -disk.applied):

@@ -47,17 +47,21 @@ class StoredValues:
             return None
         try:
             rows = host.task("values", file.path, kept=kept)
-            wanted = [(int(at), int(length), int(name, 16)) for at, length, name in rows]
+            wanted = [(int(log_offset), int(length), int(name, 16)) for log_offset, length, name in rows]
         except (SourceError, ValueError, TypeError):
             return None
         if sum(length for _, length, _ in wanted) < LARGE // 2:
             return None
-        database = self._loaded().fileno()
-        found = ((at, length, self._offsets.get(name)) for at, length, name in wanted)
-        parts = [(at, length, here) for at, length, here in found if here and at + length <= file.used]
-        return AtHand(parts, lambda here, length: os.pread(database, length, here))
+        database = self._load_database().fileno()
+        located = ((log_offset, length, self._offsets.get(name)) for log_offset, length, name in wanted)
+        parts = [
+            (log_offset, length, database_offset)
+            for log_offset, length, database_offset in located
+            if database_offset and log_offset + length <= file.used
+        ]
+        return AtHand(parts, lambda database_offset, length: os.pread(database, length, database_offset))
 
-    def _loaded(self) -> IO[bytes]:
+    def _load_database(self) -> IO[bytes]:
         with self._lock:
             if not self._database:
                 self._database = scratch.room(0)

@@ -49,26 +49,26 @@ def align(remains: Remains, log: Log) -> list[Stretch]:
         steps.append(Gap(ENDLESS, keys=log.lost_end.keys if log.lost_end else ()))
     revisions = [entry.revision for entry in remains.entries]
 
-    def stretch(own: Steps, start: int, end: int, *, is_anchor: bool = False) -> Stretch:
+    def make_stretch(its_steps: Steps, start: int, end: int, *, is_anchor: bool = False) -> Stretch:
         entries = remains.entries[bisect.bisect_right(revisions, start) : bisect.bisect_right(revisions, end)]
-        return Stretch(own, start, end, entries, is_anchor)
+        return Stretch(its_steps, start, end, entries, is_anchor)
 
-    found, done, start = [], 0, 1
-    for at, revision in _ascending(sorted(set(_anchors(remains.entries, steps)))):
-        found.append(stretch(steps[done:at], start, revision - 1))
-        found.append(stretch([steps[at]], revision - 1, revision, is_anchor=True))
-        done, start = at + 1, revision
-    if not found and remains.has_its_end:
+    stretches, done, start = [], 0, 1
+    for step_number, revision in _longest_ascending(sorted(set(_find_anchors(remains.entries, steps)))):
+        stretches.append(make_stretch(steps[done:step_number], start, revision - 1))
+        stretches.append(make_stretch([steps[step_number]], revision - 1, revision, is_anchor=True))
+        done, start = step_number + 1, revision
+    if not stretches and remains.has_its_end:
         done, start = sum(step.index <= remains.applied for step in steps), remains.revision
-        found.append(stretch(steps[:done], 1, start))
-    found.append(stretch(steps[done:], start, ENDLESS))
+        stretches.append(make_stretch(steps[:done], 1, start))
+    stretches.append(make_stretch(steps[done:], start, ENDLESS))
     if log.first != 1 or log.restored:
-        found[0].steps.insert(0, Gap(0))
-    _add_missing_gaps(found, remains.revision)
-    refuted = [Span(revision, revision) for one in found for revision in _refute(one)]
+        stretches[0].steps.insert(0, Gap(0))
+    _add_missing_gaps(stretches, remains.revision)
+    refuted = [Span(revision, revision) for part in stretches for revision in _refute(part)]
     remains.holes = Spans([*remains.holes, *refuted])
     remains.is_whole &= not refuted
-    return found
+    return stretches
 
 
 def _add_missing_gaps(stretches: Sequence[Stretch], last_revision: int) -> None:
@@ -81,25 +81,25 @@ def _add_missing_gaps(stretches: Sequence[Stretch], last_revision: int) -> None:
             stretch.steps.insert(len(stretch.steps) if is_last else 0, gap)
 
 
-def _anchors(entries: Sequence[Stored], steps: Steps) -> Iterator[tuple[int, int]]:
+def _find_anchors(entries: Sequence[Stored], steps: Steps) -> Iterator[tuple[int, int]]:
     """Yield the number of a step, and its revision."""
     stored = Counter[tuple[bytes, Value | None]]((entry.key, entry.value) for entry in entries if entry.value)
     puts: dict[tuple[bytes, Value | None], list[tuple[int, Request]]] = {}
-    for at, step in enumerate(steps):
+    for step_number, step in enumerate(steps):
         if isinstance(step, Request):
             for write in step.writes:
                 if (write.key, write.value) in stored:
-                    puts.setdefault((write.key, write.value), []).append((at, step))
+                    puts.setdefault((write.key, write.value), []).append((step_number, step))
     for entry in entries:
         same = puts.get((entry.key, entry.value), [])
         entry.logged = bool(same)
         if len(same) == 1 == stored[entry.key, entry.value]:
-            at, request = same[0]
+            step_number, request = same[0]
             if all((condition.revision or 0) < entry.revision for condition in request.conditions):
-                yield at, entry.revision
+                yield step_number, entry.revision
 
 
-def _ascending(pairs: Sequence[tuple[int, int]]) -> list[tuple[int, int]]:
+def _longest_ascending(pairs: Sequence[tuple[int, int]]) -> list[tuple[int, int]]:
     """Return the longest series in which both numbers rise. A client may write an old value again."""
     pairs = list(dict(pairs).items())
     ends: list[int] = []
@@ -121,13 +121,15 @@ def _refute(stretch: Stretch) -> Iterator[int]:
         return
     requests = [step for step in stretch.steps if isinstance(step, Request)]
     writes = [write for request in requests for write in request.writes]
-    deleted, ranges = {w.key for w in writes if not w.value}, [w for w in writes if w.end]
-    values, revokes = {w.value for w in writes}, any(request.revokes for request in requests)
-    sizes = {(w.key, w.value.size) for w in writes if w.value}
+    deleted, ranges = {write.key for write in writes if not write.value}, [write for write in writes if write.end]
+    values, revokes = {write.value for write in writes}, any(request.revokes for request in requests)
+    sizes = {(write.key, write.value.size) for write in writes if write.value}
     kept, has_gap = [], stretch.has_gap
     for entry in stretch.entries:
         if not entry.value:
-            entry.logged = revokes or entry.key in deleted or any(in_range(entry.key, w.key, w.end) for w in ranges)
+            entry.logged = (
+                revokes or entry.key in deleted or any(in_range(entry.key, write.key, write.end) for write in ranges)
+            )
         if has_gap:
             is_near = entry.revision > stretch.end - len(requests)
             entry.suspect = bool(

@@ -31,41 +31,45 @@ from runbook.members.salvage.survivors import Survivors, survivors
 from runbook.model.plan import Recovery
 from runbook.model.recovery_report import RecoveryReport
 
-_EMPTY = (b"alarm", b"auth", b"authRoles", b"authUsers", b"members_removed")
+_EMPTY_BUCKETS = (b"alarm", b"auth", b"authRoles", b"authUsers", b"members_removed")
 _VERSION = re.compile(rb"3\.\d{1,2}\.0")
 
 
-def salvage(disks: Sequence[Disk], how: Recovery, out: IO[bytes], keys: Sequence[EncryptionKey] = ()) -> RecoveryReport:
+def salvage(
+    disks: Sequence[Disk], recovery: Recovery, out: IO[bytes], keys: Sequence[EncryptionKey] = ()
+) -> RecoveryReport:
     """Write the snapshot to ``out``. ``keys`` are the API server's. Raises Refused, SourceTrouble and OSError."""
-    disk = _chosen(disks, how)
+    disk = _choose_disk(disks, recovery)
     with scratch.room(0) as copy, scratch.room(0) as spool:
         remains, logged = _read(disk, copy, spool)
-        found = survivors(Replay(remains, logged, align(remains, logged)))
-        ttls = dict(_leases(remains)) | logged.ttls
-        found.mind_leases(ttls)
-        protection = Protection(found, keys)
-        if not found.live:
-            said = f"{disk.name}: neither its database nor its log has a readable key"
-            raise Refused(said, reference="salvage-empty")
-        if protection.closed_volumes and not how.accepts_unprotected:
-            said = f"{plural(len(protection.closed_volumes), 'volume')} cannot be decrypted, and so not set to Retain"
-            raise Refused(said, reference="salvage-unprotected")
-        revision = write(out, found, protection.values, ttls, remains.commits)
-    account = RecoveryReport(disk.name, revision, complete=False, last_index=logged.last)
-    notes.describe(account, remains, logged, found, protection)
-    return account
+        salvaged = survivors(Replay(remains, logged, align(remains, logged)))
+        ttls = dict(_read_leases(remains)) | logged.ttls
+        salvaged.mind_leases(ttls)
+        protection = Protection(salvaged, keys)
+        if not salvaged.live:
+            message = f"{disk.name}: neither its database nor its log has a readable key"
+            raise Refused(message, reference="salvage-empty")
+        if protection.closed_volumes and not recovery.accepts_unprotected:
+            message = (
+                f"{plural(len(protection.closed_volumes), 'volume')} cannot be decrypted, and so not set to Retain"
+            )
+            raise Refused(message, reference="salvage-unprotected")
+        revision = write(out, salvaged, protection.values, ttls, remains.commits)
+    report = RecoveryReport(disk.name, revision, complete=False, last_index=logged.last)
+    notes.describe(report, remains, logged, salvaged, protection)
+    return report
 
 
-def _chosen(disks: Sequence[Disk], how: Recovery) -> Disk:
+def _choose_disk(disks: Sequence[Disk], recovery: Recovery) -> Disk:
     """Return the disk that the URL means, unless there is better data."""
-    named = [disk for disk in disks if disk.name == how.member or len(disks) == 1]
+    named = [disk for disk in disks if disk.name == recovery.member or len(disks) == 1]
     if not named:
-        said = f"a salvage reads one disk; name its member, as in member://{disks[0].name}?salvage=true"
-        raise Refused(said, reference="recovery-url-invalid")
+        message = f"a salvage reads one disk; name its member, as in member://{disks[0].name}?salvage=true"
+        raise Refused(message, reference="recovery-url-invalid")
     (disk,) = named
     if disk.silent:
         raise Refused(f"{disk.name}: {disk.why}", reference="member-data-unreadable")
-    if how.force:
+    if recovery.force:
         return disk
     if disk.has_quorum():
         raise Refused("the cluster has quorum, and serves this data already", reference="restore-needless")
@@ -83,7 +87,7 @@ def _read(disk: Disk, copy: IO[bytes], spool: IO[bytes]) -> tuple[database.Remai
         newest = remains.commits[:1]
         if any(rows(commit, b"auth").get(b"authEnabled") == b"\x01" for commit in newest):
             raise no_auth()
-        alarms = {pair for commit in newest for key in rows(commit, b"alarm") for pair in _pair(key)}
+        alarms = {pair for commit in newest for key in rows(commit, b"alarm") for pair in _parse_pair(key)}
         logged = log.read(disk.log_files(), spool, alarms)
     except Unreadable as error:
         raise Refused(f"{disk.name}: {error}", reference="member-data-unreadable") from error
@@ -96,13 +100,15 @@ def _read(disk: Disk, copy: IO[bytes], spool: IO[bytes]) -> tuple[database.Remai
     return remains, logged
 
 
-def _leases(remains: database.Remains) -> Iterator[tuple[int, int]]:
+def _read_leases(remains: database.Remains) -> Iterator[tuple[int, int]]:
     for commit in reversed(remains.commits):
         for name, stored in rows(commit, b"lease").items():
-            yield from ((lease, ttl) for lease, ttl in _pair(stored) if ttl and lease == int.from_bytes(name, "big"))
+            yield from (
+                (lease, ttl) for lease, ttl in _parse_pair(stored) if ttl and lease == int.from_bytes(name, "big")
+            )
 
 
-def _pair(message: bytes) -> Iterator[tuple[int, int]]:
+def _parse_pair(message: bytes) -> Iterator[tuple[int, int]]:
     """Yield the first two numbers of a message, unless it is damaged."""
     with contextlib.suppress(IndexError, ValueError):
         first, second = numbers(message, 1, 2)
@@ -112,61 +118,68 @@ def _pair(message: bytes) -> Iterator[tuple[int, int]]:
 # Write the salvaged keys as a snapshot without any history. Equal disks give equal bytes.
 def rows(commit: Database, bucket: bytes) -> dict[bytes, bytes]:
     """Return what is readable of a small bucket."""
-    found = {}
+    values = {}
     with contextlib.suppress(NotBolt):
         for key, value, *_ in commit.newest_first(bucket, MOST):
-            found[key] = value
-    return found
+            values[key] = value
+    return values
 
 
 def write(
     out: IO[bytes],
-    found: Survivors,
+    salvaged: Survivors,
     changed: Mapping[bytes, bytes],
     ttls: Mapping[int, int],
     commits: Sequence[Database],
 ) -> int:
     """Return the snapshot's revision. The ``changed`` values get a new one, so that clients notice. Raises OSError."""
-    revision = found.revision + 1 if changed else found.revision
-    mark, one = NAME.pack(revision, b"_", 0), (1).to_bytes(8, "big")
-    meta = {b"consistent_index": one, b"term": one, b"scheduledCompactRev": mark, b"finishedCompactRev": mark}
-    members = _members(commits)
+    revision = salvaged.revision + 1 if changed else salvaged.revision
+    mark, first_index = NAME.pack(revision, b"_", 0), (1).to_bytes(8, "big")
+    meta = {
+        b"consistent_index": first_index,
+        b"term": first_index,
+        b"scheduledCompactRev": mark,
+        b"finishedCompactRev": mark,
+    }
+    members = _find_members(commits)
     # From 3.6 on, etcd does not start without this key. It then takes the members from its new log.
     meta[b"confState"] = json.dumps({"voters": [int(key, 16) for key in members], "auto_leave": False}).encode()
-    leases = {survivor.value.lease for survivor in found.live.values()} - {0}
-    small = {
-        b"meta": meta | _version(commits, b"meta", b"storageVersion"),
-        b"cluster": _version(commits, b"cluster", b"clusterVersion"),
+    leases = {survivor.value.lease for survivor in salvaged.live.values()} - {0}
+    small_buckets = {
+        b"meta": meta | _find_version(commits, b"meta", b"storageVersion"),
+        b"cluster": _find_version(commits, b"cluster", b"clusterVersion"),
         b"members": members,
         b"lease": {lease.to_bytes(8, "big"): sparse(lease, ttls.get(lease, UNKNOWN_TTL)) for lease in leases},
     }
-    buckets = {name: sorted(small.get(name, {}).items(), reverse=True) for name in (*small, *_EMPTY)}
+    buckets = {
+        name: sorted(small_buckets.get(name, {}).items(), reverse=True) for name in (*small_buckets, *_EMPTY_BUCKETS)
+    }
     out.truncate(out.seek(0))
-    write_snapshot(out, {b"key": _entries(found, changed, revision), **buckets})
+    write_snapshot(out, {b"key": _entries(salvaged, changed, revision), **buckets})
     return revision
 
 
-def _entries(found: Survivors, changed: Mapping[bytes, bytes], last: int) -> Iterator[Pair]:
-    revisions = {key: survivor.revision for key, survivor in found.live.items()} | dict.fromkeys(changed, last)
+def _entries(salvaged: Survivors, changed: Mapping[bytes, bytes], last: int) -> Iterator[Pair]:
+    revisions = {key: survivor.revision for key, survivor in salvaged.live.items()} | dict.fromkeys(changed, last)
     if last not in revisions.values():  # etcdutl takes a snapshot's revision from its last entry
         yield NAME.pack(last, b"_", 0) + b"t", sparse(b"runbook-salvage")
     newest_first = sorted(revisions, key=lambda key: (revisions[key], key), reverse=True)
     for revision, group in itertools.groupby(newest_first, revisions.__getitem__):
         for sub, key in reversed(list(enumerate(sorted(group)))):
             stored = sparse(key, revision, revision, 1, changed.get(key, b""))
-            if old := found.live.get(key):
+            if old := salvaged.live.get(key):
                 version = old.version + 1 if key in changed else old.version
                 value = changed.get(key) or old.value.read()
                 stored = sparse(key, old.created, revision, version, value, old.value.lease)
             yield NAME.pack(revision, b"_", sub), stored
 
 
-def _version(commits: Sequence[Database], bucket: bytes, name: bytes) -> dict[bytes, bytes]:
-    found = (rows(commit, bucket).get(name, b"") for commit in commits)
-    return next(({name: version} for version in found if _VERSION.fullmatch(version)), {})
+def _find_version(commits: Sequence[Database], bucket: bytes, name: bytes) -> dict[bytes, bytes]:
+    versions = (rows(commit, bucket).get(name, b"") for commit in commits)
+    return next(({name: version} for version in versions if _VERSION.fullmatch(version)), {})
 
 
-def _members(commits: Sequence[Database]) -> dict[bytes, bytes]:
+def _find_members(commits: Sequence[Database]) -> dict[bytes, bytes]:
     """A restore replaces them, but the checks compare them with the plan."""
     for commit in commits:
         with contextlib.suppress(NotBolt):

@@ -14,7 +14,7 @@ from runbook.etcd_files.format.bolt import Database, Meta, NotBolt
 from runbook.members.salvage.pages import Leaf, Pages, Stored
 from runbook.members.salvage.spans import ENDLESS, Span, Spans
 
-_DELETIONS = 1_000_000
+_MAX_DELETIONS_IN_A_ROW = 1_000_000
 """More than a cluster makes in a row."""
 
 
@@ -58,10 +58,10 @@ def read(file: IO[bytes]) -> Remains:
         metas = []
     with mmap.mmap(file.fileno(), size, access=mmap.ACCESS_WRITE) as data:
         pages = Pages(data, file.fileno(), metas[0].page_size) if metas else Pages.of_unknown_size(data, file.fileno())
-        commits = _commits(pages, [meta.root for meta in metas])
-        trees = [_tree(pages, commit) for commit in commits[:1]] or [Remains()]
+        commits = _find_commits(pages, [meta.root for meta in metas])
+        trees = [_read_tree(pages, commit) for commit in commits[:1]] or [Remains()]
         if not trees[0].is_whole:  # bbolt never overwrites a page of the commit before
-            trees += [_tree(pages, commit) for commit in commits[1:]]
+            trees += [_read_tree(pages, commit) for commit in commits[1:]]
         best = max(trees, key=lambda tree: (tree.is_whole, len(tree.entries)))
         best.is_whole = trees[0].is_whole and len(metas) == 2 and commits[0].meta.root == metas[0].root
         mended = [page for page, byte in pages.mended.items() if byte is not None]
@@ -71,26 +71,26 @@ def read(file: IO[bytes]) -> Remains:
     return best
 
 
-def _commits(pages: Pages, roots: Sequence[int]) -> list[Database]:
+def _find_commits(pages: Pages, roots: Sequence[int]) -> list[Database]:
     """Return the two newest commits whose root is readable. Roots that no meta page names are the last resort."""
 
-    def readable(numbers: Sequence[int]) -> Iterator[Database]:
+    def open_readable(numbers: Sequence[int]) -> Iterator[Database]:
         for root in dict.fromkeys(numbers):
             database = Database(pages.file, len(pages.data), Meta(pages.size, root, pages.count, 0))
             with contextlib.suppress(NotBolt):
                 if {b"key", b"meta"} <= set(database.buckets()) and list(database.newest_first(b"meta")):
                     yield database
 
-    found = list(readable(roots)) or list(readable(list(pages.roots())))
-    return sorted(found, key=lambda database: -database.applied())[:2]
+    commits = list(open_readable(roots)) or list(open_readable(list(pages.roots())))
+    return sorted(commits, key=lambda database: -database.applied())[:2]
 
 
-def _tree(pages: Pages, commit: Database) -> Remains:
+def _read_tree(pages: Pages, commit: Database) -> Remains:
     try:
         leaves = list(pages.leaves(commit.offset_of(b"key")))
     except NotBolt:
         leaves = [Leaf(commit.meta.root, Span(0, ENDLESS))]
-    ceiling = _ceiling((entry for leaf in leaves for entry in leaf.entries or ()), commit.compacted())
+    ceiling = _revision_ceiling((entry for leaf in leaves for entry in leaf.entries or ()), commit.compacted())
     for leaf in leaves:
         if leaf.entries and leaf.entries[-1].revision > ceiling:
             leaf.entries = None
@@ -131,9 +131,9 @@ def _find_holes(leaves: Sequence[Leaf], entries: Sequence[Stored], last: int, co
     return holes
 
 
-def _ceiling(entries: Iterable[Stored], compacted: int) -> int:
+def _revision_ceiling(entries: Iterable[Stored], compacted: int) -> int:
     """Return the highest credible revision. Only a put repeats its own, so any other entry's may be damaged."""
-    return max([compacted, *(entry.revision for entry in entries if entry.value)]) + _DELETIONS
+    return max([compacted, *(entry.revision for entry in entries if entry.value)]) + _MAX_DELETIONS_IN_A_ROW
 
 
 def _reject_outdated(leaves: Sequence[Leaf], finished: int) -> None:
@@ -149,9 +149,12 @@ def _reject_outdated(leaves: Sequence[Leaf], finished: int) -> None:
 
 def _skipped(entries: Sequence[Stored], compacted: int) -> Iterator[Span]:
     """Yield what is missing above the compaction. A page that ends too early may also lack entries below it."""
-    for (before, sub), (revision, own) in itertools.pairwise([(1, 0), *(entry.name for entry in entries)]):
-        if revision > compacted and (revision, own) not in ((before, sub + 1), (max(before, compacted) + 1, 0)):
-            yield Span(before, revision)
+    for (previous, previous_sub), (revision, sub) in itertools.pairwise([(1, 0), *(entry.name for entry in entries)]):
+        if revision > compacted and (revision, sub) not in (
+            (previous, previous_sub + 1),
+            (max(previous, compacted) + 1, 0),
+        ):
+            yield Span(previous, revision)
 
 
 def _lacks_versions(entries: Sequence[Stored], compacted: int, holes: Spans) -> bool:
@@ -166,10 +169,16 @@ def _lacks_versions(entries: Sequence[Stored], compacted: int, holes: Spans) -> 
 
 
 def _add_loose(remains: Remains, loose: Sequence[Stored]) -> None:
-    neighbours = ((a, b) for a, b in itertools.pairwise(loose) if a.end == b.start and a.value and b.value)
-    remains.removed = Spans(Span(a.revision + 1, min(b.revision - 1, remains.compacted)) for a, b in neighbours)
+    neighbours = (
+        (entry, following)
+        for entry, following in itertools.pairwise(loose)
+        if entry.end == following.start and entry.value and following.value
+    )
+    remains.removed = Spans(
+        Span(entry.revision + 1, min(following.revision - 1, remains.compacted)) for entry, following in neighbours
+    )
     by_name = {(entry.revision, entry.key): entry for entry in remains.entries}
-    ceiling = _ceiling([*remains.entries, *loose], remains.compacted)
+    ceiling = _revision_ceiling([*remains.entries, *loose], remains.compacted)
     for entry in (entry for entry in loose if entry.revision <= ceiling):
         known = by_name.get((entry.revision, entry.key))
         is_possible = entry.revision <= remains.compacted or remains.holes.touch(entry.revision, entry.revision)

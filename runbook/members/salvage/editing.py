@@ -20,7 +20,7 @@ _ANNOTATION, _OWNER, _OWNERS_UID, _RECLAIM_POLICY = 12, 13, 4, 5
 def annotated(value: bytes, name: str, text: str) -> bytes:
     """Return the object with this annotation. In protobuf, the last entry of a map counts."""
     if value.startswith(PROTOBUF):
-        return _edited(value, _METADATA, lambda old: [*old, (_ANNOTATION, sparse(name.encode(), text.encode()))])
+        return _edit_protobuf(value, _METADATA, lambda old: [*old, (_ANNOTATION, sparse(name.encode(), text.encode()))])
     body = json.loads(value)
     body["metadata"]["annotations"] = {**(body["metadata"].get("annotations") or {}), name: text}
     return as_json(body)
@@ -35,17 +35,23 @@ def without_owners(value: bytes, uids: Collection[str]) -> bytes:
         return dict(fields(data)).get(_OWNERS_UID, b"").decode(errors="replace") not in uids
 
     if value.startswith(PROTOBUF):
-        return _edited(value, _METADATA, lambda old: [field for field in old if stays(*field)])
+        return _edit_protobuf(value, _METADATA, lambda old: [field for field in old if stays(*field)])
     body = json.loads(value)
-    if left := [owner for owner in body["metadata"].pop("ownerReferences") if str(owner.get("uid", "")) not in uids]:
-        body["metadata"]["ownerReferences"] = left
+    if remaining := [
+        owner for owner in body["metadata"].pop("ownerReferences") if str(owner.get("uid", "")) not in uids
+    ]:
+        body["metadata"]["ownerReferences"] = remaining
     return as_json(body)
 
 
 def retained(value: bytes) -> bytes:
     """Return a volume with the reclaim policy Retain."""
     if value.startswith(PROTOBUF):
-        return _edited(value, _SPEC, lambda old: [(n, b"Retain" if n == _RECLAIM_POLICY else v) for n, v in old])
+        return _edit_protobuf(
+            value,
+            _SPEC,
+            lambda old: [(number, b"Retain" if number == _RECLAIM_POLICY else content) for number, content in old],
+        )
     body = json.loads(value)
     body["spec"]["persistentVolumeReclaimPolicy"] = "Retain"
     return as_json(body)
@@ -56,13 +62,17 @@ def as_json(body: object) -> bytes:
     return json.dumps(body, separators=(",", ":")).encode()
 
 
-def _edited(value: bytes, path: Sequence[int], edit: Callable[[_Fields], _Fields]) -> bytes:
-    def inside(message: bytes, path: Sequence[int]) -> bytes:
+def _edit_protobuf(value: bytes, path: Sequence[int], edit: Callable[[_Fields], _Fields]) -> bytes:
+    def edit_inside(message: bytes, path: Sequence[int]) -> bytes:
         old = list(fields(message))
-        new = [(n, inside(v, path[1:]) if n == path[0] else v) for n, v in old] if path else edit(old)
+        new = (
+            [(number, edit_inside(content, path[1:]) if number == path[0] else content) for number, content in old]
+            if path
+            else edit(old)
+        )
         return b"".join(_encode_field(number, content) for number, content in new)
 
-    return PROTOBUF + inside(value.removeprefix(PROTOBUF), path)
+    return PROTOBUF + edit_inside(value.removeprefix(PROTOBUF), path)
 
 
 def _encode_field(number: int, content: int | bytes) -> bytes:

@@ -14,7 +14,7 @@ from runbook.members.salvage.spans import ENDLESS
 from runbook.members.salvage.values import Value
 
 _KEY = re.compile(rb"[\n\x1a]([\x0b-\x7f])(/registry/[!-~]+)")
-_SMALLEST = 16
+_MIN_RECORD_BYTES = 16
 """No record has fewer bytes."""
 
 
@@ -53,7 +53,7 @@ class Gap:
     keys: tuple[bytes, ...] = ()
 
 
-class _Other(NamedTuple):
+class _LeaseOrAlarm(NamedTuple):
     """The grant of a lease, or a change of the alarms."""
 
     at: int
@@ -98,7 +98,7 @@ def keys_in(data: bytes) -> Iterator[bytes]:
 class _Reader:
     def __init__(self, spool: IO[bytes]) -> None:
         self.log, self._spool = Log(), spool
-        self._found: list[tuple[int, Request | Gap | _Other]] = []
+        self._steps: list[tuple[int, Request | Gap | _LeaseOrAlarm]] = []
         self._term = self._skipped = 0
         self._keys: list[bytes] = []
 
@@ -113,11 +113,11 @@ class _Reader:
             except (IndexError, ValueError, TypeError, RecursionError):
                 self._skip(name, frame)
         if not content.endswith(bytes(records.HEADER)) or not any(content[: records.HEADER]):
-            self._skipped += _SMALLEST  # the last file ends in zeros, unless it was cut
+            self._skipped += _MIN_RECORD_BYTES  # the last file ends in zeros, unless it was cut
 
     def _skip(self, name: str, frame: Record | Damage) -> None:
         self.log.damage.setdefault(name, frame.offset)
-        self._skipped += len(frame.data) + _SMALLEST
+        self._skipped += len(frame.data) + _MIN_RECORD_BYTES
         self._keys += keys_in(frame.data)
 
     def _take(self, record: Record, *, follows: bool) -> None:
@@ -125,7 +125,7 @@ class _Reader:
         log = self.log
         if record.kind == records.ENTRY:
             entry = records.entry(record.data)
-            is_too_far = follows and self._skipped and entry.index > log.last + 1 + self._skipped // _SMALLEST
+            is_too_far = follows and self._skipped and entry.index > log.last + 1 + self._skipped // _MIN_RECORD_BYTES
             if entry.index <= min(log.commit, log.last) or (is_too_far and not record.verified):
                 raise ValueError("not of this place")
             self._entry(entry, record.verified)
@@ -141,28 +141,28 @@ class _Reader:
         log = self.log
         # --force-new-cluster drops entries that the database may have.
         is_forced = any(change.forced for change in records.changes(entry))
-        step = self._step(entry, verified) if entry.kind == records.NORMAL else None
+        step = self._parse_step(entry, verified) if entry.kind == records.NORMAL else None
         kept = min(log.last, entry.index - 1)
         if entry.index > log.last + 1 and entry.term != self._term:  # a new leader may have replaced the last ones
             kept = min(kept, log.commit)
-        while self._found and self._found[-1][0] > kept:
-            self._found.pop()
+        while self._steps and self._steps[-1][0] > kept:
+            self._steps.pop()
         if log.first and (lost := entry.index - kept - 1):
             log.lost += lost
-            self._found.append((kept + 1, Gap(kept + 1, lost, tuple(self._keys))))
-        found = Gap(entry.index) if is_forced else step
-        if found:
-            self._found.append((entry.index, found))
+            self._steps.append((kept + 1, Gap(kept + 1, lost, tuple(self._keys))))
+        step_or_gap = Gap(entry.index) if is_forced else step
+        if step_or_gap:
+            self._steps.append((entry.index, step_or_gap))
         log.first, log.last = log.first or entry.index, entry.index
         self._term, self._skipped, self._keys = entry.term, 0, []
 
-    def _step(self, entry: records.Entry, verified: bool) -> Request | Gap | _Other | None:
+    def _parse_step(self, entry: records.Entry, verified: bool) -> Request | Gap | _LeaseOrAlarm | None:
         kind, body = pb.request(entry.data)
         if kind == pb.ENABLE_AUTH:
             raise no_auth()
         if kind in (pb.GRANT, pb.ALARM):
             records.numbers(body)
-            return _Other(entry.index, kind, body)
+            return _LeaseOrAlarm(entry.index, kind, body)
         if kind == pb.REVOKE:
             return Request(entry.index, revokes=records.numbers(body, 1)[0], doubtful=not verified)
         if not (possible := list(pb.possible_writes(kind, body))):
@@ -170,14 +170,19 @@ class _Reader:
         conditions = []
 
         def holds(compare: pb.Message) -> bool:
-            conditions.append(_condition(compare))
+            conditions.append(_parse_condition(compare))
             return True
 
-        taken = [one for one in pb.operations(kind, body, holds) if one[0] in (pb.PUT, pb.DELETE)]
-        keeps = any(k == pb.PUT and (put.get(pb.KEEP_VALUE) or put.get(pb.KEEP_LEASE)) for k, put in taken)
-        if keeps or taken != possible or (len(conditions) > 1 and len(taken) > 1):  # Kubernetes sends none of these
+        taken = [operation for operation in pb.operations(kind, body, holds) if operation[0] in (pb.PUT, pb.DELETE)]
+        keeps_old = any(
+            operation_kind == pb.PUT and (put.get(pb.KEEP_VALUE) or put.get(pb.KEEP_LEASE))
+            for operation_kind, put in taken
+        )
+        if keeps_old or taken != possible or (len(conditions) > 1 and len(taken) > 1):  # Kubernetes sends none of these
             return Gap(entry.index, 1, tuple(request.get(pb.KEY, b"") for _, request in possible))
-        return Request(entry.index, tuple(self._write(*one) for one in taken), tuple(conditions), doubtful=not verified)
+        return Request(
+            entry.index, tuple(self._write(*operation) for operation in taken), tuple(conditions), doubtful=not verified
+        )
 
     def _write(self, kind: int, request: pb.Message) -> Write:
         key = request.get(pb.KEY, b"")
@@ -190,8 +195,8 @@ class _Reader:
 
     def finish(self, stored: set[tuple[int, int]]) -> Log:
         """Leave out the requests that etcd has refused because of an alarm or a lease."""
-        log, steps = self.log, [step for _, step in self._found]
-        changed = (step.body for step in steps if isinstance(step, _Other) and step.kind == pb.ALARM)
+        log, steps = self.log, [step for _, step in self._steps]
+        changed = (step.body for step in steps if isinstance(step, _LeaseOrAlarm) and step.kind == pb.ALARM)
         alarms = stored - {records.numbers(body, 2, 3) for body in changed}
         for step in steps:
             if isinstance(step, Gap):
@@ -213,7 +218,7 @@ class _Reader:
         return log
 
 
-def _condition(compare: pb.Message) -> Condition:
+def _parse_condition(compare: pb.Message) -> Condition:
     target = compare.get(pb.TARGET, 0)
     operand = compare.get(pb.OPERANDS + target, 0)
     is_plain = not (compare.get(pb.RELATION) or compare.get(pb.COMPARED_END))
@@ -247,32 +252,32 @@ class Damage:
 
 def frames(file: bytes) -> Iterator[Record | Damage]:
     """Yield all that the file has, in order."""
-    at, used = 0, len(file.rstrip(b"\0"))
-    before: tuple[int, ...] = ()
-    while at < used:
+    offset, used = 0, len(file.rstrip(b"\0"))
+    previous_crcs: tuple[int, ...] = ()
+    while offset < used:
         try:
-            size, padding = records.frame_size(file, at)
-            start = at + records.HEADER
+            size, padding = records.frame_size(file, offset)
+            start = offset + records.HEADER
             if size > min(records.MOST, len(file) - start):
                 raise ValueError("too long")
             kind, crc, data = records.record(file[start : start + size])
             if crc >> 32:
                 raise ValueError("no checksum")
         except (IndexError, ValueError):
-            end = _next_frame(file, at, used)
-            yield Damage(file[at:end], at)
-            at, before = end, ()
+            end = _find_next_frame(file, offset, used)
+            yield Damage(file[offset:end], offset)
+            offset, previous_crcs = end, ()
             continue
-        computed = [records.extend(one, data) for one in before]
-        if crc in computed or not (before or records.is_torn(file[start : start + size - 1], start)):
-            yield Record(kind, data, bool(before), at)
-            before = (crc,)
+        computed = [records.extend(previous_crc, data) for previous_crc in previous_crcs]
+        if crc in computed or not (previous_crcs or records.is_torn(file[start : start + size - 1], start)):
+            yield Record(kind, data, bool(previous_crcs), offset)
+            previous_crcs = (crc,)
         else:
-            yield Damage(data, at)
-            before = (crc, *computed[:1])  # either its data or its checksum is damaged
-        at = start + size + padding
+            yield Damage(data, offset)
+            previous_crcs = (crc, *computed[:1])  # either its data or its checksum is damaged
+        offset = start + size + padding
 
 
-def _next_frame(file: bytes, after: int, end: int) -> int:
-    starts = (found.start() - 4 for found in _FRAME.finditer(file, after + records.HEADER, end))
+def _find_next_frame(file: bytes, after: int, end: int) -> int:
+    starts = (match.start() - 4 for match in _FRAME.finditer(file, after + records.HEADER, end))
     return next((start for start in starts if not start % 8), end)

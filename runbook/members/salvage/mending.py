@@ -23,10 +23,10 @@ def bits(offset: int, size: int) -> range:
     return range(offset * 8, (offset + size) * 8)
 
 
-def only_difference(one: bytes, other: bytes) -> int | None:
+def only_difference(data: bytes, other: bytes) -> int | None:
     """Return the bit in which two texts differ, if it is exactly one."""
-    difference = int.from_bytes(one, "little") ^ int.from_bytes(other, "little")
-    return difference.bit_length() - 1 if len(one) == len(other) and difference.bit_count() == 1 else None
+    difference = int.from_bytes(data, "little") ^ int.from_bytes(other, "little")
+    return difference.bit_length() - 1 if len(data) == len(other) and difference.bit_count() == 1 else None
 
 
 def mend(data: mmap.mmap, flaw: Flaw, is_sound: Callable[[], bool]) -> int | None:
@@ -36,7 +36,7 @@ def mend(data: mmap.mmap, flaw: Flaw, is_sound: Callable[[], bool]) -> int | Non
         data[bit // 8] ^= 1 << bit % 8
 
     cures = []
-    for bit in {bit for some in flaw.suspects for bit in some if bit // 8 < len(data)}:
+    for bit in {bit for suspects in flaw.suspects for bit in suspects if bit // 8 < len(data)}:
         flip(bit)
         if is_sound():
             cures.append(bit)

@@ -15,14 +15,14 @@ from runbook.etcd_files.objects.decoding import Json
 
 Terms = list[Json]
 """A Node must match one of them."""
-_TRIES = 2000
+_MAX_TRIES = 2000
 _NUMBER = re.compile(r"-?[0-9]{1,18}")
 
 
 def of_pod(spec: Json | None) -> Iterator[Terms]:
     """Yield what a pod, or a template, asks of its Node."""
     for key, value in (at(spec, ("nodeSelector",)) or {}).items():
-        yield _equal(key, value)
+        yield _equality_terms(key, value)
     required = ("affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution", "nodeSelectorTerms")
     yield at(spec, required) or []
 
@@ -35,26 +35,30 @@ def of_volume(volume: Json) -> Terms:
 def satisfying(node: str, demands: Iterable[Terms], likely: Mapping[str, str]) -> dict[str, str]:
     """Return labels that meet the demands, and then the ``likely`` ones. What contradicts earlier ones is left out."""
     distinct = sorted({repr(terms): terms for terms in demands}.values(), key=len)
-    ways: list[list[Json]] = [[]]
-    for terms in (*distinct, *itertools.starmap(_equal, likely.items())):
+    rule_sets: list[list[Json]] = [[]]
+    for terms in (*distinct, *itertools.starmap(_equality_terms, likely.items())):
         fitting = [term for term in terms if all(_holds(rule, node) for rule in term.get("matchFields") or ())]
-        longer = ([*way, *(term.get("matchExpressions") or ())] for way in ways for term in fitting)
-        ways = [way for way in itertools.islice(longer, _TRIES) if _labels(way) is not None] or ways
-    return _labels(ways[0]) or {}
+        longer = ([*rules, *(term.get("matchExpressions") or ())] for rules in rule_sets for term in fitting)
+        rule_sets = [
+            rules for rules in itertools.islice(longer, _MAX_TRIES) if _solve_labels(rules) is not None
+        ] or rule_sets
+    return _solve_labels(rule_sets[0]) or {}
 
 
-def _equal(key: str, value: str) -> Terms:
+def _equality_terms(key: str, value: str) -> Terms:
     return [{"matchExpressions": [{"key": key, "operator": "In", "values": [value]}]}]
 
 
-def _labels(rules: Sequence[Json]) -> dict[str, str] | None:
+def _solve_labels(rules: Sequence[Json]) -> dict[str, str] | None:
     by_key, labels = defaultdict(list), {}
     for rule in rules:
         by_key[str(rule.get("key"))].append(rule)
-    for key, own in by_key.items():
-        named = [value for rule in own for value in rule.get("values") or ()]
+    for key, key_rules in by_key.items():
+        named = [value for rule in key_rules for value in rule.get("values") or ()]
         near = [str(int(value) + step) for value in filter(_NUMBER.fullmatch, named) for step in (1, -1)]
-        fitting = [value for value in (None, "", *named, *near, "unknown") if all(_holds(rule, value) for rule in own)]
+        fitting = [
+            value for value in (None, "", *named, *near, "unknown") if all(_holds(rule, value) for rule in key_rules)
+        ]
         if not fitting:
             return None
         if fitting[0] is not None:

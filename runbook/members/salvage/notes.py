@@ -23,7 +23,7 @@ SWITCH_OFF = (
     "before the run, add -garbagecollector,-persistentvolume-binder,-podgc to --controllers of "
     "kube-controller-manager, until you have checked them"
 )
-_SHOWN = 8
+_MAX_SHOWN = 8
 _LISTED = 5000
 """Names or pages in one note's data, which every host gets with the journal."""
 _COMPARE = "compare the cluster with your manifests, and apply what is missing"
@@ -63,49 +63,49 @@ _LISTS = {
 """What the notes that name objects say, and their advice."""
 
 
-def describe(account: RecoveryReport, remains: Remains, log: Log, found: Survivors, protection: Protection) -> None:
+def describe(report: RecoveryReport, remains: Remains, log: Log, survivors: Survivors, protection: Protection) -> None:
     """Add all notes, and the listing."""
-    _overview(account, remains, log, found)
-    if found.lost:
-        where = listed(map(_words, found.lost))
-        if found.lost[_SHOWN:]:
-            where = f"{len(found.lost)} ranges within {_words(Span(found.lost[0].low, found.lost[-1].high))}"
+    _note_overview(report, remains, log, survivors)
+    if survivors.lost:
+        where = listed(map(_describe_span, survivors.lost))
+        if survivors.lost[_MAX_SHOWN:]:
+            where = f"{len(survivors.lost)} ranges within {_describe_span(Span(survivors.lost[0].low, survivors.lost[-1].high))}"
         saw = f"objects that were last written in {where} may be missing"
-        spans = [[low, None if high == ENDLESS else high] for low, high in found.lost]
-        account.add_note("lost-revisions", f"{saw}; only those that others need can be named", _COMPARE, spans=spans)
-    if found.stale_below:
-        below = min(found.stale_below, account.revision + 1)
-        which = "any object" if below > account.revision else f"any object with a resourceVersion below {below}"
+        spans = [[low, None if high == ENDLESS else high] for low, high in survivors.lost]
+        report.add_note("lost-revisions", f"{saw}; only those that others need can be named", _COMPARE, spans=spans)
+    if survivors.stale_below:
+        below = min(survivors.stale_below, report.revision + 1)
+        which = "any object" if below > report.revision else f"any object with a resourceVersion below {below}"
         saw = f"some writes are in neither the database nor the log: {which} may be outdated, or deleted since"
-        account.add_note("lost-writes", saw, "repeat your last changes and deletions", below=below)
-    if found.unlocated:
+        report.add_note("lost-writes", saw, "repeat your last changes and deletions", below=below)
+    if survivors.unlocated:
         saw = "the database has damage that cannot be located: any older object may be missing, wrong, or back"
-        account.add_note("unlocated", saw, _COMPARE)
-    absent = (key for key in protection.absent if key not in found.deleted)
-    _name(account, "missing", [*found.missing, *absent], protection.lost_owners)
-    _of_kubeadm(account, protection)
-    _name(account, "stale", found.stale)
-    _name(account, "retained", protection.retained)
-    _name(account, "orphaned", protection.orphans)
-    _name(account, "placeholder", protection.placeholders)
-    _name(account, "endpoints", protection.endpoints)
-    _name(account, "unprotected", [*protection.closed, *protection.exposed])
-    unverified = sum(not survivor.is_verified for survivor in found.live.values())
+        report.add_note("unlocated", saw, _COMPARE)
+    absent = (key for key in protection.absent if key not in survivors.deleted)
+    _note_objects(report, "missing", [*survivors.missing, *absent], protection.lost_owners)
+    _note_kubeadm_objects(report, protection)
+    _note_objects(report, "stale", survivors.stale)
+    _note_objects(report, "retained", protection.retained)
+    _note_objects(report, "orphaned", protection.orphans)
+    _note_objects(report, "placeholder", protection.placeholders)
+    _note_objects(report, "endpoints", protection.endpoints)
+    _note_objects(report, "unprotected", [*protection.closed, *protection.exposed])
+    unverified = sum(not survivor.is_verified for survivor in survivors.live.values())
     saw = "it cannot be known whether the log has lost its end"
     if unverified:
         saw += f", or whether damage without a trace has changed any of {plural(unverified, 'key')} that the log lacks"
     do = "pause operators and GitOps tools that delete what has no object; a kubelet stops a pod whose object is lost"
-    account.add_note("unknowable", saw, do, unverified=unverified)
-    account.listing = list(lines(account.notes))
-    for note in account.notes:
+    report.add_note("unknowable", saw, do, unverified=unverified)
+    report.listing = list(lines(report.notes))
+    for note in report.notes:
         for name in note["data"].keys() & {"names", "pages"}:
             note["data"][name] = note["data"][name][:_LISTED]
 
 
-def _overview(account: RecoveryReport, remains: Remains, log: Log, found: Survivors) -> None:
+def _note_overview(report: RecoveryReport, remains: Remains, log: Log, survivors: Survivors) -> None:
     database = "shows no damage" if remains.is_whole else "is damaged"
     pages = remains.damaged_pages
-    if pages[_SHOWN:]:
+    if pages[_MAX_SHOWN:]:
         database += f" at {len(pages)} pages"
     elif pages:
         database += f" at {'pages' if pages[1:] else 'page'} {listed(pages)}"
@@ -115,49 +115,52 @@ def _overview(account: RecoveryReport, remains: Remains, log: Log, found: Surviv
     for file, offset in log.damage.items():
         logged += f", and damage from byte {offset} of {file}"
     saw = (
-        f"salvaged {plural(len(found.live), 'key')} from {account.member}, {found.from_log} of them from the log; "
+        f"salvaged {plural(len(survivors.live), 'key')} from {report.member}, {survivors.from_log} of them from the log; "
         f"others may be lost. The database {database}. The log {logged}"
     )
     do = "keep the damaged files: a run sets them aside until `runbook finish`"
-    figures = {"keys": len(found.live), "from_log": found.from_log, "pages": pages, "page_count": len(pages)}
-    account.add_note("salvaged", saw, do, revision=account.revision, lost_entries=log.lost, **figures)
+    figures = {"keys": len(survivors.live), "from_log": survivors.from_log, "pages": pages, "page_count": len(pages)}
+    report.add_note("salvaged", saw, do, revision=report.revision, lost_entries=log.lost, **figures)
 
 
-def _of_kubeadm(account: RecoveryReport, protection: Protection) -> None:
+def _note_kubeadm_objects(report: RecoveryReport, protection: Protection) -> None:
     lost, tasks = [], []
     for phase in protection.of_kubeadm:
-        lost += (own := names(f"{ETCD_PREFIX}{key}".encode() for key in phase.keys))
+        lost += (phase_objects := names(f"{ETCD_PREFIX}{key}".encode() for key in phase.keys))
         tasks.append(
-            {"why": f"on the control plane, create {listed(own)} again; {phase.remark}", "command": phase.command}
+            {
+                "why": f"on the control plane, create {listed(phase_objects)} again; {phase.remark}",
+                "command": phase.command,
+            }
         )
     if tasks:
         do = f"after the run, on the control plane: {'; '.join(task['command'] for task in tasks)}"
-        account.add_note(
-            "kubeadm", f"missing, and only kubeadm creates them: {some(lost, _SHOWN)}", do, names=lost, tasks=tasks
+        report.add_note(
+            "kubeadm", f"missing, and only kubeadm creates them: {some(lost, _MAX_SHOWN)}", do, names=lost, tasks=tasks
         )
 
 
-def _name(account: RecoveryReport, id_: str, keys: Iterable[bytes], more: Iterable[str] = ()) -> None:
-    found = {*names(keys), *(shown(name.encode(errors="replace")) for name in more)}
-    if ordered := sorted(found, key=lambda name: (name.partition("/")[0] in ("pods", *CONSTANTLY_WRITTEN), name)):
-        said, do = _LISTS[id_]
-        if ordered[_SHOWN:]:
+def _note_objects(report: RecoveryReport, note_id: str, keys: Iterable[bytes], more: Iterable[str] = ()) -> None:
+    all_names = {*names(keys), *(shown(name.encode(errors="replace")) for name in more)}
+    if ordered := sorted(all_names, key=lambda name: (name.partition("/")[0] in ("pods", *CONSTANTLY_WRITTEN), name)):
+        summary, do = _LISTS[note_id]
+        if ordered[_MAX_SHOWN:]:
             do += ". `runbook preview --check --output json` has more names"
-        account.add_note(id_, f"{said}: {some(ordered, _SHOWN)}", do, count=len(ordered), names=ordered)
+        report.add_note(note_id, f"{summary}: {some(ordered, _MAX_SHOWN)}", do, count=len(ordered), names=ordered)
 
 
-def _words(span: Span) -> str:
+def _describe_span(span: Span) -> str:
     return f"revision {span.low} or later" if span.high == ENDLESS else revisions(*span)
 
 
 def lines(notes: Iterable[Mapping[str, Any]]) -> Iterator[str]:
     """Yield a salvage's notes as a text, with one line for each object, damaged page, and range of lost revisions."""
     for note in notes:
-        id_, data = note["id"], note["data"]
-        saw, do = _LISTS.get(id_, (note["saw"], note["do"]))
-        rows = [f"{id_}  {name}" for name in data.get("names", ())]
+        note_id, data = note["id"], note["data"]
+        saw, do = _LISTS.get(note_id, (note["saw"], note["do"]))
+        rows = [f"{note_id}  {name}" for name in data.get("names", ())]
         rows += [f"damaged  page {page}" for page in data.get("pages", ())]
-        rows += [f"{id_}  {_words(Span(low, high or ENDLESS))}" for low, high in data.get("spans", ())]
+        rows += [f"{note_id}  {_describe_span(Span(low, high or ENDLESS))}" for low, high in data.get("spans", ())]
         yield from (f"# {saw}", f"# To do: {do}", *rows)
         if (rest := data.get("count", data.get("page_count", 0)) - len(rows)) > 0:
             yield f"# {rest} more are not listed"

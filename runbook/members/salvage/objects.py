@@ -44,14 +44,14 @@ class Objects:
     closed: set[bytes] = field(default_factory=set)
 
 
-def examine(found: Survivors, keys: Sequence[EncryptionKey]) -> Objects:
+def examine(survivors: Survivors, keys: Sequence[EncryptionKey]) -> Objects:
     """Read every value. Raises OSError.
 
-    One value that an API server cannot decode fails each list of its kind, so it is dropped from ``found``. So is a
+    One value that an API server cannot decode fails each list of its kind, so it is dropped from ``survivors``. So is a
     doubtful object whose deletion had begun: a Namespace or a CRD would take its successor's content with it.
     """
     objects, failed, balance = Objects(), {}, Counter[bytes]()
-    for key, survivor in list(found.live.items()):
+    for key, survivor in list(survivors.live.items()):
         value = plain = survivor.value.read()
         try:
             plain = decrypt(key, value, keys)
@@ -60,72 +60,81 @@ def examine(found: Survivors, keys: Sequence[EncryptionKey]) -> Objects:
             if has_unknown_kind(plain) and not survivor.is_torn:
                 objects.closed.add(key)
             else:
-                failed[key] = _form(value)
-                balance[_form(value)] -= 1
+                failed[key] = _encoding_of(value)
+                balance[_encoding_of(value)] -= 1
             continue
-        balance[_form(value)] += 1
-        outline = _outline(body)
-        may_be_replaced = outline.kind in _CONTAINERS and survivor.revision < found.stale_below
-        if outline.is_terminating and (key in found.stale or may_be_replaced):
-            found.drop(key)
+        balance[_encoding_of(value)] += 1
+        outline = _make_outline(body)
+        may_be_replaced = outline.kind in _CONTAINERS and survivor.revision < survivors.stale_below
+        if outline.is_terminating and (key in survivors.stale or may_be_replaced):
+            survivors.drop(key)
             continue
         objects.outlines[key] = outline
         if not (survivor.is_verified or key.decode(errors="replace").endswith(str(body["metadata"].get("name", "")))):
-            found.stale.add(key)
-    _judge_undecodable(found, objects, failed, balance)
+            survivors.stale.add(key)
+    _judge_undecodable(survivors, objects, failed, balance)
     return objects
 
 
-def _judge_undecodable(found: Survivors, objects: Objects, failed: dict[bytes, bytes], balance: Counter[bytes]) -> None:
+def _judge_undecodable(
+    survivors: Survivors, objects: Objects, failed: dict[bytes, bytes], balance: Counter[bytes]
+) -> None:
     """Drop the damaged values among the ``failed`` ones, which are given with their encodings.
 
     ``balance`` says for each encoding how many more of its values could be decoded than not.
     """
-    kinds, good = Counter(map(_place, objects.outlines)), [form for form, count in balance.items() if count > 0]
+    kinds, good_encodings = (
+        Counter(map(_place, objects.outlines)),
+        [encoding for encoding, count in balance.items() if count > 0],
+    )
     kinds.subtract(map(_place, failed))
-    for key, form in failed.items():
-        survivor = found.live[key]
+    for key, encoding in failed.items():
+        survivor = survivors.live[key]
         # If most values like it fail, then the key is wrong, or they are not Kubernetes' objects.
-        if not form:
+        if not encoding:
             is_damaged = kinds[_place(key)] >= 0
-        elif balance[form] >= 0:
-            is_damaged = _is_among(key, objects)
+        elif balance[encoding] >= 0:
+            is_damaged = _shares_prefix(key, objects)
         else:
-            is_damaged = balance[form] == -1 and any(only_difference(form, other) is not None for other in good)
+            is_damaged = balance[encoding] == -1 and any(
+                only_difference(encoding, other) is not None for other in good_encodings
+            )
         if survivor.is_torn or (is_damaged and not survivor.is_verified):
-            found.drop(key)
-        elif ENCRYPTED.match(form):
+            survivors.drop(key)
+        elif ENCRYPTED.match(encoding):
             objects.closed.add(key)
-        elif not (form or survivor.is_verified) and place_of(key) and len(objects.outlines) > len(failed):
-            found.stale.add(key)
+        elif not (encoding or survivor.is_verified) and place_of(key) and len(objects.outlines) > len(failed):
+            survivors.stale.add(key)
 
 
 def _place(key: bytes) -> bytes:
     return place_of(key) or key.rpartition(b"/")[0]
 
 
-def _is_among(key: bytes, objects: Objects) -> bool:
+def _shares_prefix(key: bytes, objects: Objects) -> bool:
     """Other programs may keep their own JSON in the same etcd."""
     return any(other.startswith(key[: key.find(b"/", 1) + 1] or key) for other in objects.outlines)
 
 
-def _form(value: bytes) -> bytes:
+def _encoding_of(value: bytes) -> bytes:
     if encrypted := ENCRYPTED.match(value):
         return encrypted[0]
     return next((start for start in (PROTOBUF, b'{"') if value.startswith(start)), b"")
 
 
-def _outline(body: Json) -> Outline:
+def _make_outline(body: Json) -> Outline:
     meta = body["metadata"]
-    owners, is_terminating = tuple(_maps(meta.get("ownerReferences"))), bool(meta.get("deletionTimestamp"))
-    return Outline(str(body.get("kind", "")), str(meta.get("uid", "")), is_terminating, owners, tuple(_needs(body)))
+    owners, is_terminating = tuple(_as_dicts(meta.get("ownerReferences"))), bool(meta.get("deletionTimestamp"))
+    return Outline(
+        str(body.get("kind", "")), str(meta.get("uid", "")), is_terminating, owners, tuple(_find_needs(body))
+    )
 
 
-def _maps(value: Any) -> list[Json]:
-    return value if isinstance(value, list) and all(isinstance(one, dict) for one in value) else []
+def _as_dicts(value: Any) -> list[Json]:
+    return value if isinstance(value, list) and all(isinstance(item, dict) for item in value) else []
 
 
-def _needs(body: Json) -> Iterator[str]:
+def _find_needs(body: Json) -> Iterator[str]:
     namespace = body["metadata"].get("namespace")
     kind = body.get("kind") if body.get("apiVersion") == "v1" else ""
     if namespace and kind != "Event":
@@ -147,7 +156,7 @@ def _find_needs_of_pod(pod: Json, namespace: str | None) -> Iterator[str]:
         yield f"minions/{node}"
     if account := at(pod, ("spec", "serviceAccountName")):
         yield f"serviceaccounts/{namespace}/{account}"
-    for volume in _maps(at(pod, ("spec", "volumes"))):
+    for volume in _as_dicts(at(pod, ("spec", "volumes"))):
         for path, place in _MOUNTED.items():
             if (name := at(volume, path)) and not at(volume, (path[0], "optional")):
                 yield f"{place}/{namespace}/{name}"

@@ -25,13 +25,13 @@ NAME = struct.Struct(">QcQ")
 _BEGINNING = re.compile(rb"_\0{5}...t?\n", re.DOTALL)
 """From the middle of an entry's name to the tag of its key."""
 _TEXT = re.compile(rb"[^\0-\x1f]+")
-_SIZES = (4096, 8192, 16384, 32768, 65536)
+_PAGE_SIZES = (4096, 8192, 16384, 32768, 65536)
 """A new database takes the kernel's page size: 16 KiB on a Raspberry Pi 5, and 64 KiB on some arm64 servers."""
 _BLOCK = 4096
 """What a file system loses at once, whatever the page size."""
-_NO_CHANCE = 8
+_SUSPICIOUS_ZEROS = 8
 """So many zeros at the end of a value are a sign of damage, if nothing else is in their block."""
-_SEARCHES = 32
+_MAX_SEARCHES = 32
 """So many pages are searched for a changed bit. Each search reads its page some hundred times."""
 _BEFORE_KEY, _BEFORE_VALUE, _AFTER_VALUE = NAME.size + 4, 32, 11
 """An entry has at most so many bytes of tags and numbers in these places."""
@@ -91,7 +91,7 @@ class Pages:
     @classmethod
     def of_unknown_size(cls, data: mmap.mmap, file: int) -> Pages:
         """Without a meta page, take the size with which most pages begin with their own number."""
-        tried = (cls(data, file, size) for size in _SIZES)
+        tried = (cls(data, file, size) for size in _PAGE_SIZES)
         return max(tried, key=lambda pages: sum(map(pages.has_header, range(2, pages.count))))
 
     def has_header(self, page: int) -> bool:
@@ -110,71 +110,71 @@ class Pages:
         """Yield the leaves in order. ``root`` is an offset, because the page of a small bucket is inline."""
         stack, seen, last = [(root, b"", b"")], set(), 0
         while stack:
-            at, first, above = stack.pop()
-            leaf = Leaf(at // self.size, _span(first, above))
+            offset, first, above = stack.pop()
+            leaf = Leaf(offset // self.size, _span_between(first, above))
             with contextlib.suppress(*_DAMAGE):
-                if at in seen:
+                if offset in seen:
                     raise ValueError("a cycle")
-                children, entries = self._read_or_mend(at, first, above)
-                seen.add(at)
+                children, entries = self._read_or_mend(offset, first, above)
+                seen.add(offset)
                 if children:
                     stack += reversed(children)
                     continue
                 leaf.entries = entries
-                leaf.pages = range(leaf.page, -(-max((e.end for e in entries), default=at) // self.size))
+                leaf.pages = range(leaf.page, -(-max((entry.end for entry in entries), default=offset) // self.size))
             if leaf.entries:
                 last = leaf.entries[-1].revision
-            elif only_difference(own := self._first_name(at), first[: NAME.size]) is not None:
+            elif only_difference(first_name := self._first_name(offset), first[: NAME.size]) is not None:
                 # The parent may be what is damaged, and then the leaf has earlier revisions than it says.
-                low = _span(own, above).low
+                low = _span_between(first_name, above).low
                 if last <= low < leaf.span.low:
                     leaf.span = Span(low, leaf.span.high)
             yield leaf
 
-    def _read_or_mend(self, at: int, first: bytes, above: bytes) -> tuple[list[_Child], list[Stored]]:
+    def _read_or_mend(self, offset: int, first: bytes, above: bytes) -> tuple[list[_Child], list[Stored]]:
         def is_sound() -> bool:
             try:
-                _, entries = self._read(at, first, above)
+                _, entries = self._read(offset, first, above)
             except _DAMAGE:
                 return False
-            end = entries[-1].end if entries else at  # bbolt fills the rest of a page with zeros
+            end = entries[-1].end if entries else offset  # bbolt fills the rest of a page with zeros
             return not any(entry.torn for entry in entries) and not any(self.data[end : end + -end % self.size])
 
         try:
-            return self._read(at, first, above)
+            return self._read(offset, first, above)
         except Flaw as flaw:
-            page, is_inline = divmod(at, self.size)
-            is_blank = not any(self.data[at : at + bolt.HEADER.size])
-            if is_inline or is_blank or page in self.mended or len(self.mended) >= _SEARCHES:
+            page, is_inline = divmod(offset, self.size)
+            is_blank = not any(self.data[offset : offset + bolt.HEADER.size])
+            if is_inline or is_blank or page in self.mended or len(self.mended) >= _MAX_SEARCHES:
                 raise
             self.mended[page] = mend(self.data, flaw, is_sound)
-        return self._read(at, first, above)
+        return self._read(offset, first, above)
 
-    def _read(self, at: int, first: bytes, above: bytes) -> tuple[list[_Child], list[Stored]]:
+    def _read(self, offset: int, first: bytes, above: bytes) -> tuple[list[_Child], list[Stored]]:
         """Return a branch's children, or a leaf's entries. Raises one of ``_DAMAGE``."""
-        number, kind, count, _ = bolt.HEADER.unpack_from(self.data, at)
-        page, is_inline = divmod(at, self.size)
+        number, kind, count, _ = bolt.HEADER.unpack_from(self.data, offset)
+        page, is_inline = divmod(offset, self.size)
         if number == (0 if is_inline else page) and (count or is_inline):
             if kind == bolt.BRANCH_PAGE:
-                return self._children(at, count, first, above), []
+                return self._read_children(offset, count, first, above), []
             if kind == bolt.LEAF_PAGE:
-                return [], self._entries(at, count, first, above)
-        raise Flaw(bits(at, bolt.HEADER.size))
+                return [], self._entries(offset, count, first, above)
+        raise Flaw(bits(offset, bolt.HEADER.size))
 
-    def _first_name(self, at: int) -> bytes:
+    def _first_name(self, offset: int) -> bytes:
         with contextlib.suppress(*_DAMAGE):
-            _, _, count, _ = bolt.HEADER.unpack_from(self.data, at)
-            start = at + bolt.HEADER.size + count * bolt.LEAF.size
+            _, _, count, _ = bolt.HEADER.unpack_from(self.data, offset)
+            start = offset + bolt.HEADER.size + count * bolt.LEAF.size
             return self.data[start : start + NAME.size]
         return b""
 
-    def _children(self, at: int, count: int, first: bytes, above: bytes) -> list[_Child]:
+    def _read_children(self, offset: int, count: int, first: bytes, above: bytes) -> list[_Child]:
         names, offsets, starts = [], [], []
-        free = at + bolt.HEADER.size + count * bolt.ELEMENT.size
-        for element in range(at + bolt.HEADER.size, free, bolt.ELEMENT.size):
+        free = offset + bolt.HEADER.size + count * bolt.ELEMENT.size
+        for element in range(offset + bolt.HEADER.size, free, bolt.ELEMENT.size):
             distance, size, page = bolt.ELEMENT.unpack_from(self.data, element)
             if element + distance != free or size not in (NAME.size, NAME.size + 1):
-                raise Flaw(bits(at, bolt.HEADER.size), bits(element, bolt.ELEMENT.size))
+                raise Flaw(bits(offset, bolt.HEADER.size), bits(element, bolt.ELEMENT.size))
             names.append(self.data[free : free + size])
             offsets.append(page * self.size)
             starts.append(free)
@@ -187,19 +187,23 @@ class Pages:
             )
         return list(zip(offsets, names, [*names[1:], above], strict=True))
 
-    def _entries(self, at: int, count: int, first: bytes, above: bytes) -> list[Stored]:
-        names, entries, mended = [], [], self.mended.get(at // self.size) or 0
-        free = at + bolt.HEADER.size + count * bolt.LEAF.size
-        for element in range(at + bolt.HEADER.size, free, bolt.LEAF.size):
+    def _entries(self, offset: int, count: int, first: bytes, above: bytes) -> list[Stored]:
+        names, entries, mended = [], [], self.mended.get(offset // self.size) or 0
+        free = offset + bolt.HEADER.size + count * bolt.LEAF.size
+        for element in range(offset + bolt.HEADER.size, free, bolt.LEAF.size):
             _, distance, name, size = bolt.LEAF.unpack_from(self.data, element)
             end = free + name + size
             if element + distance != free or name not in (NAME.size, NAME.size + 1) or end > len(self.data):
-                raise Flaw(bits(at, bolt.HEADER.size), bits(element, bolt.LEAF.size))
+                raise Flaw(bits(offset, bolt.HEADER.size), bits(element, bolt.LEAF.size))
             # --bump-revision writes an entry without content.
-            entry = self._entry(free, end) if size else Stored(NAME.unpack_from(self.data, free)[0], 0, b"", free, end)
-            is_cut = entry and entry.torn and self._torn_at(free, end) == end
+            entry = (
+                self._parse_entry(free, end)
+                if size
+                else Stored(NAME.unpack_from(self.data, free)[0], 0, b"", free, end)
+            )
+            is_cut = entry and entry.torn and self._find_tear(free, end) == end
             if not entry or entry.end != end or is_cut:
-                raise Flaw(bits(element, bolt.LEAF.size), self._framing(free, end))
+                raise Flaw(bits(element, bolt.LEAF.size), self._framing_bits(free, end))
             entry.in_tree = True
             entry.mended = free <= mended < end or element <= mended < element + bolt.LEAF.size
             names.append(self.data[free : free + name])
@@ -209,86 +213,86 @@ class Pages:
             raise ValueError("another page, or an earlier content of this one")
         return entries
 
-    def _framing(self, start: int, end: int) -> Iterator[int]:
+    def _framing_bits(self, start: int, end: int) -> Iterator[int]:
         """Yield the bits around an entry's key and value."""
         yield from bits(start, _BEFORE_KEY)
         yield from bits(end - _AFTER_VALUE, _AFTER_VALUE)
         with contextlib.suppress(IndexError):
-            length, at = varint(self.data[start : start + _BEFORE_KEY], NAME.size + 1)
-            yield from bits(start + at + length, _BEFORE_VALUE)
+            length, offset = varint(self.data[start : start + _BEFORE_KEY], NAME.size + 1)
+            yield from bits(start + offset + length, _BEFORE_VALUE)
 
     def loose(self, used: set[int]) -> Iterator[Stored]:
         """Yield the entries on all other pages: damaged ones, those below a damaged one, and free ones."""
         for is_used, group in itertools.groupby(range(2, self.count), used.__contains__):
             pages = list(group)
-            at, end = pages[0] * self.size, min((pages[-1] + 1) * self.size, len(self.data))
-            while not is_used and (found := _BEGINNING.search(self.data, at + 8, end)):
-                at = found.start() - 7
-                if (entry := self._entry(at - 1, end)) and _TEXT.fullmatch(entry.key):
+            offset, end = pages[0] * self.size, min((pages[-1] + 1) * self.size, len(self.data))
+            while not is_used and (match := _BEGINNING.search(self.data, offset + 8, end)):
+                offset = match.start() - 7
+                if (entry := self._parse_entry(offset - 1, end)) and _TEXT.fullmatch(entry.key):
                     yield entry
                     # What looks like an entry inside a value is somebody's data.
-                    at = self._torn_at(entry.start, entry.end) if entry.torn else entry.end
+                    offset = self._find_tear(entry.start, entry.end) if entry.torn else entry.end
 
     def unnamed(self, leaf: Leaf) -> Iterator[Stored]:
         """Yield the entries of a damaged leaf by its table, with the revisions in their content, not their names."""
-        at = leaf.page * self.size
+        offset = leaf.page * self.size
         with contextlib.suppress(struct.error, OverflowError):
-            number, kind, count, _ = bolt.HEADER.unpack_from(self.data, at)
+            number, kind, count, _ = bolt.HEADER.unpack_from(self.data, offset)
             for index in range(count if (number, kind) == (leaf.page, bolt.LEAF_PAGE) else 0):
-                element = at + bolt.HEADER.size + index * bolt.LEAF.size
+                element = offset + bolt.HEADER.size + index * bolt.LEAF.size
                 _, distance, name, size = bolt.LEAF.unpack_from(self.data, element)
                 start = element + distance
                 end = min(start + name + size, len(self.data))
-                if name == NAME.size and (entry := self._entry(start, end, leaf.span)) and entry.value:
+                if name == NAME.size and (entry := self._parse_entry(start, end, leaf.span)) and entry.value:
                     yield entry
 
-    def _entry(self, start: int, limit: int, within: Span | None = None) -> Stored | None:
+    def _parse_entry(self, start: int, limit: int, within: Span | None = None) -> Stored | None:
         head = self.data[start : min(limit, start + NAME.size + 8)]
         try:
             revision, mark, sub = NAME.unpack_from(head)
             deletes = head[NAME.size] == ord("t")
             tag = NAME.size + 1 if deletes else NAME.size
-            length, at = varint(head, tag + 1)
+            length, offset = varint(head, tag + 1)
         except (struct.error, IndexError):
             return None
-        end = start + at + length
+        end = start + offset + length
         is_named = mark == b"_" and 1 < revision < ENDLESS // 2
         if not (is_named or within) or head[tag] != 0x0A or not length or end > limit:
             return None
-        entry = Stored(revision, sub, self.data[start + at : end], start, end)
+        entry = Stored(revision, sub, self.data[start + offset : end], start, end)
         if deletes:
             return entry
-        if not (found := AFTER_KEY.match(self.data, end, limit)):
+        if not (match := AFTER_KEY.match(self.data, end, limit)):
             return None
-        entry.created, changed, entry.version, size = (varint(number, 0)[0] for number in found.groups(b"\0"))
+        entry.created, changed, entry.version, size = (varint(number, 0)[0] for number in match.groups(b"\0"))
         fits = within or Span(revision, revision)
         if not fits.low <= changed <= fits.high:
             return None
         entry.revision = changed
-        end = min(found.end() + size, limit)
+        end = min(match.end() + size, limit)
         lease = LEASE.match(self.data, end, limit)
-        content = self.data[found.end() : end]
-        entry.value = Value.of(content, varint(lease[1], 0)[0] % (1 << 64) if lease else 0, self.file, found.end())
+        content = self.data[match.end() : end]
+        entry.value = Value.of(content, varint(lease[1], 0)[0] % (1 << 64) if lease else 0, self.file, match.end())
         entry.end = lease.end() if lease else end
-        entry.torn = len(content) < size or self._torn_at(start, end) < end
+        entry.torn = len(content) < size or self._find_tear(start, end) < end
         return entry
 
-    def _torn_at(self, start: int, end: int) -> int:
+    def _find_tear(self, start: int, end: int) -> int:
         """Return the offset of the first later block that is blank, or page that was used again; else ``end``."""
         block = min(self.size, _BLOCK)
-        for at in range(start - start % block + block, end, block):
-            is_blank = end - at >= _NO_CHANCE and self.data[at : at + block] == bytes(block)
-            if is_blank or (at % self.size == 0 and self.has_header(at // self.size)):
-                return at
+        for offset in range(start - start % block + block, end, block):
+            is_blank = end - offset >= _SUSPICIOUS_ZEROS and self.data[offset : offset + block] == bytes(block)
+            if is_blank or (offset % self.size == 0 and self.has_header(offset // self.size)):
+                return offset
         return end
 
 
 def _are_in_order(names: list[bytes], first: bytes, above: bytes) -> bool:
     pairs = itertools.pairwise([*names, above] if above else names)
-    return bool(names) and first in (b"", names[0]) and all(a < b for a, b in pairs)
+    return bool(names) and first in (b"", names[0]) and all(name < following for name, following in pairs)
 
 
-def _span(first: bytes, above: bytes) -> Span:
+def _span_between(first: bytes, above: bytes) -> Span:
     low = int.from_bytes(first[:8], "big")
     if not above:
         return Span(low, ENDLESS)

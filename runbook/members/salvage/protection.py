@@ -38,11 +38,13 @@ class Protection:
     ``absent`` has the keys that do not exist although objects refer to them, and ``lost_owners`` such owners' names.
     """
 
-    def __init__(self, found: Survivors, keys: Sequence[EncryptionKey]) -> None:
-        self._found, self._keys = found, keys
-        objects = examine(found, keys)
+    def __init__(self, survivors: Survivors, keys: Sequence[EncryptionKey]) -> None:
+        self._survivors, self._keys = survivors, keys
+        objects = examine(survivors, keys)
         self._outlines, self.closed = objects.outlines, objects.closed
-        namespaces = (key for key, one in self._outlines.items() if one.kind == "Namespace" and b"/namespaces/" in key)
+        namespaces = (
+            key for key, outline in self._outlines.items() if outline.kind == "Namespace" and b"/namespaces/" in key
+        )
         self._prefix = min(
             (key.partition(b"/namespaces/")[0] for key in namespaces), key=len, default=ETCD_PREFIX.encode()
         )
@@ -60,9 +62,9 @@ class Protection:
         self._find_absent()
         self._detach_orphans()
         self._retain_volumes()
-        if found.lost or found.unlocated or found.missing:
-            self._stand_in()
-            self._find_kubeadms()
+        if survivors.lost or survivors.unlocated or survivors.missing:
+            self._add_placeholders()
+            self._find_missing_kubeadm_objects()
 
     @property
     def closed_volumes(self) -> list[bytes]:
@@ -72,11 +74,11 @@ class Protection:
     def _key(self, path: str) -> bytes:
         return self._prefix + b"/" + path.encode(errors="replace")
 
-    def _plain(self, key: bytes) -> bytes:
-        return decrypt(key, self.values.get(key) or self._found.live[key].value.read(), self._keys)
+    def _read_plain(self, key: bytes) -> bytes:
+        return decrypt(key, self.values.get(key) or self._survivors.live[key].value.read(), self._keys)
 
     def _replace(self, key: bytes, plain: bytes) -> None:
-        self.values[key] = encrypt_like(key, self._found.live[key].value.read(), key, plain, self._keys)
+        self.values[key] = encrypt_like(key, self._survivors.live[key].value.read(), key, plain, self._keys)
 
     def _find_absent(self) -> None:
         for key, outline in sorted(self._outlines.items()):
@@ -85,45 +87,48 @@ class Protection:
             if plural and group not in _WITHOUT_CRD:
                 needed.append(self._key(f"{_CRDS}/") + plural + b"." + group)
             for other in needed:
-                if other not in self._found.live:
+                if other not in self._survivors.live:
                     self.absent[other].append(key)
 
-    def _find_kubeadms(self) -> None:
-        def has(path: str) -> bool:
+    def _find_missing_kubeadm_objects(self) -> None:
+        def is_accounted_for(path: str) -> bool:
             key = self._prefix + path.encode()
-            return key in self._found.live or key in self._found.deleted
+            return key in self._survivors.live or key in self._survivors.deleted
 
         servers = (key for key in self._outlines if key.startswith(self._key(_API_SERVERS)))
-        is_kubeadms = any(b"kubeadm.kubernetes.io/" in self._plain(key) for key in servers)
-        self.of_kubeadm = list(kubeadm_objects.lacking(has, by_kubeadm=is_kubeadms))
+        is_kubeadms = any(b"kubeadm.kubernetes.io/" in self._read_plain(key) for key in servers)
+        self.of_kubeadm = list(kubeadm_objects.lacking(is_accounted_for, by_kubeadm=is_kubeadms))
 
     def _detach_orphans(self) -> None:
-        uids = {one.uid for one in self._outlines.values()}
-        closed = {parts_of(key) for key in self.closed if key not in self._found.stale}
+        uids = {outline.uid for outline in self._outlines.values()}
+        undecoded = {parts_of(key) for key in self.closed if key not in self._survivors.stale}
         for key, outline in sorted(self._outlines.items()):
             lost = []
-            for owner in (one for one in outline.owners if str(one.get("uid", "")) not in uids):
+            for owner in (reference for reference in outline.owners if str(reference.get("uid", "")) not in uids):
                 kind, namespace, name = str(owner.get("kind")).lower(), parts_of(key)[1], str(owner.get("name"))
                 kind = kinds.find_built_in(kind) or kind
                 namespace = "" if kind in kinds.CLUSTER_WIDE else namespace
-                if (kind, namespace, name) not in closed:
+                if (kind, namespace, name) not in undecoded:
                     lost.append(owner)
                     self.lost_owners.add("/".join(filter(None, (kind, namespace, name))))
             if lost:
-                plain = editing.without_owners(self._plain(key), {str(owner.get("uid", "")) for owner in lost})
+                plain = editing.without_owners(self._read_plain(key), {str(owner.get("uid", "")) for owner in lost})
                 self._replace(key, editing.annotated(plain, LOST_OWNERS, editing.as_json(lost).decode()))
                 self.orphans.append(key)
 
     def _retain_volumes(self) -> None:
         prefix = self._key("persistentvolumes/")
         for key in sorted(key for key in self._outlines if key.startswith(prefix)):
-            plain = self._plain(key)
+            plain = self._read_plain(key)
             volume = decode(plain).body
-            is_safe = not self._found.may_be_outdated(key)  # a lost write may have bound it, or set Retain
+            is_safe = not self._survivors.may_be_outdated(key)  # a lost write may have bound it, or set Retain
             if isinstance(reference := at(volume, ("spec", "claimRef")), dict):
                 claim = self._key(f"persistentvolumeclaims/{reference.get('namespace')}/{reference.get('name')}")
                 is_safe &= self._is_held(key, claim, str(reference.get("uid", "")))
-                if claim not in self._found.live and at(volume, ("status", "phase")) not in ("Released", "Available"):
+                if claim not in self._survivors.live and at(volume, ("status", "phase")) not in (
+                    "Released",
+                    "Available",
+                ):
                     self.absent[claim].append(key)
             policy = at(volume, ("spec", "persistentVolumeReclaimPolicy"))
             if policy not in (None, "Retain") and not is_safe:
@@ -135,32 +140,42 @@ class Protection:
         outline = self._outlines.get(claim)
         if not outline or uid not in ("", outline.uid) or outline.is_terminating or claim in self.values:
             return False
-        bound = [other for other in map(self._key, outline.needs) if b"/persistentvolumes/" in other]
+        bound_volumes = [other for other in map(self._key, outline.needs) if b"/persistentvolumes/" in other]
         # The controller of a stale owner may delete the claim: a StatefulSet with fewer replicas does.
-        has_doubtful_owner = outline.owners and (self._found.stale or self._found.stale_below)
-        return bound in ([], [volume]) and not (self._found.may_be_outdated(claim) or has_doubtful_owner)
+        has_doubtful_owner = outline.owners and (self._survivors.stale or self._survivors.stale_below)
+        return bound_volumes in ([], [volume]) and not (self._survivors.may_be_outdated(claim) or has_doubtful_owner)
 
-    def _stand_in(self) -> None:
+    def _add_placeholders(self) -> None:
         """Kubernetes deletes a missing Node's pods, a ServiceAccount's tokens, and a Service's Endpoints."""
         for key, users in self.absent.items():
-            if key in self._found.deleted:
+            if key in self._survivors.deleted:
                 continue
             tokens = [user for user in users if self._outlines[user].kind == "Secret"]
-            if key.startswith(place := self._key("minions/")):
-                self._add(place, key, self._node(users), users)
-            elif key.startswith(place := self._key("serviceaccounts/")) and tokens:
-                self._add(place, key, _account(decode(self._plain(tokens[0])).body), tokens)
+            if key.startswith(prefix := self._key("minions/")):
+                self._add_placeholder(prefix, key, self._placeholder_node(users), users)
+            elif key.startswith(prefix := self._key("serviceaccounts/")) and tokens:
+                self._add_placeholder(
+                    prefix, key, _placeholder_service_account(decode(self._read_plain(tokens[0])).body), tokens
+                )
             elif key.startswith(self._key("services/specs/")) and not key.endswith(b"/default/kubernetes"):
                 for user in users:
-                    self._replace(user, editing.annotated(self._plain(user), LEADER, "{}"))
+                    self._replace(user, editing.annotated(self._read_plain(user), LEADER, "{}"))
                 self.endpoints += users
 
-    def _add(self, place: bytes, key: bytes, body: Json, users: Sequence[bytes]) -> None:
+    def _add_placeholder(self, prefix: bytes, key: bytes, body: Json, users: Sequence[bytes]) -> None:
         """It is stored like the others of its kind, or else like the Namespaces."""
-        own = {"uid": str(uuid.uuid5(uuid.NAMESPACE_URL, key.hex())), "annotations": {PLACEHOLDER: "true"}}
-        plain = editing.as_json({"apiVersion": "v1", **body, "metadata": own | body["metadata"]})
-        live = self._found.live
-        model = next((k for start in (place, self._key("namespaces/")) for k in live if k.startswith(start)), b"")
+        metadata = {"uid": str(uuid.uuid5(uuid.NAMESPACE_URL, key.hex())), "annotations": {PLACEHOLDER: "true"}}
+        plain = editing.as_json({"apiVersion": "v1", **body, "metadata": metadata | body["metadata"]})
+        live = self._survivors.live
+        model = next(
+            (
+                live_key
+                for start in (prefix, self._key("namespaces/"))
+                for live_key in live
+                if live_key.startswith(start)
+            ),
+            b"",
+        )
         stored = live[model].value.read() if model else b""
         if ENCRYPTED.match(stored) and model not in self._outlines:
             self.exposed += users
@@ -168,36 +183,36 @@ class Protection:
         self.values[key] = encrypt_like(model, stored, key, plain, self._keys)
         self.placeholders.append(key)
 
-    def _node(self, pods: Sequence[bytes]) -> Json:
+    def _placeholder_node(self, pods: Sequence[bytes]) -> Json:
         """It has the labels that its pods need, and takes no new pods, because its taints are unknown."""
-        name = self._body(pods[0])["spec"]["nodeName"]
+        name = self._read_body(pods[0])["spec"]["nodeName"]
         likely = {"kubernetes.io/hostname": name}
         if self._key(f"{_API_SERVERS}{name}") in pods:
             likely["node-role.kubernetes.io/control-plane"] = ""
-        labels = node_labels.satisfying(name, (terms for pod in pods for terms in self._demands(pod)), likely)
+        labels = node_labels.satisfying(name, (terms for pod in pods for terms in self._find_demands(pod)), likely)
         return {"kind": "Node", "metadata": {"name": name, "labels": labels}, "spec": {"unschedulable": True}}
 
-    def _demands(self, key: bytes) -> Iterator[node_labels.Terms]:
+    def _find_demands(self, key: bytes) -> Iterator[node_labels.Terms]:
         """A DaemonSet deletes its pod from a Node that its template does not match. The pod lacks that affinity."""
-        pod, outline = self._body(key), self._outlines[key]
+        pod, outline = self._read_body(key), self._outlines[key]
         if has_ended("pods", pod):
             return
         yield from node_labels.of_pod(pod["spec"])
-        for owner in (one for one in outline.owners if one.get("kind") == "DaemonSet"):
-            daemons = self._body(self._key(f"daemonsets/{pod['metadata'].get('namespace')}/{owner.get('name')}"))
+        for owner in (reference for reference in outline.owners if reference.get("kind") == "DaemonSet"):
+            daemons = self._read_body(self._key(f"daemonsets/{pod['metadata'].get('namespace')}/{owner.get('name')}"))
             yield from node_labels.of_pod(at(daemons, ("spec", "template", "spec")))
         for claim in (path for path in outline.needs if path.startswith("persistentvolumeclaims/")):
-            volume = at(self._body(self._key(claim)), ("spec", "volumeName"))
-            yield node_labels.of_volume(self._body(self._key(f"persistentvolumes/{volume}")))
+            volume = at(self._read_body(self._key(claim)), ("spec", "volumeName"))
+            yield node_labels.of_volume(self._read_body(self._key(f"persistentvolumes/{volume}")))
 
-    def _body(self, key: bytes) -> Json:
-        return decode(self._plain(key)).body if key in self._outlines else {}
+    def _read_body(self, key: bytes) -> Json:
+        return decode(self._read_plain(key)).body if key in self._outlines else {}
 
 
-def _account(token: Json) -> Json:
-    said = {
+def _placeholder_service_account(token: Json) -> Json:
+    annotations = {
         part: at(token, ("metadata", "annotations", f"kubernetes.io/service-account.{part}"))
         for part in ("name", "uid")
     }
-    known = {part: text for part, text in said.items() if text}
+    known = {part: text for part, text in annotations.items() if text}
     return {"kind": "ServiceAccount", "metadata": {**known, "namespace": token["metadata"].get("namespace")}}

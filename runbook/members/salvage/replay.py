@@ -69,11 +69,11 @@ class Replay:
         self.last_gap = -1
         self.attached: dict[int, set[bytes]] = defaultdict(set)
         for stretch in stretches:
-            attempt = self._best(stretch)
+            attempt = self._best_attempt(stretch)
             self.states.update(attempt.states.maps[0])
             self.revision = attempt.low
 
-    def _best(self, stretch: Stretch) -> _Attempt:
+    def _best_attempt(self, stretch: Stretch) -> _Attempt:
         if stretch.is_anchor:
             return _Attempt(self, stretch, dict.fromkeys(Done, Done.YES))
         first = _Attempt(self, stretch, {})
@@ -103,7 +103,9 @@ class Replay:
     def belongs_to_another(self, revision: int, key: bytes) -> bool:
         """Return True if the database has this revision, but only for other keys."""
         entries = self.remains.entries
-        start, end = (bisect.bisect_left(entries, at, key=lambda one: one.revision) for at in (revision, revision + 1))
+        start, end = (
+            bisect.bisect_left(entries, limit, key=lambda entry: entry.revision) for limit in (revision, revision + 1)
+        )
         return start < end and all(entry.key != key and not entry.suspect for entry in entries[start:end])
 
     def unseen_until(self, state: State) -> int:
@@ -185,7 +187,7 @@ class _Attempt:
             return Done.NO
         return Done.YES if state.low == state.high and not unseen else Done.LIKELY
 
-    def _targets(self, request: Request) -> Iterator[Write]:
+    def _expand_writes(self, request: Request) -> Iterator[Write]:
         for key in sorted(self._replay.attached.get(request.revokes, ())):
             if (value := self._state(key).value) and value.lease == request.revokes:
                 yield Write(key)
@@ -196,7 +198,7 @@ class _Attempt:
             else:
                 yield write
 
-    def _changes(self, request: Request, writes: list[Write], now: Span) -> Done:
+    def _changes_anything(self, request: Request, writes: list[Write], now: Span) -> Done:
         """Return whether the writes change anything: a deletion needs a key."""
         if any(write.value for write in writes):
             return Done.YES
@@ -208,24 +210,24 @@ class _Attempt:
         return Done.LIKELY if absent is not Done.YES or (is_wide and since <= self._replay.last_gap) else Done.NO
 
     def _apply(self, request: Request, now: Span, assumed: dict[Done, Done]) -> None:
-        writes = list(self._targets(request))
+        writes = list(self._expand_writes(request))
         holds = min((self._holds(condition, now) for condition in request.conditions), default=Done.YES)
-        done = min(holds, self._changes(request, writes, now))
-        done = assumed.get(done, done)
-        if done is Done.NO:
+        success = min(holds, self._changes_anything(request, writes, now))
+        success = assumed.get(success, success)
+        if success is Done.NO:
             return
         self.high += 1
-        if done is Done.YES:
+        if success is Done.YES:
             self.low += 1
         compared = dict(request.conditions)
         for key, value, _ in writes:
             old, tried = self._state(key), compared.get(key) or 0
-            if done is Done.UNLIKELY:
+            if success is Done.UNLIKELY:
                 self._set(key, replace(old, doubtful=old.doubtful or self._holes.touch(*now)))
                 continue
             low = min(max(now.low, tried + 1), now.high)
             created, version = (old.created, old.version + 1) if old.value else (tried or low, 2 if tried else 1)
-            is_sure = done is Done.YES and not (request.revokes and old.otherwise)
+            is_sure = success is Done.YES and not (request.revokes and old.otherwise)
             otherwise = None if is_sure else self._worth_keeping(old)
             tried = max(tried, old.tried, 0 if old.otherwise else old.low - 1)
             doubtful = request.doubtful or bool(request.revokes and old.doubtful)  # it may have left the lease

@@ -33,9 +33,9 @@ class Spans:
 
     def touch(self, low: int, high: int) -> bool:
         """Return True if it has any revision from ``low`` to ``high``."""
-        at = bisect.bisect_left(self._spans, low, key=lambda span: span.high)
-        return low <= high and at < len(self._spans) and self._spans[at].low <= high
+        index = bisect.bisect_left(self._spans, low, key=lambda span: span.high)
+        return low <= high and index < len(self._spans) and self._spans[index].low <= high
 
     def within(self, others: Iterable[Span]) -> Spans:
         """Return the revisions that are in both."""
-        return Spans(Span(max(a.low, b.low), min(a.high, b.high)) for a in others for b in self)
+        return Spans(Span(max(other.low, span.low), min(other.high, span.high)) for other in others for span in self)

@@ -47,7 +47,9 @@ class Survivors:
 
     def mind_leases(self, known: Container[int]) -> None:
         """A key without its lease was deleted with it, if that write may be lost. Otherwise it expires soon."""
-        for key in [key for key, one in self.live.items() if one.value.lease and one.value.lease not in known]:
+        for key in [
+            key for key, survivor in self.live.items() if survivor.value.lease and survivor.value.lease not in known
+        ]:
             if self.may_be_outdated(key):
                 self.drop(key)
             else:
@@ -64,23 +66,23 @@ def survivors(replay: Replay) -> Survivors:
     """Return what the replay has left."""
     remains = replay.remains
     revision = max(remains.revision, replay.revision, *(state.low for state in replay.states.values()), 1)
-    found = Survivors(revision, list(remains.holes.within(replay.unlogged)), replay.blind, remains.unlocated)
+    salvaged = Survivors(revision, list(remains.holes.within(replay.unlogged)), replay.blind, remains.unlocated)
     for key, state in replay.states.items():
-        _settle(found, replay, key, state)
+        _settle(salvaged, replay, key, state)
     for key, last in replay.hinted.items():
         if replay.states.get(key, State()).low <= last:
-            (found.stale if key in found.live else found.missing).add(key)
-    found.unlocated &= bool(replay.unlogged)
-    return found
+            (salvaged.stale if key in salvaged.live else salvaged.missing).add(key)
+    salvaged.unlocated &= bool(replay.unlogged)
+    return salvaged
 
 
-def _settle(found: Survivors, replay: Replay, key: bytes, last: State) -> None:
+def _settle(salvaged: Survivors, replay: Replay, key: bytes, last: State) -> None:
     remains, state = replay.remains, last
     while state.otherwise and not _is_possible(replay, state):
         state = state.otherwise
     doubtful = last.doubtful or state.doubtful
     if not state.value:
-        _settle_absent(found, replay, key, state, last, doubtful=doubtful)
+        _settle_absent(salvaged, replay, key, state, last, doubtful=doubtful)
         return
     if state.value.lease in replay.log.revoked and not replay.unseen_until(state):
         return
@@ -90,53 +92,57 @@ def _settle(found: Survivors, replay: Replay, key: bytes, last: State) -> None:
         if is_removed or not remains.holes.touch(state.low, state.high):
             if replay.unseen_until(state) or (stored and not stored.logged) or state is not last:
                 return  # a later write has replaced it, and a compaction has removed both
-            found.unlocated = doubtful = True
+            salvaged.unlocated = doubtful = True
         doubtful |= bool(state.otherwise) or replay.forgotten > state.low
-    _keep(found, key, state, state.value, doubtful=doubtful)
+    _keep(salvaged, key, state, state.value, doubtful=doubtful)
 
 
-def _settle_absent(found: Survivors, replay: Replay, key: bytes, state: State, last: State, *, doubtful: bool) -> None:
+def _settle_absent(
+    salvaged: Survivors, replay: Replay, key: bytes, state: State, last: State, *, doubtful: bool
+) -> None:
     """Say of a key without a value whether it may be missing, or is known to be deleted."""
     if doubtful or _may_have_survived(replay, state) or (state is not last and _was_lost(replay, last.tried)):
-        found.missing.add(key)
-    elif state.high and all(span.high <= state.low for span in found.lost):
-        found.deleted.add(key)
+        salvaged.missing.add(key)
+    elif state.high and all(span.high <= state.low for span in salvaged.lost):
+        salvaged.deleted.add(key)
 
 
-def _keep(found: Survivors, key: bytes, state: State, value: Value, *, doubtful: bool) -> None:
+def _keep(salvaged: Survivors, key: bytes, state: State, value: Value, *, doubtful: bool) -> None:
     """Restore a key with the value of this state."""
     stored = state.stored
     is_verified = stored.logged if stored else not state.doubtful
     if stored and not is_verified:
         doubtful |= stored.torn or stored.mended or stored.suspect or not stored.in_tree
     if is_verified and not state.in_tree:
-        found.from_log += 1
+        salvaged.from_log += 1
     is_torn = bool(stored and stored.torn and not is_verified)
     created = state.created if 0 < state.created <= state.low else state.low
     version = max(state.version, 1 if created == state.low else 2)
-    found.live[key] = Survivor(value, state.low, created, version, is_verified, is_torn)
+    salvaged.live[key] = Survivor(value, state.low, created, version, is_verified, is_torn)
     if doubtful:
-        found.stale.add(key)
+        salvaged.stale.add(key)
 
 
-def _earlier(state: State) -> list[State]:
-    found = []
+def _earlier_states(state: State) -> list[State]:
+    states = []
     while state.otherwise:
         state = state.otherwise
-        found.append(state)
-    return found
+        states.append(state)
+    return states
 
 
 def _is_possible(replay: Replay, state: State) -> bool:
     """Return True if the database may lack this write although it was the last one of its key."""
     if replay.remains.holes.touch(state.low, state.high):
         return True
-    return not state.value and state.low <= replay.remains.compacted and not _earlier(state)[-1].in_tree
+    return not state.value and state.low <= replay.remains.compacted and not _earlier_states(state)[-1].in_tree
 
 
 def _may_have_survived(replay: Replay, deletion: State) -> bool:
     holes = replay.remains.holes
-    return any(one.value and (one.in_tree or holes.touch(one.low, one.high)) for one in _earlier(deletion))
+    return any(
+        state.value and (state.in_tree or holes.touch(state.low, state.high)) for state in _earlier_states(deletion)
+    )
 
 
 def _was_lost(replay: Replay, revision: int) -> bool:
