@@ -79,7 +79,11 @@ class Changes:
         created, changed, deleted = (
             sorted(k for k in keys if counts(k, known)) for keys in (created, changed, deleted)
         )
-        jobs = [k for k in (*changed, *deleted) if k.startswith(CRON_JOBS) or (k.startswith(JOBS) and unfinished(k))]
+
+        def may_run_again(key: bytes) -> bool:
+            return key.startswith(CRON_JOBS) or (key.startswith(JOBS) and unfinished(key))
+
+        jobs = [key for key in (*changed, *deleted) if may_run_again(key)]
         return cls(created, changed, deleted, sorted(jobs, reverse=True, key=lambda k: k.startswith(JOBS)))
 
     def keys(self) -> dict[str, Sequence[bytes]]:

@@ -300,14 +300,7 @@ def usable(
     if not good and (hidden := [i for i in listed.unreadable("", None, until) if i in seen]):
         raise _unreadable(hidden[0], "")
     if not good:
-        before = f" taken up to {utc(until)}" if until else ""
-        what = f"{store.url} has no verified snapshot{before}; {_there(seen, now)}"
-        do = f"choose a snapshot by name, or verify one: {store.typed('verify', 'NAME')}"
-        if listed.unread(cluster, None, until):
-            do = formats.UPGRADE
-        if disks := store.missing_disks():
-            what, do = "; ".join((what, *disks)), f"{_MOUNT}; or {do}"
-        raise NoneFits(what, do)
+        raise _none_verified_error(store, listed, seen, until, now, cluster)
     ahead = [i.name for i in seen if i.ahead and not i.misdated]
     if ahead and until is None:  # if the clock here is behind, an old snapshot would look like the newest
         what = f"{store.url} has {ahead[0]}, which is from the future according to this machine's clock ({utc(now)})"
@@ -315,6 +308,24 @@ def usable(
             what, "compare `date -u` on this machine and where snapshots are taken, or choose a snapshot by name"
         )
     return sorted(good, key=lambda sidecar: sidecar.order, reverse=True)
+
+
+def _none_verified_error(
+    store: Store,
+    listed: catalogue.Catalogue,
+    seen: Sequence[catalogue.Item],
+    until: datetime | None,
+    now: datetime,
+    cluster: str,
+) -> NoneFits:
+    before = f" taken up to {utc(until)}" if until else ""
+    what = f"{store.url} has no verified snapshot{before}; {_there(seen, now)}"
+    do = f"choose a snapshot by name, or verify one: {store.typed('verify', 'NAME')}"
+    if listed.unread(cluster, None, until):
+        do = formats.UPGRADE
+    if disks := store.missing_disks():
+        what, do = "; ".join((what, *disks)), f"{_MOUNT}; or {do}"
+    return NoneFits(what, do)
 
 
 def refuse_gap(store: Store, listed: catalogue.Catalogue, chosen: Sidecar, until: datetime | None) -> None:
@@ -340,20 +351,23 @@ def _named(store: Store, name: str) -> Found:
     if name not in entries:
         entries = {entry.name: entry for entry in store.tree()}
     if name not in entries:
-        near = [n for n in entries if n.endswith((".db", ".age", *PACKED_SUFFIXES))] or [
-            n for n in entries if "." not in n
-        ]
-        there = f"there are {some(sorted(near, reverse=True), _TOLD)}" if near else "it has no snapshot at all"
-        do = f"list its snapshots: {store.typed('list')}"
-        if "." not in name:
-            do += f"; or, if {name} is a folder of snapshots, use its newest one: {store.url}/{name}?latest=verified"
-        raise NoneFits(f"{store.url} has no {name}; {there}", do)
+        raise _no_such_name_error(store, name, list(entries))
     if name.endswith(SEALED_SUFFIXES if is_name(name) else ".age"):
         what = f"{store.url}/{name} has no metadata file ({name}{SUFFIX}), so it cannot be verified"
         raise NoneFits(
             what, "put the metadata file back, or unpack the snapshot by hand (age, zstd) and use the unpacked file"
         )
     return _of_another_tool(entries[name])
+
+
+def _no_such_name_error(store: Store, name: str, existing: Sequence[str]) -> NoneFits:
+    snapshots = [other for other in existing if other.endswith((".db", ".age", *PACKED_SUFFIXES))]
+    near = snapshots or [other for other in existing if "." not in other]
+    there = f"there are {some(sorted(near, reverse=True), _TOLD)}" if near else "it has no snapshot at all"
+    do = f"list its snapshots: {store.typed('list')}"
+    if "." not in name:
+        do += f"; or, if {name} is a folder of snapshots, use its newest one: {store.url}/{name}?latest=verified"
+    return NoneFits(f"{store.url} has no {name}; {there}", do)
 
 
 def _there(seen: Sequence[catalogue.Item], now: datetime) -> str:

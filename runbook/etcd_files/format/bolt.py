@@ -189,9 +189,8 @@ class Database:
             keys.append(data[at : at + size])
             at += size
         ends = [*keys[1:], bounds[1]]
-        if bounds[0] not in (b"", keys[0]) or any(
-            end is not None and key >= end for key, end in zip(keys, ends, strict=True)
-        ):
+        begins_elsewhere = bounds[0] not in (b"", keys[0])
+        if begins_elsewhere or any(end is not None and key >= end for key, end in zip(keys, ends, strict=True)):
             raise _out_of_order(page)
         return [(below, (key, end)) for (_, _, below), key, end in zip(elements, keys, ends, strict=True)]
 

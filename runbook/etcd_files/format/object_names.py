@@ -55,10 +55,8 @@ def matches(wanted: ObjectName, key: bytes) -> bool:
     kind, namespace, name = parts_of(key)
     if wanted.name and name != wanted.name:
         return False
-    if (wanted.name or wanted.namespace_option) and namespace not in (
-        wanted.namespace,
-        wanted.namespace_option or wanted.namespace,
-    ):
+    namespace_matters = wanted.name or wanted.namespace_option
+    if namespace_matters and namespace not in (wanted.namespace, wanted.namespace_option or wanted.namespace):
         return False
     plural, _, group = kind.partition(".")
     if not kinds.is_name_of_kind(wanted.kind, plural):

@@ -34,7 +34,11 @@ class Similar:
         least = min(self._scores.values()) if len(self._scores) == MOST else -1.0
         # A word that is no kind may be a name that was typed alone.
         own = self._name or ("" if self._wanted.built_in_kind else self._kind)
-        if score + 2 * bool(own) > least and (score := score + 2 * _likeness(own, name)) > least:
+        can_beat_least = score + 2 * bool(own) > least
+        if not can_beat_least:
+            return
+        score += 2 * _likeness(own, name)
+        if score > least:
             self._scores[key] = score
             if len(self._scores) > MOST:
                 del self._scores[min(self._scores, key=self._scores.__getitem__)]

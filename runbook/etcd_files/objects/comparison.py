@@ -52,7 +52,9 @@ class Comparison:
             return _UNCHANGED
         if key.startswith(_NOISE) and not (self._everything or self._before.wanted.names):
             return _IGNORED
-        return _DIFFERENT if old and new else _REMOVED if old else _ADDED
+        if old and new:
+            return _DIFFERENT
+        return _REMOVED if old else _ADDED
 
     def _keys(self, verdict: int) -> Iterator[bytes]:
         upto = self._verdicts[: self._verdicts.rfind(verdict) + 1]

@@ -10,7 +10,7 @@ from runbook.base.errors import Refused
 from runbook.etcd_files.format.object_names import RESTLESS, kind_of
 from runbook.etcd_files.objects import cleaning, controlled
 from runbook.etcd_files.objects.cleaning import at
-from runbook.etcd_files.objects.decoding import Json
+from runbook.etcd_files.objects.decoding import Decoded, Json
 from runbook.etcd_files.objects.index import Index, Wanted, label
 from runbook.etcd_files.objects.order import Wave, wave_of
 
@@ -51,20 +51,23 @@ def extract(index: Index, *, raw: bool, show_secrets: bool, skip_unreadable: boo
         if reason and reason != controlled.DYING:  # a snapshot from during the accident may be the only one
             result.left_out[name] = reason
             continue
-        if not raw and controlled.is_finished(key, found.body):
-            result.finished.append(name)
-        if not raw and wave_of(kind_of(key)) is Wave.CUSTOM and found.body.get("status"):
-            result.with_status.append(name)
-        result.objects[name] = found.body
-        result.stripped[name] = (
-            [] if raw else cleaning.strip(found.body, tuple(cleaning.assigned(kind_of(key), found.body)))
-        )
-        if found.unknown:
-            result.unknown_fields[name] = sorted({path[1:] for path, _ in found.unknown})
-        if not show_secrets and cleaning.is_secret(key, found.body) and cleaning.mask(found.body):
-            result.masked.append(name)
+        _add_object(result, name, key, found, raw=raw, show_secrets=show_secrets)
     result.volumes = volumes_of(result.objects, index)
     return result
+
+
+def _add_object(result: Extraction, name: str, key: bytes, decoded: Decoded, *, raw: bool, show_secrets: bool) -> None:
+    body = decoded.body
+    if not raw and controlled.is_finished(key, body):
+        result.finished.append(name)
+    if not raw and wave_of(kind_of(key)) is Wave.CUSTOM and body.get("status"):
+        result.with_status.append(name)
+    result.objects[name] = body
+    result.stripped[name] = [] if raw else cleaning.strip(body, tuple(cleaning.assigned(kind_of(key), body)))
+    if decoded.unknown:
+        result.unknown_fields[name] = sorted({path[1:] for path, _ in decoded.unknown})
+    if not show_secrets and cleaning.is_secret(key, body) and cleaning.mask(body):
+        result.masked.append(name)
 
 
 def _keys(index: Index) -> set[bytes]:
@@ -102,11 +105,9 @@ def volumes_of(objects: Mapping[str, Json], index: Index) -> list[Volume]:
 def _policy(index: Index, volume: str) -> str:
     key = _VOLUMES + volume.encode(errors="replace")
     try:
-        return (
-            str(at(index.object(key).body, ("spec", "persistentVolumeReclaimPolicy")) or "")
-            if key in index.live
-            else ""
-        )
+        if key not in index.live:
+            return ""
+        return str(at(index.object(key).body, ("spec", "persistentVolumeReclaimPolicy")) or "")
     except Refused:
         return ""
 

@@ -71,11 +71,10 @@ class Index:
     def named(self, name: ObjectName) -> list[bytes]:
         """Return the keys of this name. If several groups have the kind, the typed group wins, as in kubectl."""
         found = [key for key in self.live if matches(name, key)]
-        return (
-            found
-            if name.key
-            else [key for key in found if kind_of(key).partition(".")[2] in name.possible_groups] or found
-        )
+        if name.key:
+            return found
+        of_typed_group = [key for key in found if kind_of(key).partition(".")[2] in name.possible_groups]
+        return of_typed_group or found
 
     def stored(self, key: bytes, place: EntryLocation | None = None) -> tuple[int, bytes]:
         """Return the revision of a live key's last change, and its value. ``place`` spares a search. Raises Refused."""

@@ -36,12 +36,16 @@ def resolved(indexes: Sequence[Index]) -> Sequence[Index]:
             indexes = [index.of(wanted) for index in indexes]
             missing = _missing(indexes)
     if missing:
-        where = " or ".join(index.name for index in indexes)
-        hints = {name: _hint(name, indexes) for name in missing}
-        said = "\n".join(f"{name} is not in {where}{hint}" for name, (hint, _) in hints.items())
-        _, nearest = hints[missing[0]]
-        raise NotFound(said, reference="object-not-found", wanted=str(missing[0]), nearest=nearest)
+        raise _not_found_error(missing, indexes)
     return indexes
+
+
+def _not_found_error(missing: Sequence[ObjectName], indexes: Sequence[Index]) -> NotFound:
+    where = " or ".join(index.name for index in indexes)
+    hints = {name: _hint(name, indexes) for name in missing}
+    message = "\n".join(f"{name} is not in {where}{hint}" for name, (hint, _) in hints.items())
+    _, nearest = hints[missing[0]]
+    return NotFound(message, reference="object-not-found", wanted=str(missing[0]), nearest=nearest)
 
 
 def _missing(indexes: Sequence[Index]) -> list[ObjectName]:

@@ -109,7 +109,8 @@ class Shelf:
 def _folder(name: str) -> str:
     folder = posixpath.dirname(name)
     first = folder.partition("/")[0]
-    return "" if names.has_date(first) or (names.has_date(folder) and not any(map(str.isalpha, first))) else first
+    is_dated = names.has_date(first) or (names.has_date(folder) and not any(map(str.isalpha, first)))
+    return "" if is_dated else first
 
 
 def _beside(home: Copy, file: Read | None, copy: Copy, content: Content, *, knows_hosts: bool) -> Copy:

@@ -71,19 +71,9 @@ class Ranking:
 
 def rank(candidates: Sequence[Copy]) -> Ranking:
     """Order the copies, and choose one if any may be chosen. A copy that is withheld has no say in that."""
-    if any(
-        not (one.unusable or one.withheld or one.doubt) and one.evidence >= Evidence.WORKLOADS for one in candidates
-    ):
+    if any(_is_beyond_doubt(one) for one in candidates):
         candidates = [replace(one, withheld=one.withheld or one.doubt) for one in candidates]
-    trusted = [one for one in candidates if not (one.unusable or one.withheld)]
-    most = max((one.evidence for one in trusted), default=Evidence.NONE)
-    real = {one.uid for one in trusted if one.evidence is most} - {""}
-    judged = [
-        replace(one, unusable=_NOT_SET_UP if one.evidence is Evidence.WORKLOADS else EMPTY)
-        if _is_empty(one, most, real)
-        else one
-        for one in candidates
-    ]
+    judged = _rule_out_empty(candidates)
     usable = [one for one in judged if not one.unusable]
     eligible = [one for one in usable if not one.withheld]
     abandoned = [one for one in usable if one.abandoned]
@@ -91,6 +81,22 @@ def rank(candidates: Sequence[Copy]) -> Ranking:
     chosen = best[0] if best else None
     others = [*_in_order([one for one in usable if one is not chosen]), *(one for one in judged if one.unusable)]
     return Ranking((chosen, *others) if chosen else tuple(others), chosen, tuple(best) if best[1:] else ())
+
+
+def _is_beyond_doubt(copy: Copy) -> bool:
+    return not (copy.unusable or copy.withheld or copy.doubt) and copy.evidence >= Evidence.WORKLOADS
+
+
+def _rule_out_empty(candidates: Sequence[Copy]) -> list[Copy]:
+    """Return all copies. Those of an empty cluster have become ``unusable``."""
+    trusted = [copy for copy in candidates if not (copy.unusable or copy.withheld)]
+    best_evidence = max((copy.evidence for copy in trusted), default=Evidence.NONE)
+    real_uids = {copy.uid for copy in trusted if copy.evidence is best_evidence} - {""}
+    return [_mark_empty(copy) if _is_empty(copy, best_evidence, real_uids) else copy for copy in candidates]
+
+
+def _mark_empty(copy: Copy) -> Copy:
+    return replace(copy, unusable=_NOT_SET_UP if copy.evidence is Evidence.WORKLOADS else EMPTY)
 
 
 def _is_empty(one: Copy, most: Evidence, real: set[str]) -> bool:

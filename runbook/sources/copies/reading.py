@@ -249,11 +249,7 @@ class Reading:
         leads = [lead for lead in series.claims if lead.likely]
         misnamed = [lead for lead in leads if not series.has_right_name(lead)]
         for lead in dict.fromkeys((*leads[:1], *misnamed[:FEW], *leads[-1:])):
-            if (
-                lead not in series.read
-                and (position := self._position(lead, series))
-                and not self._is_covered(position, known)
-            ):
+            if lead not in series.read and self._has_uncovered_position(lead, series, known):
                 self._take(lead, series)
         has_other_logs = any(not lineage.continues_its_log(best, copy) for copy in self._usable(known))
         end = best if best.is_restored or has_other_logs else None
@@ -262,6 +258,10 @@ class Reading:
             leads = leads[leads.index(lead_before) + 1 :]
             if not (end.is_restored or lineage.has_more(end, best)):
                 break
+
+    def _has_uncovered_position(self, lead: Lead, series: _Series, known: Sequence[Copy]) -> bool:
+        position = self._position(lead, series)
+        return bool(position and not self._is_covered(position, known))
 
     def _last_outside(self, series: _Series, newest_first: Sequence[Lead], end: Copy) -> Lead | None:
         """Bisect for the newest file that is not of the log of ``end``, and read it."""
@@ -395,6 +395,10 @@ class Reading:
             return not series.is_cut
         if best and len(series.claims) <= FEW and self._is_spared(lead, series, [best]):
             return False
+        return self._try_spare_read(lead, series)
+
+    def _try_spare_read(self, lead: Lead, series: _Series) -> bool:
+        """Return True if a file may be read without a reason, and count it as read so."""
         size = lead.backup.entry.size
         is_sample = not lead.likely and len(series.read) < 2
         is_cheap = len(self._spent) < SPARE_FILES and sum(self._spent) + size <= SPARE_BYTES

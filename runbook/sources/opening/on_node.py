@@ -135,12 +135,13 @@ def _parsed(text: str) -> tuple[tuple[int, ...], int, str]:
     """Return (device, inode, size, mtime, ctime), times in nanoseconds; the mode; and the magic number in hex."""
     line, _, magic = text.partition("\n")
     words = line.split(maxsplit=6)
-    if (
+    is_malformed = (
         len(words) < 7
         or None in map(whole, words[:4])
-        or None in (whole(w, 11) for w in words[4:6])
+        or None in (whole(word, 11) for word in words[4:6])
         or set(words[0]) & {"8", "9"}
-    ):
+    )
+    if is_malformed:
         raise OSError(f"unexpected output of stat on the host: {line[:80]!r}")
     device, inode, size, written, status = map(int, words[1:6])
     fraction = re.search(r":\d\d\.(\d{1,9})", words[6])
