@@ -13,8 +13,9 @@ from collections.abc import Sequence
 from runbook.base.text import printable
 from runbook.base.untrusted import cut, load
 
-LINES, LENGTH = 3, 240
-"""Maximum number of lines, and of characters per line."""
+LINES = 3
+LENGTH = 240
+"""Maximum characters per line."""
 CUT = "\n----\n"
 """Separates a status from the log that follows it."""
 
@@ -46,19 +47,25 @@ def worst(log: Sequence[str]) -> list[str]:
     """Return the lines of the most serious kind that the log has, and last words that bypassed the logger."""
     kind = min(map(_kind, log), default=0)
     found = [line for line in log if _kind(line) == kind]
-    if kind and source(found[-1]) and not source(log[-1]) and ": " in log[-1]:
+    if kind and source(found[-1]) and _has_bypassed_logger(log[-1]):
         found.append(log[-1])
     return found
 
 
+def _has_bypassed_logger(line: str) -> bool:
+    return not source(line) and ": " in line
+
+
 def source(line: str) -> str:
     """Return the place in a program's source that has logged a line; "" if the line does not say."""
-    return found[0] if (found := _SOURCE.search(line[:160])) else ""
+    match = _SOURCE.search(line[:160])
+    return match[0] if match else ""
 
 
 def sentence(line: str) -> str:
     """Return what a line says, without its time, its place in the source, and the escapes of its quotes."""
-    said = found["said"] if (found := LOGRUS.match(line)) else _KLOG.sub("", _entry(line.strip()))
+    logrus = LOGRUS.match(line)
+    said = logrus["said"] if logrus else _KLOG.sub("", _entry(line.strip()))
     said = said.partition(", path: &TypeMeta")[0]  # a kubelet's whole configuration follows
     if error := _ONLY_ERROR.match(said):
         said = error[1]
@@ -69,11 +76,15 @@ def sentence(line: str) -> str:
 def telling(log: Sequence[str]) -> list[str]:
     """Return the lines with the reason: the last of the worst kind, then of the next; else just the last lines."""
     lines = [line.strip() for line in log if line.strip()]
-    kinds = [[line for line in lines if _kind(line) == kind] for kind in range(3)]
+    fatal, errors, warnings = ([line for line in lines if _kind(line) == kind] for kind in range(3))
+    groups = [fatal, errors] if fatal or errors else [warnings or lines]
     found: list[str] = []
-    for kind in [*kinds[:2], *([] if kinds[0] or kinds[1] else [kinds[2] or lines])]:
-        shown = dict.fromkeys(short(_entry(line)) for line in kind)
-        found += [line for line in shown if line not in found][-(LINES - len(found)) :] if len(found) < LINES else []
+    for group in groups:
+        shortened = dict.fromkeys(short(_entry(line)) for line in group)
+        new_lines = [line for line in shortened if line not in found]
+        room = LINES - len(found)
+        if room > 0:
+            found += new_lines[-room:]
     return found
 
 

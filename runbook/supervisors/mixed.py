@@ -46,8 +46,15 @@ class Mixed(Supervisor):
     clients: Supervisor
 
     def _of(self, services: Sequence[str]) -> list[tuple[Supervisor, list[str]]]:
-        parts = ((self.clients, API_AND_CONTROLLERS), (self.etcd, (ETCD,)))
-        return [(one, names) for one, own in parts if (names := [name for name in services if name in own])]
+        groups = []
+        for supervisor, supervised in ((self.clients, API_AND_CONTROLLERS), (self.etcd, (ETCD,))):
+            names = [name for name in services if name in supervised]
+            if names:
+                groups.append((supervisor, names))
+        return groups
+
+    def _supervisor_of_file(self, name: str) -> Supervisor:
+        return self.etcd if name in self.etcd.config_files() else self.clients
 
     def _one(self, *services: str) -> Supervisor:
         ((found, _),) = self._of(services)
@@ -60,7 +67,8 @@ class Mixed(Supervisor):
 
     def parse_config(self, result: Result) -> HostConfig:
         """The member is the unit's, even if the host also has a pod of etcd."""
-        pods, units = self.clients.parse_config(of_pods(result)), self.etcd.parse_config(result)
+        pods = self.clients.parse_config(of_pods(result))
+        units = self.etcd.parse_config(result)
         return replace(pods, member=units.member, fenced=pods.fenced or units.fenced)
 
     def settings_in(self, result: Result) -> list[str]:
@@ -75,7 +83,8 @@ class Mixed(Supervisor):
 
     def may_observe(self) -> Sequence[Command]:
         """All questions about the pods come later."""
-        return [*next(self.clients.observe(HostConfig())).values(), *self.clients.may_observe()]
+        first_questions = next(self.clients.observe(HostConfig()))
+        return [*first_questions.values(), *self.clients.may_observe()]
 
     def show_log(self, name: str) -> tuple[str, ...]:
         """Ask the service's."""
@@ -107,11 +116,11 @@ class Mixed(Supervisor):
 
     def accept_config(self, name: str, sha256: str) -> Command:
         """Ask the one that has the file."""
-        return (self.etcd if name in self.etcd.config_files() else self.clients).accept_config(name, sha256)
+        return self._supervisor_of_file(name).accept_config(name, sha256)
 
     def retry_with_config(self, name: str) -> list[Command]:
         """Ask the one that has the file."""
-        return (self.etcd if name in self.etcd.config_files() else self.clients).retry_with_config(name)
+        return self._supervisor_of_file(name).retry_with_config(name)
 
     def stop(self, *services: str) -> Sequence[Command]:
         """Stop etcd last."""
@@ -164,8 +173,12 @@ class Mixed(Supervisor):
 
     def restore_config_by_hand(self, files: Sequence[str]) -> Sequence[str]:
         """Ask each for its own files."""
-        parts = ((one, [name for name in files if name in one.config_files()]) for one in (self.etcd, self.clients))
-        return [line for one, names in parts if names for line in one.restore_config_by_hand(names)]
+        lines: list[str] = []
+        for supervisor in (self.etcd, self.clients):
+            names = [name for name in files if name in supervisor.config_files()]
+            if names:
+                lines += supervisor.restore_config_by_hand(names)
+        return lines
 
 
 def _all(probes: Sequence[Probe]) -> Probe:

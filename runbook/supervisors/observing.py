@@ -64,7 +64,8 @@ def with_settings(service: Service, config: ServiceConfig | None) -> Service:
         urls = (*config.urls("listen-peer-urls"), *etcd_urls)
         listens = [address[0] for url in urls if (address := host_and_port(url, 0))]
     else:
-        etcd_urls, listens = config.urls("etcd-servers"), [config.flag("bind-address")]
+        etcd_urls = config.urls("etcd-servers")
+        listens = [config.flag("bind-address")]
     return replace(
         service,
         image=config.image,
@@ -81,7 +82,8 @@ def needed_files(config: ServiceConfig | None) -> list[MissingFile]:
     if not config:
         return []
     for name, setting in config.settings.items():
-        if _NAMES_INPUT.fullmatch(name) and setting.value and setting.value.isprintable() and not setting.filled:
+        has_plain_value = setting.value and setting.value.isprintable() and not setting.filled
+        if _NAMES_INPUT.fullmatch(name) and has_plain_value:
             on_host = config.file(name)
             is_tls = on_host in config.tls_files if isinstance(config, MemberConfig) else bool(_NAMES_TLS.search(name))
             file = MissingFile(on_host or setting.value, setting.by, is_mounted=bool(on_host), is_tls=is_tls)
@@ -105,6 +107,7 @@ def missing(files: Sequence[MissingFile], found: Mapping[str, str]) -> Iterator[
     """Yield those of the files that the service would not find. Only a certificate or a key must have content."""
     for file in files:
         kind = found.get(file.path, file.wanted)
-        fits = kind == file.wanted or (file.wanted == "file" and kind in ("empty", "other") and not file.is_tls)
+        may_lack_content = file.wanted == "file" and not file.is_tls
+        fits = kind == file.wanted or (may_lack_content and kind in ("empty", "other"))
         if not (fits and file.is_mounted):
             yield replace(file, found=kind)

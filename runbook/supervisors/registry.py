@@ -17,10 +17,10 @@ def supervisor(target: Target) -> Supervisor:
     from runbook.supervisors.static_pods.supervisor import StaticPods
     from runbook.supervisors.systemd.supervisor import Units
 
-    units, pods = target.plan.unit_services(target.node), target.plan.pod_services(target.node)
+    units = target.plan.unit_services(target.node)
+    pods = target.plan.pod_services(target.node)
     if units and pods:
-        etcd, clients = (replace(target, host=replace(target.node, services=own)) for own in (units, pods))
-        return Mixed(target, Units(etcd), StaticPods(clients))
+        return Mixed(target, Units(_with_only(target, units)), StaticPods(_with_only(target, pods)))
     return Units(target) if units else StaticPods(target)
 
 
@@ -29,8 +29,16 @@ def editors(target: Target) -> list[Editor]:
     from runbook.supervisors.static_pods.supervisor import StaticPods
     from runbook.supervisors.systemd.supervisor import Units
 
-    parts = ((Units, target.plan.unit_services(target.node)), (StaticPods, target.plan.pod_services(target.node)))
-    return [kind(replace(target, host=replace(target.node, services=own))) for kind, own in parts if own]
+    supervisors: list[Editor] = []
+    if units := target.plan.unit_services(target.node):
+        supervisors.append(Units(_with_only(target, units)))
+    if pods := target.plan.pod_services(target.node):
+        supervisors.append(StaticPods(_with_only(target, pods)))
+    return supervisors
+
+
+def _with_only(target: Target, services: tuple[str, ...]) -> Target:
+    return replace(target, host=replace(target.node, services=services))
 
 
 def editor(target: Target) -> Editor:
@@ -45,6 +53,7 @@ def api_editor(target: Target) -> Editor:
 
 def mover(target: Target) -> Mover:
     """Return the same for ``new-directory``, which ``runbook.planfile.layout`` refuses for a unit."""
-    if not isinstance(found := editor(target), Mover):
+    found = editor(target)
+    if not isinstance(found, Mover):
         raise TypeError(f"the data directory of etcd on {target.name} cannot be changed")
     return found

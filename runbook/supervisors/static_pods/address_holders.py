@@ -10,7 +10,8 @@ from runbook.model.step import Target, Upload
 from runbook.supervisors.static_pods import manifest_files
 from runbook.supervisors.static_pods.pod_manifest import Container
 
-VARIABLES, FLAGS = ("address", "vip_address"), ("--address", "--vip")
+VARIABLES = ("address", "vip_address")
+FLAGS = ("--address", "--vip")
 """Where kube-vip is told its address. That may be a DNS name, or two addresses with a comma."""
 
 

@@ -19,7 +19,8 @@ def _name_in_place(saved: str, copy: str) -> str:
 
 def stop(target: Target) -> Sequence[str]:
     """Return the lines that stop etcd and the API server, if their manifests are saved."""
-    manifests, run_dir = shlex.quote(target.node.paths.manifests), shlex.quote(target.run_dir)
+    manifests = shlex.quote(target.node.paths.manifests)
+    run_dir = shlex.quote(target.run_dir)
     files = [f"{name}.yaml" for name in (ETCD, API_SERVER) if target.runs_service(name)]
     saved = " ".join(f"{run_dir}/manifests/{file}" for file in files)
     in_place = f"{manifests}/{_name_in_place(f'{run_dir}/manifests', '$f')}"
@@ -37,7 +38,8 @@ def stop(target: Target) -> Sequence[str]:
 
 def start(target: Target) -> Sequence[str]:
     """Return the lines of one command that puts all saved manifests back."""
-    manifests, run_dir = shlex.quote(target.node.paths.manifests), shlex.quote(target.run_dir)
+    manifests = shlex.quote(target.node.paths.manifests)
+    run_dir = shlex.quote(target.run_dir)
     one = f'cp -a "$f" {manifests}/".${{f##*/}}" && sync -d {manifests}/".${{f##*/}}"'
     return [
         f"for f in {run_dir}/manifests/*.yaml; do {one} &&",
@@ -52,17 +54,24 @@ def follow_data(target: Target) -> str:
 
     The run's name is nowhere else in the file, so removing it needs no parser. Putting it in is left to the person.
     """
-    directory, file = data_directories.restored_data_dir(target), f"{target.run_dir}/manifests/etcd.yaml"
-    new, saved, remove = map(shlex.quote, (directory, file, f"s/-{target.inputs.run}//"))
+    directory = data_directories.restored_data_dir(target)
+    file = f"{target.run_dir}/manifests/etcd.yaml"
+    new = shlex.quote(directory)
+    saved = shlex.quote(file)
+    remove = shlex.quote(f"s/-{target.inputs.run}//")
     ask = shlex.quote(f"STOP: in {file}, set the hostPath of the data to {directory}; then type these lines again")
     return f"if [ ! -d {new} ]; then sed -i {remove} {saved}; else grep -qF {new} {saved} || ! echo {ask}; fi"
 
 
 def give_back(target: Target, names: Sequence[str]) -> Sequence[str]:
     """One line for a root shell per manifest, which puts the saved copy back atomically for the kubelet."""
-    place, saved = shlex.quote(target.node.paths.manifests), shlex.quote(f"{target.run_dir}/manifests")
-    return [
-        f"cp -a {saved}/{name} {place}/.{name}.{target.inputs.run} && sync -d {place}/.{name}.{target.inputs.run} && "
-        f"mv -T {place}/.{name}.{target.inputs.run} {place}/{_name_in_place(saved, name)} && sync -d {place}"
-        for name in map(shlex.quote, names)
-    ]
+    manifests = shlex.quote(target.node.paths.manifests)
+    saved = shlex.quote(f"{target.run_dir}/manifests")
+    lines = []
+    for name in map(shlex.quote, names):
+        hidden = f"{manifests}/.{name}.{target.inputs.run}"
+        lines.append(
+            f"cp -a {saved}/{name} {hidden} && sync -d {hidden} && "
+            f"mv -T {hidden} {manifests}/{_name_in_place(saved, name)} && sync -d {manifests}"
+        )
+    return lines

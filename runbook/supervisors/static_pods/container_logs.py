@@ -37,11 +37,13 @@ def of(name: str, said: str) -> str:
         return before
     about, _, log = said.partition(CUT)
     every = redact(log).splitlines()
-    crictl = [found for line in every if (found := LOGRUS.match(line))]
+    crictl = list(filter(None, map(LOGRUS.match, every)))
     lines = telling([line for line in every if not LOGRUS.match(line)])
     ending = f"; last log lines: {' / '.join(lines)}" if lines else ", and its log is empty"
     if not lines and crictl and crictl[-1]["level"] == "fatal":
-        ending = f"; its log cannot be read: {short(crictl[-1]['said'])}{f'; {before}' if before else ''}"
+        ending = f"; its log cannot be read: {short(crictl[-1]['said'])}"
+        if before:
+            ending += f"; {before}"
     return f"the last container {name} ended with {_end(about)}{ending}"
 
 
@@ -70,10 +72,13 @@ def _end(about: str) -> str:
     """Describe the exit code, the runtime's reason, and the number of restarts by the kubelet until then."""
     try:
         status = status_of(about)
-        code, attempt = status.number("exitCode"), status.maybe("metadata").number("attempt", 0)
+        code = status.number("exitCode")
+        attempt = status.maybe("metadata").number("attempt", 0)
         why = [status.text(key, "") for key in ("reason", "message")]
     except ParseError:
         return "an unknown exit code"
     shown = ": ".join(short(redact(word)) for word in why if word not in _PLAIN)
     often = f"after {plural(attempt, 'restart')}" if attempt else "at its first start"
-    return f"exit code {code}{f' ({shown})' if shown else ''}, {often}"
+    if shown:
+        return f"exit code {code} ({shown}), {often}"
+    return f"exit code {code}, {often}"

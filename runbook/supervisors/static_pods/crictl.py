@@ -42,7 +42,8 @@ def containers(text: str) -> tuple[Container, ...]:
 
 
 def _container(c: Untrusted) -> Container:
-    labels, meta = c.maybe("labels"), c.maybe("metadata")
+    labels = c.maybe("labels")
+    meta = c.maybe("metadata")
     return Container(
         id=c.text("id"),
         name=labels.text("io.kubernetes.container.name", meta.text("name", "")),
@@ -83,7 +84,8 @@ def sandboxes(text: str) -> tuple[Sandbox, ...]:
 
 
 def _sandbox(s: Untrusted) -> Sandbox:
-    labels, meta = s.maybe("labels"), s.maybe("metadata")
+    labels = s.maybe("labels")
+    meta = s.maybe("metadata")
     control_plane = labels.text("tier", "") == "control-plane"
     return Sandbox(
         id=s.text("id"),

@@ -30,7 +30,8 @@ def mended(text: str, members: str = "", *, is_config: bool = False) -> str:
         return etcd_config.mended(text, members)
     if etcd_config.needs_no_edit(text, members):
         return text
-    pod, wanted = pod_manifest.manifest(text), to_join(members)
+    pod = pod_manifest.manifest(text)
+    wanted = to_join(members)
 
     def change(name: str, value: str) -> str | None:
         return None if name == FORCE and value not in FALSE else wanted.get(name, value)
@@ -75,7 +76,8 @@ def with_peers(text: str, change: Callable[[str], str]) -> str:
     """Return a component's manifest after ``change`` has edited its lists of members."""
 
     def of_lists(name: str, value: str) -> str:
-        return change(value) if name == "initial-cluster" or (name == "etcd-servers" and "," in value) else value
+        lists_members = name == "initial-cluster" or (name == "etcd-servers" and "," in value)
+        return change(value) if lists_members else value
 
     return _with_settings(text, of_lists, {})
 
@@ -117,7 +119,8 @@ class _Word(NamedTuple):
 
 def _change_flags(container: dict[str, Any], change: Change) -> None:
     keys = [key for key in ("command", "args") if container.get(key)]
-    left, done = [_Word(key, text) for key in keys for text in container[key]], []
+    left = [_Word(key, text) for key in keys for text in container[key]]
+    done = []
     while left:
         word = left.pop(0)
         flag, equals, value = word.text.partition("=")
@@ -125,11 +128,13 @@ def _change_flags(container: dict[str, Any], change: Change) -> None:
         if not flag.startswith("-"):
             done.append(word)
         elif equals:
-            if (new := change(name, value)) is not None:
+            new = change(name, value)
+            if new is not None:
                 done.append(_Word(word.key, f"{flag}={new}"))
         elif name not in ETCD_BOOLEANS and left and not left[0].text.startswith("-"):
             following = left.pop(0)
-            if (new := change(name, following.text)) is not None:
+            new = change(name, following.text)
+            if new is not None:
                 done += [word, _Word(following.key, new)]
         elif change(name, "true") is not None:
             done.append(word)
@@ -141,7 +146,8 @@ def _change_variables(container: dict[str, Any], change: Change) -> None:
     for variable in list(container.get("env") or ()):
         if variable["name"].startswith("ETCD_") and variable.get("value"):
             name = variable["name"].removeprefix("ETCD_").lower().replace("_", "-")
-            if (new := change(name, variable["value"])) is None:
+            new = change(name, variable["value"])
+            if new is None:
                 container["env"].remove(variable)
             else:
                 variable["value"] = new

@@ -15,8 +15,10 @@ __all__ = ["destroys", "forces_new_cluster", "unknown", "weakens"]
 
 def unknown(pod: StaticPod) -> Iterator[str]:
     """Yield uncertainties: settings that could not be read, or that etcd refuses."""
-    settings, main = pod.settings, pod.main
-    if (config := settings.get("config-file")) and main.elsewhere.config is None:
+    settings = pod.settings
+    main = pod.main
+    config = settings.get("config-file")
+    if config and main.elsewhere.config is None:
         why = f"{pod.config_file} cannot be read on the host" if pod.config_file else "no host path is mounted there"
         yield (
             _filled("config-file", config)

@@ -18,8 +18,10 @@ from runbook.supervisors.static_pods.pod_manifest import StaticPod
 def of_files(found: Mapping[str, File], directory: str, moved: StaticPod | None = None) -> HostConfig:
     """Return the configuration in a manifests directory. ``moved`` stands in for an etcd.yaml that is not there."""
     pods = {name: file.pod for name, file in found.items()}
-    etcd_name, api_name = name_of(found, ETCD), name_of(found, API_SERVER)
-    etcd, api = pods.get(etcd_name, moved), pods.get(api_name)
+    etcd_name = name_of(found, ETCD)
+    api_name = name_of(found, API_SERVER)
+    etcd = pods.get(etcd_name, moved)
+    api = pods.get(api_name)
     return HostConfig(
         member(etcd, directory, etcd_name) if etcd else None,
         api_server(api, directory, api_name) if api else None,
@@ -56,10 +58,13 @@ def member(pod: StaticPod, directory: str, file_name: str | None = None) -> Memb
 
 def api_server(pod: StaticPod, directory: str, file_name: str | None = None) -> ApiServerConfig:
     """Return the settings of the API server's pod."""
-    filled = (it for name in NEEDED_OF_API if (it := pod.settings.get(name)) and it.filled)
-    unclear = [
-        f"{it.by} is {it.value}, which only the kubelet can resolve; runbook needs a plain value" for it in filled
-    ]
+    unclear = []
+    for name in NEEDED_OF_API:
+        setting = pod.settings.get(name)
+        if setting and setting.filled:
+            unclear.append(
+                f"{setting.by} is {setting.value}, which only the kubelet can resolve; runbook needs a plain value"
+            )
     return ApiServerConfig(
         **_shared(pod, directory, API_SERVER, file_name),
         listens=pod.api_server,

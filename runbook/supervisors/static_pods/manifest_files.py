@@ -6,6 +6,7 @@ import base64
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from functools import lru_cache
+from typing import NamedTuple
 
 from runbook.base import untrusted
 from runbook.base.shell import load
@@ -46,7 +47,8 @@ def read_all(target: Target) -> Command:
 def read_elsewhere(result: Result) -> Command | None:
     """Return the question for what the manifests in this answer refer to; None if they refer to nothing."""
     found = readable(result) or {}
-    pods = [file.pod for name in (ETCD, API_SERVER) if (file := manifest_of(found, name)) and file.pod]
+    manifests = (manifest_of(found, name) for name in (ETCD, API_SERVER))
+    pods = [file.pod for file in manifests if file and file.pod]
     config = next((pod.config_file for pod in pods if pod.config_file and pod.runs("etcd")), "")
     pairs = [word for pod in pods for name in pod.wanted_variables for word in (pod.container, name)]
     wanted = (config or pairs) and "".join([config, *pairs]).isprintable()
@@ -71,33 +73,54 @@ class File:
     """The program whose manifest it is, although it does not have kubeadm's name."""
 
 
+class _Row(NamedTuple):
+    """One line of the answer. For a variable, ``name`` is its container; for ``runs``, the program."""
+
+    kind: str
+    name: str
+    body: bytes
+
+    @property
+    def text(self) -> str:
+        return self.body.decode(errors="replace")
+
+
 @lru_cache(maxsize=16)
 def files(text: str) -> Mapping[str, File]:
     """Parse the output of :data:`READ` and its sequel, by name. Raises ParseError if it was cut off.
 
     Cached, because a dozen checks parse the same few texts.
     """
-    rows = []
-    for line in text.splitlines():
-        words = line.split()
-        if len(words) not in (2, 3):
-            raise untrusted.ParseError(f"the manifests could not be read: {line[:80]!r}")
-        try:
-            name = words[1][1:].encode() if words[1].startswith(":") else base64.b64decode(words[1], validate=True)
-            body = base64.b64decode("".join(words[2:]), validate=True)
-        except ValueError as error:
-            raise untrusted.ParseError(f"the manifests could not be read: {error}") from None
-        rows.append((words[0], name.decode(errors="replace"), body))
-    texts = [(kind, name, body.decode(errors="replace")) for kind, name, body in rows if kind in _NO_FILES]
-    pairs = [(of, text.partition("=")) for kind, of, text in texts if kind == "variable"]
-    elsewhere = pod_manifest.Elsewhere(
-        next((text for kind, _, text in texts if kind == "config"), None),
-        tuple((of, name, value) for of, (name, _, value) in pairs),
-    )
-    fenced = {name for kind, name, _ in rows if kind == "fenced"}
-    programs = {name: program for kind, program, name in texts if kind == "runs"}
-    found = (_file(name, kind, body, elsewhere) for kind, name, body in rows if kind not in _NO_FILES)
-    return {file.name: replace(file, fenced=file.name in fenced, chosen_for=programs.get(file.name)) for file in found}
+    rows = [_parse_row(line) for line in text.splitlines()]
+    elsewhere = _parse_references(rows)
+    fenced = {row.name for row in rows if row.kind == "fenced"}
+    programs = {row.text: row.name for row in rows if row.kind == "runs"}
+    parsed = (_file(row.name, row.kind, row.body, elsewhere) for row in rows if row.kind not in _NO_FILES)
+    return {file.name: replace(file, fenced=file.name in fenced, chosen_for=programs.get(file.name)) for file in parsed}
+
+
+def _parse_row(line: str) -> _Row:
+    words = line.split()
+    if len(words) not in (2, 3):
+        raise untrusted.ParseError(f"the manifests could not be read: {line[:80]!r}")
+    kind, encoded_name, *encoded_body = words
+    try:
+        is_plain_name = encoded_name.startswith(":")
+        name = encoded_name[1:].encode() if is_plain_name else base64.b64decode(encoded_name, validate=True)
+        body = base64.b64decode("".join(encoded_body), validate=True)
+    except ValueError as error:
+        raise untrusted.ParseError(f"the manifests could not be read: {error}") from None
+    return _Row(kind, name.decode(errors="replace"), body)
+
+
+def _parse_references(rows: list[_Row]) -> pod_manifest.Elsewhere:
+    config = next((row.text for row in rows if row.kind == "config"), None)
+    variables = []
+    for row in rows:
+        if row.kind == "variable":
+            name, _, value = row.text.partition("=")
+            variables.append((row.name, name, value))
+    return pod_manifest.Elsewhere(config, tuple(variables))
 
 
 _NO_FILES = ("config", "variable", "fenced", "runs")
@@ -130,13 +153,15 @@ def copies(found: Mapping[str, File], own: Collection[str], *, or_similar: bool 
 def _component(file: File, or_similar: bool) -> str:
     """Return the component that a file starts, or "". A second scheduler under another name is none."""
     if file.pod is None:  # the kubelet's parser may accept more than ours
-        return next(
-            (name for name in (API_SERVER, ETCD) if name in file.text and (or_similar or "containers" in file.text)), ""
-        )
+        may_be_pod = or_similar or "containers" in file.text
+        return next((name for name in (API_SERVER, ETCD) if may_be_pod and name in file.text), "")
     if file.pod.name in COMPONENTS:
         return file.pod.name
     named = {word for one in file.pod.containers for word in (one.name, one.program)}
-    return next((name for name in (ETCD, API_SERVER) if name in named or (or_similar and file.pod.runs(name))), "")
+    for name in (ETCD, API_SERVER):
+        if name in named or (or_similar and file.pod.runs(name)):
+            return name
+    return ""
 
 
 def not_running(pod: pod_manifest.StaticPod, program: str) -> str:

@@ -21,9 +21,11 @@ LOOK = Script("repair.PODS", repair_scripts.LIST_RESTARTABLE + manifest_files.RE
 
 def restart(target: Target, changed: str, spared: Collection[str]) -> list[Action]:
     """See ``Editor.restart_mounting``. The host compares the paths, because only it can follow their links."""
-    file, timeouts = path_in_run_dir(target, "mounting-pods"), target.plan.timeouts
+    file = path_in_run_dir(target, "mounting-pods")
+    timeouts = target.plan.timeouts
     look = script(LOOK, target.node.paths.manifests, timeout=timeouts.command, changes=False)
-    words, limit = (file, changed, str(int(timeouts.api_server))), timeouts.stop + timeouts.api_server
+    words = (file, changed, str(int(timeouts.api_server)))
+    limit = timeouts.stop + timeouts.api_server
     return [
         Upload(
             file,
@@ -41,14 +43,15 @@ def listing(spared: Collection[str], answer: str) -> str:
     listed, _, manifests = answer.partition("\n----\n")
     containers = crictl.containers(listed) if listed else ()
     pods = [file.pod for file in manifest_files.files(manifests).values() if file.pod and not file.fenced]
-    lines = [
-        f"{one.id} {'running' if one.running else 'exited'} {one.namespace} {one.pod} {one.name} {path}"
-        for pod in pods
-        if pod.name not in spared and pod.main.program not in spared
-        for one in containers
-        if _belongs(one, pod)
-        for path in _host_paths(pod)
-    ]
+    lines: list[str] = []
+    for pod in pods:
+        if pod.name in spared or pod.main.program in spared:
+            continue
+        for container in containers:
+            if _belongs(container, pod):
+                state = "running" if container.running else "exited"
+                description = f"{container.id} {state} {container.namespace} {container.pod} {container.name}"
+                lines += (f"{description} {path}" for path in _host_paths(pod))
     return "\n".join(filter(str.isprintable, lines)) + "\n"
 
 
@@ -59,7 +62,8 @@ def _belongs(one: crictl.Container, pod: StaticPod) -> bool:
 
 
 def _host_paths(pod: StaticPod) -> Iterator[str]:
-    for mount in (mount for container in pod.containers for mount in container.mounts):
+    mounts = (mount for container in pod.containers for mount in container.mounts)
+    for mount in mounts:
         if mount.volume in pod.volumes:
             path, _ = pod.volumes[mount.volume]
             yield path if mount.filled else posixpath.normpath(posixpath.join(path, mount.sub))

@@ -236,8 +236,10 @@ class StaticPod:
     @property
     def config_file(self) -> str | None:
         """The host path of etcd's configuration file; "" if it has none, None if no host path is mounted there."""
-        it = self.settings.get("config-file")
-        return "" if it is None else None if it.filled else self.on_host(it.value)
+        setting = self.settings.get("config-file")
+        if setting is None:
+            return ""
+        return None if setting.filled else self.on_host(setting.value)
 
     @property
     def wanted_variables(self) -> tuple[str, ...]:
@@ -289,7 +291,8 @@ def manifest(text: str, elsewhere: Elsewhere = NOT_READ) -> StaticPod:
     top = Untrusted(from_yaml(text), "manifest")
     if top.text("kind", "") != "Pod":
         raise ParseError(f"kind is {brief(repr(top.text('kind', '')))}, not Pod")
-    meta, spec = top.child("metadata"), top.child("spec")
+    meta = top.child("metadata")
+    spec = top.child("spec")
     inside = tuple(_container(c, elsewhere) for c in spec.children("containers"))
     if not inside:
         raise ParseError("the pod has no containers (spec.containers)")
@@ -326,8 +329,10 @@ def _labels(meta: Untrusted) -> dict[str, str]:
 
 
 def _container(c: Untrusted, elsewhere: Elsewhere) -> Container:
-    variables = _variables(c, {name: value for of, name, value in elsewhere.variables if of == c.text("name")})
-    command, args = c.texts("command"), c.texts("args")
+    kubelet_values = {name: value for owner, name, value in elsewhere.variables if owner == c.text("name")}
+    variables = _variables(c, kubelet_values)
+    command = c.texts("command")
+    args = c.texts("args")
     return Container(
         name=c.text("name"),
         image=c.text("image", ""),
@@ -375,8 +380,13 @@ def _volumes(spec: Untrusted) -> dict[str, tuple[str, str]]:
 
 
 def _other_volumes(spec: Untrusted) -> dict[str, str]:
-    kinds = ((v.text("name"), [key for key in v if key != "name" and key in v]) for v in spec.children("volumes"))
-    return {name: (kind or ["emptyDir"])[0] for name, kind in kinds if "hostPath" not in kind}
+    kind_by_name = {}
+    for volume in spec.children("volumes"):
+        name = volume.text("name")
+        kinds = [key for key in volume if key != "name" and key in volume]
+        if "hostPath" not in kinds:
+            kind_by_name[name] = kinds[0] if kinds else "emptyDir"
+    return kind_by_name
 
 
 def _security(of: Untrusted, key: str) -> int | None:
@@ -391,7 +401,10 @@ def expand(text: str, variables: Mapping[str, Word]) -> Word:
     Raises ParseError for a result that is unreasonably long.
     """
     out: list[str] = []  # joined at the end: a hostile word may be very long
-    filled, at, end, length = "", 0, 0, 0
+    filled = ""
+    at = 0
+    end = 0
+    length = 0
     while (dollar := text.find("$", at)) >= 0 and dollar + 1 < len(text):
         out.append(text[at:dollar])
         at = dollar
@@ -404,7 +417,9 @@ def expand(text: str, variables: Mapping[str, Word]) -> Word:
             out.append(text[at : at + 2])
             at += 2
         else:
-            word, at, written = variables.get(text[at + 2 : end]), end + 1, text[at : end + 1]
+            word = variables.get(text[at + 2 : end])
+            written = text[at : end + 1]
+            at = end + 1
             if word is None or word.filled:
                 out.append(written)
                 filled = filled or written

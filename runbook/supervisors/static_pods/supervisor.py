@@ -108,7 +108,8 @@ class StaticPods(Mover):
 
     def stop_into(self, places: tuple[str, str], services: Sequence[str]) -> Sequence[Command]:
         """As :meth:`stop`. ``places`` are the kubelet's directory, and the one in the run's that has the copies."""
-        if not (services := self._own(services)):
+        services = self._own(services)
+        if not services:
             return []
         limit = max(self.target.plan.timeouts.stop, GRACE)
         api = self.target.node.api_server
@@ -117,13 +118,8 @@ class StaticPods(Mover):
         parts = (scripts.KEEP_LOGS, scripts.PARK, scripts.AWAIT_STOPPED, scripts.END_PODS, scripts.REMOVE_EXITED)
         asked = (*parts, *places, str(int(limit)), *words)
         stopped = "etcd" if "etcd" in services else "the pods"  # the others are only kept from restarting
-        waits = f"{stopped} to stop (can take 30 s)"
-        return [
-            with_crictl(
-                self.target,
-                replace(script(scripts.STOP, *asked, timeout=2 * limit + 60 * len(services)), waits_for=waits),
-            )
-        ]
+        command = script(scripts.STOP, *asked, timeout=2 * limit + 60 * len(services))
+        return [with_crictl(self.target, replace(command, waits_for=f"{stopped} to stop (can take 30 s)"))]
 
     def start(self, *services: str, unless: str = "", lift: bool = False) -> Command:
         """Put manifests back, each atomically; ``unless``: a manifest that must not be in place yet."""
@@ -138,8 +134,10 @@ class StaticPods(Mover):
 
     def config_unchanged(self) -> Probe:
         """No manifest in place differs from its saved copy; missing ones are ignored."""
-        says, wait = "the manifests are unchanged since they were saved", self._wait
-        return script_probe(says, scripts.UNCHANGED, *self._places, *self.config_files(), timeout=wait, judge=silent)
+        says = "the manifests are unchanged since they were saved"
+        return script_probe(
+            says, scripts.UNCHANGED, *self._places, *self.config_files(), timeout=self._wait, judge=silent
+        )
 
     def read_config_and_copies(self) -> Command:
         """Print each manifest, in place and as saved."""
@@ -156,8 +154,8 @@ class StaticPods(Mover):
 
     def config_present(self) -> Probe:
         """All manifests are in the kubelet's directory, and none differs from a copy that this run still has."""
-        says, wait = "all manifests are in the kubelet's directory", self._wait
-        return script_probe(says, scripts.MANIFESTS_PRESENT, *self._places, *self.config_files(), timeout=wait)
+        says = "all manifests are in the kubelet's directory"
+        return script_probe(says, scripts.MANIFESTS_PRESENT, *self._places, *self.config_files(), timeout=self._wait)
 
     def stopped(self, *services: str) -> Probe:
         """The manifests are parked, no container or process runs, and the kubelet no longer wants the pods."""
@@ -173,14 +171,16 @@ class StaticPods(Mover):
             except untrusted.ParseError as error:
                 return str(error)
 
-        if not (services := self._own(services)):
+        services = self._own(services)
+        if not services:
             return EMPTY_PROBE
         says = f"{', '.join(services)} stopped: manifest removed, no container, no pod"
         ask = script(scripts.STOPPED, *self._places, *services, timeout=self._wait)
-        processes = observer.uncontained(self.target, self._places[1], *services)
-        return probe(says, with_crictl(self.target, ask), judge) & probe(
-            "no process", with_crictl(self.target, processes), _contradiction
-        )
+        _, saved = self._places
+        processes = observer.uncontained(self.target, saved, *services)
+        no_container = probe(says, with_crictl(self.target, ask), judge)
+        no_process = probe("no process", with_crictl(self.target, processes), _contradiction)
+        return no_container & no_process
 
     def running(self, *services: str) -> Probe:
         """A container of each component runs. After a boot, this waits until the kubelet starts static pods."""
@@ -188,23 +188,24 @@ class StaticPods(Mover):
         def judge(result: Result) -> str:
             if not result.ok:
                 return f"crictl failed: {result.tail()}"
+            listing, _, _ = result.out.partition(CUT)
             try:
-                seen = [c for c in crictl.containers(result.out.partition(CUT)[0]) if c.namespace == KUBE_SYSTEM]
+                seen = [c for c in crictl.containers(listing) if c.namespace == KUBE_SYSTEM]
             except untrusted.ParseError as error:
                 return str(error)
-            missing = [name for name in services if name not in {c.name for c in seen if c.running}]
+            running = {c.name for c in seen if c.running}
+            missing = [name for name in services if name not in running]
             if not missing:
                 return ""
             said = f"{', '.join(missing)} {'is' if len(missing) == 1 else 'are'} not running"
             if _booting(result):
                 return f"{said} yet: the host has just booted, and {LATE_START}"
-            never = [name for name in missing if name not in {c.name for c in seen}]
-            why = (
-                f", and the kubelet has created no container for {', '.join(never)}: see the kubelet's log"
-                if never
-                else ""
-            )
-            return f"{said}{why}"
+            created = {c.name for c in seen}
+            never_created = [name for name in missing if name not in created]
+            if not never_created:
+                return said
+            names = ", ".join(never_created)
+            return f"{said}, and the kubelet has created no container for {names}: see the kubelet's log"
 
         says = f"{', '.join(services)} run{'s' if len(services) == 1 else ''}"
         ask = script(scripts.RUNNING, timeout=self._wait)
@@ -246,12 +247,9 @@ class StaticPods(Mover):
 
     def follow_data(self, directory: str = "") -> list[Action]:
         """Edit the hostPath in the saved etcd.yaml."""
-        target, planned, new = (
-            self.target,
-            self.target.node.paths.data_dir,
-            data_directories.restored_data_dir(self.target),
-        )
-
+        target = self.target
+        planned = target.node.paths.data_dir
+        new = data_directories.restored_data_dir(target)
         saved = path_in_run_dir(target, "manifests/etcd.yaml")
 
         def back(text: str) -> str:
@@ -317,7 +315,8 @@ class StaticPods(Mover):
 
     def edit_etcd(self, members: str = "") -> list[Action]:
         """Remove force-new-cluster from the stopped etcd's settings, and make it join these members, if any."""
-        saved, config = self._places[1], repair_files.config_file(self.target.plan, self.target.name)
+        _, saved = self._places
+        config = repair_files.config_file(self.target.plan, self.target.name)
         first = f"{saved}/config.before" if config else f"{saved}/etcd.yaml.before"
         change = partial(edits.mended, members=members, is_config=bool(config))
         actions = edit_and_check(
@@ -327,10 +326,8 @@ class StaticPods(Mover):
 
     def etcd_mended(self, members: str = "") -> Probe:
         """etcd.yaml is in place, and will not force a new cluster. Without data, it joins these members, if any."""
-        manifest, config = (
-            f"{self.target.node.paths.manifests}/etcd.yaml",
-            repair_files.config_file(self.target.plan, self.target.name),
-        )
+        manifest = f"{self.target.node.paths.manifests}/etcd.yaml"
+        config = repair_files.config_file(self.target.plan, self.target.name)
         words = (manifest, config, repair_files.wal(self.target.node), members)
         says = "etcd.yaml is in place, without force-new-cluster"
         return script_probe(
@@ -362,7 +359,8 @@ class StaticPods(Mover):
     def fence(self) -> list[Action]:
         """Hide the manifests as ``.FILE.fenced``, and stop their pods. etcd is last, and may take half a minute."""
         places = (self.target.node.paths.manifests, repair_files.fenced_by_run(self.target))
-        files, names = path_in_run_dir(self.target, "vip-manifests"), path_in_run_dir(self.target, "vip-containers")
+        files = path_in_run_dir(self.target, "vip-manifests")
+        names = path_in_run_dir(self.target, "vip-containers")
         hide = script(repair_scripts.HIDE, *places, files, *self.config_files(), timeout=self._wait)
         if not self.target.node.is_api_host:
             return [*self.start_runtime(), hide, *self.stop_into(places, [ETCD])]
@@ -408,7 +406,8 @@ def _unmended(manifest: str, config: str, result: Result) -> str:
     """Judge the output of mended.sh."""
     if not (result.ok and result.out):
         return yes(result)
-    file, (members, _, text) = config or manifest, result.out.partition("\n")
+    file = config or manifest
+    members, _, text = result.out.partition("\n")
     try:
         pod = pod_manifest.manifest(text) if members and not config else None
         if pod and "config-file" in pod.settings:

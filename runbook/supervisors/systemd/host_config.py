@@ -76,7 +76,8 @@ def member(unit: Unit) -> MemberConfig:
 
 def _etcd(unit: Unit, start: Start) -> Settings:
     first = etcd_settings(start.arguments, start.variables, version=unit.version)
-    text = unit.of_kind("config").get(config.value) if (config := first.found.get("config-file")) else None
+    config = first.found.get("config-file")
+    text = unit.of_kind("config").get(config.value) if config else None
     return first if text is None else etcd_settings(start.arguments, start.variables, text, unit.version)
 
 
@@ -91,7 +92,8 @@ def _outdated(unit: Unit, settings: Mapping[str, Setting]) -> Iterator[str]:
     if process := unit.process:
         running = _completed(_etcd(unit, process).found)
         for name in SAME:
-            was, will = (found[name].value if name in found else "not set" for found in (running, settings))
+            was = running[name].value if name in running else "not set"
+            will = settings[name].value if name in settings else "not set"
             if was != will:
                 yield f"--{name} is {was} in the running etcd, but {will} at its next start"
 
@@ -112,10 +114,13 @@ def api_server(unit: Unit) -> ApiServerConfig:
 def _unclear(unit: Unit, read: Settings, needed: tuple[str, ...]) -> Iterator[str]:
     yield from (*unit.start.faults, *read.faults)
     for name in needed:
-        if (it := read.found.get(name)) and it.filled:
-            yield f"{it.by} has {it.filled}, which only {'a shell' if unit.has_shell else 'systemd'} can resolve"
+        setting = read.found.get(name)
+        if setting and setting.filled:
+            resolver = "a shell" if unit.has_shell else "systemd"
+            yield f"{setting.by} has {setting.filled}, which only {resolver} can resolve"
     for key in OTHER_ROOTS:
-        if (values := unit.setting(key)) and values[-1].lower() not in ("no", "false", "off", "0"):
+        values = unit.setting(key)
+        if values and values[-1].lower() not in ("no", "false", "off", "0"):
             yield f"with {key}=, the service may see other files than the host"
 
 
@@ -126,7 +131,8 @@ def _shared(unit: Unit, program: str, settings: Mapping[str, Setting]) -> dict[s
 
     def on_host(path: str) -> str | None:
         whole = posixpath.normpath(posixpath.join(home.text, path))
-        return whole if path.startswith("/") or (whole.startswith("/") and not home.filled) else None
+        is_known = path.startswith("/") or (whole.startswith("/") and not home.filled)
+        return whole if is_known else None
 
     return {
         "origin": unit.facts.get("FragmentPath") or unit.name,

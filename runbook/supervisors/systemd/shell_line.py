@@ -50,7 +50,8 @@ def read(arguments: Sequence[Word], environment: Mapping[str, Word]) -> Line:
             known |= _assigned(rest, known)
         elif name not in _HARMLESS and not re.fullmatch("set -[eux]+", " ".join([name, *rest])):
             raise ParseError("it runs another command first")
-    variables, replaces = dict(known), False
+    variables = dict(known)
+    replaces = False
     while last and (_ASSIGNMENT.fullmatch(last[0]) or posixpath.basename(last[0]) in ("exec", "env")):
         replaces |= last[0] == "exec"
         variables |= _assigned([last.pop(0)], variables)
@@ -103,7 +104,8 @@ def _pieces(text: str, known: Mapping[str, Word]) -> Iterator[tuple[Word, bool]]
         elif part.startswith('"'):
             yield from ((_value(inner, known), False) for inner in _IN_QUOTES.findall(part[1:-1]))
         else:
-            yield Word(part, part) if part in "*?~{" else _value(part, known), part.startswith("$")
+            value = Word(part, part) if part in "*?~{" else _value(part, known)
+            yield value, part.startswith("$")
 
 
 def _value(part: str, known: Mapping[str, Word]) -> Word:
@@ -118,4 +120,5 @@ def _value(part: str, known: Mapping[str, Word]) -> Word:
 def _joined(pieces: Sequence[Word]) -> Word:
     if sum(len(piece.text) for piece in pieces) > LONGEST:
         raise ParseError(f"a word is longer than {LONGEST} characters")
-    return Word("".join(piece.text for piece in pieces), next((piece.filled for piece in pieces if piece.filled), ""))
+    unresolved = next((piece.filled for piece in pieces if piece.filled), "")
+    return Word("".join(piece.text for piece in pieces), unresolved)

@@ -82,10 +82,12 @@ def _exit(facts: dict[str, str], lines: list[str]) -> Exit:
         return Exit(1, fatal=(f"systemd does not start it: {redact(facts['Obstacle'])}",))
     if whole(facts.get("MainPID", "")) and facts.get("NRestarts") != "0":
         return Exit()  # systemd has started the next process already, and has forgotten the exit code
-    code, result = whole(facts.get("ExecMainStatus", "")) or 0, facts.get("Result")
+    code = whole(facts.get("ExecMainStatus", "")) or 0
+    result = facts.get("Result")
     if facts.get("ExecMainCode") in _BY_SIGNAL:
         code += 128
     if code in _NOT_STARTED or result == "resources" or (result == "exit-code" and not code):
         step = f"status={code}/{_NOT_STARTED[code]}" if code in _NOT_STARTED else f"result {result}"
-        return Exit(code, fatal=(": ".join((f"systemd reports {step}", *observing.sentences(lines[:1]))),))
+        reason = ": ".join((f"systemd reports {step}", *observing.sentences(lines[:1])))
+        return Exit(code, fatal=(reason,))
     return Exit(code, OUT_OF_MEMORY if result == "oom-kill" else "")

@@ -51,7 +51,9 @@ class Units(Editor):
     def parse_config(self, result: Result) -> HostConfig:
         """Parse the units of etcd and the API server."""
         found = unit.units(result.out)
-        return host_config.of_units(*(found.get("".join(self._units([name]))) for name in (ETCD, API_SERVER)))
+        etcd = found.get("".join(self._units([ETCD])))
+        api = found.get("".join(self._units([API_SERVER])))
+        return host_config.of_units(etcd, api)
 
     def settings_in(self, result: Result) -> list[str]:
         """Leave out the units' states and processes."""
@@ -139,7 +141,8 @@ class Units(Editor):
 
     def stop(self, *services: str) -> Sequence[Command]:
         """Hold the units, stop them, and wait."""
-        limit, commands = self.target.plan.timeouts.stop, []
+        limit = self.target.plan.timeouts.stop
+        commands = []
         for group, grace in GRACE:
             if units := self._units([name for name in services if name in group]):
                 times = (str(int(min(grace, limit / 2))), str(int(limit)))
@@ -150,7 +153,8 @@ class Units(Editor):
 
     def stopped(self, *services: str) -> Probe:
         """The units are held, and down."""
-        if not (units := self._units(services)):
+        units = self._units(services)
+        if not units:
             return EMPTY_PROBE
         return self._look(f"{', '.join(units)} stopped, and held by a drop-in", scripts.STOPPED, self._saved, *units)
 
@@ -166,7 +170,8 @@ class Units(Editor):
 
     def enabled(self, *services: str) -> Probe:
         """The units are not held, and their files are as saved."""
-        if not (units := self._units(services)):
+        units = self._units(services)
+        if not units:
             return EMPTY_PROBE
         return self._look(
             f"{', '.join(units)} not held, and unchanged", scripts.COMPARE, self._saved, "enabled", *units
@@ -174,7 +179,8 @@ class Units(Editor):
 
     def running(self, *services: str) -> Probe:
         """Each unit has its process."""
-        if not (units := self._units(services)):
+        units = self._units(services)
+        if not units:
             return EMPTY_PROBE
         return self._look(f"{', '.join(units)} run{'s' if len(units) == 1 else ''}", scripts.RUNNING, *units)
 
@@ -196,7 +202,8 @@ class Units(Editor):
                 ended = state.answered(unit_name, result).exit
             except ParseError:
                 return ""
-            if not ended or not (lines := ended.fatal or ended.telling):
+            lines = (ended.fatal or ended.telling) if ended else ()
+            if not lines:
                 return ""
             quotes = map(log_lines.short, lines[-log_lines.LINES :])
             return f"{unit_name} has ended: {' / '.join(quotes)}"
@@ -258,7 +265,8 @@ class Units(Editor):
 
     def edit_etcd(self, members: str = "") -> list[Action]:
         """Change the values in whichever of the unit's files has them."""
-        words, link = (self._saved, *self._units([ETCD])), path_in_run_dir(self.target, "etcd-config")
+        words = (self._saved, *self._units([ETCD]))
+        link = path_in_run_dir(self.target, "etcd-config")
         change = partial(etcd_config.mended, members=members)
         return [
             self._script(scripts.LINK_CONFIG, *words, link),

@@ -36,12 +36,17 @@ def _joined(text: str) -> Iterator[str]:
     for line in re.split(r"\r\n|[\r\n]", text.removeprefix("\ufeff")):
         if line.lstrip(BLANK).startswith(("#", ";")):
             continue
-        if (len(line) - len(line.rstrip("\\"))) % 2:
+        if _ends_with_escape(line):
             parts.append(line[:-1])
         else:
             yield " ".join([*parts, line]).strip(BLANK)
             parts = []
     yield " ".join(parts).strip(BLANK)
+
+
+def _ends_with_escape(text: str) -> bool:
+    backslashes = len(text) - len(text.rstrip("\\"))
+    return backslashes % 2 == 1
 
 
 def words(text: str, *, escapes: bool = True) -> list[str]:
@@ -63,7 +68,8 @@ def words(text: str, *, escapes: bool = True) -> list[str]:
 
 
 def _unescaped(escape: re.Match[str]) -> str:
-    if len(code := escape[1]) == 3:
+    code = escape[1]
+    if len(code) == 3:
         return chr(int(code[1:], 16) if code[0] == "x" else int(code, 8))
     return _ESCAPES.get(code, escape[0])
 
@@ -82,12 +88,14 @@ def expanded(word: Word, variables: Mapping[str, Word]) -> list[Word]:
     if word.text.startswith("$") and not word.text.startswith(("${", "$$")):
         value = variables.get(word.text[1:], Word(""))
         return [Word(one, value.filled) for one in words(value.text, escapes=False)]
-    filled, length = word.filled, 0
+    filled = word.filled
+    length = 0
 
     def value_of(found: re.Match[str]) -> str:
         nonlocal filled, length
         value = Word("$") if found[1] is None else variables.get(found[1], Word(""))
-        filled, length = filled or value.filled, length + len(value.text)
+        filled = filled or value.filled
+        length += len(value.text)
         if length > LONGEST:
             raise ParseError(f"an argument of the program is longer than {LONGEST} characters")
         return value.text
@@ -108,7 +116,8 @@ def environment_file(text: str) -> dict[str, str]:
 
     Quotes count only at the start of a value, or after other quotes. There are no comments behind a value.
     """
-    found, at = {}, 0
+    found = {}
+    at = 0
     while (at := _end(_SPACE, text, at)) < len(text):
         if comment := _COMMENT.match(text, at):
             at = comment.end()
@@ -116,7 +125,9 @@ def environment_file(text: str) -> dict[str, str]:
             if comment[0].endswith("\\") and following.endswith("=") and not _COMMENT.match(following):
                 raise ParseError(f"the comment above {following[:80]} ends with a backslash, which may hide that line")
             continue
-        key, at = text[at : (end := _end(_KEY, text, at))].rstrip(BLANK), end
+        key_end = _end(_KEY, text, at)
+        key = text[at:key_end].rstrip(BLANK)
+        at = key_end
         if text.startswith("=", at):
             value, at = _value(text, at + 1)
             if NAME.fullmatch(key):
@@ -125,7 +136,8 @@ def environment_file(text: str) -> dict[str, str]:
 
 
 def _end(pattern: re.Pattern[str], text: str, at: int) -> int:
-    return found.end() if (found := pattern.match(text, at)) else at
+    match = pattern.match(text, at)
+    return match.end() if match else at
 
 
 def _value(text: str, at: int) -> tuple[str, int]:
@@ -136,6 +148,6 @@ def _value(text: str, at: int) -> tuple[str, int]:
     bare = _BARE.match(text, at)
     assert bare  # noqa: S101 - it also matches nothing
     kept = bare[1].rstrip(" \t")
-    if (len(kept) - len(kept.rstrip("\\"))) % 2:  # an escaped blank at the end stays
+    if _ends_with_escape(kept):  # an escaped blank at the end stays
         kept = bare[1][: len(kept) + 1]
     return "".join([*parts, re.sub(r"\\[\r\n]|\\(.)", r"\1", kept)]), bare.end()

@@ -30,7 +30,8 @@ def files_in(saved: bytes) -> dict[str, bytes]:
     """Split the text of a unit's files, as ``settings`` in ``scripts/units.sh`` prints it, by their paths."""
     _, *parts = re.split(rb"(?:\A|\n)# (/\S+)\n", saved.removesuffix(b"\n"))
     found: dict[str, bytes] = {}
-    for path, text in zip((path.decode(errors="replace") for path in parts[::2]), parts[1::2], strict=True):
+    paths = (path.decode(errors="replace") for path in parts[::2])
+    for path, text in zip(paths, parts[1::2], strict=True):
         found[path] = found.get(path, b"") + text
     return found
 
@@ -178,8 +179,10 @@ class Unit:
 
     def resolved(self, text: str) -> Word:
         """Resolve the specifiers in a value."""
-        machine, stem = self._lines("machine", " "), self.name.removesuffix(".service")
-        host, (prefix, _, instance) = machine.get("host", ""), stem.partition("@")
+        machine = self._lines("machine", " ")
+        host = machine.get("host", "")
+        stem = self.name.removesuffix(".service")
+        prefix, _, instance = stem.partition("@")
         own = {"n": self.name, "N": stem, "p": prefix, "i": instance, "m": machine.get("machine", "")}
         places = {"S": "/var/lib", "E": "/etc", "t": "/run", "L": "/var/log", "C": "/var/cache"}
         return syntax.specified(text, {"%": "%", "H": host, "l": host.partition(".")[0], **own, **places})

@@ -346,7 +346,8 @@ def _check_etcd_version(host: Host, change: Change, pod: StaticPod) -> Iterator[
     elif wanted < stored:
         lower = _format_series((stored[0], stored[1] - 1))
         instructions = (
-            f"with all members healthy on {_format_series(stored)}, save a snapshot, run `etcdctl downgrade validate {lower}` "
+            f"with all members healthy on {_format_series(stored)}, save a snapshot, "
+            f"run `etcdctl downgrade validate {lower}` "
             f"and `etcdctl downgrade enable {lower}`, wait until `etcdctl endpoint status -w table` shows the storage "
             f"version {lower} for each, and then revert"
         )
@@ -359,7 +360,10 @@ def _check_etcd_version(host: Host, change: Change, pod: StaticPod) -> Iterator[
         )
         yield Objection(ETCD_VERSION, saw, f"{leave}. To lower its version: {instructions}")
     elif wanted > max(stored, present or stored):
-        saw = f"{change} would upgrade etcd from {_format_series(stored)} to {_format_series(wanted)}, which no rollback undoes"
+        saw = (
+            f"{change} would upgrade etcd from {_format_series(stored)} to {_format_series(wanted)}, "
+            "which no rollback undoes"
+        )
         yield Objection(ETCD_VERSION, saw, f"upgrade with kubeadm, or {leave}")
 
 
@@ -372,7 +376,10 @@ def _check_skew(host: Host, after: Mapping[str, Manifest]) -> Iterator[Objection
     for name in CONTROLLERS:
         controller = after[name].series
         if controller and not 0 <= api[1] - controller[1] <= 1:
-            saw = f"{opening} and {name} {_format_series(controller)}, but a controller needs that minor version or the one before"
+            saw = (
+                f"{opening} and {name} {_format_series(controller)}, "
+                "but a controller needs that minor version or the one before"
+            )
             yield Objection(SKEW, saw, "revert both to the same version; several entries can name several sources")
     before = host.present[API_SERVER].series
     if api == before:
@@ -384,7 +391,10 @@ def _check_skew(host: Host, after: Mapping[str, Manifest]) -> Iterator[Objection
     present = list(filter(None, (host.present[name].series for name in API_AND_CONTROLLERS)))
     served = before if before and host.api_is_ready() else min(present, default=api)
     if served[1] - api[1] > 1 or api > max([*present, kubelet or served]):
-        saw = f"{opening}, but the cluster has {_format_series(served)}, and a revert can only go back by one minor version"
+        saw = (
+            f"{opening}, but the cluster has {_format_series(served)}, "
+            "and a revert can only go back by one minor version"
+        )
         yield Objection(SKEW, saw, "name a copy of the cluster's version; an older one needs a restore of its snapshot")
     elif before and api < before:
         saw = f"{opening}: if {_format_series(before)} has served, objects of its new or alpha kinds may be unreadable"

@@ -14,7 +14,8 @@ def _script(name: str, functions: str = "") -> Script:
     return Script(f"repair.{name}", functions + load(__file__, name))
 
 
-FUNCTIONS, TAKE_BACK = load(__file__, "blank_host"), load(__file__, "take_back")
+FUNCTIONS = load(__file__, "blank_host")
+TAKE_BACK = load(__file__, "take_back")
 
 CONFIGURE_KUBELET = _script("CONFIGURE_KUBELET")
 HAS_FILES = _script("HAS_FILES", FUNCTIONS)

@@ -28,7 +28,8 @@ CONTAINERS = load(__file__, "containers", "observe.CONTAINERS")
 LAST_EXIT = Script("observe.LAST_EXIT", observing.TELLING + load(__file__, "last_exit"))
 ERRORS = Script("observe.ERRORS", observing.TELLING + load(__file__, "errors"))
 FLAGS_OF_IMAGE = Script("observe.FLAGS_OF_IMAGE", tools.FIND + flag_trial.TRY_FLAGS + load(__file__, "flags_of_image"))
-_NOT_INSTALLED, _NO_DIRECTORY = 127, 3
+_NOT_INSTALLED = 127
+_NO_DIRECTORY = 3
 _RECENT = 600
 """Seconds for which a container must run before the kubelet, too, forgets the exit before it."""
 _SETTLES = 3
@@ -89,7 +90,8 @@ def _is_unsettled(service: Service) -> bool:
         return True
     if service.running or service.invalid or (ended and not ended.is_from_outside):
         return False
-    return any(ago is not None and ago < _SETTLES for ago in (service.changed_ago, ended.ago if ended else None))
+    ended_ago = ended.ago if ended else None
+    return any(ago is not None and ago < _SETTLES for ago in (service.changed_ago, ended_ago))
 
 
 @dataclass(frozen=True)
@@ -107,12 +109,14 @@ class _Host:
 
 
 def _host(answers: Mapping[str, Result]) -> _Host:
-    read, listing = answers["manifests"], answers["containers"]
+    read = answers["manifests"]
+    listing = answers["containers"]
     files = {} if read.code == _NO_DIRECTORY else manifest_files.readable(read)
     if files is None:
         raise ParseError(f"cannot read the manifests: {replace(read, out='').tail(1) or 'the listing is incomplete'}")
     now, _, text = listing.out.partition("\n")
-    containers, error = None, ""
+    containers = None
+    error = ""
     try:
         containers = sorted(crictl.containers(text), key=lambda one: -one.created)
     except ParseError:
@@ -122,7 +126,8 @@ def _host(answers: Mapping[str, Result]) -> _Host:
 
 
 def _look(target: Target, config: HostConfig, failing: Collection[str]) -> Observing[Observation]:
-    names, directory = target.plan.pod_services(target.node), target.node.paths.manifests
+    names = target.plan.pod_services(target.node)
+    directory = target.node.paths.manifests
     answers = yield {
         "containers": read_only_script(CONTAINERS, timeout=30),
         "manifests": manifest_files.read_all(target),
@@ -154,10 +159,14 @@ class _Pod:
     """One static pod, between the first answers and the second."""
 
     def __init__(self, name: str, target: Target, host: _Host, config: HostConfig) -> None:
-        self.name, self._n, self._host = name, target, host
-        directory, exports = target.node.paths.manifests, container_runtime.export_lines(target.node)
+        self.name = name
+        self._n = target
+        self._host = host
+        directory = target.node.paths.manifests
+        exports = container_runtime.export_lines(target.node)
         file = manifest_files.manifest_of(host.files, name)
-        self._pod = pod = file.pod if file else None
+        pod = file.pod if file else None
+        self._pod = pod
         service = manifests.described(name, directory, host.files)
         service = replace(
             service,
@@ -167,7 +176,8 @@ class _Pod:
         )
         settings = host_config.of_pod(pod, directory, name, file.name) if file and pod else None
         if name == ETCD and not file:
-            service, settings = replace(service, moved_to=config.moved_to), config.member
+            service = replace(service, moved_to=config.moved_to)
+            settings = config.member
         elif not file and config.moved_to:
             beside_etcd = f"{posixpath.dirname(config.moved_to)}/{name}.yaml"
             if beside_etcd in host.about("lookalike", name):
@@ -175,16 +185,28 @@ class _Pod:
         self._settings = settings
         self.files: list[MissingFile] = manifests.needed_files(pod, settings)
 
-        called = (name, pod.container if pod else name)
-        own = [c for c in host.containers or () if c.name in called and c.namespace == KUBE_SYSTEM]
-        own = [c for c in own if pod and c.pod.startswith(f"{pod.name}-")] or own
-        self._running = next((c for c in own if c.running), None)
-        self._ended = next((c for c in own if not c.running), None)
+        containers = self._find_containers()
+        self._running = next((container for container in containers if container.running), None)
+        self._ended = next((container for container in containers if not container.running), None)
         self._seen = self._with_process(observing.with_settings(service, settings))
         self.probes = self._seen.probes if self._running else ()
 
+    def _find_containers(self) -> list[crictl.Container]:
+        """Return the containers with the component's name; only those of its manifest's pod, if there are any."""
+        pod = self._pod
+        names = (self.name, pod.container if pod else self.name)
+        named = [
+            container
+            for container in self._host.containers or ()
+            if container.name in names and container.namespace == KUBE_SYSTEM
+        ]
+        in_pod = [container for container in named if pod and container.pod.startswith(f"{pod.name}-")]
+        return in_pod or named
+
     def _with_process(self, service: Service) -> Service:
-        host, pod, newest = self._host, self._pod, self._running or self._ended
+        host = self._host
+        pod = self._pod
+        newest = self._running or self._ended
         processes = [row.partition(" ") for row in host.about("process", self.name)]
         changed = whole("".join(host.about("changed", self.name)))
         service = replace(
@@ -199,7 +221,8 @@ class _Pod:
             return service
         if pod and newest.pod.startswith(f"{pod.name}-"):
             service = replace(service, node_name=printable(newest.pod.removeprefix(f"{pod.name}-")))
-        if pod and self._running and (service.copies or (changed or 0) > newest.created):
+        may_differ = service.copies or (changed or 0) > newest.created
+        if pod and self._running and may_differ:
             words = [base64.b64decode(text).decode(errors="replace").split("\0") for _, _, text in processes if text]
             service = replace(service, differences=manifests.differences(pod, newest.image, words))
         if self._running:
@@ -232,31 +255,38 @@ class _Pod:
             yield "access", question
         if question := self._flags_question():
             yield "flags", question
-        if self._ended and (not self._running or (seen.restarts and (seen.age or 0) < _RECENT)):
+        has_just_restarted = seen.restarts and (seen.age or 0) < _RECENT
+        if self._ended and (not self._running or has_just_restarted):
             yield "exit", read_only_script(LAST_EXIT, self._ended.id)
         if self._running and fails:
             yield "log", read_only_script(ERRORS, self._running.id)
         if self._host.containers is not None and not seen.running and seen.image[:1].isalnum():
             yield "image", image_question(seen.image)
-        if len(self._host.about("process", self.name)) > (1 if seen.running else 0):
+        expected_processes = 1 if seen.running else 0
+        if len(self._host.about("process", self.name)) > expected_processes:
             yield "process", uncontained(self._n, self._n.node.paths.manifests, self.name)
 
     def service(self, answers: Mapping[str, Result], kinds: Mapping[str, str], statuses: Mapping[str, int]) -> Service:
-        seen = replace(self._seen, missing=tuple(observing.missing(self.files, kinds)))
-        seen = replace(seen, access=access.answered(self._settings, answers.get(f"{self.name} access")))
-        if isinstance(self._settings, MemberConfig) and (trial := answers.get(f"{self.name} flags")):
-            seen = flag_trial.with_answer(seen, self._settings, trial)
-        if (said := answers.get(f"{self.name} exit")) and self._ended:
-            seen = replace(seen, exit=exit_of(said.out, self._host.now, self._ended.created))
+        service = replace(self._seen, missing=tuple(observing.missing(self.files, kinds)))
+        service = replace(service, access=access.answered(self._settings, answers.get(f"{self.name} access")))
+        flags_answer = answers.get(f"{self.name} flags")
+        if isinstance(self._settings, MemberConfig) and flags_answer:
+            service = flag_trial.with_answer(service, self._settings, flags_answer)
+        exit_answer = answers.get(f"{self.name} exit")
+        if exit_answer and self._ended:
+            service = replace(service, exit=exit_of(exit_answer.out, self._host.now, self._ended.created))
         if self.probes:
-            seen = replace(seen, probes=tuple(replace(one, status=statuses.get(one.url, 0)) for one in self.probes))
-        if said := answers.get(f"{self.name} log"):
-            seen = replace(seen, log=observing.sentences(_own_lines(said.out)))
-        if said := answers.get(f"{self.name} image"):
-            seen = replace(seen, has_image=not lacks_image(said))
-        if (said := answers.get(f"{self.name} process")) and (pid := whole(said.out.strip().rpartition(" ")[2])):
-            seen = replace(seen, uncontained=pid, running=seen.running or not seen.has_container)
-        return seen
+            answered_probes = tuple(replace(probe, status=statuses.get(probe.url, 0)) for probe in self.probes)
+            service = replace(service, probes=answered_probes)
+        if log_answer := answers.get(f"{self.name} log"):
+            service = replace(service, log=observing.sentences(_own_lines(log_answer.out)))
+        if image_answer := answers.get(f"{self.name} image"):
+            service = replace(service, has_image=not lacks_image(image_answer))
+        process_answer = answers.get(f"{self.name} process")
+        pid = whole(process_answer.out.strip().rpartition(" ")[2]) if process_answer else None
+        if pid:
+            service = replace(service, uncontained=pid, running=service.running or not service.has_container)
+        return service
 
 
 def _own_lines(log: str) -> list[str]:

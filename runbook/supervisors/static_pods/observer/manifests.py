@@ -66,14 +66,18 @@ def _why_invalid(file: File) -> str:
 
 def needed_files(pod: StaticPod | None, config: ServiceConfig | None) -> list[MissingFile]:
     """Return the volumes that must exist, and the files that the settings name."""
-    mounted = {mount.volume for container in (pod.containers if pod else ()) for mount in container.mounts}
-    volumes = [
-        MissingFile(path, printable(f"the hostPath volume {name}"), is_volume=True, wanted=_MUST_EXIST[kind])
-        for name, (path, kind) in (pod.volumes.items() if pod else ())
-        if kind in _MUST_EXIST and name in mounted and path.isprintable()
-    ]
+    volumes = _needed_volumes(pod) if pod else []
     paths = {volume.path for volume in volumes}
     return [*volumes, *(file for file in observing.needed_files(config) if file.path not in paths)]
+
+
+def _needed_volumes(pod: StaticPod) -> list[MissingFile]:
+    mounted = {mount.volume for container in pod.containers for mount in container.mounts}
+    return [
+        MissingFile(path, printable(f"the hostPath volume {name}"), is_volume=True, wanted=_MUST_EXIST[kind])
+        for name, (path, kind) in pod.volumes.items()
+        if kind in _MUST_EXIST and name in mounted and path.isprintable()
+    ]
 
 
 def differences(pod: StaticPod, image: str, processes: Sequence[Sequence[str]]) -> tuple[str, ...]:

@@ -29,9 +29,11 @@ def of(name: str, pod: StaticPod, container: Untrusted) -> Iterator[HealthProbe]
         waits = probe.number("periodSeconds", 10) * (probe.number("failureThreshold", 3) - 1)
         found = HealthProbe(kind, "", probe.number("initialDelaySeconds", 0) + waits)
         request = probe.maybe("httpGet")
-        host, port = request.text("host", ""), request.text("port", "")
+        host = request.text("host", "")
+        port = request.text("port", "")
         if host and "httpHeaders" not in request:
-            port, scheme = named.get(port, port), request.text("scheme", "HTTP").lower()
+            port = named.get(port, port)
+            scheme = request.text("scheme", "HTTP").lower()
             url = f"{scheme}://{with_port(host, port)}/{request.text('path', '').lstrip('/')}"
             if scheme in ("http", "https") and url.isprintable():
                 found = replace(found, url=url, is_served=_may_listen(name, pod, scheme, port))
@@ -54,7 +56,8 @@ def _may_listen(name: str, pod: StaticPod, scheme: str, port: str) -> bool:
 
 def _urls(probes: Sequence[HealthProbe]) -> dict[str, str]:
     """Return the URLs that are worth a request, each with its host."""
-    return {one.url: at[0] for one in probes if one.url and one.is_served and (at := host_and_port(one.url, 0))}
+    urls = (probe.url for probe in probes if probe.url and probe.is_served)
+    return {url: address[0] for url in urls if (address := host_and_port(url, 0))}
 
 
 def question(probes: Sequence[HealthProbe]) -> Command:
