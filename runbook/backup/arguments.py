@@ -123,7 +123,8 @@ class Source:
         if self.word.startswith("host://") and self.hosts:
             return typed("list", str(self.hosts.file))
         url = f"file://{quote(str(Path(self.word).absolute().parent))}"
-        if os.path.isdir(directory := self.word.partition("?")[0]):
+        directory = self.word.partition("?")[0]
+        if os.path.isdir(directory):
             url = Path(directory).resolve().as_uri()
         if "://" in self.word:
             word = route_through_store(self.word, Path.cwd())
@@ -141,19 +142,20 @@ def source(word: str, plan: Path | None, identity_file: Path | None, endpoint: s
     known = backup.store if backup else StoreLocation("")
     place = replace(known, endpoint=endpoint or known.endpoint, region=region or known.region)
     keys = identities(identity_file)
-    hosts, cluster = (backup.hosts, backup.name) if backup else (None, "")
+    hosts = backup.hosts if backup else None
+    cluster = backup.name if backup else ""
     return Source(word, place, hosts, keys, tell, cluster)
 
 
 def identities(file: Path | None) -> list[Any]:
     """Return the identities in that file, or in the file that the environment variable names; [] without either."""
-    path = file or (Path(named) if (named := os.environ.get(IDENTITY)) else None)
-    if path is None:
+    file_name = file or os.environ.get(IDENTITY)
+    if not file_name:
         return []
+    path = Path(file_name)
+    use_another = NextStep(f"export {IDENTITY}=FILE", "or --identity-file FILE: another file with a private key")
     try:
-        with translate_errors(
-            [NextStep(f"export {IDENTITY}=FILE", "or --identity-file FILE: another file with a private key")]
-        ):
+        with translate_errors([use_another]):
             return identities_of(path.expanduser())
     except OSError as error:
         raise UsageError(

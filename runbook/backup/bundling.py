@@ -46,7 +46,8 @@ def judge(target: Target, answers: Mapping[str, Result], of_etcd: Sequence[Resul
         own = capture.parse(target.node, answers[target.name])
     except ParseError as error:
         return _of_others(target, answers, f"cannot read the bundle on {target.name}: {error}")
-    found, warnings = [own.bundle], [f"the bundle from {target.name}: {text}" for text in own.warnings]
+    found = [own.bundle]
+    warnings = [f"the bundle from {target.name}: {text}" for text in own.warnings]
     for name in sorted(answers.keys() - {target.name}):
         try:
             other = capture.parse(target.plan.node(name), answers[name]).bundle

@@ -71,7 +71,8 @@ class Taking:
     """Takes one snapshot in one session. A context manager; at its end nothing is left on the host."""
 
     def __init__(self, link: Link, order: Order) -> None:
-        self._link, self._order = link, order
+        self._link = link
+        self._order = order
         self._session: Session | None = None
         self._packed = False
         self.size = 0
@@ -93,7 +94,8 @@ class Taking:
 
     def save(self) -> None:
         """Have etcd save the snapshot on the host. Raises Refused or HostLocked, and then leaves nothing there."""
-        word, target = new_nonce(), self._order.target
+        word = new_nonce()
+        target = self._order.target
         text = remote_script.streaming_script(word, self._words(), TAKE)
         if self._order.octets >= LARGE and not self._link.address.is_local:
             self._packed = (throughput.measure(self._link) or 0) < FAST
@@ -117,11 +119,13 @@ class Taking:
         shown = frame.out.decode(errors="replace").strip()
         octets = whole(frame.code)
         if frame.name == "saved" and octets is not None:
-            self.size, self.status = octets, shown
+            self.size = octets
+            self.status = shown
         elif frame.name == "busy":
             raise self._busy(said, shown)
         else:
-            raise self._refused(f"{self._link.address.label}: {said}{f': {shown}' if shown else ''}")
+            detail = f": {shown}" if shown else ""
+            raise self._refused(f"{self._link.address.label}: {said}{detail}")
 
     def _answer(self, seconds: float) -> Frame:
         """Skip heartbeats, upload the tools that the host requests, and return the next frame."""
@@ -149,18 +153,24 @@ class Taking:
 
     def tool(self, name: str) -> str:
         """Return the path or the command of ``etcdctl`` or ``etcdutl`` on the host."""
-        target, order = self._order.target, self._order
+        target = self._order.target
+        order = self._order
         if any(tool.name == name for tool in order.tools):
             return f"{directory(target)}/{order.name}.taking/{name}"
         return order.found.get(name) or planned(target.plan, name)
 
     def _words(self) -> list[str]:
-        target, order = self._order.target, self._order
+        target = self._order.target
+        order = self._order
         paths = target.node.paths
         # No --command-timeout: it would also end the save.
         etcdctl = (
-            *(self.tool("etcdctl"), f"--endpoints={target.node.client_urls[0]}", f"--cacert={paths.etcd_ca}"),
-            *(f"--cert={paths.etcd_cert}", f"--key={paths.etcd_key}", "--dial-timeout=5s"),
+            self.tool("etcdctl"),
+            f"--endpoints={target.node.client_urls[0]}",
+            f"--cacert={paths.etcd_ca}",
+            f"--cert={paths.etcd_cert}",
+            f"--key={paths.etcd_key}",
+            "--dial-timeout=5s",
         )
         limit = str(remote_script.whole_seconds(target.plan.timeouts.restore))
         need = str(order.octets + sum(t.size for t in order.tools) + RESERVE)
@@ -180,7 +190,8 @@ class Taking:
         """Stream the snapshot unchanged. Raises Refused if it is incomplete."""
         if self._session is None:
             raise self._refused("nothing was saved")
-        came, label = 0, self._link.address.label
+        came = 0
+        label = self._link.address.label
         try:
             with progress.shown(self._link.address.name, self.size) as shown:
                 for block in self._blocks(self._session):
@@ -199,14 +210,16 @@ class Taking:
         session.send_script(b"packed\n" if self._packed else b"go\n")
         blocks = session.read_unframed(WAITS.stalled_upload)
         if self._packed:
-            waiting, left = bytearray(), self.size
+            waiting = bytearray()
+            left = self.size
             for piece in wire.unpacked(blocks, lambda _: b""):
                 waiting += piece
                 if len(waiting) > left:
                     raise SourceError("the host has sent more than it announced")
                 if len(waiting) >= min(CHUNK, left):
                     yield bytes(waiting)
-                    waiting, left = bytearray(), left - len(waiting)
+                    left -= len(waiting)
+                    waiting = bytearray()
         yield from blocks  # their end shows that the host has removed its copy
 
     def _busy(self, said: str, shown: str) -> RunbookError:

@@ -46,15 +46,18 @@ def find(hosts: Hosts, nodes: Mapping[str, Target], said: Mapping[str, EndpointS
         silent.difference_update(again)
         return again
 
-    points = confirmed = divergence.confirmed(said, ask_again)
+    confirmed = divergence.confirmed(said, ask_again)
+    points = confirmed
     first = divergence.of_statuses(said)
     if not confirmed and any(silent.issuperset(side) for side in divergence.sides(first)):
         points = first  # nothing has refuted it, so pruning must wait
-    if not (sides := {side[0]: side for side in divergence.sides(points)}):
+    sides = {side[0]: side for side in divergence.sides(points)}
+    if not sides:
         return Difference()
     listings = hosts.ask({name: [_listing(nodes[name])] for name in sides})
     held = {name: _holdings(nodes[name], points[name], listings[name][0]) for name in sides}
-    best, *others = (one.source for one in rank([_as_copy(own, held) for own in held.values()]).copies)
+    ranking = rank([_as_copy(own, held) for own in held.values()])
+    best, *others = (copy.source for copy in ranking.copies)
     lacking = (dissent.described(held[name], held[best]) for name in others)
     evidence = "; ".join([divergence.described(points), *lacking])
     return Difference([sides[name] for name in (best, *others)], evidence, bool(confirmed))
@@ -90,7 +93,8 @@ def _better(one: Holdings, other: Holdings) -> Holdings:
     if one.lacks_setup != other.lacks_setup:
         return other if one.lacks_setup else one
     ahead, behind = (one, other) if one.point.is_ahead_of(other.point) else (other, one)
-    gained, lost = ahead.beyond(behind), behind.beyond(ahead)
+    gained = ahead.beyond(behind)
+    lost = behind.beyond(ahead)
     if spans_a_bump(ahead.point.revision, behind.point.revision):  # it comes from a backup, so it must show more
         return ahead if len(gained) > len(lost) else behind
     if ahead.set_up and set(lost).isdisjoint(ahead.objects or ()):  # these may have been deleted

@@ -52,7 +52,9 @@ def brought(plan: Plan) -> tuple[Tool, ...]:
 
 def offered(plan: Plan) -> tuple[str, ...]:
     """Return the tools in ``spec.tools.upload``; etcd's two if it has none, so that they are reported as missing."""
-    return (in_directory(plan.tools.upload) or ETCD_TOOLS) if plan.tools.upload else ()
+    if not plan.tools.upload:
+        return ()
+    return in_directory(plan.tools.upload) or ETCD_TOOLS
 
 
 def _tool(plan: Plan, path: Path) -> Tool:

@@ -92,9 +92,11 @@ def _unnamed(directory: Path) -> Iterator[tuple[IO[bytes], Path]]:
     """
     try:
         fd = os.open(directory, os.O_TMPFILE | os.O_RDWR | os.O_CLOEXEC, 0o600)
-        path, named = Path(f"/proc/{os.getpid()}/fd/{fd}"), False
+        path = Path(f"/proc/{os.getpid()}/fd/{fd}")
+        named = False
     except (OSError, AttributeError):
-        path, named = directory / f".{secrets.token_hex(8)}.coming", True
+        path = directory / f".{secrets.token_hex(8)}.coming"
+        named = True
         fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)
     try:
         with os.fdopen(fd, "r+b") as out:

@@ -20,7 +20,9 @@ class Inspection:
 
     def __init__(self, pieces: Iterable[bytes], size: int, *, off_disk: bool = False, required: bool = False) -> None:
         self._required = required
-        self._pieces, self._size, self._off_disk = iter(pieces), size, off_disk
+        self._pieces = iter(pieces)
+        self._size = size
+        self._off_disk = off_disk
         self.flaws: tuple[Flaw, ...] = ()
         self.unchecked = ""
         self.revision = 0

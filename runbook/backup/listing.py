@@ -16,6 +16,7 @@ from runbook.sources.copies.in_store import Shelf
 from runbook.sources.foreign import names
 from runbook.sources.selection import aged
 from runbook.stores import catalogue
+from runbook.stores.sidecar import Sidecar
 
 
 def listed(at: Where, now: datetime) -> tuple[dict[str, Any], str, list[str]]:
@@ -28,20 +29,27 @@ def listed(at: Where, now: datetime) -> tuple[dict[str, Any], str, list[str]]:
         shown.update(deltas[:1])  # the newest stands for all
         others = other_backups.readings([one for one in shelf.backups if one in shown])
         disks = at.store.missing_disks()
+    newest = found.newest(at.cluster)
     document = {
         "store": at.store.url,
-        "newest": newest.name if (newest := found.newest(at.cluster)) else None,
+        "newest": newest.name if newest else None,
         "snapshots": [_document(item, now) | {"segments": len(found.segments(item.name))} for item in found.items],
         "orphans": [s.name for s in found.orphans],
         "foreign": list(found.foreign),
         "backups": [other_backups.document(backup, reading, now) for backup, reading in others.items()],
     }
-    tables, warnings = [], disks
+    tables = []
+    warnings = disks
     if found.items or found.orphans or not others:
-        tables, warnings = [_table(found, at, now)], [*disks, *_warnings(found, at, now)]
+        tables = [_table(found, at, now)]
+        warnings = [*disks, *_warnings(found, at, now)]
     if others:
-        tables.append(other_backups.table(others, now, at.store.typed("verify", "NAME", at.word if at.backup else "")))
+        tables.append(other_backups.table(others, now, _verify_command(at)))
     return document, "\n\n".join(tables), warnings
+
+
+def _verify_command(at: Where) -> str:
+    return at.store.typed("verify", "NAME", at.word if at.backup else "")
 
 
 def _document(item: catalogue.Item, now: datetime) -> dict[str, Any]:
@@ -62,21 +70,26 @@ def _table(found: catalogue.Catalogue, at: Where, now: datetime) -> str:
         if not at.store.machine:
             text += "\nA bucket with versions or Object Lock may still have deleted ones: see docs/reference/stores.md."
         return text
-    rows = [("", "AGE", "REVISION", "SIZE", "STORED", "VERIFIED", "ENCRYPTED", "NAME")]
-    for item in found.items:
-        side = item.sidecar
-        seen = (
-            (aged(side.taken, now).removesuffix(" old"), str(side.revision), size(side.size), size(item.entry.size))
-            if side
-            else ("?", "?", "?", size(item.entry.size))
-        )
-        verified = stamp(side.verified) if side and side.verified else "never"
-        sealed = "age" if side and side.stored.recipients else ("?" if side is None else "no")
-        rows.append(("+" if item.good else "-", *seen, verified, sealed, item.name))
-    problems = [f"{i.name}: {i.why or 'never verified'}" for i in found.items if not i.good]
-    notes = problems + [f"{base}: followed until {utc(log[-1].at)}" for base, log in found.logs.items()]
+    header = ("", "AGE", "REVISION", "SIZE", "STORED", "VERIFIED", "ENCRYPTED", "NAME")
+    lines = list(columns([header, *(_format_row(item, now) for item in found.items)]))
+    notes = [f"{item.name}: {item.why or 'never verified'}" for item in found.items if not item.good]
+    notes += [f"{base}: followed until {utc(log[-1].at)}" for base, log in found.logs.items()]
     notes += _bundles(found)
-    return "\n".join([*columns(rows), *([""] if notes else []), *notes])
+    if notes:
+        lines += ["", *notes]
+    return "\n".join(lines)
+
+
+def _format_row(item: catalogue.Item, now: datetime) -> tuple[str, ...]:
+    mark = "+" if item.good else "-"
+    stored_size = size(item.entry.size)
+    sidecar = item.sidecar
+    if sidecar is None:
+        return mark, "?", "?", "?", stored_size, "never", "?", item.name
+    age = aged(sidecar.taken, now).removesuffix(" old")
+    verified = stamp(sidecar.verified) if sidecar.verified else "never"
+    encrypted = "age" if sidecar.stored.recipients else "no"
+    return mark, age, str(sidecar.revision), size(sidecar.size), stored_size, verified, encrypted, item.name
 
 
 def _bundles(found: catalogue.Catalogue) -> Iterator[str]:
@@ -99,23 +112,28 @@ def _warnings(found: catalogue.Catalogue, at: Where, now: datetime) -> list[str]
     warnings = []
     newest = found.newest(at.cluster)
     if found.items and newest is None:
-        of = f" of {at.cluster}" if at.cluster else ""
-        how = at.store.typed("verify", "NAME", at.word if at.backup else "")
-        warnings.append(f"the store has no verified snapshot{of}; to verify one: {how}")
-    if newest and newest.sidecar and (later := found.suspects(newest.sidecar.cluster, newest.sidecar.taken)):
-        warnings.append(str(passed_over(later)))
-    if newest and newest.sidecar and (hidden := found.unreadable(newest.sidecar.cluster, newest.sidecar.taken)):
-        warnings.append(f"?latest fails, because the metadata file of the newer {hidden[0].name} cannot be read")
-    if at.backup and newest and newest.sidecar:
-        if at.backup.bundle and (not newest.sidecar.bundle or newest.sidecar.bundle.is_incomplete):
-            warnings.append("the plan has `bundle: true`, but the newest good snapshot has no complete bundle")
-        most = 2 * longest_gap(at.backup.schedule.effective_cron)
-        if (now - newest.sidecar.taken).total_seconds() > most:
-            warnings.append(f"the newest good snapshot is older than twice the schedule's interval ({duration(most)})")
+        of_cluster = f" of {at.cluster}" if at.cluster else ""
+        warnings.append(f"the store has no verified snapshot{of_cluster}; to verify one: {_verify_command(at)}")
+    if newest and newest.sidecar:
+        warnings += _warnings_about_newest(newest.sidecar, found, at, now)
     warnings += [
-        f"{s.name} is gone, but its metadata file is still there; `runbook snapshot prune` removes it"
-        for s in found.orphans
+        f"{orphan.name} is gone, but its metadata file is still there; `runbook snapshot prune` removes it"
+        for orphan in found.orphans
     ]
     if found.foreign:
         warnings.append(f"files in the store that runbook did not write, and never changes: {len(found.foreign)}")
     return warnings
+
+
+def _warnings_about_newest(newest: Sidecar, found: catalogue.Catalogue, at: Where, now: datetime) -> Iterator[str]:
+    if suspects := found.suspects(newest.cluster, newest.taken):
+        yield str(passed_over(suspects))
+    if unreadable := found.unreadable(newest.cluster, newest.taken):
+        yield f"?latest fails, because the metadata file of the newer {unreadable[0].name} cannot be read"
+    if not at.backup:
+        return
+    if at.backup.bundle and (not newest.bundle or newest.bundle.is_incomplete):
+        yield "the plan has `bundle: true`, but the newest good snapshot has no complete bundle"
+    max_age = 2 * longest_gap(at.backup.schedule.effective_cron)
+    if (now - newest.taken).total_seconds() > max_age:
+        yield f"the newest good snapshot is older than twice the schedule's interval ({duration(max_age)})"

@@ -98,6 +98,10 @@ class _Heard:
     members: Sequence[etcd.Member] = ()
 
     @property
+    def is_usable(self) -> bool:
+        return bool(self.status and not self.why)
+
+    @property
     def is_current(self) -> bool:
         """A member lists the others only once it has applied all that a leader has committed, also under an alarm."""
         return bool(self.status and self.status.leader and self.members)
@@ -116,58 +120,81 @@ def targets(backup: Backup) -> list[Target]:
 
 def choose(backup: Backup, hosts: Hosts, now: datetime) -> Chosen:
     """Ask all hosts and choose a member. Raises Refused if none is usable, HostLocked if a run is in the way."""
-    asked = targets(backup)
-    heard = _ask_all(hosts, asked)
-    able = [h for h in heard if h.status and not h.why]
-    current = [h for h in able if h.is_current]
-    if not able:
-        locks = (locked_error(h.target, h.holder) for h in heard if h.holder)
-        raise next(locks, None) or _none(backup, heard)
-    able = current or able
-    clusters = {h.status.cluster_id for h in able if h.status}
+    all_targets = targets(backup)
+    reports = _ask_all(hosts, all_targets)
+    current = [host for host in reports if host.is_usable and host.is_current]
+    candidates = current or [host for host in reports if host.is_usable]
+    if not candidates:
+        locks = (locked_error(host.target, host.holder) for host in reports if host.holder)
+        raise next(locks, None) or _none(backup, reports)
+    clusters = {host.status.cluster_id for host in candidates if host.status}
     if len(clusters) > 1:
-        raise _two_clusters(backup, able)
-    said = {h.target.name: h.status for h in heard if h.status}
-    difference = differing_members.find(hosts, {target.name: target for target in asked}, said)
-    able.sort(key=lambda h: (difference.place_of(h.target.name), _last(h)))
-    best = able[0]
-    warns = [f"{h.target.name}: {h.why}; to fix it: {h.do}" for h in heard if h.why]
-    warns += [f"{h.target.name}: {text}" for h in heard for text in h.warns]
-    if differ := bool(difference.sides):
-        differs = "differs" if difference.is_confirmed else "may differ, and not all have answered a second time"
-        warns.append(
-            f"the members' data {differs}: {difference.evidence}. {best.target.name} is chosen for the snapshot, and "
-            "no old one is removed until they agree. Run `runbook triage` with all hosts"
-        )
-    elif differ := any(h.accused for h in heard):
-        warns.append(
-            f"etcd has the alarm CORRUPT. It does not name {best.target.name}, which is chosen for the snapshot, but "
-            "it may blame the wrong member. No old snapshot is removed. Run `runbook triage --deep` with all hosts"
-        )
-    if best.now and abs(skew := (best.now - now).total_seconds()) > SKEW:
-        how = f"{abs(skew):.0f} s {'ahead of' if skew > 0 else 'behind'}"
-        warns.append(f"the clock of {best.target.name} is {how} this machine's clock")
-    prefix = next((h.prefix for h in (best, *heard) if h.prefix), ETCD_PREFIX)
-    unplanned = _unplanned(best.members, heard)
-    if unplanned:
-        warns.append(
-            f"the plan lacks the members {', '.join(unplanned)}, so their data is neither compared nor saved if the "
-            "others fail: add them to spec.nodes"
-        )
+        raise _two_clusters(backup, candidates)
+
+    statuses = {host.target.name: host.status for host in reports if host.status}
+    difference = differing_members.find(hosts, {target.name: target for target in all_targets}, statuses)
+    candidates.sort(key=lambda host: (difference.place_of(host.target.name), _last(host)))
+    best = candidates[0]
+    members_differ = bool(difference.sides) or any(host.accused for host in reports)
+    unplanned = _unplanned(best.members, reports)
+    warnings = tuple(_warnings_about_choice(reports, best, difference, unplanned, now))
+    prefix = next((host.prefix for host in (best, *reports) if host.prefix), ETCD_PREFIX)
+    best_side = difference.place_of(best.target.name)
     first, *spares = (
-        Chosen(h.target, h.status, h.kubernetes, h.fingerprints, tuple(warns), prefix, h.tools, differ, h.is_current)
-        for h in able
-        if h.status and difference.place_of(h.target.name) == difference.place_of(best.target.name)
+        Chosen(
+            host.target,
+            host.status,
+            host.kubernetes,
+            host.fingerprints,
+            warnings,
+            prefix,
+            host.tools,
+            members_differ,
+            host.is_current,
+        )
+        for host in candidates
+        if host.status and difference.place_of(host.target.name) == best_side
     )
     return replace(
         first,
         spares=tuple(spares),
-        members_agree=not differ and not unplanned and len(current) == len(heard),
-        unusable=len(heard) - len(current),
+        members_agree=not members_differ and not unplanned and len(current) == len(reports),
+        unusable=len(reports) - len(current),
         unplanned=len(unplanned),
-        hosts_time=max((h.now for h in heard if h.now), default=None),
-        locked_by=next((h.holder.run for h in heard if h.holder), ""),
+        hosts_time=max((host.now for host in reports if host.now), default=None),
+        locked_by=next((host.holder.run for host in reports if host.holder), ""),
     )
+
+
+def _warnings_about_choice(
+    reports: Sequence[_Heard],
+    best: _Heard,
+    difference: differing_members.Difference,
+    unplanned: Sequence[str],
+    now: datetime,
+) -> Iterator[str]:
+    yield from (f"{host.target.name}: {host.why}; to fix it: {host.do}" for host in reports if host.why)
+    yield from (f"{host.target.name}: {text}" for host in reports for text in host.warns)
+    if difference.sides:
+        differs = "differs" if difference.is_confirmed else "may differ, and not all have answered a second time"
+        yield (
+            f"the members' data {differs}: {difference.evidence}. {best.target.name} is chosen for the snapshot, and "
+            "no old one is removed until they agree. Run `runbook triage` with all hosts"
+        )
+    elif any(host.accused for host in reports):
+        yield (
+            f"etcd has the alarm CORRUPT. It does not name {best.target.name}, which is chosen for the snapshot, but "
+            "it may blame the wrong member. No old snapshot is removed. Run `runbook triage --deep` with all hosts"
+        )
+    skew = (best.now - now).total_seconds() if best.now else 0
+    if abs(skew) > SKEW:
+        direction = "ahead of" if skew > 0 else "behind"
+        yield f"the clock of {best.target.name} is {abs(skew):.0f} s {direction} this machine's clock"
+    if unplanned:
+        yield (
+            f"the plan lacks the members {', '.join(unplanned)}, so their data is neither compared nor saved if the "
+            "others fail: add them to spec.nodes"
+        )
 
 
 def _ask_all(hosts: Hosts, asked: Sequence[Target]) -> list[_Heard]:
@@ -182,7 +209,8 @@ def _ask_all(hosts: Hosts, asked: Sequence[Target]) -> list[_Heard]:
     heard = []
     for target in asked:
         answers = dict(zip(questions[target.name], results[target.name], strict=False))
-        heard.append(_judged(target, answers, results[target.name][len(answers) :]))
+        inventory = results[target.name][len(answers) :]
+        heard.append(_judged(target, answers, inventory))
     serving_unlocked = [host for host in heard if host.is_current and not host.holder]
     for host in heard:
         try:
@@ -222,7 +250,9 @@ def _last(heard: _Heard) -> tuple[int, bool, bool]:
     status = heard.status
     if status is None:
         return 0, True, True
-    return 0 if heard.is_current else -status.revision, bool(status.errors), status.leader == status.member_id
+    furthest_first = 0 if heard.is_current else -status.revision
+    is_leader = status.leader == status.member_id
+    return furthest_first, bool(status.errors), is_leader
 
 
 def _questions(target: Target) -> dict[str, Command]:
@@ -250,17 +280,20 @@ def _judged(target: Target, answers: Mapping[str, Result], inventory: Sequence[R
     needed = [answer for name, answer in answers.items() if name != "members"]
     silent = next((r for r in (*needed, *inventory) if r.unknown), None)
     if silent:
-        found.why, found.do = silent.tail(), ssh_command(target.node, "true")
+        found.why = silent.tail()
+        found.do = ssh_command(target.node, "true")
         return found
     found.members = roster_in(answers["members"]).members
     uploads = offered(target.plan)
     found.tools = {name: it.path for name, it in tools.found(inventory[-1]).items() if it.path}
     api = supervisor(target).parse_config(answers["config"]).api
-    found.kubernetes, found.prefix = _kubernetes(api), api.etcd_prefix if api else ""
+    found.kubernetes = _kubernetes(api)
+    found.prefix = api.etcd_prefix if api else ""
     path = target.node.paths.workspace
     loose = workspace.open_places(answers["workspace"], path)
     if loose is None:
-        found.why, found.do = f"the owner of {path} cannot be read", ssh_command(target.node, "ls", "-ld", path)
+        found.why = f"the owner of {path} cannot be read"
+        found.do = ssh_command(target.node, "ls", "-ld", path)
     elif loose:  # root runs etcdctl from there
         found.why = f"users other than root can change programs that run as root in {path}: {', '.join(loose)}"
         found.do = workspace.MAKE_PRIVATE
@@ -268,10 +301,10 @@ def _judged(target: Target, answers: Mapping[str, Result], inventory: Sequence[R
         where = " on the host" if target.plan.runs_as.etcd_unit else ", neither on the host nor in etcd's image"
         found.why = f"etcdctl not found{where}"
         found.do = "install the package etcd-client on the host, or set spec.tools.etcdctl or spec.tools.upload"
-    elif (expired := _certificates(found, answers["certificates"]))[0]:
-        found.why, found.do = expired
     else:
-        _etcd(found, state_in(answers["status"]), client_access.verdicts(answers["tls"]))
+        found.why, found.do = _certificates(found, answers["certificates"])
+        if not found.why:
+            _etcd(found, state_in(answers["status"]), client_access.verdicts(answers["tls"]))
     unknown = ("crictl", "kubectl") if target.plan.runs_as.etcd_unit else ()  # the host may have no API server
     if lack := etcd_tools.lacks(inventory[:2], (*uploads, *unknown)):
         found.warns.append(str(lack))
@@ -280,7 +313,10 @@ def _judged(target: Target, answers: Mapping[str, Result], inventory: Sequence[R
 
 def _kubernetes(api: ApiServerConfig | None) -> str:
     """Return the Kubernetes version from the API server's image, "" if unknown."""
-    return version[1] if api and (version := re.search(r":(v\d+\.\d+\.\d+[\w.-]*)(@.*)?$", api.image)) else ""
+    if not api:
+        return ""
+    version = re.search(r":(v\d+\.\d+\.\d+[\w.-]*)(@.*)?$", api.image)
+    return version[1] if version else ""
 
 
 def _certificates(found: _Heard, result: Result) -> tuple[str, str]:
@@ -289,15 +325,16 @@ def _certificates(found: _Heard, result: Result) -> tuple[str, str]:
     try:
         seen = certificates.read(_files(node), result)
     except untrusted.ParseError as error:
-        return f"the certificates cannot be read: {error}", ssh_command(
-            node, "ls", "-laR", kubeadm_certificates.pki(node)
-        )
+        list_files = ssh_command(node, "ls", "-laR", kubeadm_certificates.pki(node))
+        return f"the certificates cannot be read: {error}", list_files
     found.now = datetime.fromtimestamp(seen.now, UTC)
     for file in seen.files:
         if file.role == ETCD_CLIENT and not file.for_clients:
             found.unfit = client_access.SERVER_ONLY
     found.fingerprints = certificates.fingerprints(node, seen)
-    for flaw in (one for one in flaws(seen) if one.file.role in (ETCD_CA, ETCD_CLIENT)):
+    for flaw in flaws(seen):
+        if flaw.file.role not in (ETCD_CA, ETCD_CLIENT):
+            continue
         if flaw.cause is EXPIRED:
             return str(flaw), _renewal(found.target, flaw.path)
         if flaw.cause is EXPIRES_SOON:
@@ -314,9 +351,8 @@ def _renewal(target: Target, path: str) -> str:
     restart = f"move its manifest out of {node.paths.manifests}, and back after 30 s"
     if path != f"{kubeadm_certificates.beside(node)}/server.crt":
         return ssh_command(node, "kubeadm", "certs", "renew", kubeadm_certificates.renewal(path))
-    return (
-        f"{ssh_command(node, 'kubeadm', 'certs', 'renew', 'etcd-server')}, then, on that host, restart etcd: {restart}"
-    )
+    renew = ssh_command(node, "kubeadm", "certs", "renew", "etcd-server")
+    return f"{renew}, then, on that host, restart etcd: {restart}"
 
 
 def _etcd(found: _Heard, state: MemberState, tried: Sequence[client_access.Tried]) -> None:
@@ -328,11 +364,14 @@ def _etcd(found: _Heard, state: MemberState, tried: Sequence[client_access.Tried
     if is_refused or client_access.is_denied(tried):
         path = found.target.node.paths.etcd_cert
         why = found.unfit or tried[0].why
-        found.why, found.do = f"etcd rejects {path}: {why}", client_access.remedy(found.target.node, tried)
+        found.why = f"etcd rejects {path}: {why}"
+        found.do = client_access.remedy(found.target.node, tried)
     elif found.status is None:
-        found.why, found.do = f"etcd does not answer: {state.said}", look
+        found.why = f"etcd does not answer: {state.said}"
+        found.do = look
     elif found.status.is_learner:
-        found.why, found.do = "the member is a learner, which has no vote and may lack data", look
+        found.why = "the member is a learner, which has no vote and may lack data"
+        found.do = look
     elif found.status.member_id in found.accused:
         found.why = "the member has the alarm CORRUPT: its data differs from that of the other members"
         found.do = "replace that member; its snapshot would have damaged data"

@@ -15,7 +15,8 @@ from runbook.stores.sidecar import Sidecar
 from runbook.view.textfile import Textfile
 
 PREFIX = "runbook_snapshot_"
-_SUCCESS, _AGE = "last_success_timestamp_seconds", "age_seconds"
+_SUCCESS = "last_success_timestamp_seconds"
+_AGE = "age_seconds"
 KNOWN = {
     "last_run_timestamp_seconds": "Time of the last attempt to take a snapshot.",
     "last_run_success": "1 if the last attempt stored and verified a snapshot, and any bundle was complete, else 0.",
@@ -37,7 +38,8 @@ KNOWN = {
 }
 """Help text by metric. All are gauges with the label ``cluster``."""
 _METRICS = Textfile(PREFIX, KNOWN)
-file, read = _METRICS.file, _METRICS.read
+file = _METRICS.file
+read = _METRICS.read
 
 
 def objects(sidecar: Sidecar) -> dict[str, float]:

@@ -38,7 +38,8 @@ def indexed(source: Source, wanted: Wanted, keys: Sequence[EncryptionKey]) -> It
                 snapshot = held.enter_context(verify.open_typed(source, Use.READ))
                 for warning in snapshot.warnings():
                     source.tell(f"warning: {warning}")
-                name, file = snapshot.name, held.enter_context(snapshot.path.open("rb"))
+                name = snapshot.name
+                file = held.enter_context(snapshot.path.open("rb"))
         yield index_of(name, file, source, wanted, keys)
 
 
@@ -71,7 +72,8 @@ def _copy_cluster(plan: Plan, out: IO[bytes], tell: Tell) -> str:
                 out.truncate(out.seek(0))
                 disk.copy_database(out)
             except (Unreadable, SourceError, NotBolt) as error:
-                failures.append(f"{disk.name}: {'the database ' if isinstance(error, NotBolt) else ''}{error}")
+                subject = "the database " if isinstance(error, NotBolt) else ""
+                failures.append(f"{disk.name}: {subject}{error}")
                 continue
             if not disk.has_quorum():
                 tell(f"warning: {disk.name} did not confirm a quorum, so its database may lack the newest writes")

@@ -43,7 +43,8 @@ def origin(member: str, etcd: str, pki: Path | None, tell: Callable[[str], None]
 
 
 def _fingerprints(pki: Path, tell: Callable[[str], None]) -> dict[str, str]:
-    found, faults = {}, []
+    found = {}
+    faults = []
     for name in CAS:
         try:
             with (pki / name).open("rb") as file:

@@ -71,7 +71,8 @@ def remember(backup: Backup, reading: Reading) -> None:
 
 def readings(backups: Sequence[Backup]) -> dict[Backup, Reading | None]:
     """Return what is known of each backup, without the files that turn out to be none."""
-    found, budget = {}, AT_ONCE
+    found = {}
+    budget = AT_ONCE
     for backup in backups:
         reading = _recalled(backup)
         if end := names.delta_end(backup.entry.name):
@@ -104,10 +105,12 @@ def document(backup: Backup, reading: Reading | None, now: datetime) -> dict[str
 
 def table(found: dict[Backup, Reading | None], now: datetime, verify: str) -> str:
     """Return the backups for people. ``verify`` is the command that reads one."""
-    rows, notes = [("", "AGE", "REVISION", "STORED", "CLUSTER", "NAME")], []
+    rows = [("", "AGE", "REVISION", "STORED", "CLUSTER", "NAME")]
+    notes = []
     for backup, reading in found.items():
-        known, entry = reading or Reading(), backup.entry
-        mark = "?" if reading is None else "-" if reading.why else "+"
+        known = reading or Reading()
+        entry = backup.entry
+        mark = _mark_of(reading)
         age = aged(names.taken(entry), now).removesuffix(" old")
         cluster = f"{known.cluster[:8]} {known.members}".strip() or "?"
         rows.append((mark, age, str(known.revision or "?"), size(entry.size), cluster, entry.name))
@@ -117,6 +120,12 @@ def table(found: dict[Backup, Reading | None], now: datetime, verify: str) -> st
     if None in found.values():
         notes.append(f"To read one that is marked with ?: {verify}")
     return "\n".join([*columns(rows), "", *notes])
+
+
+def _mark_of(reading: Reading | None) -> str:
+    if reading is None:
+        return "?"
+    return "-" if reading.why else "+"
 
 
 def _file(backup: Backup) -> Path:

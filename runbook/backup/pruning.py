@@ -264,9 +264,8 @@ def carry_out(
     if pruning.to_read:
         _require_unchanged(store, pruning.to_read, tell)
     removal = Removal(store, pruning.bundled, may_go_on, [] if locked is None else locked)
-    yield from removal.snapshots(
-        sorted((verdict.sidecar for verdict in pruning.goes), key=lambda sidecar: sidecar.order)
-    )
+    oldest_first = sorted((verdict.sidecar for verdict in pruning.goes), key=lambda sidecar: sidecar.order)
+    yield from removal.snapshots(oldest_first)
     for name in pruning.orphans:
         removal.orphan(name)
     staying = {verdict.name for verdict in pruning.goes} - removal.gone
@@ -281,7 +280,8 @@ def _require_unchanged(store: Store, sidecar: Sidecar, tell: Callable[[str], Non
     """Read the stored file, which needs no key. If it has changed, mark it as damaged and raise StoreTrouble."""
     whole = size(sidecar.stored.size)
     tell(f"reading {sidecar.name} ({whole}), to see that it is intact before others are removed")
-    stored, spoke = Counted(store.read(sidecar.name)), time.monotonic()
+    stored = Counted(store.read(sidecar.name))
+    spoke = time.monotonic()
     for _ in stored:
         if time.monotonic() - spoke >= WAITS.next_notice:
             spoke = time.monotonic()
@@ -309,49 +309,64 @@ def prune(at: Where, *, dry_run: bool, confirm: Callable[[str], None], tell: Tel
     if backup is None:
         raise _no_plan(at.word, "prune")
     pruner = Pruner(backup, at.store, tell)
-    gone: list[str] = []
+    removed: list[str] = []
     locked: list[str] = []
-    with translate_errors(
-        [at.typed("list")], "snapshots that were reported as removed are gone; all others are unchanged"
-    ):
+    means = "snapshots that were reported as removed are gone; all others are unchanged"
+    with translate_errors([at.typed("list")], means):
         listed = pruner.listed()
         for warning in at.store.missing_disks():
             tell(f"warning: {warning}")
         for item in listed.unread(backup.name):
             tell(f"warning: {item.name} is kept and not counted: it is {item.why}")
-        judged = pruner.judge(listed)
-        for warning in _warnings(judged, listed, backup.name):
+        pruning = pruner.judge(listed)
+        for warning in _warnings(pruning, listed, backup.name):
             tell(f"warning: {warning}")
-        if not dry_run and (judged.goes or judged.orphans or judged.segments):
-            names = [v.name for v in judged.goes] + [f"{name}.json (its snapshot is gone)" for name in judged.orphans]
-            many = f"{len(judged.goes)} of {plural(len(judged.goes) + len(judged.kept), 'snapshot')} of {backup.name}"
-            many += f" and {len(judged.orphans)} metadata files without a snapshot" if judged.orphans else ""
-            many += f" and {plural(len(judged.segments), 'log segment')}" if judged.segments else ""
-            confirm("\n".join([f"  {name}" for name in names] + [f"Remove these ({many}) from {at.store.url}?"]))
-            for name in pruner.carry_out(judged, locked):
+        if not dry_run and (pruning.goes or pruning.orphans or pruning.segments):
+            confirm(_format_question(pruning, backup.name, at.store.url))
+            for name in pruner.carry_out(pruning, locked):
                 tell(f"removed {name}")
-                gone.append(name)
-    if judged.unreadable:
-        tell(f"warning: snapshots that stay because their metadata files cannot be read: {len(judged.unreadable)}")
+                removed.append(name)
+    if pruning.unreadable:
+        tell(f"warning: snapshots that stay because their metadata files cannot be read: {len(pruning.unreadable)}")
     if locked:
         tell(locked_note(locked))
     document = {
         "store": at.store.url,
         "dry_run": dry_run,
-        "kept": [{"name": v.name, "at": v.at, "why": list(v.why)} for v in judged.kept],
-        "goes": [{"name": v.name, "at": v.at} for v in judged.goes],
-        "removed": gone,
+        "kept": [{"name": verdict.name, "at": verdict.at, "why": list(verdict.why)} for verdict in pruning.kept],
+        "goes": [{"name": verdict.name, "at": verdict.at} for verdict in pruning.goes],
+        "removed": removed,
         "locked": locked,
-        "orphans": list(judged.orphans),
-        "segments": len(judged.segments),
-        "held": judged.held,
+        "orphans": list(pruning.orphans),
+        "segments": len(pruning.segments),
+        "held": pruning.held,
     }
-    rows = [("", "TAKEN", "NAME", "KEPT FOR")]
-    rows += [("keep", stamp(v.at), v.name, ", ".join(v.why)) for v in judged.kept]
-    rows += [("locked", stamp(v.at), v.name, "the store's retention") for v in judged.goes if v.name in locked]
-    verb = "remove" if dry_run else "removed"
-    rows += [(verb, stamp(v.at), v.name, "") for v in judged.goes if v.name not in locked]
-    text = "\n".join(columns(rows)) if len(rows) > 1 else f"{at.store.url} has no snapshot of {backup.name}."
-    if judged.segments:
-        text += f"\n\nlog segments that the plan does not keep: {len(judged.segments)}"
+    text = _format_table(pruning, locked, dry_run=dry_run) or f"{at.store.url} has no snapshot of {backup.name}."
+    if pruning.segments:
+        text += f"\n\nlog segments that the plan does not keep: {len(pruning.segments)}"
     return document, text
+
+
+def _format_question(pruning: Pruning, cluster: str, store_url: str) -> str:
+    names = [verdict.name for verdict in pruning.goes]
+    names += [f"{name}.json (its snapshot is gone)" for name in pruning.orphans]
+    total = len(pruning.goes) + len(pruning.kept)
+    summary = f"{len(pruning.goes)} of {plural(total, 'snapshot')} of {cluster}"
+    if pruning.orphans:
+        summary += f" and {len(pruning.orphans)} metadata files without a snapshot"
+    if pruning.segments:
+        summary += f" and {plural(len(pruning.segments), 'log segment')}"
+    return "\n".join([*(f"  {name}" for name in names), f"Remove these ({summary}) from {store_url}?"])
+
+
+def _format_table(pruning: Pruning, locked: Sequence[str], *, dry_run: bool) -> str:
+    """Return "" if the cluster has no snapshot."""
+    verb = "remove" if dry_run else "removed"
+    protected = [verdict for verdict in pruning.goes if verdict.name in locked]
+    removable = [verdict for verdict in pruning.goes if verdict.name not in locked]
+    rows = [("keep", stamp(verdict.at), verdict.name, ", ".join(verdict.why)) for verdict in pruning.kept]
+    rows += [("locked", stamp(verdict.at), verdict.name, "the store's retention") for verdict in protected]
+    rows += [(verb, stamp(verdict.at), verdict.name, "") for verdict in removable]
+    if not rows:
+        return ""
+    return "\n".join(columns([("", "TAKEN", "NAME", "KEPT FOR"), *rows]))

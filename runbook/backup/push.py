@@ -26,7 +26,7 @@ from runbook.model.backup_plan import Schedule
 from runbook.model.plan import StoreLocation
 from runbook.sources.opening.flaws import Use
 from runbook.stores import catalogue, upload
-from runbook.stores.base import FULL, StoreTrouble
+from runbook.stores.base import FULL, Store, StoreTrouble
 from runbook.stores.sidecar import Sidecar
 
 T = TypeVar("T")
@@ -74,17 +74,7 @@ def push(
             f"{proof.name}: intact, {size(proof.facts.size)}, revision {proof.facts.revision}; "
             f"storing it in {at.store.url}"
         )
-        facts = upload.Facts(  # the file has the cluster version, not the version of the etcd binary
-            cluster=name,
-            at=datetime.fromtimestamp(taken(proof.content, datetime.now(UTC).timestamp())[0], UTC),
-            revision=proof.facts.revision,
-            kinds=dict(proof.content.kinds),
-            etcd=known.etcd,
-            member=known.member,
-            fingerprints=dict(known.fingerprints),
-            identity=proof.content.identity,
-        )
-        facts = baseline.judged(facts)
+        facts = baseline.judged(_metadata_of(proof, name, known))
         key = load_key(backup.sign) if backup and backup.sign else None
         keys = backup.recipients if backup else tuple(recipients)
         compress = backup.compress if backup else True
@@ -97,23 +87,44 @@ def push(
             made = _with_room(at, tell, ship)
     if stale:
         warnings.append(stale)
-    warnings += [baseline.warning(made)] if made.suspect else []
-    warnings += ["a pushed snapshot has no bundle: `snapshot save` stores one"] * bool(backup and backup.bundle)
+    if made.suspect:
+        warnings.append(baseline.warning(made))
+    if backup and backup.bundle:
+        warnings.append("a pushed snapshot has no bundle: `snapshot save` stores one")
     # An old snapshot that is good says nothing about the cluster as it is now, so it does not end the alert.
     if backup and (made.suspect or new_cluster or not listed.suspects(name, made.taken)):
         warnings += metrics.record(backup, {"suspect": float(bool(made.suspect))})
-    if (
-        backup
-        and backup.metrics
-        and not made.suspect
-        and all(made.order > other.order for other in baseline.snapshots[:1])
-    ):
-        values = metrics.objects(made)
-        with contextlib.suppress(StoreTrouble):
-            listed = catalogue.read_newest(at.store, datetime.now(UTC))
-            values["restorable_timestamp_seconds"] = restorable.of(at.store, listed, name).at
-        warnings += metrics.record(backup, values)
+    if backup and backup.metrics and _is_newest_good(made, baseline):
+        warnings += metrics.record(backup, _measure_newest(at.store, made, name))
     return Pushed(made, list(dict.fromkeys(warnings)), bool(stale))
+
+
+def _metadata_of(proof: Proof, cluster: str, origin: Origin) -> upload.Facts:
+    taken_at, _ = taken(proof.content, datetime.now(UTC).timestamp())
+    return upload.Facts(
+        cluster=cluster,
+        at=datetime.fromtimestamp(taken_at, UTC),
+        revision=proof.facts.revision,
+        kinds=dict(proof.content.kinds),
+        etcd=origin.etcd,  # the file has the cluster version, not the version of the etcd binary
+        member=origin.member,
+        fingerprints=dict(origin.fingerprints),
+        identity=proof.content.identity,
+    )
+
+
+def _is_newest_good(sidecar: Sidecar, baseline: Baseline) -> bool:
+    if sidecar.suspect:
+        return False
+    return not baseline.snapshots or sidecar.order > baseline.snapshots[0].order
+
+
+def _measure_newest(store: Store, sidecar: Sidecar, cluster: str) -> dict[str, float]:
+    values = metrics.objects(sidecar)
+    with contextlib.suppress(StoreTrouble):
+        listed = catalogue.read_newest(store, datetime.now(UTC))
+        values["restorable_timestamp_seconds"] = restorable.of(store, listed, cluster).at
+    return values
 
 
 def staleness(content: Content, octets: int, schedule: Schedule, now: float) -> str:
@@ -121,7 +132,8 @@ def staleness(content: Content, octets: int, schedule: Schedule, now: float) -> 
     if not content.renewed:
         return ""
     written = min(now, content.touched[3] / 1e9)
-    if written - content.renewed <= QUIET + octets / SLOWEST and now - content.renewed <= QUIET + schedule.deadline:
+    was_renewed_until_saved = written - content.renewed <= QUIET + octets / SLOWEST
+    if was_renewed_until_saved and now - content.renewed <= QUIET + schedule.deadline:
         return ""
     return (
         f"the snapshot's newest Lease is {duration(now - content.renewed)} old, and the snapshot gets that date: the "
@@ -134,7 +146,9 @@ def _with_room(at: Where, tell: Tell, write: Callable[[], T]) -> T:
     try:
         return write()
     except StoreTrouble as error:
-        if error.reason != FULL or not at.backup or not Pruner(at.backup, at.store, tell).make_room().made_room:
+        if error.reason != FULL or not at.backup:
+            raise
+        if not Pruner(at.backup, at.store, tell).make_room().made_room:
             raise
     return write()
 

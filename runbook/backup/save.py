@@ -10,6 +10,7 @@ from concurrent.futures import Future
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from functools import cache, cached_property, partial
+from typing import NamedTuple
 
 from runbook.backup import bundling, metrics, pruning, restorable
 from runbook.backup.capture import Damaged, Order, Taking
@@ -56,6 +57,19 @@ class Saved:
     seconds: float
     pruned: tuple[str, ...]
     warnings: tuple[str, ...]
+
+
+class _StoredSnapshot(NamedTuple):
+    sidecar: Sidecar
+    warnings: list[str]
+    """About what could not be read."""
+    bundle_failure: str
+
+
+class _ClusterContent(NamedTuple):
+    identity: Identity | None
+    kinds: dict[str, int]
+    why_uncounted: str
 
 
 def save(backup: Backup, tell: Tell, *, new_cluster: bool = False) -> Saved:
@@ -289,8 +303,8 @@ def _discard(store: Store, attempts: Sequence[Damaged]) -> list[str]:
 
 def _taken(
     backup: Backup, store: Store, baseline: Baseline, chosen: Chosen, bring: tuple[Tool, ...], at: datetime, tell: Tell
-) -> tuple[Sidecar, list[str], str]:
-    """Return the stored snapshot's sidecar, warnings about what could not be read, and why the bundle has failed."""
+) -> _StoredSnapshot:
+    """Take a snapshot on this member, and store it. Raises Damaged if another member's may be better."""
     files = bundling.read(chosen.target, chosen.prefix) if backup.bundle else bundling.Read()
     unbundled = [files.why]
     key = load_key(backup.sign) if backup.sign else None
@@ -302,7 +316,7 @@ def _taken(
         tell(f"storing {size(taking.size)}{at_revision} in {store.url}")
 
         @cache
-        def reading() -> Future[tuple[Identity | None, dict[str, int], str]]:
+        def reading() -> Future[_ClusterContent]:
             return beside(lambda: _content(chosen, taking.tool("etcdctl"), revision or inspection.revision))
 
         if revision:  # the member counts while the file travels
@@ -323,13 +337,20 @@ def _taken(
 
         def completed() -> upload.Facts:
             identity, kinds, uncounted = reading().result()
-            known = replace(facts, revision=revision or inspection.revision)
-            return baseline.judged(
-                replace(known, kinds=kinds, identity=identity, damaged=inspection.damage), counted=not uncounted
+            complete = replace(
+                facts,
+                revision=revision or inspection.revision,
+                kinds=kinds,
+                identity=identity,
+                damaged=inspection.damage,
             )
+            return baseline.judged(complete, counted=not uncounted)
 
         sidecar = upload.ship(
-            *(store, inspection, facts, backup.recipients),
+            store,
+            inspection,
+            facts,
+            backup.recipients,
             compress=backup.compress,
             late=completed,
             sign=key,
@@ -337,20 +358,24 @@ def _taken(
             refused=unbundled.append,
         )
     if sidecar.damaged:
-        error = Damaged(
-            f"the snapshot from {chosen.target.name} is damaged: {sidecar.damaged}",
-            reference="snapshot-invalid",
-            true=f"it was stored as {sidecar.name} and marked as damaged; no older snapshot was removed",
-            means="?latest still selects the previous snapshot, and this member may need to be replaced",
-            next=(NextStep("runbook triage --help", "with --deep, triage reads each member's disk"),),
-        )
-        endings = ("", BUNDLE, SUFFIX) if sidecar.bundle else ("", SUFFIX)
-        error.stored = tuple(sidecar.name + ending for ending in endings)
-        raise error
+        raise _damaged_error(chosen, sidecar)
     identity, _, uncounted = reading().result()
     unknown = f"etcd on {chosen.target.name} did not say which Kubernetes cluster it holds"
     warnings = (uncounted, "" if identity else unknown, *files.warnings, *inspection.warnings(sidecar.name))
-    return sidecar, [text for text in warnings if text], unbundled[-1]
+    return _StoredSnapshot(sidecar, [text for text in warnings if text], unbundled[-1])
+
+
+def _damaged_error(chosen: Chosen, sidecar: Sidecar) -> Damaged:
+    error = Damaged(
+        f"the snapshot from {chosen.target.name} is damaged: {sidecar.damaged}",
+        reference="snapshot-invalid",
+        true=f"it was stored as {sidecar.name} and marked as damaged; no older snapshot was removed",
+        means="?latest still selects the previous snapshot, and this member may need to be replaced",
+        next=(NextStep("runbook triage --help", "with --deep, triage reads each member's disk"),),
+    )
+    endings = ("", BUNDLE, SUFFIX) if sidecar.bundle else ("", SUFFIX)
+    error.stored = tuple(sidecar.name + ending for ending in endings)
+    return error
 
 
 def _save_outside_outage(taking: Taking, target: Target) -> None:
@@ -391,10 +416,11 @@ def _status(text: str, chosen: Chosen) -> etcd.SnapshotStatus:
     )
 
 
-def _content(chosen: Chosen, program: str, revision: int) -> tuple[Identity | None, dict[str, int], str]:
+def _content(chosen: Chosen, program: str, revision: int) -> _ClusterContent:
     """Ask the member for the cluster's identity and for :func:`_kinds`, both at the snapshot's revision."""
     target = chosen.target
-    paths, url = target.node.paths, target.node.client_urls[0]
+    paths = target.node.paths
+    url = target.node.client_urls[0]
     etcdctl = (
         program,
         f"--cacert={paths.etcd_ca}",
@@ -406,22 +432,22 @@ def _content(chosen: Chosen, program: str, revision: int) -> tuple[Identity | No
         for words in identity_keys.questions(chosen.prefix, revision)
     ]
     if not chosen.is_current:  # the listing needs a quorum
-        return (
-            identity_keys.answered(_ask(target, gets)),
-            {},
-            "the objects could not be counted by kind without a leader",
-        )
+        identity = identity_keys.answered(_ask(target, gets))
+        return _ClusterContent(identity, {}, "the objects could not be counted by kind without a leader")
     ask = read_only_script(key_listing.LIST, url, "", str(LISTING), str(revision), "", *etcdctl, timeout=LISTING + 30)
     *got, listing = _ask(target, [*gets, replace(ask, large_output=True)])
-    return (identity_keys.answered(got), *_kinds(listing, chosen.prefix))
+    identity = identity_keys.answered(got)
+    kinds, why_uncounted = _kinds(listing, chosen.prefix)
+    return _ClusterContent(identity, kinds, why_uncounted)
 
 
 def _kinds(result: Result, prefix: str) -> tuple[dict[str, int], str]:
     """Return the number of objects by kind, or why they could not be counted."""
     listed, why = key_listing.lines(result)
     if not key_listing.is_whole(listed):
-        ended = listed[-1].split() if listed else []
-        why = why or (" ".join(ended[1:]) if ended[:1] == ["failed"] else "") or result.tail(1) or "it took too long"
+        last_words = listed[-1].split() if listed else []
+        reported = " ".join(last_words[1:]) if last_words[:1] == ["failed"] else ""
+        why = why or reported or result.tail(1) or "it took too long"
         return {}, f"the objects could not be counted by kind: {why[:200]}"
     if key_listing.prefix(listed) not in (prefix, ETCD_PREFIX) and prefix != ETCD_PREFIX:
         return {}, "the objects could not be counted by kind: several clusters share this etcd"

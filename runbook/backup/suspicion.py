@@ -33,11 +33,14 @@ class Baseline:
     def of(listed: catalogue.Catalogue, cluster: str) -> Baseline:
         """Snapshots from the future count too: a wrong clock must not leave the store without protection."""
         dated = [item for item in listed.items if not item.misdated]
-        own = [i.sidecar for i in dated if i.sidecar and (i.good or i.ahead) and not i.sidecar.suspect]
+        faultless = [item.sidecar for item in dated if item.good or item.ahead]
+        own = [sidecar for sidecar in faultless if sidecar and not sidecar.suspect]
         own.sort(key=lambda one: (one.taken, one.revision, one.name), reverse=True)
         unreadable = bool(listed.unreadable(cluster) or listed.unread(cluster))
         # A new name must not make the first snapshot of a wiped cluster a good one.
-        named = [one for one in own if one.cluster == cluster] or [one for one in own if becomes(one, cluster)]
+        named = [one for one in own if one.cluster == cluster]
+        if not named:
+            named = [one for one in own if becomes(one, cluster)]
         return Baseline(tuple(named), unreadable)
 
     @property
@@ -51,7 +54,8 @@ class Baseline:
         if self.new_cluster:
             return replace(facts, new_cluster=True)
         new = Profile(facts.identity, facts.kinds if counted else None, facts.fingerprints, revision=facts.revision)
-        if (reference := self.reference) is None:
+        reference = self.reference
+        if reference is None:
             return replace(facts, suspect=identity.EMPTY) if self.unreadable and new.stage is Stage.EMPTY else facts
         # An old snapshot may be of the cluster that the store had before --new-cluster. It cannot become the newest.
         if facts.at < reference.taken and any(identity.is_same(facts.identity, one.identity) for one in self.snapshots):

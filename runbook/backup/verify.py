@@ -71,22 +71,22 @@ class Proof:
 
     def document(self) -> dict[str, Any]:
         """The result for ``--output json``."""
-        bundle = {"bundle": asdict(self.bundle)} if self.bundle else {}
-        return (
-            {
-                "name": self.name,
-                "verified": True,
-                "sha256": self.facts.sha256,
-                "size": self.facts.size,
-                "revision": self.facts.revision,
-                "keys": self.content.keys,
-                "kinds": dict(self.content.kinds),
-                "sidecar": self.compared,
-                "warnings": list(self.warnings),
-            }
-            | ({"token_fits": True} if self.token_fits else {})
-            | bundle
-        )
+        document = {
+            "name": self.name,
+            "verified": True,
+            "sha256": self.facts.sha256,
+            "size": self.facts.size,
+            "revision": self.facts.revision,
+            "keys": self.content.keys,
+            "kinds": dict(self.content.kinds),
+            "sidecar": self.compared,
+            "warnings": list(self.warnings),
+        }
+        if self.token_fits:
+            document["token_fits"] = True
+        if self.bundle:
+            document["bundle"] = asdict(self.bundle)
+        return document
 
     def text(self) -> str:
         """The result as text."""
@@ -167,11 +167,9 @@ def _with_bundle(proof: Proof, store: Store, found: selection.Found, keys: Seque
 def is_local_file(word: str) -> bool:
     """Return True if a typed source is read without its store."""
     is_sealed = word.endswith(SEALED_SUFFIXES if is_name(os.path.basename(word)) else ".age")
-    return (
-        "://" not in word
-        and not is_sealed
-        and (os.path.isfile(word) or "?" not in route_through_store(word, Path.cwd()))
-    )
+    if "://" in word or is_sealed:
+        return False
+    return os.path.isfile(word) or "?" not in route_through_store(word, Path.cwd())
 
 
 @contextlib.contextmanager
@@ -191,7 +189,8 @@ def _remembered(store: Store, entry: Entry | None) -> Iterator[Callable[[Content
 
 
 def _local(given: Path, token: Token | None) -> Proof:
-    real, entry = Path(os.path.realpath(given)), None
+    real = Path(os.path.realpath(given))
+    entry = None
     with contextlib.suppress(OSError):
         entry = Entry(real.name, real.stat().st_size, datetime.fromtimestamp(real.stat().st_mtime, UTC))
     with _remembered(Files(real.parent), entry) as note, open_local(given, Use.TRUST) as opened:
@@ -269,10 +268,12 @@ def reference_of(source: Source) -> SnapshotReference:
     """Parse the typed path or URL, as ``parse_reference`` does. Raises UsageError if it does not name a snapshot."""
     word = source.word
     url = route_through_store(word, Path.cwd())
-    url = url if "://" in url else f"file://{quote(str(Path(word).absolute()))}"
-    if url.endswith("?latest") and not check_store_url(store := url.removesuffix("?latest")):
+    if "://" not in url:
+        url = f"file://{quote(str(Path(word).absolute()))}"
+    store_url = url.removesuffix("?latest")
+    if url.endswith("?latest") and not check_store_url(store_url):
         with naming(word, source.listing()):
-            if Shelf.of(source.store(store)).is_another_tools:  # without a log, both words choose the same file
+            if Shelf.of(source.store(store_url)).is_another_tools:  # without a log, both words choose the same file
                 url += "=verified"
     try:
         reference = parse_reference(url)

@@ -49,7 +49,8 @@ class Chain:
         header = replace(header, previous=self.head.sha256 if self.count else self.base.sha256)
         made = segment.seal(header, entries, self.base.stored.recipients, self.key)
         self.store.write(segment_name(self.base.name, self.count), made.pieces())
-        self.head, self.count = made.header, self.count + 1
+        self.head = made.header
+        self.count = self.count + 1
 
 
 def newest(backup: Backup, store: Store, key: Key | None, listed: catalogue.Catalogue) -> Chain | None:
@@ -94,7 +95,8 @@ def _fault(backup: Backup, chain: Chain, last: str) -> str:
         found = segment.read(chain.store, last)
     except Unsealable as error:
         return f"{last} {error}"
-    if not (found.is_signed([chain.key.public_key()]) if chain.key else not found.signature):
+    is_signed_as_planned = found.is_signed([chain.key.public_key()]) if chain.key else not found.signature
+    if not is_signed_as_planned:
         return f"the signature of {last} does not match spec.sign"
     return "" if chain.base.stored.recipients == backup.recipients else "the recipients have changed"
 
@@ -130,8 +132,18 @@ def begin(
             raise Unreadable(f"its snapshot is damaged: {error.flaw.found}") from error  # another member may be intact
         database = opened(file)
         head = Header(database.applied(), "", int(at.timestamp()), database.revision())
-        origin = (status.version, kubernetes, member.name, status.cluster_id, fingerprints)
-        facts = upload.Facts(backup.name, at, head.revision, dict(found.kinds), *origin, found.identity)
+        facts = upload.Facts(
+            cluster=backup.name,
+            at=at,
+            revision=head.revision,
+            kinds=dict(found.kinds),
+            etcd=status.version,
+            kubernetes=kubernetes,
+            member=member.name,
+            cluster_id=status.cluster_id,
+            fingerprints=fingerprints,
+            identity=found.identity,
+        )
         file.seek(0)
         pieces = iter(lambda: file.read(PIECE), b"")
         files = member.bundle() if backup.bundle else bundling.Read()
@@ -139,7 +151,10 @@ def begin(
         member.require_no_outage()  # it may have begun during the copy
         facts = admit(replace(facts, base=True, log_keep=math.ceil(backup.follow.keep)))
         base = upload.ship(
-            *(store, pieces, facts, backup.recipients),
+            store,
+            pieces,
+            facts,
+            backup.recipients,
             compress=backup.compress,
             sign=key,
             bundle=files.bundle,

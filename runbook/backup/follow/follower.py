@@ -70,11 +70,16 @@ class Follower:
         self._before_storing = before_storing
         self.lacks_room = False
         """Whether the store was too full for something in the last round."""
-        self._backup, self._store, self._members, self._tell = backup, store, members, tell
+        self._backup = backup
+        self._store = store
+        self._members = members
+        self._tell = tell
         self._key = load_key(backup.sign) if backup.sign else None
         self.chain: Chain | None = None
         self.tail: Tail | None = None
-        self.revision, self.current, self._retry = 0, 0.0, 0.0
+        self.revision = 0
+        self.current = 0.0
+        self._retry = 0.0
         self._intended = False
         self._read_back = ReadBack(store)
         self._limit = math.inf
@@ -87,7 +92,8 @@ class Follower:
 
     def start_anew(self) -> None:
         """Take a new base in the next round, whatever the cluster holds."""
-        self.chain, self._intended = None, True
+        self.chain = None
+        self._intended = True
 
     def require_unlocked(self) -> None:
         """Raise HostLocked if a restore is under way on a host that answers."""
@@ -105,7 +111,8 @@ class Follower:
             found = None  # an archived log cannot be continued, and must not prevent a new one
         if found:
             if not self.chain or found.head.last < self.chain.head.last:
-                self.tail, self.current = None, found.head.at
+                self.tail = None
+                self.current = found.head.at
             self.chain = found
         elif self.chain:
             self.chain.fault = "the store no longer has the log"
@@ -180,7 +187,12 @@ class Follower:
             except Unreadable as error:
                 self.tail = None
                 failed.append(f"{member.name}: {error}")
-                broken += [(member, status, error)] if isinstance(error, Broken) else []
+                if isinstance(error, Broken):
+                    broken.append((member, status, error))
+        self._start_new_log(broken, failed)
+
+    def _start_new_log(self, broken: Sequence[tuple[Member, Status, Broken]], failed: list[str]) -> None:
+        """Take a base from the first of these members that can give one. ``failed`` has the problems so far."""
         doubted = 0
         for member, status, why in broken:
             needs_proof = not (self._is_superseded() or self._has_the_data(status, why))
@@ -204,15 +216,23 @@ class Follower:
 
     def _statuses(self) -> tuple[list[tuple[Member, Status]], list[str]]:
         """Return the fit members, the most advanced first, and the problems of the others."""
-        fit, failed = [], []
+        fit = []
+        failed = []
         for member, asked in [(member, beside(member.status)) for member in self._members]:
             try:
                 fit.append((member, asked.result()))
             except Unreadable as error:
                 failed.append(f"{member.name}: {error}")
         points = {member: Point(status.applied, status.revision, pending=1) for member, status in fit}
-        lacking = [member for member, own in points.items() if any(one.is_ahead_of(own) for one in points.values())]
-        return sorted(fit, key=lambda pair: (pair[0] in lacking, -pair[1].applied)), failed
+        lagging = [
+            member for member, point in points.items() if any(other.is_ahead_of(point) for other in points.values())
+        ]
+
+        def most_advanced_first(answer: tuple[Member, Status]) -> tuple[bool, int]:
+            member, status = answer
+            return member in lagging, -status.applied
+
+        return sorted(fit, key=most_advanced_first), failed
 
     def _has_the_data(self, status: Status, why: Broken) -> bool:
         """Members that lose their disks start an empty cluster. Its base must not become what ``?latest`` restores.
@@ -270,7 +290,8 @@ class Follower:
         described = tail.member.describe()
         self._tell(f"taking a base snapshot from {tail.member.name}: {why}")
         if self.chain:  # snapshots are ordered by their second, so a new base needs a later one
-            time.sleep(max(0.0, min(1.0, int(self.chain.base.taken.timestamp()) + 1 - time.time())))
+            next_second = int(self.chain.base.taken.timestamp()) + 1
+            time.sleep(max(0.0, min(1.0, next_second - time.time())))
         admit = partial(self._admit, needs_proof)
         self.chain, warnings = chains.begin(self._backup, self._store, self._key, tail.member, status, described, admit)
         for warning in warnings:
@@ -281,7 +302,8 @@ class Follower:
 
     def _ship(self, chain: Chain, tail: Tail, status: Status | None) -> None:
         """Append all committed entries up to ``status``. Raises Unreadable and StoreTrouble."""
-        self.revision = status.revision if status else self.revision
+        if status:
+            self.revision = status.revision
         more = True
         while more:
             more = tail.read(status)
@@ -307,7 +329,9 @@ class Follower:
 
 def _append(chain: Chain, tail: Tail, status: Status | None) -> None:
     """Store one segment of limited size."""
-    entries, size, last = [], 0, chain.head.last
+    entries = []
+    size = 0
+    last = chain.head.last
     while last < tail.committed and size < BATCH:
         last += 1
         entries.append(tail.entry(last).data)

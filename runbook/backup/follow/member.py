@@ -50,12 +50,15 @@ class Member:
     """One node, over its own SSH connection. Methods raise Unreadable."""
 
     def __init__(self, target: Target) -> None:
-        self.name, self._target, self._link = target.name, target, Link(Address.from_target(target))
+        self.name = target.name
+        self._target = target
+        self._link = Link(Address.from_target(target))
         self._logs = _logs(target)
 
     def status(self) -> Status:
         """Return the status of a member that is fit to be followed."""
-        node, at = self._target.node, time.time()
+        node = self._target.node
+        at = time.time()
         if node.has_tls:
             access = (node.paths.etcd_ca, node.paths.etcd_cert, node.paths.etcd_key)
             result = self._run(STATUS, urlsplit(node.client_urls[0]).netloc, *access)
@@ -67,8 +70,10 @@ class Member:
             said = said.get("Status", said)
             if not said.get("leader") or said.get("isLearner") or "CORRUPT" in str(said.get("errors")):
                 raise Unreadable("etcd has no leader, is a learner, or has the alarm CORRUPT")
-            cluster, revision = int(said["header"]["cluster_id"]), int(said["header"]["revision"])
-            applied, term = int(said["raftAppliedIndex"]), int(said["raftTerm"])
+            cluster = int(said["header"]["cluster_id"])
+            revision = int(said["header"]["revision"])
+            applied = int(said["raftAppliedIndex"])
+            term = int(said["raftTerm"])
             return Status(f"{cluster:x}", revision, applied, term, str(said["version"]), at)
         except (ValueError, KeyError, TypeError):
             raise Unreadable(f"etcd does not answer: {result.tail(2)}") from None
@@ -119,7 +124,7 @@ class Member:
         require_no_outage(self._target, read_holder(self._target, self._ask), self._ask)
 
     def copy_database(self, out: IO[bytes]) -> None:
-        """Also raises SourceTrouble, NotBolt and OSError."""
+        """Also raises SourceError, NotBolt and OSError."""
         with contextlib.closing(HostDisk(self._target)) as disk:
             disk.copy_database(out)
 

@@ -111,7 +111,8 @@ class Service:
                 is_waiting = was_refused = False
             except RunbookError as error:
                 was_refused = error.reference == "follow-other-history"
-                if not once and (lock := _lock(self._follower, error)):
+                lock = None if once else _lock(self._follower, error)
+                if lock:
                     # A restore takes as long as it takes, and backups are needed most right after it.
                     if not is_waiting:
                         self._tell(f"waiting for a restore to end: {lock.message}")
@@ -162,7 +163,8 @@ class Service:
     def _prune_if_due(self) -> None:
         """Removing thousands of segments takes a while, and shipping must not wait."""
         chain = self._follower.chain
-        if not chain or not chain.count or self._plan.fault or (self._pruning and not self._pruning.done()):
+        is_pruning = self._pruning and not self._pruning.done()
+        if not chain or not chain.count or self._plan.fault or is_pruning:
             return
         if chain.base.name != self._pruned_for or self._follower.lacks_room or time.monotonic() > self._next_prune:
             self._pruned_for = chain.base.name

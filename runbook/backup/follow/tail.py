@@ -31,13 +31,22 @@ def mark(entry: records.Entry) -> str:
     return hashlib.sha256(repr((entry.term, requests.message(entry.data).get(_HEADER))).encode()).hexdigest()
 
 
+def _first_index_of(file_name: str) -> int:
+    """A file of the log is called ``SEQUENCE-INDEX.wal``, each with 16 hex digits."""
+    return int(file_name[17:33], 16)
+
+
 class Tail:
     """A member's entries from the index ``first`` on, in memory. ``committed`` is the last one that is final."""
 
     def __init__(self, member: Member, first: int) -> None:
-        self.member, self.committed, self._first = member, 0, first
+        self.member = member
+        self.committed = 0
+        self._first = first
         self._entries: dict[int, records.Entry] = {}
-        self._reader, self._file, self._usual = Reader(sink=self), "", 0
+        self._reader = Reader(sink=self)
+        self._file = ""
+        self._usual = 0
 
     def add(self, entry: records.Entry) -> None:
         """Take an entry from the reader. Changes of members are kept as empty entries."""
@@ -82,14 +91,18 @@ class Tail:
         """The files are listed first: a file that has a successor then is complete."""
         names = self.member.files()
         if names and not self._file:
-            self._begin(max((name for name in names if int(name[17:33], 16) <= self._first), default=names[0]))
+            early_enough = (name for name in names if _first_index_of(name) <= self._first)
+            self._begin(max(early_enough, default=names[0]))
         if self._file not in names:
             raise Broken(f"the log has no file {self._file or '*.wal'}")
         start = offset = self._reader.rewind()
         # Most of the newest file is zeros, so ask for little more than the last time.
         expected = start + self._usual * 9 // 8
         length = min(LONGEST, expected - offset + 2 * AHEAD)
-        while self._reader.feed(data := self.member.piece(self._file, offset, length)) and len(data) == length:
+        while True:
+            data = self.member.piece(self._file, offset, length)
+            if not self._reader.feed(data) or len(data) != length:
+                break
             offset += length
             length = min(LONGEST, abs(expected - offset) + 2 * AHEAD)  # doubles once the guess was too small
             if self._reader.offset - start >= BATCH:

@@ -41,12 +41,16 @@ FIND_IMAGE = "kubectl -n kube-system get pod -l component=etcd -o jsonpath='{.it
 
 def cronjob(it: Facts) -> str:
     """Return the ConfigMap with the plan for the pod, and the CronJob. Raises UsageError with all obstacles."""
-    backup, schedule, node = it.backup, it.backup.schedule, it.backup.hosts.nodes[0]
+    backup = it.backup
+    schedule = it.backup.schedule
+    node = it.backup.hosts.nodes[0]
     if faults := list(_faults(backup)):
         units = f"runbook snapshot schedule {shlex.quote(str(backup.file))} --systemd"
         timer = NextStep(units, "or use a systemd timer outside the cluster, which needs none of these settings")
-        raise refused(backup, faults, "the pod would fail", *([FIND_IMAGE] if "etcdImage" in faults[0] else []), timer)
-    endpoint, version = _endpoints(backup)[0], _version(schedule.etcd_image)
+        next_steps = [FIND_IMAGE, timer] if "etcdImage" in faults[0] else [timer]
+        raise refused(backup, faults, "the pod would fail", *next_steps)
+    endpoint = _endpoints(backup)[0]
+    version = _version(schedule.etcd_image)
     old = tuple(map(int, version.split("."))) < (3, 6)
     paths = {"cacert": node.paths.etcd_ca, "cert": node.paths.etcd_cert, "key": node.paths.etcd_key}
     files = paths if endpoint.startswith("https:") else {}
@@ -112,7 +116,9 @@ def plan_inside(backup: Backup) -> dict[str, Any]:
     spec["nodes"] = [
         {"name": node.name, "host": node.host, "peerURLs": list(node.peer_urls)} for node in backup.hosts.nodes
     ]
-    metadata = {"name": backup.name, **({"ticket": backup.ticket} if backup.ticket else {})}
+    metadata = {"name": backup.name}
+    if backup.ticket:
+        metadata["ticket"] = backup.ticket
     return {"apiVersion": "runbook/v1", "kind": "EtcdBackup", "metadata": metadata, "spec": spec}
 
 
@@ -181,7 +187,8 @@ def _faults(backup: Backup) -> Iterator[str]:
             "spec.nodes: etcdCA, etcdCert or etcdKey differ between the nodes, but one CronJob serves all of them; "
             "use the same paths on all nodes"
         )
-    if len(found := _endpoints(backup)) > 1:
+    found = _endpoints(backup)
+    if len(found) > 1:
         yield (
             f"spec.nodes: etcd's URL differs between the nodes ({', '.join(found)}), but one CronJob serves all; "
             "allowed: the same scheme, port and IP version in all clientURLs"

@@ -61,7 +61,8 @@ class Facts:
 
 def facts(backup: Backup) -> Facts:
     """Derive the schedule from the plan. Raises UsageError if it is invalid or a run may last until the next."""
-    cron, deadline = backup.schedule.effective_cron, backup.schedule.deadline
+    cron = backup.schedule.effective_cron
+    deadline = backup.schedule.deadline
     try:
         parse_cron(cron)
     except ValueError as error:

@@ -33,7 +33,9 @@ _CREDENTIALS = {"s3": "AWS_", "gs": "GOOGLE_", "az": "AZURE_"}
 
 def refuse_others(backup: Backup, directory: Path | None = None, *, with_drill: bool = True) -> None:
     """Raise Refused if another plan has units of this plan's name, installed or in ``directory``."""
-    kinds = ["runbook-snapshot", "runbook-follow", *(["etcd-drill"] if backup.drill and with_drill else [])]
+    kinds = ["runbook-snapshot", "runbook-follow"]
+    if backup.drill and with_drill:
+        kinds.append("etcd-drill")
     installed_units.refuse_others(backup.file, [f"{kind}-{backup.name}.service" for kind in kinds], directory)
 
 
@@ -46,7 +48,8 @@ def write(backup: Backup, program: Path, directory: Path) -> list[Path]:
         for name, text in texts.items():
             replace_file(directory / name, text.encode(), 0o644)
     except OSError as error:
-        said, look = f"-o {directory}: {error.strerror}", shlex.join(["ls", "-ld", str(directory.absolute().parent)])
+        said = f"-o {directory}: {error.strerror}"
+        look = shlex.join(["ls", "-ld", str(directory.absolute().parent)])
         raise UsageError(said, reference="file-unwritable", true="no unit was installed", next=(look,)) from error
     return [directory / name for name in texts]
 
@@ -63,7 +66,8 @@ def steps(backup: Backup, files: Sequence[Path], env: Mapping[str, str]) -> Iter
         )
     units = [file.absolute() for file in files if file.suffix in (".service", ".timer")]
     timed = {file.with_suffix(".service") for file in units if file.suffix == ".timer"}
-    folder, names = shlex.quote(str(units[0].parent)), " ".join(file.name for file in units if file not in timed)
+    folder = shlex.quote(str(units[0].parent))
+    names = " ".join(file.name for file in units if file not in timed)
     install = f"(cd {folder} && {sudo}install -m 644 {' '.join(file.name for file in units)} {installed_units.SYSTEM})"
     yield NextStep(f"{check} && {install} && {sudo}systemctl daemon-reload", "installs the units")
     if backup.follow.wanted:
@@ -106,7 +110,8 @@ def _selinux_enforces() -> bool:
 
 
 def _texts(it: Facts, program: Path, directory: Path) -> dict[str, str]:
-    backup, drill = it.backup, f"etcd-drill-{it.backup.name}"
+    backup = it.backup
+    drill = f"etcd-drill-{it.backup.name}"
     is_local = any(node.ssh.is_local for node in backup.hosts.nodes)
     values = values_of(it, program) | {
         "user": _user(),
@@ -124,7 +129,9 @@ def _texts(it: Facts, program: Path, directory: Path) -> dict[str, str]:
     for name, part in parts.items():
         user = fill(__package__, "as_user.service", values, quote) if name.endswith(".service") else ""
         texts[name] = head + fill(__package__, part, values, quote).partition("[Unit]\n")[2] + user
-    return texts | ({f"{drill}.yaml": _drill_plan(it)} if backup.drill else {})
+    if backup.drill:
+        texts[f"{drill}.yaml"] = _drill_plan(it)
+    return texts
 
 
 def _user() -> str:
@@ -173,4 +180,5 @@ def as_one_text(it: Facts, program: Path) -> str:
     files = [["snapshot.service", "sandbox.service"], ["snapshot.timer"]]
     if it.backup.follow.wanted:
         files.append(["follow.service", "sandbox.service"])
-    return "\n".join("".join(fill(__package__, part, values, quote) for part in parts) for parts in files)
+    texts = ["".join(fill(__package__, part, values, quote) for part in parts) for parts in files]
+    return "\n".join(texts)
