@@ -26,9 +26,9 @@ NAMES = 20
 FIRST = 3
 """Names for each kind."""
 JOBS, CRON_JOBS = b"/registry/jobs/", b"/registry/cronjobs/"
-_ACCESS = ("serviceaccounts", "clusterrolebindings", "rolebindings", "secrets", "clusterroles", "roles")
+_ACCESS_KINDS = ("serviceaccounts", "clusterrolebindings", "rolebindings", "secrets", "clusterroles", "roles")
 """Kinds that grant access, in the order in which they are named."""
-_OF_API_SERVERS = (
+_WRITTEN_BY_API_SERVERS = (
     b"/registry/services/endpoints/default/kubernetes",
     b"/registry/endpointslices/default/kubernetes",
     b"/registry/ranges/serviceips",
@@ -77,14 +77,14 @@ class Changes:
         starts the newest schedule that it now takes for missed.
         """
         created, changed, deleted = (
-            sorted(k for k in keys if counts(k, known)) for keys in (created, changed, deleted)
+            sorted(key for key in keys if counts(key, known)) for keys in (created, changed, deleted)
         )
 
         def may_run_again(key: bytes) -> bool:
             return key.startswith(CRON_JOBS) or (key.startswith(JOBS) and unfinished(key))
 
         jobs = [key for key in (*changed, *deleted) if may_run_again(key)]
-        return cls(created, changed, deleted, sorted(jobs, reverse=True, key=lambda k: k.startswith(JOBS)))
+        return cls(created, changed, deleted, sorted(jobs, reverse=True, key=lambda key: key.startswith(JOBS)))
 
     def keys(self) -> dict[str, Sequence[bytes]]:
         """Return the keys by verb."""
@@ -97,25 +97,29 @@ class Changes:
         responder must see before a restore, each as :func:`named` returns it, if it is not empty.
         """
         lists = {
-            "namespaces-gone": _of_kind(self.created, "namespaces"),
-            "namespaces-back": _of_kind(self.deleted, "namespaces"),
-            "volumes-gone": _of_kind(self.created, "persistentvolumes"),
-            "volumes-back": _of_kind(self.deleted, "persistentvolumes"),
+            "namespaces-gone": _summarize_kind(self.created, "namespaces"),
+            "namespaces-back": _summarize_kind(self.deleted, "namespaces"),
+            "volumes-gone": _summarize_kind(self.created, "persistentvolumes"),
+            "volumes-back": _summarize_kind(self.deleted, "persistentvolumes"),
             "jobs": named(self.jobs),
-            "access-back": named(self._access(self.deleted)),
-            "access-changed": named(self._access(self.changed)),
+            "access-back": named(self._find_access_objects(self.deleted)),
+            "access-changed": named(self._find_access_objects(self.changed)),
         }
         return {
             **{verb: len(keys) for verb, keys in self.keys().items()},
-            "kinds": {verb: _kinds(keys) for verb, keys in self.keys().items()},
-            "named": {about: found for about, found in lists.items() if found["count"]},
+            "kinds": {verb: _summarize_by_kind(keys) for verb, keys in self.keys().items()},
+            "named": {topic: listing for topic, listing in lists.items() if listing["count"]},
         }
 
-    def _access(self, keys: Sequence[bytes]) -> list[bytes]:
+    def _find_access_objects(self, keys: Sequence[bytes]) -> list[bytes]:
         """Those in a namespace that comes back as a whole are last: they were hardly revoked one by one."""
-        whole = {key.rpartition(b"/")[2] for key in self.deleted if key.startswith(b"/registry/namespaces/")}
-        found = [key for key in keys if kind_of(key) in _ACCESS]
-        return sorted(found, key=lambda key: (namespace_of(key) in whole, _ACCESS.index(kind_of(key))))
+        restored_namespaces = {
+            key.rpartition(b"/")[2] for key in self.deleted if key.startswith(b"/registry/namespaces/")
+        }
+        access_keys = [key for key in keys if kind_of(key) in _ACCESS_KINDS]
+        return sorted(
+            access_keys, key=lambda key: (namespace_of(key) in restored_namespaces, _ACCESS_KINDS.index(kind_of(key)))
+        )
 
     def lines(self, effect: str = "") -> list[str]:
         """Return a line for each object, with the effect of the restore, or with this one."""
@@ -126,7 +130,7 @@ class Changes:
 
 def counts(key: bytes, known: Container[bytes]) -> bool:
     """Return False for what the control plane keeps by itself, which is no loss. ``known`` has the Nodes' keys."""
-    return key not in _OF_API_SERVERS and not (key.startswith(_MIRRORS) and mirroring_node(key) in known)
+    return key not in _WRITTEN_BY_API_SERVERS and not (key.startswith(_MIRRORS) and mirroring_node(key) in known)
 
 
 def last_write(key: bytes, stamp: Stamp) -> int:
@@ -145,13 +149,13 @@ def compare(
     """Return what a restore undoes. The two sides need not have the same history."""
     created, changed, deleted = [], [], [key for key in restored if key not in now]
     for key, stamp in now.items():
-        then = restored.get(key)
-        if then is None:
+        restored_stamp = restored.get(key)
+        if restored_stamp is None:
             created.append(key)
-        elif stamp.created > then.changed:
+        elif stamp.created > restored_stamp.changed:
             created.append(key)
             deleted.append(key)
-        elif not _same(stamp, then):
+        elif not _is_same_write(stamp, restored_stamp):
             changed.append(key)
     return Changes.of(created, changed, deleted, unfinished, restored.keys() | created)
 
@@ -159,11 +163,11 @@ def compare(
 def continues(later: Mapping[bytes, Stamp], earlier: Mapping[bytes, Stamp], revision: int) -> bool:
     """Return True if ``later`` can follow from ``earlier``, which is at this revision: its older keys are all there."""
     older = ((key, stamp) for key, stamp in later.items() if stamp.changed <= revision)
-    return all(key in earlier and _same(stamp, earlier[key]) for key, stamp in older)
+    return all(key in earlier and _is_same_write(stamp, earlier[key]) for key, stamp in older)
 
 
-def _same(one: Stamp, other: Stamp) -> bool:
-    return (one.changed, one.digest) == (other.changed, other.digest)
+def _is_same_write(stamp: Stamp, other: Stamp) -> bool:
+    return (stamp.changed, stamp.digest) == (other.changed, other.digest)
 
 
 def named(keys: Sequence[bytes]) -> dict[str, Any]:
@@ -171,36 +175,42 @@ def named(keys: Sequence[bytes]) -> dict[str, Any]:
     return {"count": len(keys), "names": [shown(name_of(key)) for key in keys[:NAMES]]}
 
 
-def _of_kind(keys: Sequence[bytes], kind: str) -> dict[str, Any]:
-    found = [key for key in keys if key.startswith(f"/registry/{kind}/".encode())]
-    return {"count": len(found), "names": [_short(key) for key in found[:NAMES]]}
+def _summarize_kind(keys: Sequence[bytes], kind: str) -> dict[str, Any]:
+    kind_keys = [key for key in keys if key.startswith(f"/registry/{kind}/".encode())]
+    return {"count": len(kind_keys), "names": [_short_name(key) for key in kind_keys[:NAMES]]}
 
 
-def _kinds(keys: Sequence[bytes]) -> list[dict[str, Any]]:
+def _summarize_by_kind(keys: Sequence[bytes]) -> list[dict[str, Any]]:
     by_kind: dict[str, list[bytes]] = defaultdict(list)
     for key in keys:
         by_kind[kind_of(key)].append(key)
     ordered = sorted(by_kind.items(), key=lambda pair: (-len(pair[1]), pair[0]))[:NAMES]
     return [
-        {"kind": shown(kind.encode()), "count": len(found), "names": [_short(key) for key in found[:FIRST]]}
-        for kind, found in ordered
+        {
+            "kind": shown(kind.encode()),
+            "count": len(kind_keys),
+            "names": [_short_name(key) for key in kind_keys[:FIRST]],
+        }
+        for kind, kind_keys in ordered
     ]
 
 
-def _short(key: bytes) -> str:
+def _short_name(key: bytes) -> str:
     """Return [NAMESPACE/]NAME, or the key itself if it is not an object."""
     return shown(key if kind_of(key) == "other" else name_of(key).partition(b"/")[2])
 
 
-def some(found: Mapping[str, Any], most: int = NAMES) -> str:
+def some(listing: Mapping[str, Any], limit: int = NAMES) -> str:
     """List the first names of a summary's list, and count the others."""
-    return some_words(found["names"], most, total=found["count"])
+    return some_words(listing["names"], limit, total=listing["count"])
 
 
 def effects(summary: Mapping[str, Any]) -> str:
     """Return the totals, such as ``3 objects gone afterwards, 1 back again``; "" if all are 0."""
     counts = [(summary[verb], EFFECTS[verb]) for verb in VERBS if summary.get(verb)]
-    return listed(f"{count if at else plural(count, 'object')} {effect}" for at, (count, effect) in enumerate(counts))
+    return listed(
+        f"{count if index else plural(count, 'object')} {effect}" for index, (count, effect) in enumerate(counts)
+    )
 
 
 def first_names(summary: Mapping[str, Any]) -> str:
@@ -208,15 +218,17 @@ def first_names(summary: Mapping[str, Any]) -> str:
     kinds = [kind for verb in VERBS for kind in summary["kinds"][verb]]
     prefixes = ["" if kind["kind"] == "other" else f"{kind['kind']}/" for kind in kinds]
     pairs = list(zip(prefixes, kinds, strict=True))
-    names = [prefix + name for at in range(FIRST) for prefix, kind in pairs for name in kind["names"][at : at + 1]]
+    names = [
+        prefix + name for index in range(FIRST) for prefix, kind in pairs for name in kind["names"][index : index + 1]
+    ]
     return some({"count": sum(summary[verb] for verb in VERBS), "names": names}, 10)
 
 
-def by_kind(summary: Mapping[str, Any], most: int = 10) -> str:
+def by_kind(summary: Mapping[str, Any], limit: int = 10) -> str:
     """Count a summary's objects by verb and kind; "" if there are none."""
     parts = []
     for verb in (verb for verb in VERBS if summary[verb]):
-        kinds = summary["kinds"][verb][:most]
+        kinds = summary["kinds"][verb][:limit]
         others = summary[verb] - sum(kind["count"] for kind in kinds)
         counts = [
             *(f"{kind['count']} {inflect_kind(kind['count'], kind['kind'])}" for kind in kinds),

@@ -23,9 +23,9 @@ from runbook.etcd_files.format.bolt import Database
 from runbook.etcd_files.objects.index import Index, Wanted
 
 _PREFIX = b"/bootstrap/"
-_MOST = 1 << 16
+_MAX_FILE_BYTES = 1 << 16
 """The most bytes in a token's file."""
-_JOINING = re.compile(rb"[a-z0-9]{6}\.[a-z0-9]{16}")
+_BOOTSTRAP_TOKEN = re.compile(rb"[a-z0-9]{6}\.[a-z0-9]{16}")
 """A token of ``k3s token create``, with which only agents join."""
 _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----([^-]+)-----END CERTIFICATE-----")
 
@@ -44,31 +44,31 @@ def read(path: Path) -> Token:
     """Read a token from a file or a pipe. Raises UsageError, without the path: it may be the token, by mistake."""
     try:
         with open(os.path.expanduser(path), "rb") as file:
-            data = file.read(_MOST + 1)
+            data = file.read(_MAX_FILE_BYTES + 1)
     except OSError as error:
-        said = f"cannot read the file of --token-file: {error.strerror}"
-        raise UsageError(said, reference="file-unreadable") from None
+        message = f"cannot read the file of --token-file: {error.strerror}"
+        raise UsageError(message, reference="file-unreadable") from None
     try:
-        return _parsed(data)
+        return _parse_token(data)
     except ValueError as error:
         raise UsageError(f"the file of --token-file {error}", reference="token-invalid") from None
 
 
-def _parsed(data: bytes) -> Token:
+def _parse_token(data: bytes) -> Token:
     """Parse a token as k3s does. Raises ValueError, with the rest of a sentence about the file."""
     whole = data.strip()
     if not whole:
         raise ValueError("is empty")
-    if len(data) > _MOST or b"\n" in whole:
+    if len(data) > _MAX_FILE_BYTES or b"\n" in whole:
         raise ValueError("must have one line, with only the token")
-    ca_hash, full, login = b"", whole.startswith(b"K10"), whole.removeprefix(b"K10")
-    if full and b"::" in login:
+    ca_hash, is_full, login = b"", whole.startswith(b"K10"), whole.removeprefix(b"K10")
+    if is_full and b"::" in login:
         ca_hash, _, login = login.partition(b"::")
     if len(ca_hash) not in (0, 64):
         raise ValueError(f"has a token with {len(ca_hash)} characters between K10 and ::, but the CA's hash has 64")
-    if _JOINING.fullmatch(login):
+    if _BOOTSTRAP_TOKEN.fullmatch(login):
         raise ValueError("has a bootstrap token, with which agents join, and not the server token")
-    if not full:
+    if not is_full:
         return Token(whole, whole)
     user, _, password = login.partition(b":")
     if not password:
@@ -82,17 +82,19 @@ def check(token: Token, name: str, database: Database) -> tuple[str, ...]:
     # An empty value is the lock of a first server that has not yet saved its data.
     sealed = {key: value for key in index.live if (value := index.stored(key)[1])}
     if not sealed:
-        said = f"{name} has no bootstrap data to check the token against: is it a snapshot of k3s or RKE2?"
-        raise Refused(said, reference="bootstrap-data-missing")
+        message = f"{name} has no bootstrap data to check the token against: is it a snapshot of k3s or RKE2?"
+        raise Refused(message, reference="bootstrap-data-missing")
     # Old releases used the whole token, or none. A server still accepts both, and encrypts the data again.
-    password = next((one for one in (token.password, token.whole, b"") if _key(one) in sealed), None)
+    password = next(
+        (candidate for candidate in (token.password, token.whole, b"") if _bootstrap_key(candidate) in sealed), None
+    )
     if password is None:
-        raise Refused(f"the token does not fit {name}: {_why_not(token, index)}", reference="token-mismatch")
+        raise Refused(f"the token does not fit {name}: {_explain_mismatch(token, index)}", reference="token-mismatch")
     try:
-        files = _decrypted(password, sealed[_key(password)])
+        files = _decrypt(password, sealed[_bootstrap_key(password)])
     except (ValueError, InvalidTag):
-        said = f"{name} has bootstrap data for this token, but it is damaged and cannot be decrypted"
-        raise Refused(said, reference="bootstrap-data-damaged") from None
+        message = f"{name} has bootstrap data for this token, but it is damaged and cannot be decrypted"
+        raise Refused(message, reference="bootstrap-data-damaged") from None
     warnings = [] if password else [f"the bootstrap data of {name} is encrypted without a password, so any token fits"]
     if token.ca_hash and (hashes := _ca_hashes(files)) and token.ca_hash not in hashes:
         warnings.append(
@@ -102,19 +104,19 @@ def check(token: Token, name: str, database: Database) -> tuple[str, ...]:
     return tuple(warnings)
 
 
-def _key(password: bytes) -> bytes:
+def _bootstrap_key(password: bytes) -> bytes:
     return _PREFIX + hashlib.sha256(password).hexdigest()[:12].encode()
 
 
-def _why_not(token: Token, index: Index) -> str:
-    if revision := dict(index.live.deletions()).get(_key(token.password)):
+def _explain_mismatch(token: Token, index: Index) -> str:
+    if revision := dict(index.live.deletions()).get(_bootstrap_key(token.password)):
         return f"it was replaced at revision {revision}, before the snapshot was taken"
     if token.user == b"node":
         return "it is an agent token, and not the server token"
     return "it is another cluster's, or the token was rotated before or after the snapshot was taken"
 
 
-def _decrypted(password: bytes, value: bytes) -> bytes:
+def _decrypt(password: bytes, value: bytes) -> bytes:
     """Decrypt ``SALT:BASE64(NONCE, DATA)``. The salt is used as text. Raises ValueError and InvalidTag."""
     salt, _, encoded = value.partition(b":")
     data = base64.b64decode(encoded, validate=True)
@@ -129,4 +131,4 @@ def _ca_hashes(files: bytes) -> set[bytes]:
         chain = [base64.b64decode(body) for body in _CERTIFICATE.findall(text)]
     except (ValueError, LookupError, TypeError):
         return set()
-    return {hashlib.sha256(one).hexdigest().encode() for one in (chain if len(chain) > 1 else [text])}
+    return {hashlib.sha256(content).hexdigest().encode() for content in (chain if len(chain) > 1 else [text])}

@@ -47,7 +47,7 @@ def opened(path: Path | int, name: str) -> Iterator[Zipped]:
             # zipfile cuts an entry at its declared size in silence. With more room, a longer entry shows.
             roomy = copy.copy(entry)
             roomy.file_size += 4 * _PIECE
-            with _reading(name):
+            with _refusing_damage(name):
                 stream = archive.open(roomy)
             with stream:
                 yield Zipped(stream, entry.file_size, name)
@@ -57,13 +57,13 @@ class Zipped:
     """A snapshot of ``size`` bytes in a zip. Raises Refused if its beginning is not that of such a snapshot."""
 
     def __init__(self, stream: IO[bytes], declared: int, name: str) -> None:
-        self.size, self._stream, self._name, self._came = declared, stream, name, 0
-        head = self._head = self._next()
+        self.size, self._stream, self._name, self._received = declared, stream, name, 0
+        head = self._head = self._read_piece()
         try:
             used = Database(lambda offset, length: head[offset : offset + length], len(head)).meta.size
         except NotBolt as error:
-            found = f"{name}: the file in this zip is not an etcd snapshot: it {error}"
-            raise Refused(f"{found}. Use another snapshot.", reference="snapshot-invalid") from None
+            saw = f"{name}: the file in this zip is not an etcd snapshot: it {error}"
+            raise Refused(f"{saw}. Use another snapshot.", reference="snapshot-invalid") from None
         if declared > used + UNUSED:
             raise _too_large(name, f"unpacks to {size(declared)}, but the database in it has only {size(used)}")
 
@@ -74,15 +74,15 @@ class Zipped:
             with scratch.own_disk(scratch.place()):
                 into.write(piece)
                 into.flush()
-            piece = self._next()
-        if self._came < self.size:
-            raise _damaged(self._name, f"it unpacks to {self._came} bytes, but declares {self.size}")
+            piece = self._read_piece()
+        if self._received < self.size:
+            raise _damaged(self._name, f"it unpacks to {self._received} bytes, but declares {self.size}")
 
-    def _next(self) -> bytes:
-        with _reading(self._name):
+    def _read_piece(self) -> bytes:
+        with _refusing_damage(self._name):
             piece = self._stream.read(_PIECE)
-        self._came += len(piece)
-        if self._came > self.size:
+        self._received += len(piece)
+        if self._received > self.size:
             raise _too_large(self._name, f"unpacks to more than the {self.size} bytes that it declares")
         return piece
 
@@ -120,7 +120,7 @@ def _only_entry(archive: zipfile.ZipFile, name: str) -> zipfile.ZipInfo:
 
 
 @contextlib.contextmanager
-def _reading(name: str) -> Iterator[None]:
+def _refusing_damage(name: str) -> Iterator[None]:
     """Zipfile's own messages are left out, because they quote the zip."""
     try:
         yield
@@ -128,13 +128,13 @@ def _reading(name: str) -> Iterator[None]:
         raise _damaged(name, "its data cannot be unpacked, or has the wrong checksum") from None
 
 
-def _damaged(name: str, found: str) -> Refused:
-    return Refused(f"{name}: this zip is truncated or damaged: {found}. {_AGAIN}", reference="zip-damaged")
+def _damaged(name: str, saw: str) -> Refused:
+    return Refused(f"{name}: this zip is truncated or damaged: {saw}. {_AGAIN}", reference="zip-damaged")
 
 
-def _too_large(name: str, found: str) -> Refused:
-    return Refused(f"{name}: this zip {found}. Use another snapshot.", reference="zip-too-large")
+def _too_large(name: str, saw: str) -> Refused:
+    return Refused(f"{name}: this zip {saw}. Use another snapshot.", reference="zip-too-large")
 
 
-def _unsupported(name: str, found: str) -> Refused:
-    return Refused(f"{name}: this zip {found}. {_UNPACK}", reference="zip-unsupported")
+def _unsupported(name: str, saw: str) -> Refused:
+    return Refused(f"{name}: this zip {saw}. {_UNPACK}", reference="zip-unsupported")

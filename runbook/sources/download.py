@@ -22,10 +22,10 @@ UNAVAILABLE = (RunbookError, StoreTrouble, Unsealable, age_keys.NoKey, OSError, 
 """What :func:`downloaded` raises."""
 
 
-def backup_of(store: Store, found: Found) -> Backup:
+def backup_of(store: Store, selected: Found) -> Backup:
     """Return the file that a selection has found."""
-    entry = found.entry or Entry(found.name, found.size, found.taken or datetime.now(UTC))
-    return Backup(store, entry, found.sidecar)
+    entry = selected.entry or Entry(selected.name, selected.size, selected.taken or datetime.now(UTC))
+    return Backup(store, entry, selected.sidecar)
 
 
 def downloaded(url: str) -> IO[bytes]:

@@ -15,7 +15,7 @@ _DOUBT = "perhaps of another cluster"
 
 def of_plan(plan: RestorePlan) -> list[dict[str, Any]]:
     """Return the copies, except one that has since been made the plan's source."""
-    return [asdict(one) for one in plan.newer_copies if one.source != plan.snapshot.source]
+    return [asdict(copy) for copy in plan.newer_copies if copy.source != plan.snapshot.source]
 
 
 def place(source: str, *, other_cluster: bool) -> str:
@@ -30,10 +30,10 @@ def advice(copies: Sequence[Mapping[str, Any]]) -> str:
     return "if you need them, restore that copy instead"
 
 
-def places(copies: Sequence[Mapping[str, Any]], most: int = 1) -> str:
+def places(copies: Sequence[Mapping[str, Any]], limit: int = 1) -> str:
     """Name the best copies, and count the others."""
     names = [place(copy["source"], other_cluster=_is_doubtful(copy)) for copy in copies]
-    return some(names, most, total=len(copies))
+    return some(names, limit, total=len(copies))
 
 
 def writes_in(copies: Sequence[Mapping[str, Any]]) -> str:

@@ -29,7 +29,7 @@ from runbook.stores.base import Entry, NotThere, Store, StoreTrouble
 from runbook.stores.sidecar import MAX_BYTES, SUFFIX, LaterSidecar, NoSidecar, Sidecar, is_name
 
 _MOUNT = "mount the disk, and try again"
-_TOLD = 3
+_MAX_LISTED = 3
 """How many snapshots the message lists if none fits."""
 
 
@@ -117,8 +117,8 @@ def find(
         return _named(store, reference.name)
     with store.one_listing():
         listed = listed or catalogue.read_newest(store, now, reference.moment)
-        shelf = None if own_only else Shelf.of(store, wanted)
-        return _choose(store, reference, now, cluster, listed, shelf, needs_bundle=needs_bundle)
+        store_files = None if own_only else Shelf.of(store, wanted)
+        return _choose(store, reference, now, cluster, listed, store_files, needs_bundle=needs_bundle)
 
 
 def _choose(
@@ -127,38 +127,48 @@ def _choose(
     now: datetime,
     cluster: str,
     listed: catalogue.Catalogue,
-    shelf: Shelf | None,
+    store_files: Shelf | None,
     *,
     needs_bundle: bool,
 ) -> Found:
-    if shelf and only_others_count(shelf, listed):
-        best, chosen = newest_good(shelf, reference.moment, listed=listed)
-        return _of_another_tool(best.backup.entry, chosen)
-    if shelf and reference.moment and (earlier := _before_all_own(shelf, listed, reference.moment, cluster)):
+    if store_files and only_others_count(store_files, listed):
+        best, choice = newest_good(store_files, reference.moment, listed=listed)
+        return _select_foreign(best.backup.entry, choice)
+    if (
+        store_files
+        and reference.moment
+        and (earlier := _find_before_all_own(store_files, listed, reference.moment, cluster))
+    ):
         return earlier
-    if shelf and not (listed.items or listed.orphans):
-        _refuse_unsearched(shelf)
+    if store_files and not (listed.items or listed.orphans):
+        _require_all_searched(store_files)
     good = usable(store, listed, reference.moment, now, cluster)
     newest = good[0]
     refuse_gap(store, listed, newest, reference.moment)
-    found = Found(newest.name, newest, newest.stored.size, newest.taken, listed)
-    if not shelf:
-        return found
-    chosen = beside_own(shelf, good, needs_bundle=needs_bundle, until=reference.moment)
-    if chosen.chosen:
-        return replace(_of_another_tool(chosen.chosen.backup.entry, chosen), among=listed, overtaken=newest)
-    return replace(found, beside=chosen.warnings())
+    selected = Found(newest.name, newest, newest.stored.size, newest.taken, listed)
+    if not store_files:
+        return selected
+    choice = beside_own(store_files, good, needs_bundle=needs_bundle, until=reference.moment)
+    if choice.chosen:
+        return replace(_select_foreign(choice.chosen.backup.entry, choice), among=listed, overtaken=newest)
+    return replace(selected, beside=choice.warnings())
 
 
-def _before_all_own(shelf: Shelf, listed: catalogue.Catalogue, until: datetime, cluster: str) -> Found | None:
+def _find_before_all_own(
+    store_files: Shelf, listed: catalogue.Catalogue, until: datetime, cluster: str
+) -> Found | None:
     """Return another tool's backup from before a time, if all snapshots of runbook are later."""
     items = cluster_names.of_cluster(listed.items, cluster) or ()
     good = [item.sidecar for item in items if item.good and item.sidecar]
-    if not (shelf.backups and good) or any(one.taken <= until for one in good) or listed.unreadable("", None, until):
+    if (
+        not (store_files.backups and good)
+        or any(sidecar.taken <= until for sidecar in good)
+        or listed.unreadable("", None, until)
+    ):
         return None
     first = min(good, key=lambda sidecar: sidecar.order)
-    best, chosen = newest_good(shelf, until, objection=partial(of_another_cluster, first))
-    return _of_another_tool(best.backup.entry, chosen)
+    best, choice = newest_good(store_files, until, objection=partial(of_another_cluster, first))
+    return _select_foreign(best.backup.entry, choice)
 
 
 def of_another_cluster(sidecar: Sidecar, content: Content) -> str:
@@ -167,23 +177,25 @@ def of_another_cluster(sidecar: Sidecar, content: Content) -> str:
     return f"it is of another cluster than {sidecar.name}" if uid and content.identity.uid != uid else ""
 
 
-def only_others_count(shelf: Shelf, listed: catalogue.Catalogue) -> bool:
+def only_others_count(store_files: Shelf, listed: catalogue.Catalogue) -> bool:
     """Return True if a store has other tools' backups, and no snapshot of runbook that is or may be good."""
-    return bool(shelf.backups) and not any(one.good or one.trouble or one.later or one.ahead for one in listed.items)
+    return bool(store_files.backups) and not any(
+        item.good or item.trouble or item.later or item.ahead for item in listed.items
+    )
 
 
 def ends(good: Sequence[Sidecar]) -> list[Sidecar]:
     """Return the newest of a cluster's snapshots, and each one that the next does not continue."""
-    copies = [of_sidecar(one.name, one) for one in good]
-    found = {good[0].name}
+    copies = [of_sidecar(sidecar.name, sidecar) for sidecar in good]
+    end_names = {good[0].name}
     for later, earlier in itertools.pairwise(copies):
         if not lineage.continues_its_log(later, earlier):
-            found.add(earlier.source)
-    return [one for one in good if one.name in found]
+            end_names.add(earlier.source)
+    return [sidecar for sidecar in good if sidecar.name in end_names]
 
 
 def beside_own(
-    shelf: Shelf,
+    store_files: Shelf,
     good: Sequence[Sidecar],
     log: Copy | None = None,
     *,
@@ -191,58 +203,61 @@ def beside_own(
     until: datetime | None = None,
 ) -> Choice:
     """Rank a store's other copies up to a time with runbook's newest snapshot, or with the end of its ``log``."""
-    newest, *older = (of_sidecar(f"{shelf.store.url}/{one.name}", one) for one in ends(good))
+    newest, *older = (of_sidecar(f"{store_files.store.url}/{sidecar.name}", sidecar) for sidecar in ends(good))
     newest = log or newest
-    older = [one for one in older if lineage.have_one_uid(one, newest)]
+    older = [copy for copy in older if lineage.have_one_uid(copy, newest)]
     why = "it has a higher revision, but was taken earlier: before a restore, or from a member that was further"
-    known = [newest, *(replace(one, withheld=why) for one in older if one.revision > newest.revision)]
+    known = [newest, *(replace(copy, withheld=why) for copy in older if copy.revision > newest.revision)]
 
     def objection(content: Content) -> str:
-        return of_another_cluster(good[0], content) or _too_new(until, None, content)
+        return of_another_cluster(good[0], content) or _describe_too_new(until, None, content)
 
     def doubt(content: Content) -> str:
         return f"it may have writes after {utc(until)}" if until and not content.renewed else ""
 
     withheld = "" if newest.uid else f"nothing shows that it is of the same cluster as {good[0].name}"
-    reading = Reading(objection, doubt=doubt, wanted=shelf.wanted)
-    shelf = shelf.up_to(until)
-    shelf.read(reading, known, "it has no bundle for new machines" if needs_bundle else withheld)
-    found = Choice(reading, reading.ranked(known))
-    if found.chosen:
-        return replace(found, of_the_place=_about_the_place(shelf, found.chosen, until))
-    return replace(found, of_the_place=_about_the_unseen(shelf))
+    reading = Reading(objection, doubt=doubt, wanted=store_files.wanted)
+    store_files = store_files.up_to(until)
+    store_files.read(reading, known, "it has no bundle for new machines" if needs_bundle else withheld)
+    choice = Choice(reading, reading.ranked(known))
+    if choice.chosen:
+        return replace(choice, of_the_place=_warn_of_store(store_files, choice.chosen, until))
+    return replace(choice, of_the_place=_warn_of_unseen(store_files))
 
 
-def _unsearched(shelf: Shelf) -> list[str]:
+def _find_unsearched(store_files: Shelf) -> list[str]:
     """A folder with snapshots of runbook is a store of its own."""
-    return [*shelf.unsearched(), *(f"{folder}/" for folder in shelf.own if folder)]
+    return [*store_files.unsearched(), *(f"{folder}/" for folder in store_files.own if folder)]
 
 
-def _about_the_unseen(shelf: Shelf) -> tuple[ChoiceWarning, ...]:
-    return (*in_store.about_unsearched(_unsearched(shelf)), *before_a_time.about_unfetched(shelf.unfetched))
-
-
-def _about_the_place(shelf: Shelf, chosen: Read, until: datetime | None) -> tuple[ChoiceWarning, ...]:
-    store = shelf.store
+def _warn_of_unseen(store_files: Shelf) -> tuple[ChoiceWarning, ...]:
     return (
-        *_about_the_unseen(shelf),
+        *in_store.about_unsearched(_find_unsearched(store_files)),
+        *before_a_time.about_unfetched(store_files.unfetched),
+    )
+
+
+def _warn_of_store(store_files: Shelf, chosen: Read, until: datetime | None) -> tuple[ChoiceWarning, ...]:
+    store = store_files.store
+    return (
+        *_warn_of_unseen(store_files),
         *in_store.missing_disks(store),
         *in_store.strange_owner(store, chosen.backup.entry.name),
         *before_a_time.about_the_date(chosen, until),
     )
 
 
-def _refuse_unsearched(shelf: Shelf) -> None:
+def _require_all_searched(store_files: Shelf) -> None:
     """Raise NoneFits if a store that looks empty may have backups that were not seen."""
-    store = shelf.store
+    store = store_files.store
     if disks := store.missing_disks():
         raise NoneFits(f"{store.url} has no snapshot; {'; '.join(disks)}", _MOUNT)
-    if places := _unsearched(shelf):
-        what = f"{store.url} has no snapshot, but these folders or links were not searched: {some(places, _TOLD)}"
+    if places := _find_unsearched(store_files):
+        what = f"{store.url} has no snapshot, but these folders or links were not searched: {some(places, _MAX_LISTED)}"
         raise NoneFits(what, in_store.NAME_ONE)
 
 
-def _too_new(until: datetime | None, revision: int | None, content: Content) -> str:
+def _describe_too_new(until: datetime | None, revision: int | None, content: Content) -> str:
     """Return why a backup is after this time or revision, or "". A name may have only the day, or local time."""
     if until and content.renewed > until.timestamp():
         return f"it has writes after {utc(until)}"
@@ -250,58 +265,62 @@ def _too_new(until: datetime | None, revision: int | None, content: Content) -> 
 
 
 def newest_good(
-    shelf: Shelf,
+    store_files: Shelf,
     until: datetime | None,
     revision: int | None = None,
     listed: catalogue.Catalogue | None = None,
     objection: Callable[[Content], str] = lambda _: "",
 ) -> tuple[Read, Choice]:
     """Return the best of other tools' backups that is not after that time or revision. Raises StoreTrouble."""
-    store = shelf.store
-    reading = Reading(lambda content: _too_new(until, revision, content) or objection(content), wanted=shelf.wanted)
+    store = store_files.store
+    reading = Reading(
+        lambda content: _describe_too_new(until, revision, content) or objection(content), wanted=store_files.wanted
+    )
     try:
-        shelf = shelf.up_to(until)
-        shelf.read(reading)
+        store_files = store_files.up_to(until)
+        store_files.read(reading)
     except OSError as error:
         raise StoreTrouble(f"cannot read the backups in {store.url}: {error}", "no partial copy was kept") from error
-    found = Choice(reading, reading.ranked())
-    faulty = some([f"{one.name} ({one.why or 'not verified'})" for one in listed.items]) if listed else ""
-    if not (best := found.chosen):
+    choice = Choice(reading, reading.ranked())
+    faulty = some([f"{item.name} ({item.why or 'not verified'})" for item in listed.items]) if listed else ""
+    if not (best := choice.chosen):
         what = f"{store.url} has no usable backup{f' taken up to {utc(until)}' if until else ''}"
-        saw = in_store.faults(reading.skipped(found.ranking) or reading.read)
-        hidden = (warning.saw for warning in _about_the_unseen(shelf))
-        said = (f"{what}: {saw}" if saw else what, faulty, *hidden, *store.missing_disks())
-        raise NoneFits("; ".join(filter(None, said)), "look for backups in another place")
-    rivals = [one.source for one in found.ranking.newer if not lineage.have_one_uid(one, best.copy)]
-    if rivals and best.backup not in shelf.at_home:
+        saw = in_store.faults(reading.skipped(choice.ranking) or reading.read)
+        hidden = (warning.saw for warning in _warn_of_unseen(store_files))
+        parts = (f"{what}: {saw}" if saw else what, faulty, *hidden, *store.missing_disks())
+        raise NoneFits("; ".join(filter(None, parts)), "look for backups in another place")
+    rivals = [copy.source for copy in choice.ranking.newer if not lineage.have_one_uid(copy, best.copy)]
+    if rivals and best.backup not in store_files.at_home:
         what = f"the folders of {store.url} have backups of several clusters: {some([best.copy.source, *rivals])}"
         raise NoneFits(what, "name this cluster's folder")
-    warnings = _about_the_place(shelf, best, until)
+    warnings = _warn_of_store(store_files, best, until)
     if faulty:
         do = f"look at `{store.typed('list')}`: newer data may still be usable"
         warnings += (ChoiceWarning("newer-faulty", f"passing over the snapshots of runbook: {faulty}", do),)
-    return best, replace(found, of_the_place=warnings)
+    return best, replace(choice, of_the_place=warnings)
 
 
-def _of_another_tool(entry: Entry, chosen: Choice | None = None) -> Found:
-    written = chosen.chosen.copy.last_write if chosen and chosen.chosen else 0
+def _select_foreign(entry: Entry, choice: Choice | None = None) -> Found:
+    written = choice.chosen.copy.last_write if choice and choice.chosen else 0
     taken = datetime.fromtimestamp(written, UTC) if written else names.taken(entry)
-    return Found(entry.name, None, entry.size, taken, entry=entry, chosen=chosen)
+    return Found(entry.name, None, entry.size, taken, entry=entry, chosen=choice)
 
 
 def usable(
     store: Store, listed: catalogue.Catalogue, until: datetime | None, now: datetime, cluster: str
 ) -> list[Sidecar]:
     """Return the cluster's good snapshots up to a time, newest first. Raises NoneFits instead of returning none."""
-    seen = cluster_names.of_cluster(listed.items, cluster)
-    if seen is None:
+    items = cluster_names.of_cluster(listed.items, cluster)
+    if items is None:
         raise NoneFits(f"{store.url} has {cluster_names.several(listed.items)}", cluster_names.CHOOSE)
-    good = [i.sidecar for i in seen if i.good and i.sidecar and (until is None or i.sidecar.taken <= until)]
-    if not good and (hidden := [i for i in listed.unreadable("", None, until) if i in seen]):
-        raise _unreadable(hidden[0], "")
+    good = [
+        item.sidecar for item in items if item.good and item.sidecar and (until is None or item.sidecar.taken <= until)
+    ]
+    if not good and (hidden := [item for item in listed.unreadable("", None, until) if item in items]):
+        raise _unreadable_error(hidden[0], "")
     if not good:
-        raise _none_verified_error(store, listed, seen, until, now, cluster)
-    ahead = [i.name for i in seen if i.ahead and not i.misdated]
+        raise _none_verified_error(store, listed, items, until, now, cluster)
+    ahead = [item.name for item in items if item.ahead and not item.misdated]
     if ahead and until is None:  # if the clock here is behind, an old snapshot would look like the newest
         what = f"{store.url} has {ahead[0]}, which is from the future according to this machine's clock ({utc(now)})"
         raise NoneFits(
@@ -313,13 +332,13 @@ def usable(
 def _none_verified_error(
     store: Store,
     listed: catalogue.Catalogue,
-    seen: Sequence[catalogue.Item],
+    items: Sequence[catalogue.Item],
     until: datetime | None,
     now: datetime,
     cluster: str,
 ) -> NoneFits:
     before = f" taken up to {utc(until)}" if until else ""
-    what = f"{store.url} has no verified snapshot{before}; {_there(seen, now)}"
+    what = f"{store.url} has no verified snapshot{before}; {_describe_existing(items, now)}"
     do = f"choose a snapshot by name, or verify one: {store.typed('verify', 'NAME')}"
     if listed.unread(cluster, None, until):
         do = formats.UPGRADE
@@ -330,12 +349,12 @@ def _none_verified_error(
 
 def refuse_gap(store: Store, listed: catalogue.Catalogue, chosen: Sidecar, until: datetime | None) -> None:
     """Raise StoreTrouble if a snapshot with an unreadable sidecar may fit better than the chosen one."""
-    own = sorted(cluster_names.names_of(listed.items, chosen.cluster))
-    if hidden := [item for name in own for item in listed.unreadable(name, chosen.taken, until)]:
-        raise _unreadable(hidden[0], f"; or name the older snapshot from {chosen.at}: {store.url}/{chosen.name}")
+    aliases = sorted(cluster_names.names_of(listed.items, chosen.cluster))
+    if hidden := [item for name in aliases for item in listed.unreadable(name, chosen.taken, until)]:
+        raise _unreadable_error(hidden[0], f"; or name the older snapshot from {chosen.at}: {store.url}/{chosen.name}")
 
 
-def _unreadable(item: catalogue.Item, otherwise: str) -> StoreTrouble:
+def _unreadable_error(item: catalogue.Item, otherwise: str) -> StoreTrouble:
     cause = item.trouble or StoreTrouble(item.why, "")
     return StoreTrouble(
         f"{item.name} may be the snapshot that was asked for: {cause.what}", cause.do + otherwise, cause.reason
@@ -357,32 +376,32 @@ def _named(store: Store, name: str) -> Found:
         raise NoneFits(
             what, "put the metadata file back, or unpack the snapshot by hand (age, zstd) and use the unpacked file"
         )
-    return _of_another_tool(entries[name])
+    return _select_foreign(entries[name])
 
 
 def _no_such_name_error(store: Store, name: str, existing: Sequence[str]) -> NoneFits:
     snapshots = [other for other in existing if other.endswith((".db", ".age", *PACKED_SUFFIXES))]
     near = snapshots or [other for other in existing if "." not in other]
-    there = f"there are {some(sorted(near, reverse=True), _TOLD)}" if near else "it has no snapshot at all"
+    there = f"there are {some(sorted(near, reverse=True), _MAX_LISTED)}" if near else "it has no snapshot at all"
     do = f"list its snapshots: {store.typed('list')}"
     if "." not in name:
         do += f"; or, if {name} is a folder of snapshots, use its newest one: {store.url}/{name}?latest=verified"
     return NoneFits(f"{store.url} has no {name}; {there}", do)
 
 
-def _there(seen: Sequence[catalogue.Item], now: datetime) -> str:
+def _describe_existing(items: Sequence[catalogue.Item], now: datetime) -> str:
     """List the existing snapshots, for the message that none fits."""
-    if not seen:
+    if not items:
         return "it has no snapshot made by runbook, so check its prefix"
-    return f"there are {some([f'{s.name} ({described(s, now)})' for s in seen], _TOLD)}"
+    return f"there are {some([f'{item.name} ({described(item, now)})' for item in items], _MAX_LISTED)}"
 
 
-def described(seen: catalogue.Item, now: datetime) -> str:
+def described(item: catalogue.Item, now: datetime) -> str:
     """Return the age and state of a snapshot, or the problem with it."""
-    words: Iterable[str] = (seen.why,)
-    if seen.sidecar and not seen.why:
-        verified = "verified" if seen.sidecar.verified else "not verified"
-        words = (aged(seen.sidecar.taken, now), verified, f"of {seen.sidecar.cluster}")
+    words: Iterable[str] = (item.why,)
+    if item.sidecar and not item.why:
+        verified = "verified" if item.sidecar.verified else "not verified"
+        words = (aged(item.sidecar.taken, now), verified, f"of {item.sidecar.cluster}")
     return ", ".join(words)
 
 

@@ -16,7 +16,7 @@ from runbook.etcd_files.format.bolt import HEADER, MAGIC, META_PAGE, Database, N
 from runbook.etcd_files.format.file_kind import Kind, is_text
 
 ALTERED = "altered"
-_SUM = hashlib.sha256().digest_size
+_CHECKSUM_BYTES = hashlib.sha256().digest_size
 _FIRST_PAGE = HEADER.pack(0, META_PAGE, 0, 0) + MAGIC.to_bytes(4, "little")
 _LONGEST_MESSAGE = 1 << 16
 _ENOUGH_LINES = 4
@@ -34,48 +34,48 @@ def alteration(fd: int, size: int, path: str) -> Kind | None:
         return _repairable(f"the snapshot begins after {plural(start, 'byte')} of text", f"tail -c +{start + 1}", path)
     if start:
         return None
-    if end := _end_of_snapshot(fd, size):
+    if end := _find_end_of_snapshot(fd, size):
         line_end = " (a line end)" if os.pread(fd, 3, end) in (b"\n", b"\r\n") else ""
-        found = f"the snapshot is complete, but the file has {plural(size - end, 'byte')}{line_end} after its checksum"
-        return _repairable(found, f"head -c {end}", path)
-    if lines := _translated_lines(fd, size):
+        saw = f"the snapshot is complete, but the file has {plural(size - end, 'byte')}{line_end} after its checksum"
+        return _repairable(saw, f"head -c {end}", path)
+    if lines := _count_translated_lines(fd, size):
         # Some tools also add a CR at the very end.
-        pattern = r"s/\r\n/\n/" if (size - lines) % 512 in (0, _SUM) else r"s/\r$//"
+        pattern = r"s/\r\n/\n/" if (size - lines) % 512 in (0, _CHECKSUM_BYTES) else r"s/\r$//"
         return _repairable("every LF byte in the file was changed to CR LF", f"perl -pe '{pattern}'", path)
     return None
 
 
-def _repairable(found: str, filter_: str, path: str) -> Kind:
+def _repairable(saw: str, filter_: str, path: str) -> Kind:
     command = f"(umask 077; set -C; {filter_} < {shlex.quote(path)} > repaired.db)"
     command += " && runbook snapshot verify repaired.db"
     cause = "A terminal or a script altered the file; copy snapshots with scp, or with `kubectl exec` without -t."
-    return Kind(ALTERED, found, f"{cause} To repair a copy of this file: {command}")
+    return Kind(ALTERED, saw, f"{cause} To repair a copy of this file: {command}")
 
 
-def _blocks(fd: int, size: int) -> Iterator[bytes]:
+def _read_blocks(fd: int, size: int) -> Iterator[bytes]:
     for offset in range(0, size, 1 << 20):
         yield os.pread(fd, min(1 << 20, size - offset), offset)
 
 
-def _end_of_snapshot(fd: int, size: int) -> int:
+def _find_end_of_snapshot(fd: int, size: int) -> int:
     """Return the length of a snapshot with a correct checksum that ends before the file does; else 0."""
     try:
         used = Database(fd, size).meta.size
     except NotBolt:
         return 0
-    stored = os.pread(fd, _SUM, used)
-    if size <= used + _SUM or not any(stored):  # etcd's own file continues with zeros
+    stored = os.pread(fd, _CHECKSUM_BYTES, used)
+    if size <= used + _CHECKSUM_BYTES or not any(stored):  # etcd's own file continues with zeros
         return 0
     digest = hashlib.sha256()
-    for block in _blocks(fd, used):
+    for block in _read_blocks(fd, used):
         digest.update(block)
-    return used + _SUM if digest.digest() == stored else 0
+    return used + _CHECKSUM_BYTES if digest.digest() == stored else 0
 
 
-def _translated_lines(fd: int, size: int) -> int:
+def _count_translated_lines(fd: int, size: int) -> int:
     """Return the number of LF bytes if each of them follows a CR; else 0."""
     lines, last = 0, b""
-    for block in _blocks(fd, size):
+    for block in _read_blocks(fd, size):
         count = block.count(b"\n")
         if count != (last + block).count(b"\r\n"):
             return 0

@@ -26,8 +26,8 @@ LEAF = struct.Struct("<IIII")  # leaf element: flags, key offset (from the eleme
 BUCKET = struct.Struct("<QQ")  # root page, sequence; if the root is 0, an inline page follows
 BRANCH_PAGE, LEAF_PAGE, META_PAGE = 0x01, 0x02, 0x04
 BUCKET_LEAF = 0x01
-_DEEPEST = 32
-_WHOLE = 16
+_MAX_DEPTH = 32
+_MAX_WHOLE_LEAF_PAGES = 16
 """The longest leaf, in pages, that is read in one go. Of a longer one, only the table, the keys and the first bytes of
 each value are read."""
 _PAGE_SIZES = frozenset(2**n for n in range(9, 17))
@@ -84,10 +84,10 @@ class Database:
         Raises:
             NotBolt: the bucket ``key`` is missing, or the path to its last key is damaged.
         """
-        found = self._bucket(b"key")
-        if found is None:
+        bucket = self._find_bucket(b"key")
+        if bucket is None:
             raise NotBolt("has no database bucket `key`, which every etcd database has")
-        key = self._last_key(found)
+        key = self._last_key(bucket)
         if key is None:
             return 0
         if len(key) not in (17, 18) or key[8:9] != b"_" or key[0] >= 0x80:  # etcd's revisions are signed
@@ -96,8 +96,8 @@ class Database:
 
     def compacted(self) -> int:
         """Return the revision of the last compaction, complete or not; 0 if there was none. Raises NotBolt."""
-        found = (self.value(b"meta", name, 8) or b"" for name in (b"scheduledCompactRev", b"finishedCompactRev"))
-        return int.from_bytes(max(found), "big")
+        revisions = (self.value(b"meta", name, 8) or b"" for name in (b"scheduledCompactRev", b"finishedCompactRev"))
+        return int.from_bytes(max(revisions), "big")
 
     def finished_compaction(self) -> int:
         """Return the revision of the last compaction that is complete; 0 if there was none. Raises NotBolt."""
@@ -123,28 +123,28 @@ class Database:
 
     def offset_of(self, bucket: bytes) -> int:
         """Return where a bucket's top page begins, which may be damaged. Raises NotBolt."""
-        found = self._find(self._page(self.meta.root), bucket)
-        if found is None or not found[2] & BUCKET_LEAF:
+        location = self._find(self._page(self.meta.root), bucket)
+        if location is None or not location[2] & BUCKET_LEAF:
             raise NotBolt(f"has no database bucket `{bucket.decode()}`")
-        root: int = BUCKET.unpack(self._read(found[0], BUCKET.size))[0]
-        return root * self.meta.page_size if root else found[0] + BUCKET.size
+        root: int = BUCKET.unpack(self._read(location[0], BUCKET.size))[0]
+        return root * self.meta.page_size if root else location[0] + BUCKET.size
 
     def asks_for_a_login(self) -> bool:
         """Return True if etcd's own authentication is enabled (etcd's ``schema/auth.go``). Raises NotBolt."""
-        auth = self._bucket(b"auth")
-        found = self._find(auth, b"authEnabled") if auth else None
-        return found is not None and self._read(found[0], found[1]) == b"\x01"
+        auth = self._find_bucket(b"auth")
+        location = self._find(auth, b"authEnabled") if auth else None
+        return location is not None and self._read(location[0], location[1]) == b"\x01"
 
     def has_alarms(self) -> bool:
         """Return True if an alarm is active (``schema/alarm.go``: one key per alarm). Raises NotBolt."""
-        alarms = self._bucket(b"alarm")
+        alarms = self._find_bucket(b"alarm")
         return alarms is not None and self._last_key(alarms) is not None
 
-    def value(self, bucket: bytes, name: bytes, most: int = 4096) -> bytes | None:
-        """Return up to ``most`` bytes of a key's value; None if the bucket or key does not exist. Raises NotBolt."""
-        page = self._bucket(bucket)
-        found = self._find(page, name) if page else None
-        return None if found is None else self._read(found[0], min(found[1], most))
+    def value(self, bucket: bytes, name: bytes, limit: int = 4096) -> bytes | None:
+        """Return up to ``limit`` bytes of a key's value; None if the bucket or key does not exist. Raises NotBolt."""
+        page = self._find_bucket(bucket)
+        location = self._find(page, name) if page else None
+        return None if location is None else self._read(location[0], min(location[1], limit))
 
     def newest_first(self, bucket: bytes, head: int = 4096) -> Iterator[tuple[bytes, bytes, int, int]]:
         """Yield each key of a bucket, from last to first, with its value's first ``head`` bytes, offset and size.
@@ -156,45 +156,45 @@ class Database:
         Raises:
             NotBolt: the tree is damaged or contains a cycle.
         """
-        root = self._bucket(bucket) if bucket else self._page(self.meta.root)
+        root = self._find_bucket(bucket) if bucket else self._page(self.meta.root)
         stack: list[tuple[_Page | int, int, _Bounds]] = [(root, 0, (b"", None))] if root else []
         used = bytearray(min(self.meta.pages, self._size // self.meta.page_size + 1))
         named = bytearray(len(used))
         while stack:
             number, depth, bounds = stack.pop()
             page, data = self._whole(number) if isinstance(number, int) else (number, b"")
-            if depth > _DEEPEST:
-                raise NotBolt(f"has a tree that is more than {_DEEPEST} pages deep, or has a cycle")
-            self._mark(used, page)
+            if depth > _MAX_DEPTH:
+                raise NotBolt(f"has a tree that is more than {_MAX_DEPTH} pages deep, or has a cycle")
+            self._mark_used(used, page)
             if page.flags == LEAF_PAGE:
                 if depth and not page.count:
                     raise NotBolt(f"has an empty page at byte {page.offset}")
                 yield from self._leaf(page, data, head, bounds)
             else:
-                for below, within in self._children(page, bounds):
-                    if below >= len(named) or named[below]:
-                        raise NotBolt(f"has a damaged tree: page {below} has two parents, or does not exist")
-                    named[below] = 1
-                    stack.append((below, depth + 1, within))
+                for child, within in self._read_children(page, bounds):
+                    if child >= len(named) or named[child]:
+                        raise NotBolt(f"has a damaged tree: page {child} has two parents, or does not exist")
+                    named[child] = 1
+                    stack.append((child, depth + 1, within))
 
-    def _children(self, page: _Page, bounds: _Bounds) -> list[tuple[int, _Bounds]]:
+    def _read_children(self, page: _Page, bounds: _Bounds) -> list[tuple[int, _Bounds]]:
         """Return the pages below a branch, each with the bounds of its keys."""
-        table = self._table(page, b"")
+        table = self._read_table(page, b"")
         elements = list(ELEMENT.iter_unpack(table))
         start = page.offset + HEADER.size + len(table)
-        data, at, keys = self._within(page, start, sum(size for _, size, _ in elements)), 0, []
+        data, position, keys = self._read_within(page, start, sum(size for _, size, _ in elements)), 0, []
         for index, (pos, size, _) in enumerate(elements):
-            if index * ELEMENT.size + pos != len(table) + at:
+            if index * ELEMENT.size + pos != len(table) + position:
                 raise _misplaced(page)
-            keys.append(data[at : at + size])
-            at += size
+            keys.append(data[position : position + size])
+            position += size
         ends = [*keys[1:], bounds[1]]
         begins_elsewhere = bounds[0] not in (b"", keys[0])
         if begins_elsewhere or any(end is not None and key >= end for key, end in zip(keys, ends, strict=True)):
             raise _out_of_order(page)
-        return [(below, (key, end)) for (_, _, below), key, end in zip(elements, keys, ends, strict=True)]
+        return [(child, (key, end)) for (_, _, child), key, end in zip(elements, keys, ends, strict=True)]
 
-    def _mark(self, used: bytearray, page: _Page) -> None:
+    def _mark_used(self, used: bytearray, page: _Page) -> None:
         """Mark a page as used. Raises NotBolt if it already was, so no page is read twice."""
         first, odd = divmod(page.offset, self.meta.page_size)
         last = -(-page.end // self.meta.page_size)
@@ -210,14 +210,19 @@ class Database:
         if not 2 <= number < self.meta.pages:
             return self._page(number), b""
         data = self._read(number * page_size, page_size)
-        claims, flags, count, overflow = HEADER.unpack_from(data)
-        if claims != number or overflow >= _WHOLE or number + overflow >= self.meta.pages or flags != LEAF_PAGE:
+        claimed_number, flags, count, overflow = HEADER.unpack_from(data)
+        if (
+            claimed_number != number
+            or overflow >= _MAX_WHOLE_LEAF_PAGES
+            or number + overflow >= self.meta.pages
+            or flags != LEAF_PAGE
+        ):
             return self._page(number), b""
         if overflow:
             data += self._read((number + 1) * page_size, overflow * page_size)
         return _Page(number * page_size, flags, count, number * page_size + len(data)), data
 
-    def _table(self, page: _Page, data: bytes) -> bytes:
+    def _read_table(self, page: _Page, data: bytes) -> bytes:
         """Return the elements of a page: everything between its header and its first key."""
         length = page.count * LEAF.size
         if page.offset + HEADER.size + length > page.end:
@@ -228,22 +233,26 @@ class Database:
     def _leaf(self, page: _Page, data: bytes, head: int, bounds: _Bounds) -> Iterator[tuple[bytes, bytes, int, int]]:
         """Yield one leaf backwards. This is the inner loop: reading a snapshot spends most of its time here."""
         length = page.end - page.offset
-        if not data and length <= _WHOLE * self.meta.page_size:
+        if not data and length <= _MAX_WHOLE_LEAF_PAGES * self.meta.page_size:
             data = self._read(page.offset, length)
-        table = self._table(page, data)
-        at = HEADER.size + len(table)
+        table = self._read_table(page, data)
+        position = HEADER.size + len(table)
         (lowest, above), following = bounds, 0
         for _, pos, size, value in reversed(list(LEAF.iter_unpack(table))):
-            at -= LEAF.size
-            start = at + pos + size
+            position -= LEAF.size
+            start = position + pos + size
             if start + value > length:
                 raise NotBolt(f"has a value at byte {page.offset + start} that exceeds its page")
             # bbolt leaves no gaps, so a wrong count or size shows here.
-            if (following and start + value != following) or (at == HEADER.size and pos != len(table)):
+            if (following and start + value != following) or (position == HEADER.size and pos != len(table)):
                 raise _misplaced(page)
-            following = at + pos
-            key = data[following:start] if data else self._within(page, page.offset + following, size)
-            if key < lowest or (above is not None and key >= above) or (at == HEADER.size and lowest not in (b"", key)):
+            following = position + pos
+            key = data[following:start] if data else self._read_within(page, page.offset + following, size)
+            if (
+                key < lowest
+                or (above is not None and key >= above)
+                or (position == HEADER.size and lowest not in (b"", key))
+            ):
                 raise _out_of_order(page)
             above, wanted = key, value if value < head else head
             content = data[start : start + wanted] if data else self._read(page.offset + start, wanted)
@@ -263,19 +272,19 @@ class Database:
 
     def metas(self) -> list[Meta]:
         """Return the valid meta pages, the newer one first. The second one's offset depends on the page size."""
-        wrong: list[str] = []
-        good: list[Meta] = []
+        faults: list[str] = []
+        valid: list[Meta] = []
         for offset in (0, *sorted(_PAGE_SIZES)):
             try:
                 meta = self._meta_at(offset)
-            except NotBolt as e:
-                wrong.append(str(e))
+            except NotBolt as error:
+                faults.append(str(error))
                 continue
             if offset in (0, meta.page_size):
-                good.append(meta)
-        if not good:
-            raise NotBolt(wrong[0])
-        return sorted(good, key=lambda m: -m.txid)
+                valid.append(meta)
+        if not valid:
+            raise NotBolt(faults[0])
+        return sorted(valid, key=lambda meta: -meta.txid)
 
     def _meta_at(self, offset: int) -> Meta:
         raw = self._read(offset + HEADER.size, META.size)
@@ -296,14 +305,14 @@ class Database:
         if not 2 <= number < self.meta.pages:
             raise NotBolt(f"refers to the invalid page {number}: it has {self.meta.pages} pages")
         offset = number * self.meta.page_size
-        claims, flags, count, overflow = HEADER.unpack(self._read(offset, HEADER.size))
-        if claims != number:
-            raise NotBolt(f"has page {claims} where page {number} should be")
+        claimed_number, flags, count, overflow = HEADER.unpack(self._read(offset, HEADER.size))
+        if claimed_number != number:
+            raise NotBolt(f"has page {claimed_number} where page {number} should be")
         if number + overflow >= self.meta.pages:
             raise NotBolt(f"has a page {number} that goes beyond the end of the file")
-        return self._sound(_Page(offset, flags, count, offset + (1 + overflow) * self.meta.page_size))
+        return self._require_sound(_Page(offset, flags, count, offset + (1 + overflow) * self.meta.page_size))
 
-    def _sound(self, page: _Page) -> _Page:
+    def _require_sound(self, page: _Page) -> _Page:
         if page.flags not in (BRANCH_PAGE, LEAF_PAGE):
             raise NotBolt(f"has a page of unknown type {page.flags:#x} at byte {page.offset}")
         if page.flags == BRANCH_PAGE and not page.count:
@@ -312,27 +321,27 @@ class Database:
 
     def _key_at(self, page: _Page, index: int) -> tuple[bytes, int, int, int]:
         """Return an element's key, then (child page, 0, 0) for a branch, or (value offset, size, flags) for a leaf."""
-        at = page.offset + HEADER.size + index * LEAF.size
-        if at + LEAF.size > page.end:
+        position = page.offset + HEADER.size + index * LEAF.size
+        if position + LEAF.size > page.end:
             raise NotBolt(f"has more elements at byte {page.offset} than fit on the page")
-        raw = self._read(at, LEAF.size)
+        raw = self._read(position, LEAF.size)
         if page.flags == BRANCH_PAGE:
-            pos, size, below = ELEMENT.unpack(raw)
-            return self._within(page, at + pos, size), below, 0, 0
+            pos, size, child = ELEMENT.unpack(raw)
+            return self._read_within(page, position + pos, size), child, 0, 0
         flags, pos, size, value = LEAF.unpack(raw)
-        key = self._within(page, at + pos, size)
-        if at + pos + size + value > page.end:
-            raise NotBolt(f"has a value at byte {at + pos + size} that exceeds its page")
-        return key, at + pos + size, value, flags
+        key = self._read_within(page, position + pos, size)
+        if position + pos + size + value > page.end:
+            raise NotBolt(f"has a value at byte {position + pos + size} that exceeds its page")
+        return key, position + pos + size, value, flags
 
-    def _within(self, page: _Page, offset: int, size: int) -> bytes:
+    def _read_within(self, page: _Page, offset: int, size: int) -> bytes:
         if offset + size > page.end or size > self.meta.page_size * 64:
             raise NotBolt(f"has a key at byte {offset} that exceeds its page")
         return self._read(offset, size)
 
     def _find(self, page: _Page, name: bytes) -> tuple[int, int, int] | None:
         """Search for a key below ``page``. Return its value's offset, size and flags, or None."""
-        for _ in range(_DEEPEST):
+        for _ in range(_MAX_DEPTH):
             low, high = 0, page.count
             while low < high:  # the first element with a greater key
                 middle = (low + high) // 2
@@ -341,14 +350,14 @@ class Database:
                 key, offset, size, flags = self._key_at(page, low - 1) if low else (b"", 0, 0, 0)
                 return (offset, size, flags) if key == name and low else None
             page = self._page(self._key_at(page, max(low - 1, 0))[1])
-        raise NotBolt(f"has a tree that is more than {_DEEPEST} pages deep")
+        raise NotBolt(f"has a tree that is more than {_MAX_DEPTH} pages deep")
 
-    def _bucket(self, name: bytes) -> _Page | None:
+    def _find_bucket(self, name: bytes) -> _Page | None:
         """Return the root page of the bucket, or None if it does not exist."""
-        found = self._find(self._page(self.meta.root), name)
-        if found is None or not found[2] & BUCKET_LEAF:
+        location = self._find(self._page(self.meta.root), name)
+        if location is None or not location[2] & BUCKET_LEAF:
             return None
-        offset, size, _ = found
+        offset, size, _ = location
         if size < BUCKET.size:
             raise NotBolt(f"has a truncated database bucket `{name.decode()}`")
         root, _ = BUCKET.unpack(self._read(offset, BUCKET.size))
@@ -364,14 +373,14 @@ class Database:
 
     def _last_key(self, page: _Page) -> bytes | None:
         """Return the rightmost key below ``page``, or None if the tree is empty."""
-        for _ in range(_DEEPEST):
+        for _ in range(_MAX_DEPTH):
             if not page.count:
                 return None
-            key, below, _, _ = self._key_at(page, page.count - 1)
+            key, child, _, _ = self._key_at(page, page.count - 1)
             if page.flags == LEAF_PAGE:
                 return key
-            page = self._page(below)
-        raise NotBolt(f"has a tree that is more than {_DEEPEST} pages deep, or has a cycle")
+            page = self._page(child)
+        raise NotBolt(f"has a tree that is more than {_MAX_DEPTH} pages deep, or has a cycle")
 
 
 def _misplaced(page: _Page) -> NotBolt:

@@ -29,7 +29,7 @@ from runbook.etcd_files.format.tally import Tally, count_live, place_of, plain
 
 WRITTEN = 4
 """How many leading fields of :func:`touched` concern the content. The last one also changes with owner and mode."""
-_FORMER = {"minions": "nodes", "services/specs": "services", "services/endpoints": "endpoints"}
+_RENAMED_KINDS = {"minions": "nodes", "services/specs": "services", "services/endpoints": "endpoints"}
 """Kinds that have a different name in etcd."""
 
 
@@ -127,9 +127,10 @@ class Content:
     def from_json(text: str) -> Content:
         """Parse the output of :meth:`json`."""
         value: dict[str, Any] = json.loads(text)
-        value["encrypted"] = tuple(Encrypted(**e) for e in value["encrypted"])
+        value["encrypted"] = tuple(Encrypted(**group) for group in value["encrypted"])
         value["members"] = tuple(
-            Member(m["id"], m["name"], tuple(m["peer_urls"]), tuple(m.get("client_urls", ()))) for m in value["members"]
+            Member(member["id"], member["name"], tuple(member["peer_urls"]), tuple(member.get("client_urls", ())))
+            for member in value["members"]
         )
         value["near"] = {key: tuple(names) for key, names in value["near"].items()}
         value["identity"] = Identity(**value["identity"])
@@ -150,8 +151,8 @@ class Content:
 
 def named(place: str) -> str:
     """Return the kind for a path below ``/registry``: ``pods``, or ``GROUP/certificates``."""
-    if place in _FORMER:
-        return _FORMER[place]
+    if place in _RENAMED_KINDS:
+        return _RENAMED_KINDS[place]
     group, slash, resource = place.partition("/")
     return f"{resource}.{group}" if slash else group or "other"
 
@@ -174,89 +175,94 @@ def read(path: Path, wanted: Collection[str] = ()) -> Content:
 def read_open(fd: int, wanted: Collection[str] = ()) -> Content:
     """Like :func:`read`, for a file that is already open."""
     before = touched(os.fstat(fd))
-    content = _content(Database(fd, before[2] - before[2] % 512), frozenset(w.encode() for w in wanted), before)
+    content = _content(Database(fd, before[2] - before[2] % 512), frozenset(key.encode() for key in wanted), before)
     if touched(os.fstat(fd))[:WRITTEN] != before[:WRITTEN]:
         raise Changed("was changed while it was being read")
     return content
 
 
-def touched(seen: os.stat_result) -> tuple[int, ...]:
+def touched(status: os.stat_result) -> tuple[int, ...]:
     """Return the attributes that change when a file is written to or replaced."""
-    return (seen.st_dev, seen.st_ino, seen.st_size, seen.st_mtime_ns, seen.st_ctime_ns)
+    return (status.st_dev, status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns)
 
 
 def _content(database: Database, wanted: frozenset[bytes], before: tuple[int, ...]) -> Content:
     compacted = _number(database, b"finishedCompactRev")
-    found = count_live(database, compacted, wanted)
-    identity, prefix = identity_of(found.identifying), prefix_of(found.identifying)
+    tally = count_live(database, compacted, wanted)
+    identity, prefix = identity_of(tally.identifying), prefix_of(tally.identifying)
     if prefix != ETCD_PREFIX:
-        found = count_live(database, compacted, wanted, prefix=f"{prefix}/".encode())
+        tally = count_live(database, compacted, wanted, prefix=f"{prefix}/".encode())
     kinds: Counter[str] = Counter()
-    for place, count in found.places.items():
+    for place, count in tally.places.items():
         kinds[named(plain(place))] += count
-    encrypted = sorted((p, k, named(plain(place)), n) for (p, k, place), n in found.encrypted.items())
+    encrypted = sorted(
+        (provider, key_name, named(plain(place)), count)
+        for (provider, key_name, place), count in tally.encrypted.items()
+    )
     try:
-        voters = tuple(f"{v:x}" for v in load(database.value(b"meta", b"confState", 1 << 16) or b"{}")["voters"])
+        voters = tuple(
+            f"{voter:x}" for voter in load(database.value(b"meta", b"confState", 1 << 16) or b"{}")["voters"]
+        )
     except (ValueError, KeyError, TypeError):
         voters = ()
     revision = database.last_revision()
     index = database.applied()
-    restored_at = found.bumped_to or (revision - index if index > 1 else 0)  # a restore resets only the index
+    restored_at = tally.bumped_to or (revision - index if index > 1 else 0)  # a restore resets only the index
     return Content(
         revision=revision,
         compacted=compacted,
         keys=sum(kinds.values()),
         kinds=dict(kinds.most_common()),
-        volumes=tuple(sorted(found.volumes)),
-        namespaces=tuple(sorted(found.namespaces)),
-        present=tuple(sorted(found.present)),
-        near=_near(wanted, found),
-        encrypted=tuple(Encrypted(*e) for e in encrypted),
-        renewed=lease_clock.since_restore(found.renewals, restored_at),
-        members=tuple(sorted(_members(database), key=lambda m: m.name)),
+        volumes=tuple(sorted(tally.volumes)),
+        namespaces=tuple(sorted(tally.namespaces)),
+        present=tuple(sorted(tally.present)),
+        near=_find_similar_keys(wanted, tally),
+        encrypted=tuple(Encrypted(*group) for group in encrypted),
+        renewed=lease_clock.since_restore(tally.renewals, restored_at),
+        members=tuple(sorted(_read_members(database), key=lambda member: member.name)),
         voters=voters,
         cluster_version=plain(database.value(b"cluster", b"clusterVersion")),
         storage_version=plain(database.value(b"meta", b"storageVersion")),
         asks_for_a_login=database.asks_for_a_login(),
         users=roles_by_user(database) if database.asks_for_a_login() else {},
-        alarms=_alarms(database),
-        live_size=found.live_size,
+        alarms=_read_alarms(database),
+        live_size=tally.live_size,
         identity=identity,
         prefix=prefix,
-        authorities=authorities_of(found.identifying),
-        join_authorities=join_authorities_of(found.identifying),
-        lacks=found.lacks,
+        authorities=authorities_of(tally.identifying),
+        join_authorities=join_authorities_of(tally.identifying),
+        lacks=tally.lacks,
         touched=before,
-        unfinished_jobs=tuple(sorted(found.unfinished_jobs)),
-        inventory=tuple(found.inventory),
-        deleted=tuple(found.deleted),
+        unfinished_jobs=tuple(sorted(tally.unfinished_jobs)),
+        inventory=tuple(tally.inventory),
+        deleted=tuple(tally.deleted),
         compacting=database.compacted(),
-        controllers=found.controllers,
-        kept=found.kept(database),
-        created=tuple(found.created),
-        bumped_to=found.bumped_to,
+        controllers=tally.controllers,
+        kept=tally.kept(database),
+        created=tuple(tally.created),
+        bumped_to=tally.bumped_to,
         index=index,
         term=database.term(),
         removed=tuple(plain(key) for key, *_ in database.newest_first(b"members_removed")),
     )
 
 
-def _alarms(database: Database) -> tuple[str, ...]:
+def _read_alarms(database: Database) -> tuple[str, ...]:
     """Each key is an ``AlarmMember``, whose last byte is the kind."""
     kinds = {ALARMS.get(int.from_bytes(key[-1:]), "unknown") for key, *_ in database.newest_first(b"alarm")}
     return tuple(sorted(kinds))
 
 
-def _near(wanted: frozenset[bytes], found: Tally) -> dict[str, tuple[str, ...]]:
+def _find_similar_keys(wanted: frozenset[bytes], tally: Tally) -> dict[str, tuple[str, ...]]:
     """Map each wanted key that is not live to the most similar live keys of its kind."""
     near = {}
-    for key in sorted({plain(key) for key in wanted} - set(found.present)):
-        names = [name for name in found.alike if _kind(name) == _kind(key)]
+    for key in sorted({plain(key) for key in wanted} - set(tally.present)):
+        names = [name for name in tally.alike if _place_of_text(name) == _place_of_text(key)]
         near[key] = tuple(get_close_matches(key, names, 3))
     return near
 
 
-def _kind(key: str) -> str:
+def _place_of_text(key: str) -> str:
     return plain(place_of(key.encode()))
 
 
@@ -265,7 +271,7 @@ def _number(database: Database, name: bytes) -> int:
     return int.from_bytes((database.value(b"meta", name) or b"")[:8], "big")
 
 
-def _members(database: Database) -> Iterator[Member]:
+def _read_members(database: Database) -> Iterator[Member]:
     """Yield the current members from the bucket ``members``. Unreadable entries are skipped."""
     for key, head, _, _ in database.newest_first(b"members"):
         try:

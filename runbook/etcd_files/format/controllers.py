@@ -27,13 +27,13 @@ def tool_of(name: str, value: bytes) -> str:
     if not any(sign in value for sign in add_ons.SIGNS):
         return ""
     try:
-        labels, replicas, images = _of_protobuf(value) if value.startswith(_PROTOBUF) else _of_json(value)
+        labels, replicas, images = _parse_protobuf(value) if value.startswith(_PROTOBUF) else _parse_json(value)
         return add_ons.controller(name, labels, images) if replicas else ""
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
         return ""
 
 
-def _of_json(value: bytes) -> _Workload:
+def _parse_json(value: bytes) -> _Workload:
     workload = json.loads(value)
     spec = workload.get("spec", {})
     containers = spec.get("template", {}).get("spec", {}).get("containers", [])
@@ -41,22 +41,22 @@ def _of_json(value: bytes) -> _Workload:
     return workload["metadata"].get("labels", {}), spec.get("replicas", 1), images
 
 
-def _of_protobuf(value: bytes) -> _Workload:
+def _parse_protobuf(value: bytes) -> _Workload:
     envelope = value.removeprefix(_PROTOBUF)
     labels = {}
-    for entry in _at(envelope, _LABELS):
+    for entry in _values_at(envelope, _LABELS):
         pair = dict(fields(entry))
         labels[pair[1].decode()] = pair.get(2, b"").decode()
-    replicas = next(iter(_at(envelope, _REPLICAS)), 1)
-    return labels, replicas, [image.decode() for image in _at(envelope, _IMAGES)]
+    replicas = next(iter(_values_at(envelope, _REPLICAS)), 1)
+    return labels, replicas, [image.decode() for image in _values_at(envelope, _IMAGES)]
 
 
-def _at(message: Any, path: tuple[int, ...]) -> list[Any]:
+def _values_at(message: Any, path: tuple[int, ...]) -> list[Any]:
     """Return all values at a path of field numbers."""
     if not path:
         return [message]
     values = []
     for number, value in fields(message):
         if number == path[0]:
-            values += _at(value, path[1:])
+            values += _values_at(value, path[1:])
     return values

@@ -7,7 +7,7 @@ _PER_ENTRY = 16 + 17
 """Bytes of an element's header and of its key, a revision. A branch has the same for each leaf."""
 _FILL = 0.9
 """The share of a page that etcd's defragmentation fills."""
-_LEAST_ENTRIES = 2
+_MIN_ENTRIES = 2
 
 
 class DefragmentedSize:
@@ -22,7 +22,7 @@ class DefragmentedSize:
     def add(self, size: int) -> None:
         """Count a live entry, whose value has that many bytes."""
         size += _PER_ENTRY
-        if self._entries >= _LEAST_ENTRIES and self._leaf + size > self._page_size * _FILL:
+        if self._entries >= _MIN_ENTRIES and self._leaf + size > self._page_size * _FILL:
             self._full_leaves = self.total()
             self._leaf = _PAGE_HEADER
             self._entries = 0

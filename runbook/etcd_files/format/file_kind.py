@@ -70,13 +70,15 @@ def kind(magic: bytes, first: bytes, tar: bytes, *, text: str | None) -> Kind | 
 
 def is_text(head: bytes) -> bool:
     """Return True if the bytes look like text. For a wrong file, a check for control characters is enough."""
-    return all(b in b"\t\n\r\f\x1b" or 0x20 <= b < 0x7F or b >= 0x80 for b in head) and not head.startswith(b"\xff")
+    return all(byte in b"\t\n\r\f\x1b" or 0x20 <= byte < 0x7F or byte >= 0x80 for byte in head) and not head.startswith(
+        b"\xff"
+    )
 
 
 def parse(facts: Mapping[str, str]) -> Kind | None:
     """Return the kind from the parsed output of :data:`LOOK`; None for a bbolt database, or without output."""
 
-    def octets(word: str) -> bytes:
+    def parse_hex(word: str) -> bytes:
         try:
             return bytes.fromhex(facts.get(word, ""))
         except ValueError:
@@ -85,7 +87,7 @@ def parse(facts: Mapping[str, str]) -> Kind | None:
     if not facts.get("magic"):
         return None  # shorter than any database, which its size shows
     text = "" if facts.get("binary") == "0" else None
-    return kind(octets("magic"), octets("first"), octets("tar"), text=text)
+    return kind(parse_hex("magic"), parse_hex("first"), parse_hex("tar"), text=text)
 
 
 def unpacking(path: str, packed: str) -> tuple[tuple[str, ...], str]:

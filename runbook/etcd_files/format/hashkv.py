@@ -25,15 +25,15 @@ def hashkv(path: Path, compacted: int) -> int:
     with path.open("rb") as file:
         size = path.stat().st_size
         database = Database(file.fileno(), size - size % 512)
-        entries = _counted(database, compacted)
+        entries = _collect_hashed_entries(database, compacted)
         crc: int = google_crc32c.value(b"key")
-        for at in reversed(range(0, len(entries), _ENTRY.size)):
-            revision, offset, length = _ENTRY.unpack_from(entries, at)
+        for position in reversed(range(0, len(entries), _ENTRY.size)):
+            revision, offset, length = _ENTRY.unpack_from(entries, position)
             crc = google_crc32c.extend(google_crc32c.extend(crc, revision), database.read(offset, length))
         return crc
 
 
-def _counted(database: Database, compacted: int) -> bytearray:
+def _collect_hashed_entries(database: Database, compacted: int) -> bytearray:
     """Return the entries that are part of the hash, newest first."""
     entries, seen = bytearray(), set[int]()
     for revision, head, offset, size in database.newest_first(b"key"):

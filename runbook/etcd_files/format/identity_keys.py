@@ -62,7 +62,7 @@ def answered(results: Sequence[Result]) -> Identity | None:
     """Return the identity of a running etcd; None unless it has answered all :func:`questions`."""
     values = {}
     try:
-        for result, line in ((one, text) for one in results for text in one.out.splitlines() or [""]):
+        for result, line in ((reply, text) for reply in results for text in reply.out.splitlines() or [""]):
             answer = untrusted.load(line)
             if not result.ok or not isinstance(answer, dict) or "header" not in answer:
                 return None

@@ -24,11 +24,11 @@ from runbook.etcd_files.format.bolt import Database, NotBolt
 from runbook.etcd_files.format.trailer import TRAILER, SnapshotFacts
 
 _CHUNK = 2 << 20  # fits the L2 cache; otherwise hashing takes a third longer
-_SMALLEST = 4 * 4096
+_MIN_SIZE = 4 * 4096
 INTERRUPTED = "Copy the snapshot again, or use another one."
 
 
-_KEY = re.compile(rb"SECRET|PRIVATE|[Pp]assword|[Tt]oken")
+_SECRET_HINT = re.compile(rb"SECRET|PRIVATE|[Pp]assword|[Tt]oken")
 """If this matches near the beginning of a text, nothing of the text is shown."""
 
 
@@ -39,10 +39,10 @@ class SnapshotDamaged(Refused):
     trailer, not-bolt, bolt, sha256, changed, altered.
     """
 
-    def __init__(self, path: Path | str, reason: str, found: str, do: str) -> None:
+    def __init__(self, path: Path | str, reason: str, saw: str, do: str) -> None:
         """``path`` is a local path, or the URL of a snapshot in a store."""
-        self.reason, self.found, self.do = reason, found, do
-        super().__init__(f"{path}: {found}. {do}", reference="snapshot-invalid")
+        self.reason, self.found, self.do = reason, saw, do
+        super().__init__(f"{path}: {saw}. {do}", reference="snapshot-invalid")
 
 
 def inspect_file(
@@ -69,13 +69,13 @@ def inspect_file(
     try:
         # Without O_NONBLOCK, opening a pipe would wait for its writer.
         fd = os.open(path, os.O_RDONLY | os.O_CLOEXEC | os.O_NONBLOCK)
-    except (OSError, ValueError) as e:
-        raise _unopened(path, e) from None
+    except (OSError, ValueError) as error:
+        raise _open_error(path, error) from None
     try:
-        return _Reading(path, fd, shown=shown).facts(allow_missing_trailer, sha256, progress)
-    except OSError as e:
+        return _Inspection(path, fd, shown=shown).facts(allow_missing_trailer, sha256, progress)
+    except OSError as error:
         do = "This disk may be failing. Use another copy of the snapshot, from a healthy disk."
-        raise SnapshotDamaged(shown or path, "unreadable", f"read error: {e.strerror}", do) from None
+        raise SnapshotDamaged(shown or path, "unreadable", f"read error: {error.strerror}", do) from None
     finally:
         os.close(fd)
 
@@ -89,7 +89,7 @@ def inspect_open(
         SnapshotDamaged: as in ``inspect_file``.
         OSError: the copy cannot be read, which says nothing about the original.
     """
-    return _Reading(Path(path), fd, named=False, shown=str(path)).facts(allow_missing_trailer, sha256, None)
+    return _Inspection(Path(path), fd, named=False, shown=str(path)).facts(allow_missing_trailer, sha256, None)
 
 
 def refuse_part(path: Path) -> None:
@@ -101,7 +101,7 @@ def refuse_part(path: Path) -> None:
         )
 
 
-_SEEN: dict[tuple[object, ...], Future[SnapshotFacts]] = {}
+_INSPECTIONS: dict[tuple[object, ...], Future[SnapshotFacts]] = {}
 _MUTEX = threading.Lock()
 
 
@@ -113,39 +113,39 @@ def inspect_once(
     Only within this process: a plan is bound and then checked within seconds, and a large file is read only once. Calls
     from other threads meanwhile wait for the same result.
     """
-    look = partial(inspect_file, path, allow_missing_trailer=allow_missing_trailer, sha256=sha256, shown=shown)
+    inspect = partial(inspect_file, path, allow_missing_trailer=allow_missing_trailer, sha256=sha256, shown=shown)
     try:
-        seen = path.stat()
+        status = path.stat()
     except (OSError, ValueError):
-        return look()
-    touched = (seen.st_dev, seen.st_ino, seen.st_size, seen.st_mtime_ns, seen.st_ctime_ns)
-    key = (path, allow_missing_trailer, sha256, shown, touched)
+        return inspect()
+    attributes = (status.st_dev, status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns)
+    key = (path, allow_missing_trailer, sha256, shown, attributes)
     with _MUTEX:
-        mine = key not in _SEEN
-        seeing = _SEEN.setdefault(key, Future())
-    if mine:
+        is_first_call = key not in _INSPECTIONS
+        inspection = _INSPECTIONS.setdefault(key, Future())
+    if is_first_call:
         try:
-            seeing.set_result(look())
+            inspection.set_result(inspect())
         except BaseException as error:
-            del _SEEN[key]  # the problem may be fixed before the next call
-            seeing.set_exception(error)
-    return seeing.result()
+            del _INSPECTIONS[key]  # the problem may be fixed before the next call
+            inspection.set_exception(error)
+    return inspection.result()
 
 
-def _unopened(path: Path, error: Exception) -> SnapshotDamaged:
+def _open_error(path: Path, error: Exception) -> SnapshotDamaged:
     if isinstance(error, FileNotFoundError):
         do = "Correct the path. In a plan, spec.snapshot.from is relative to the plan file."
         return SnapshotDamaged(path, "missing", "no such file", do)
     if isinstance(error, PermissionError):
         do = "Run runbook as a user who may read the file. Do not let everyone read it: it has every Secret."
         return SnapshotDamaged(path, "unreadable", "no permission to read this file", do)
-    says = (error.strerror or str(error)) if isinstance(error, OSError) else str(error)
+    reason = (error.strerror or str(error)) if isinstance(error, OSError) else str(error)
     return SnapshotDamaged(
-        path, "unreadable", f"the file cannot be opened: {says}", "Use the path of the snapshot file itself."
+        path, "unreadable", f"the file cannot be opened: {reason}", "Use the path of the snapshot file itself."
     )
 
 
-class _Reading:
+class _Inspection:
     """An open file and its state before it is read. ``named``: the file is the one at the local ``path``."""
 
     def __init__(self, path: Path, fd: int, *, named: bool = True, shown: str = "") -> None:
@@ -159,85 +159,85 @@ class _Reading:
     def facts(
         self, allow_missing_trailer: bool, sha256: str | None, progress: Callable[[int], None] | None
     ) -> SnapshotFacts:
-        self._looks_right()
+        self._require_snapshot_file()
         has_trailer = self.size % 512 == TRAILER
-        self._not_cut(self.size - TRAILER if has_trailer else self.size)
+        self._require_not_cut(self.size - TRAILER if has_trailer else self.size)
         if not has_trailer and not allow_missing_trailer:
-            raise self._no_trailer()
+            raise self._no_trailer_error()
         body = self.size - TRAILER if has_trailer else self.size
-        of_body, of_all = self._hash(body, progress)
-        ends = os.pread(self.fd, TRAILER, body) if has_trailer else of_body
-        self._unchanged()
-        if has_trailer and ends != of_body:
-            raise self._bad(
+        body_digest, file_sha256 = self._hash(body, progress)
+        trailer = os.pread(self.fd, TRAILER, body) if has_trailer else body_digest
+        self._require_unchanged()
+        if has_trailer and trailer != body_digest:
+            raise self._damage_error(
                 "trailer",
-                f"wrong checksum: {ends.hex()[:16]}… at its end, {of_body.hex()[:16]}… calculated from its content",
+                f"wrong checksum: {trailer.hex()[:16]}… at its end, {body_digest.hex()[:16]}… calculated from its content",
                 "The file was changed or damaged after etcd wrote it. Copy it again, or use another snapshot.",
             )
-        if sha256 is not None and sha256.lower() != of_all:
+        if sha256 is not None and sha256.lower() != file_sha256:
             do = "This is another file, or it was changed. Use the right one. In a plan, check spec.snapshot.sha256."
-            raise self._bad("sha256", f"the SHA-256 is {of_all}, but {sha256.lower()} was expected", do)
-        page_size, revision, logins, alarms = self._content(body, exact=has_trailer)
+            raise self._damage_error("sha256", f"the SHA-256 is {file_sha256}, but {sha256.lower()} was expected", do)
+        page_size, revision, has_auth, has_alarms = self._content(body, exact=has_trailer)
         return SnapshotFacts(
             path=self.shown,
             size=self.size,
-            sha256=of_all,
+            sha256=file_sha256,
             has_trailer=has_trailer,
             revision=revision,
             page_size=page_size,
-            asks_for_a_login=logins,
-            has_alarms=alarms,
+            asks_for_a_login=has_auth,
+            has_alarms=has_alarms,
             world_readable=bool(self.before.st_mode & stat.S_IROTH),
         )
 
-    def _bad(self, reason: str, found: str, do: str) -> SnapshotDamaged:
+    def _damage_error(self, reason: str, saw: str, do: str) -> SnapshotDamaged:
         """Return the error. An alteration on the way would explain some of the reasons, and has its own remedy."""
         if reason in ("text", "not-bolt", "truncated", "no-trailer", "trailer"):
             path = "FILE" if "://" in str(self.shown) else str(self.shown)
             if altered := alteration(self.fd, self.size, path):
-                reason, found, do = altered.reason, altered.found, altered.do
-        return SnapshotDamaged(self.shown, reason, found, do)
+                reason, saw, do = altered.reason, altered.found, altered.do
+        return SnapshotDamaged(self.shown, reason, saw, do)
 
-    def _looks_right(self) -> None:
+    def _require_snapshot_file(self) -> None:
         """Run the checks that do not need the whole file."""
         if not stat.S_ISREG(self.before.st_mode):
             kind = "a directory" if stat.S_ISDIR(self.before.st_mode) else "not a regular file"
-            raise self._bad("kind", f"this is {kind}", "Use the path of the snapshot file itself.")
+            raise self._damage_error("kind", f"this is {kind}", "Use the path of the snapshot file itself.")
         if not self.size:
-            raise self._bad("empty", "the file is empty", "The backup failed. Use another snapshot.")
+            raise self._damage_error("empty", "the file is empty", "The backup failed. Use another snapshot.")
         head = os.pread(self.fd, 4096, 0)
         start = None
         if file_kind.is_text(head):
-            start = "" if _KEY.search(head) else head[:40].decode("utf-8", "replace").split("\n")[0]
-        if odd := file_kind.kind(head[16:20], head, head[257:262], text=start):
-            raise self._bad(odd.reason, odd.found, odd.do)
+            start = "" if _SECRET_HINT.search(head) else head[:40].decode("utf-8", "replace").split("\n")[0]
+        if other_kind := file_kind.kind(head[16:20], head, head[257:262], text=start):
+            raise self._damage_error(other_kind.reason, other_kind.found, other_kind.do)
         self._whole()
 
     def _whole(self) -> None:
-        if self.size % 512 not in (0, TRAILER) and 0 < self._used() < self.size - TRAILER:
-            found = f"it has {self.size} bytes: more than its database needs, but not a multiple of 512, or 32 more"
-            raise self._bad("truncated", f"truncated, or something was appended: {found}", INTERRUPTED)
-        if self.size % 512 not in (0, TRAILER) or self.size < _SMALLEST:
-            found = f"truncated: it has {self.size} bytes, but a complete snapshot has a multiple of 512, or 32 more"
+        if self.size % 512 not in (0, TRAILER) and 0 < self._database_size() < self.size - TRAILER:
+            saw = f"it has {self.size} bytes: more than its database needs, but not a multiple of 512, or 32 more"
+            raise self._damage_error("truncated", f"truncated, or something was appended: {saw}", INTERRUPTED)
+        if self.size % 512 not in (0, TRAILER) or self.size < _MIN_SIZE:
+            saw = f"truncated: it has {self.size} bytes, but a complete snapshot has a multiple of 512, or 32 more"
             if self.size % 512 in (0, TRAILER):
-                found = f"truncated: it has {self.size} bytes, but an etcd database has at least {_SMALLEST}"
-            raise self._bad("truncated", found, INTERRUPTED)
+                saw = f"truncated: it has {self.size} bytes, but an etcd database has at least {_MIN_SIZE}"
+            raise self._damage_error("truncated", saw, INTERRUPTED)
 
-    def _not_cut(self, body: int) -> None:
+    def _require_not_cut(self, body: int) -> None:
         """Detect a file cut at a multiple of 512 bytes, which is a valid size. Its meta page has the full length."""
-        if (used := self._used()) > body:
-            found = f"truncated: it has {self.size} bytes, but the database in it needs {used}"
-            raise self._bad("truncated", found, INTERRUPTED)
+        if (used := self._database_size()) > body:
+            saw = f"truncated: it has {self.size} bytes, but the database in it needs {used}"
+            raise self._damage_error("truncated", saw, INTERRUPTED)
 
-    def _used(self) -> int:
+    def _database_size(self) -> int:
         """Return the length of the database by its meta page; 0 if it has none, which another check reports."""
         try:
             return Database(self.fd, self.size).meta.size
         except NotBolt:
             return 0
 
-    def _no_trailer(self) -> SnapshotDamaged:
-        return self._bad(
+    def _no_trailer_error(self) -> SnapshotDamaged:
+        return self._damage_error(
             "no-trailer",
             f"no checksum at its end ({self.size} bytes, a multiple of 512; a snapshot has 32 more)",
             "Use a snapshot from `etcdctl snapshot save`. If you have nothing but this raw copy of member/snap/db, set "
@@ -248,34 +248,34 @@ class _Reading:
         """Return the SHA-256 of the first ``body`` bytes and of the whole file, calculated in one pass."""
         digest = hashlib.sha256()
         buffer = memoryview(bytearray(_CHUNK))
-        done, of_body = 0, b""
+        done, body_digest = 0, b""
         while done < self.size:
             until = body if done < body else self.size
-            got = os.preadv(self.fd, [buffer[: min(_CHUNK, until - done)]], done)
-            if not got:
-                raise self._changed("the file became shorter")
-            digest.update(buffer[:got])
-            done += got
+            length = os.preadv(self.fd, [buffer[: min(_CHUNK, until - done)]], done)
+            if not length:
+                raise self._changed_error("the file became shorter")
+            digest.update(buffer[:length])
+            done += length
             if done == body:
-                of_body = digest.digest()
+                body_digest = digest.digest()
             if progress is not None:
                 progress(done)
-        return of_body, digest.hexdigest()
+        return body_digest, digest.hexdigest()
 
-    def _unchanged(self) -> None:
+    def _require_unchanged(self) -> None:
         now = os.fstat(self.fd)
         try:
-            there = os.stat(self.path) if self.named else now
+            at_path = os.stat(self.path) if self.named else now
         except OSError:
-            raise self._changed("the file was removed or renamed") from None
+            raise self._changed_error("the file was removed or renamed") from None
         if (now.st_size, now.st_mtime_ns) != (self.size, self.before.st_mtime_ns):
-            raise self._changed("the file was changed")
-        if (there.st_dev, there.st_ino) != (now.st_dev, now.st_ino):
-            raise self._changed("the file was replaced by another one")
+            raise self._changed_error("the file was changed")
+        if (at_path.st_dev, at_path.st_ino) != (now.st_dev, now.st_ino):
+            raise self._changed_error("the file was replaced by another one")
 
-    def _changed(self, how: str) -> SnapshotDamaged:
+    def _changed_error(self, how: str) -> SnapshotDamaged:
         do = "A backup may still be writing the file. Wait until it is complete, or use another snapshot."
-        return self._bad("changed", f"{how} while it was being read", do)
+        return self._damage_error("changed", f"{how} while it was being read", do)
 
     def _content(self, body: int, exact: bool) -> tuple[int, int, bool, bool]:
         """Return page size, last revision, whether authentication is enabled, and whether there are alarms.
@@ -286,14 +286,19 @@ class _Reading:
         try:
             database = Database(self.fd, body)
             revision = database.last_revision()
-        except NotBolt as e:
-            raise self._bad(
-                "bolt", f"the database in the file is damaged: it {e}", f"{why}Use another snapshot."
+        except NotBolt as error:
+            raise self._damage_error(
+                "bolt", f"the database in the file is damaged: it {error}", f"{why}Use another snapshot."
             ) from None
-        return database.meta.page_size, revision, _said(database.asks_for_a_login), _said(database.has_alarms)
+        return (
+            database.meta.page_size,
+            revision,
+            _answer_or_false(database.asks_for_a_login),
+            _answer_or_false(database.has_alarms),
+        )
 
 
-def _said(question: Callable[[], bool]) -> bool:
+def _answer_or_false(question: Callable[[], bool]) -> bool:
     """Return the answer, False if it cannot be read: a fact that only causes a warning must not block a restore."""
     try:
         return question()

@@ -31,8 +31,8 @@ def pack(entries: Sequence[bytes]) -> str:
 def unpack(chunks: Iterable[str]) -> Iterator[tuple[bytes, int]]:
     """Yield each key and its revision."""
     for chunk in chunks:
-        data, at = zlib.decompress(base64.b64decode(chunk)), 0
-        while at < len(data):
-            end = at + 4 + int.from_bytes(data[at : at + 4], "big")
-            yield data[at + 12 : end], int.from_bytes(data[at + 4 : at + 12], "big")
-            at = end
+        data, offset = zlib.decompress(base64.b64decode(chunk)), 0
+        while offset < len(data):
+            end = offset + 4 + int.from_bytes(data[offset : offset + 4], "big")
+            yield data[offset + 12 : end], int.from_bytes(data[offset + 4 : offset + 12], "big")
+            offset = end

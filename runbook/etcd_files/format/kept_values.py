@@ -13,14 +13,14 @@ NODES, LEASES, ENDPOINTS, SLICES = b"minions", b"masterleases", b"services/endpo
 WEBHOOKS = (b"validatingwebhookconfigurations", b"mutatingwebhookconfigurations")
 PLACES = frozenset([NODES, LEASES, ENDPOINTS, SLICES, *WEBHOOKS])
 _ROLES = (b"node-role.kubernetes.io/control-plane", b"node-role.kubernetes.io/master")
-_MOST = 32 << 20
+_MAX_BYTES = 32 << 20
 """Bytes that are kept. A file that is not from a cluster may have any number of such objects."""
 
 
 def chosen(places: Mapping[bytes, bytes], read: Callable[[bytes], bytes]) -> dict[str, str]:
     """Return the values by key, in base64. ``places`` has the kind of each candidate, and ``read`` returns a value."""
     kept: dict[bytes, bytes] = {}
-    room = _MOST
+    room = _MAX_BYTES
 
     def keep(key: bytes) -> None:
         nonlocal room

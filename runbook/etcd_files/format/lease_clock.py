@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 ASKED = 5
 """How many Leases count. Even a cluster of one node renews three: the kubelet's, the scheduler's, the controllers'."""
-_AGREE = 20
+_TOLERANCE_SECONDS = 20
 """Seconds. A kubelet renews its Lease every ten."""
 
 
@@ -16,12 +16,12 @@ def agreed(renewals: Sequence[float]) -> float:
 
     ``renewals`` has one time for each Lease, in seconds since 1970, and begins with the Lease that was written last.
     """
-    times = [at for at in renewals if at][:ASKED]
+    times = [renewed_at for renewed_at in renewals if renewed_at][:ASKED]
     now = time.time()
 
-    def weight(at: float) -> tuple[int, bool, float]:
-        votes = sum(1 for other in times if at - _AGREE <= other <= at)
-        return votes, at <= now + _AGREE, at
+    def weight(renewed_at: float) -> tuple[int, bool, float]:
+        votes = sum(1 for other in times if renewed_at - _TOLERANCE_SECONDS <= other <= renewed_at)
+        return votes, renewed_at <= now + _TOLERANCE_SECONDS, renewed_at
 
     return max(times, key=weight, default=0.0)
 
@@ -31,5 +31,5 @@ def since_restore(renewals: Sequence[tuple[int, float]], restored_at: int) -> fl
 
     They agree with each other, and until the controllers have a leader again, they may be the majority.
     """
-    renewed = [at for revision, at in renewals if revision > restored_at]
-    return agreed(renewed) or agreed([at for _, at in renewals])
+    renewed = [renewed_at for revision, renewed_at in renewals if revision > restored_at]
+    return agreed(renewed) or agreed([renewed_at for _, renewed_at in renewals])

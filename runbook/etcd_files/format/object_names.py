@@ -47,9 +47,11 @@ def in_namespace(namespace: bytes, key: bytes) -> bool:
 
 def matches(wanted: ObjectName, key: bytes) -> bool:
     """Return True if the key is one that the name means."""
-    if own := wanted.key.encode():
-        found = key == own or (own.endswith(b"/") and key.startswith(own))
-        return found and (not wanted.namespace_option or namespace_of(key) in (b"", wanted.namespace_option.encode()))
+    if wanted_key := wanted.key.encode():
+        is_match = key == wanted_key or (wanted_key.endswith(b"/") and key.startswith(wanted_key))
+        return is_match and (
+            not wanted.namespace_option or namespace_of(key) in (b"", wanted.namespace_option.encode())
+        )
     if not key.endswith(wanted.name.encode()) or not place_of(key):
         return False
     kind, namespace, name = parts_of(key)

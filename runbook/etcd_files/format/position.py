@@ -47,7 +47,10 @@ def position_of(database: Database) -> Position:
     version = _SERIES.match(database.value(b"cluster", b"clusterVersion") or b"")
     members, removed = list(database.newest_first(b"members")), list(database.newest_first(b"members_removed"))
     try:
-        known = dict(_peer(key, value) for key, value, *_ in members), frozenset(int(key, 16) for key, *_ in removed)
+        known = (
+            dict(_parse_peer(key, value) for key, value, *_ in members),
+            frozenset(int(key, 16) for key, *_ in removed),
+        )
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
         known = {}, frozenset()
     numbers = database.applied(), database.term(), database.revision(), database.compacted()
@@ -56,11 +59,11 @@ def position_of(database: Database) -> Position:
 
 def is_blank(database: Database) -> bool:
     """Return True for the file that etcd leaves if it starts on an empty disk and cannot join. Raises NotBolt."""
-    small = database.meta.pages <= _BLANK_PAGES
-    return small and not database.applied() and next(database.newest_first(b"key"), None) is None
+    is_small = database.meta.pages <= _BLANK_PAGES
+    return is_small and not database.applied() and next(database.newest_first(b"key"), None) is None
 
 
-def _peer(key: bytes, value: bytes) -> tuple[int, Peer]:
+def _parse_peer(key: bytes, value: bytes) -> tuple[int, Peer]:
     member = json.loads(value)
     if member["id"] != int(key, 16):
         raise ValueError("the member's ID is damaged")

@@ -14,17 +14,17 @@ _UID = re.compile(r"[!-~]{1,128}")
 _RENEWED = re.compile(rb'"renewTime"\s*:\s*"([0-9T:.Z+-]{1,40})"')
 
 
-def varint(data: bytes, at: int) -> tuple[int, int]:
+def varint(data: bytes, offset: int) -> tuple[int, int]:
     """Return a number and the offset after it. Raises IndexError if the data ends, or the number is too long."""
-    if (value := data[at]) < 0x80:
-        return value, at + 1
+    if (value := data[offset]) < 0x80:
+        return value, offset + 1
     value = 0
     for shift in (0, 7, 14, 21, 28, 35, 42, 49, 56, 63):
-        byte = data[at]
-        at += 1
+        byte = data[offset]
+        offset += 1
         value |= (byte & 0x7F) << shift
         if byte < 0x80:
-            return value, at
+            return value, offset
     raise IndexError
 
 
@@ -33,56 +33,56 @@ def fields(data: bytes, *, fixed: bool = False, cut: bool = False) -> Iterator[t
 
     ``fixed``: also yield the fields of a fixed width, as bytes. ``cut``: the last value may be incomplete.
     """
-    at, end = 0, len(data)
-    while at < end:
-        tag, at = varint(data, at)
+    offset, end = 0, len(data)
+    while offset < end:
+        tag, offset = varint(data, offset)
         kind = tag & 7
         if kind == 0:
-            number, at = varint(data, at)
+            number, offset = varint(data, offset)
             yield tag >> 3, number & 0xFFFFFFFFFFFFFFFF
             continue
         if kind == 2:
-            length, at = varint(data, at)
+            length, offset = varint(data, offset)
         elif kind in (1, 5):
             length = 8 if kind == 1 else 4
         else:
             raise ValueError("not a protobuf message")
-        if length > end - at and not cut:
+        if length > end - offset and not cut:
             raise IndexError
         if kind == 2 or fixed:
-            yield tag >> 3, data[at : at + length]
-        at += length
+            yield tag >> 3, data[offset : offset + length]
+        offset += length
 
 
-def value_at(head: bytes, at: int) -> int:
+def value_at(head: bytes, offset: int) -> int:
     """Return the offset of the value in a ``KeyValue``, given the end of its key; 0 if it has no value."""
     try:
-        while head[at] != 0x2A:
-            if head[at] & 7:  # create_revision, mod_revision and version are numbers
+        while head[offset] != 0x2A:
+            if head[offset] & 7:  # create_revision, mod_revision and version are numbers
                 return 0
-            _, at = varint(head, at + 1)
-        return varint(head, at + 1)[1]
+            _, offset = varint(head, offset + 1)
+        return varint(head, offset + 1)[1]
     except IndexError:
         return 0
 
 
-def _found(data: bytes, wanted: int, kind: type[T]) -> Iterator[T]:
+def _find_values(data: bytes, wanted: int, kind: type[T]) -> Iterator[T]:
     """Yield the values of one field, as far as the message can be parsed."""
     with contextlib.suppress(IndexError, ValueError):
         yield from (value for number, value in fields(data, cut=True) if number == wanted and isinstance(value, kind))
 
 
-def _inside(data: bytes, *path: int) -> bytes:
+def _nested_message(data: bytes, *path: int) -> bytes:
     """Return a nested message, given the field numbers that lead to it."""
     for wanted in path:
-        data = next(filter(None, _found(data, wanted, bytes)), b"")
+        data = next(filter(None, _find_values(data, wanted, bytes)), b"")
     return data
 
 
 def terminating(value: bytes) -> bool:
     """Return True if an object has a ``deletionTimestamp``, which is field 9 of ``ObjectMeta``."""
     if value.startswith(b"k8s\0"):
-        return bool(_inside(value[4:], 2, 1, 9))
+        return bool(_nested_message(value[4:], 2, 1, 9))
     try:
         return b"deletionTimestamp" in value and bool(json.loads(value)["metadata"]["deletionTimestamp"])
     except (ValueError, KeyError, TypeError, RecursionError):
@@ -95,11 +95,16 @@ def job_ended(value: bytes) -> bool:
     Fields: k8s.io/api/batch/v1 ``Job.status`` is 3, ``JobStatus.conditions`` 1, ``JobCondition.type`` 1, ``status`` 2.
     """
     if value.startswith(b"k8s\0"):
-        found = _found(_inside(value[4:], 2, 3), 1, bytes)
-        return any(_inside(one, 1) in (b"Complete", b"Failed") and _inside(one, 2) == b"True" for one in found)
+        stored_conditions = _find_values(_nested_message(value[4:], 2, 3), 1, bytes)
+        return any(
+            _nested_message(condition, 1) in (b"Complete", b"Failed") and _nested_message(condition, 2) == b"True"
+            for condition in stored_conditions
+        )
     try:
         conditions = json.loads(value)["status"]["conditions"]
-        return any(one["type"] in ("Complete", "Failed") and one["status"] == "True" for one in conditions)
+        return any(
+            condition["type"] in ("Complete", "Failed") and condition["status"] == "True" for condition in conditions
+        )
     except (ValueError, KeyError, TypeError, RecursionError):
         return False
 
@@ -110,9 +115,9 @@ def origin(value: bytes) -> tuple[str, int]:
     They are the fields 5 and 8 of ``ObjectMeta``.
     """
     if value.startswith(b"k8s\0"):
-        meta = _inside(value[4:], 2, 1)
-        uid: object = _inside(meta, 5).decode("ascii", "replace")
-        created = next(_found(_inside(meta, 8), 1, int), 0)
+        meta = _nested_message(value[4:], 2, 1)
+        uid: object = _nested_message(meta, 5).decode("ascii", "replace")
+        created = next(_find_values(_nested_message(meta, 8), 1, int), 0)
     else:
         try:
             metadata = json.loads(value)["metadata"]
@@ -131,10 +136,10 @@ def renewed(head: bytes) -> float:
     """
     start = head.find(b"k8s\0", 0, 64)
     if start >= 0:
-        time = _inside(head[start + 4 :], 2, 2, 4)
-        return float(next(_found(time, 1, int), 0))
-    found = _RENEWED.search(head)
+        time = _nested_message(head[start + 4 :], 2, 2, 4)
+        return float(next(_find_values(time, 1, int), 0))
+    match = _RENEWED.search(head)
     try:
-        return datetime.fromisoformat(found.group(1).decode()).timestamp() if found else 0.0
+        return datetime.fromisoformat(match.group(1).decode()).timestamp() if match else 0.0
     except ValueError:
         return 0.0

@@ -51,7 +51,7 @@ def begin(path: Path, wanted: Sequence[str] = ()) -> Future[Content]:
 
 def _read(path: Path, wanted: tuple[str, ...], before: tuple[int, ...]) -> Content:
     try:
-        answer = _process({"path": str(path.absolute()), "wanted": wanted})
+        answer = _run_process({"path": str(path.absolute()), "wanted": wanted})
     except subprocess.TimeoutExpired:
         raise TimeoutError(f"reading the snapshot took longer than {duration(LONGEST)}") from None
     content = Content.from_json(answer)
@@ -60,10 +60,10 @@ def _read(path: Path, wanted: tuple[str, ...], before: tuple[int, ...]) -> Conte
     return content
 
 
-def _process(order: Mapping[str, Any]) -> str:
+def _run_process(order: Mapping[str, Any]) -> str:
     """Return the output of a reading process, or raise the error that its exit code means. It has ended by then."""
     root = str(Path(__file__).resolve().parents[3])
-    paths = os.pathsep.join(p for p in (root, os.environ.get("PYTHONPATH", "")) if p)
+    paths = os.pathsep.join(path for path in (root, os.environ.get("PYTHONPATH", "")) if path)
     with subprocess.Popen(
         [sys.executable, "-P", "-m", "runbook.etcd_files.format.reading_process"],
         stdin=subprocess.PIPE,
@@ -71,16 +71,16 @@ def _process(order: Mapping[str, Any]) -> str:
         stderr=subprocess.PIPE,
         text=True,
         env={**os.environ, "PYTHONPATH": paths},
-    ) as done:
+    ) as process:
         try:
-            out, err = done.communicate(json.dumps({**order, "parent": os.getpid()}), LONGEST)
+            out, err = process.communicate(json.dumps({**order, "parent": os.getpid()}), LONGEST)
         finally:
-            done.kill()
-    said = err.strip().rpartition("\n")[2][:500]
-    kind = {DAMAGED: NotBolt, WRITTEN_TO: Changed}.get(done.returncode)
-    if kind:
-        raise kind(said)
-    if done.returncode:
-        died = f"the process that reads it ended unexpectedly (exit code {done.returncode})"
-        raise OSError(said if said and done.returncode == 1 else died)
+            process.kill()
+    last_line = err.strip().rpartition("\n")[2][:500]
+    error_type = {DAMAGED: NotBolt, WRITTEN_TO: Changed}.get(process.returncode)
+    if error_type:
+        raise error_type(last_line)
+    if process.returncode:
+        died = f"the process that reads it ended unexpectedly (exit code {process.returncode})"
+        raise OSError(last_line if last_line and process.returncode == 1 else died)
     return out

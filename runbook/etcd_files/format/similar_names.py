@@ -33,11 +33,11 @@ class Similar:
         score = _kind_likeness(self._kind, kind) + _likeness(self._namespace, namespace)
         least = min(self._scores.values()) if len(self._scores) == MOST else -1.0
         # A word that is no kind may be a name that was typed alone.
-        own = self._name or ("" if self._wanted.built_in_kind else self._kind)
-        can_beat_least = score + 2 * bool(own) > least
+        typed_name = self._name or ("" if self._wanted.built_in_kind else self._kind)
+        can_beat_least = score + 2 * bool(typed_name) > least
         if not can_beat_least:
             return
-        score += 2 * _likeness(own, name)
+        score += 2 * _likeness(typed_name, name)
         if score > least:
             self._scores[key] = score
             if len(self._scores) > MOST:
@@ -52,10 +52,10 @@ class Similar:
 
 def similar(wanted: ObjectName, keys: Iterable[bytes]) -> list[str]:
     """Return the names of the keys that are nearest to the wanted name."""
-    found = Similar(wanted)
+    nearest = Similar(wanted)
     for key in keys:
-        found.add(key)
-    return found.names()
+        nearest.add(key)
+    return nearest.names()
 
 
 def _kind_likeness(word: str, kind: str) -> float:
@@ -64,11 +64,11 @@ def _kind_likeness(word: str, kind: str) -> float:
 
 
 @functools.lru_cache(maxsize=4096)
-def _likeness(typed: str, found: str) -> float:
+def _likeness(typed: str, actual: str) -> float:
     """From 0 for unrelated words to 1 for equal ones. The quick bounds spare most comparisons."""
-    if not (typed and found):
+    if not (typed and actual):
         return 0.0
-    matcher = SequenceMatcher(None, found.lower(), typed.lower())
+    matcher = SequenceMatcher(None, actual.lower(), typed.lower())
     if matcher.real_quick_ratio() >= 0.6 and matcher.quick_ratio() >= 0.6 and (ratio := matcher.ratio()) >= 0.6:
         return ratio
-    return 0.6 if typed.lower() in found.lower() else 0.0
+    return 0.6 if typed.lower() in actual.lower() else 0.0

@@ -3,7 +3,7 @@
 Each revision of a key is one entry in the bucket ``key``: the revision, and ``mvccpb.KeyValue`` (the revision of a
 tombstone ends in ``t``). Entries are read newest first, so the first entry of a key is its current state. Below the
 last compaction, each key has at most one entry. So only newer keys must be remembered: as 64-bit hashes and, if there
-are more than ``_MOST``, in several passes.
+are more than ``_MAX_HASHES``, in several passes.
 """
 
 from __future__ import annotations
@@ -19,16 +19,16 @@ from runbook.etcd_files.format.defragmented_size import DefragmentedSize
 from runbook.etcd_files.format.protobuf import job_ended, renewed, value_at, varint
 from runbook.etcd_files.format.verification import Revisions
 
-_MOST = 1_200_000
+_MAX_HASHES = 1_200_000
 """Hashes remembered in one pass: about 80 MB."""
-_KINDS = 2000
+_MAX_KINDS = 2000
 """Kinds that are counted separately. A file that is not from a cluster may have as many kinds as keys."""
-_NAMES = 100_000
-_ALIKE = 20_000
+_MAX_NAMES = 100_000
+_MAX_ALIKE = 20_000
 """At most this many names of the wanted kinds are compared with the wanted keys."""
 _IDENTIFYING = (KUBE_SYSTEM.encode(), KUBEADM_CONFIG.encode(), PUBLISHED.encode(), CLUSTER_INFO.encode())
 _NAMESPACE_BYTES = 1 << 15
-_SPECIAL = frozenset(
+_SPECIAL_PLACES = frozenset(
     [b"leases", b"jobs", b"persistentvolumes", b"namespaces", *kept_values.PLACES, *controllers.PLACES]
 )
 ENCRYPTED = re.compile(rb"k8s:enc:([a-z0-9-]{1,32}):(v[0-9]{1,2}):([^:\x00-\x1f\x7f]{1,253}):")
@@ -80,13 +80,13 @@ class Tally:
         """Add the counts of another pass."""
         self.places.update(other.places)
         self.encrypted.update(other.encrypted)
-        self.volumes += other.volumes[: _NAMES - len(self.volumes)]
-        self.namespaces += other.namespaces[: _NAMES - len(self.namespaces)]
+        self.volumes += other.volumes[: _MAX_NAMES - len(self.volumes)]
+        self.namespaces += other.namespaces[: _MAX_NAMES - len(self.namespaces)]
         self.present += other.present
         self.inventory += other.inventory
         self.deleted += other.deleted
-        self.unfinished_jobs += other.unfinished_jobs[: _NAMES - len(self.unfinished_jobs)]
-        self.alike += other.alike[: _ALIKE - len(self.alike)]
+        self.unfinished_jobs += other.unfinished_jobs[: _MAX_NAMES - len(self.unfinished_jobs)]
+        self.alike += other.alike[: _MAX_ALIKE - len(self.alike)]
         self.controllers |= other.controllers
         self.created += other.created
         self.renewals += other.renewals
@@ -99,53 +99,53 @@ class Tally:
     def kept(self, database: Database) -> dict[str, str]:
         """Read the values that the checks need."""
         places = {key: place_of(key) for key in self.candidates}
-        return kept_values.chosen(places, lambda key: _value(database.read(*self.candidates[key]), 0))
+        return kept_values.chosen(places, lambda key: _value_of_entry(database.read(*self.candidates[key]), 0))
 
 
-def _value(entry: bytes, end: int) -> bytes:
+def _value_of_entry(entry: bytes, end: int) -> bytes:
     """Return the value of a ``KeyValue`` whose key ends at ``end``. Only a lease could follow it."""
     start = value_at(entry, end)
     return entry[start:] if start else b""
 
 
-class _TooMany(Exception):
+class _TooManyKeys(Exception):
     """There are more keys than one pass may remember."""
 
 
 def count_live(
-    database: Database, compacted: int, wanted: frozenset[bytes], most: int = _MOST, prefix: bytes = b""
+    database: Database, compacted: int, wanted: frozenset[bytes], max_hashes: int = _MAX_HASHES, prefix: bytes = b""
 ) -> Tally:
-    """Count all live keys, in as many passes as needed to remember at most ``most`` keys at a time.
+    """Count all live keys, in as many passes as needed to remember at most ``max_hashes`` keys at a time.
 
     Keys that begin with a ``prefix`` are treated as if they began with ``/registry/``.
     """
     passes = 1
     while True:
-        whole = Tally()
+        total = Tally()
         try:
             for number in range(passes):
-                whole.add(_Pass(database, compacted, wanted, most).run(number, passes, prefix))
-            return whole
-        except _TooMany:
+                total.add(_Pass(database, compacted, wanted, max_hashes).run(number, passes, prefix))
+            return total
+        except _TooManyKeys:
             passes *= 2
 
 
 class _Pass:
     """One pass over the bucket ``key``, newest first."""
 
-    def __init__(self, database: Database, compacted: int, wanted: frozenset[bytes], most: int) -> None:
+    def __init__(self, database: Database, compacted: int, wanted: frozenset[bytes], max_hashes: int) -> None:
         self.database = database
         self.floor = compacted.to_bytes(8, "big")
         self.wanted = wanted
         self.kinds = frozenset(place_of(key) for key in wanted)
-        self.most = most
+        self.most = max_hashes
         self.tally = Tally()
 
     def run(self, number: int, passes: int, prefix: bytes) -> Tally:
         """Run one pass. The inner loop takes about 4 µs per entry, half of them in :meth:`Database.newest_first`."""
         seen: set[int] = set()
-        known: dict[bytes, bytes] = {}  # all keys in one directory have the same kind
-        places, floor, most, wanted = self.tally.places, self.floor, self.most, self.wanted
+        place_by_directory: dict[bytes, bytes] = {}  # all keys in one directory have the same kind
+        places, floor, max_hashes, wanted = self.tally.places, self.floor, self.most, self.wanted
         kinds, alike, revisions = self.kinds, self.tally.alike, Revisions(self.database.compacted())
         objects: list[bytes] = []
         created: list[bytes] = []
@@ -161,13 +161,13 @@ class _Pass:
                 key = head[2:end]
             else:
                 key, end, head = self._odd(head, offset, size)
-            code = hash(key)
-            if code in seen or (passes > 1 and code % passes != number):
+            key_hash = hash(key)
+            if key_hash in seen or (passes > 1 and key_hash % passes != number):
                 continue
             if revision[:8] > floor:  # below the compaction, each key occurs only once
-                seen.add(code)
-                if len(seen) > most:
-                    raise _TooMany
+                seen.add(key_hash)
+                if len(seen) > max_hashes:
+                    raise _TooManyKeys
             if prefix and key.startswith(prefix):
                 key = b"/registry/" + key.removeprefix(prefix)
             if len(revision) == 18:
@@ -177,32 +177,32 @@ class _Pass:
                     deleted.clear()
                 continue
             directory = key[: key.rfind(b"/")]
-            if (place := known.get(directory)) is None:
+            if (place := place_by_directory.get(directory)) is None:
                 place = self._place(key)
-                if len(known) < _NAMES:
-                    known[directory] = place
+                if len(place_by_directory) < _MAX_NAMES:
+                    place_by_directory[directory] = place
             places[place] += 1
             live.add(size)
             if place:
                 objects.append(revision[:8] + key)
-                if first := inventory.creation(head, end, revision):
-                    created.append(first + key)
+                if creation := inventory.creation(head, end, revision):
+                    created.append(creation + key)
                 if len(objects) == inventory.CHUNK:
                     self.tally.created.append(inventory.pack(created))
                     created.clear()
                     self.tally.inventory.append(inventory.pack(objects))
                     objects.clear()
             if head.find(b"k8s:enc:", end, end + 48) >= 0:
-                self._encrypted(place, head, end)
-            if place in _SPECIAL:
-                self._special(place, key, revision, head[end:], (offset + end, size - end))
-            if key.endswith(_IDENTIFYING) and len(self.tally.identifying) < _KINDS:
+                self._count_encrypted(place, head, end)
+            if place in _SPECIAL_PLACES:
+                self._take_special(place, key, revision, head[end:], (offset + end, size - end))
+            if key.endswith(_IDENTIFYING) and len(self.tally.identifying) < _MAX_KINDS:
                 entry = self.database.read(offset, min(size, _NAMESPACE_BYTES))
-                self.tally.identifying[key] = _value(entry, end)
+                self.tally.identifying[key] = _value_of_entry(entry, end)
             if place in kinds:
                 if key in wanted:
                     self.tally.present.append(plain(key))
-                elif len(alike) < _ALIKE:
+                elif len(alike) < _MAX_ALIKE:
                     alike.append(plain(key))
         revisions.end()
         self.tally.live_size = live.total()
@@ -213,33 +213,33 @@ class _Pass:
         return self.tally
 
     def _place(self, key: bytes) -> bytes:
-        """Return the key's path below ``/registry``; b"" beyond ``_KINDS`` kinds, which no cluster has."""
+        """Return the key's path below ``/registry``; b"" beyond ``_MAX_KINDS`` kinds, which no cluster has."""
         place = place_of(key)
-        return place if place in self.tally.places or len(self.tally.places) < _KINDS else b""
+        return place if place in self.tally.places or len(self.tally.places) < _MAX_KINDS else b""
 
-    def _special(self, place: bytes, key: bytes, revision: bytes, rest: bytes, where: tuple[int, int]) -> None:
-        """``rest`` is the beginning of the entry after its key, and ``where`` has offset and size of all of that."""
+    def _take_special(self, place: bytes, key: bytes, revision: bytes, rest: bytes, location: tuple[int, int]) -> None:
+        """``rest`` is the beginning of the entry after its key, and ``location`` has offset and size of all of that."""
         if place in kept_values.PLACES:
-            if len(self.tally.candidates) < _NAMES:
-                self.tally.candidates[key] = where
+            if len(self.tally.candidates) < _MAX_NAMES:
+                self.tally.candidates[key] = location
             return
         if place in controllers.PLACES:
             workload = plain(key).split("/", 3)[-1]
-            tool = controllers.tool_of(workload.rpartition("/")[2], _value(self.database.read(*where), 0))
-            if tool and len(self.tally.controllers) < _KINDS:
+            tool = controllers.tool_of(workload.rpartition("/")[2], _value_of_entry(self.database.read(*location), 0))
+            if tool and len(self.tally.controllers) < _MAX_KINDS:
                 self.tally.controllers[workload] = tool
             return
         if place == b"jobs":
-            rest = self.database.read(*where)
-            if not job_ended(rest[value_at(rest, 0) :]) and len(self.tally.unfinished_jobs) < _NAMES:
+            rest = self.database.read(*location)
+            if not job_ended(rest[value_at(rest, 0) :]) and len(self.tally.unfinished_jobs) < _MAX_NAMES:
                 self.tally.unfinished_jobs.append(plain(key))
             return
         if place == b"leases":
-            if len(self.tally.renewals) < lease_clock.ASKED and (at := renewed(rest)):
-                self.tally.renewals.append((int.from_bytes(revision[:8]), at))
+            if len(self.tally.renewals) < lease_clock.ASKED and (renewed_at := renewed(rest)):
+                self.tally.renewals.append((int.from_bytes(revision[:8]), renewed_at))
             return
         names = self.tally.volumes if place == b"persistentvolumes" else self.tally.namespaces
-        if len(names) < _NAMES:
+        if len(names) < _MAX_NAMES:
             names.append(plain(key.rpartition(b"/")[2]))
 
     def _odd(self, head: bytes, offset: int, size: int) -> tuple[bytes, int, bytes]:
@@ -257,13 +257,13 @@ class _Pass:
             head = self.database.read(offset, min(size, end + 128))
         return head[start:end], end, head
 
-    def _encrypted(self, place: bytes, head: bytes, end: int) -> None:
+    def _count_encrypted(self, place: bytes, head: bytes, end: int) -> None:
         """Count a value that begins with the encryption prefix. Elsewhere in a value, the prefix means nothing."""
         start = value_at(head, end)
-        found = ENCRYPTED.match(head, start) if start else None
-        if found:
-            provider, version, key = (g.decode("utf-8", "replace") for g in found.groups())
+        match = ENCRYPTED.match(head, start) if start else None
+        if match:
+            provider, version, key = (part.decode("utf-8", "replace") for part in match.groups())
             name = f"kms {version}" if provider == "kms" else provider
             group = (name, key, place)
-            if group in self.tally.encrypted or len(self.tally.encrypted) < _KINDS:
+            if group in self.tally.encrypted or len(self.tally.encrypted) < _MAX_KINDS:
                 self.tally.encrypted[group] += 1

@@ -44,7 +44,7 @@ class Proven:
                 self.size += len(out)
                 yield out
         self.size += len(held)
-        if self.size % 512 != TRAILER and 0 < (length := _length(head)) < self.size:
+        if self.size % 512 != TRAILER and 0 < (length := _declared_length(head)) < self.size:
             raise NotASnapshot(
                 f"something was added to the snapshot: it has {self.size} bytes, "
                 f"but its database and its checksum have {length}"
@@ -67,7 +67,7 @@ class Proven:
         return self._hash.hexdigest()
 
 
-def _length(head: bytes) -> int:
+def _declared_length(head: bytes) -> int:
     """Return the length of a snapshot by its first meta page; 0 if that is incomplete."""
     if len(head) < HEADER.size + META.size:
         return 0

@@ -27,11 +27,11 @@ _VERSION = re.compile(rb"\d\.\d{1,2}\.\d{1,3}")
 
 
 def verified_changes(
-    database: Database, each: Callable[[int, bytes, bytes, bytes], None] | None = None
+    database: Database, on_entry: Callable[[int, bytes, bytes, bytes], None] | None = None
 ) -> Iterator[tuple[bytes, bool, int, int, int]]:
     """Yield each entry of the bucket ``key``, newest first: its key, whether it deletes, its lease, offset and size.
 
-    ``each`` is called with an entry's revision, name, content and key.
+    ``on_entry`` is called with an entry's revision, name, content and key.
     Raises NotBolt at the first fault. The database is verified only when the iterator is exhausted.
     """
     _verify_small_buckets(database)
@@ -41,7 +41,7 @@ def verified_changes(
     sequence = Revisions(compacted)
     awaited: dict[bytes, tuple[int, int] | None] = {}
     """The creation and the version that a key's next older entry must have; None after a deletion: any version."""
-    below: set[bytes] = set()
+    compacted_keys: set[bytes] = set()
     for name, stored, offset, size in database.newest_first(b"key", WHOLE_VALUE):
         revision, deletes = sequence.take(name), len(name) == 18
         if sequence.missing:
@@ -54,11 +54,11 @@ def verified_changes(
         if revision > compacted and version != 1:
             awaited[key] = None if deletes else (created, version - 1)
         elif revision <= finished:
-            if key in below:
+            if key in compacted_keys:
                 raise NotBolt(f"has an entry at revision {revision} that a compaction has removed")
-            below.add(key)
-        if each:
-            each(revision, name, stored, key)
+            compacted_keys.add(key)
+        if on_entry:
+            on_entry(revision, name, stored, key)
         yield key, deletes, lease, offset, size
     sequence.end()
     if sequence.missing:
@@ -105,29 +105,29 @@ class Revisions:
 def _parsed(stored: bytes, revision: int, deletes: bool) -> tuple[bytes, int, int, int]:
     """Return key, revision of creation, version and lease. Only etcd's exact form is valid."""
     if len(stored) > 2 and stored[0] == 0x0A and stored[1]:
-        length, start = (stored[1], 2) if stored[1] < 0x80 else _varint(stored, 1)
+        length, start = (stored[1], 2) if stored[1] < 0x80 else _varint_or_rest(stored, 1)
         key, end = stored[start : start + length], start + length
         if deletes and end == len(stored):
             return key, 0, 0, 0
-        if not deletes and (found := AFTER_KEY.match(stored, end)):
-            created, changed, version, size = map(_number, found.groups(b"\0"))
-            end = found.end() + size
+        if not deletes and (match := AFTER_KEY.match(stored, end)):
+            created, changed, version, size = map(_parse_number, match.groups(b"\0"))
+            end = match.end() + size
             lease = LEASE.fullmatch(stored, end) if end < len(stored) else None
             if changed == revision >= created and version and (lease or end == len(stored)):
-                return key, created, version, _number(lease[1]) if lease else 0
+                return key, created, version, _parse_number(lease[1]) if lease else 0
     raise NotBolt(f"has an entry at revision {revision} that etcd did not write")
 
 
 @functools.lru_cache(maxsize=1024)
-def _number(encoded: bytes) -> int:
+def _parse_number(encoded: bytes) -> int:
     return varint(encoded, 0)[0]
 
 
-def _varint(data: bytes, at: int) -> tuple[int, int]:
+def _varint_or_rest(data: bytes, offset: int) -> tuple[int, int]:
     try:
-        return varint(data, at)
+        return varint(data, offset)
     except (IndexError, ValueError):
-        return len(data), at
+        return len(data), offset
 
 
 def _verify_compaction(database: Database, finished: int) -> None:
@@ -143,7 +143,7 @@ def _verify_small_buckets(database: Database) -> None:
             for _ in database.newest_first(bucket, 0):
                 pass
     for name, lease, *_ in database.newest_first(b"lease"):
-        if lease[:1] != b"\x08" or _varint(lease, 1)[0] != int.from_bytes(name, "big"):
+        if lease[:1] != b"\x08" or _varint_or_rest(lease, 1)[0] != int.from_bytes(name, "big"):
             raise NotBolt(f"has a lease that is stored under another ID ({name[:8].hex()})")
     for bucket, name in ((b"cluster", b"clusterVersion"), (b"meta", b"storageVersion")):
         version = database.value(bucket, name)

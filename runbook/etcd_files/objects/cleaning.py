@@ -20,7 +20,7 @@ BOOKKEEPING = (
     *(("metadata", name) for name in ("resourceVersion", "generation", "managedFields", "selfLink")),
     LAST_APPLIED,
 )
-_LIFE = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "ownerReferences")
+_LIFECYCLE_FIELDS = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "ownerReferences")
 """The garbage collector deletes an object whose owner has a new uid."""
 _BY_KIND: dict[str, tuple[Field, ...]] = {
     "pods": (("spec", "ephemeralContainers"),),
@@ -59,7 +59,7 @@ def strip(body: Json, paths: Iterable[Field]) -> list[str]:
 
 def assigned(kind: str, body: Json) -> Iterator[Field]:
     """Yield the fields that the cluster assigned to an object, and assigns again."""
-    yield from (*(("metadata", name) for name in _LIFE), *BOOKKEEPING, *_BY_KIND.get(kind, ()))
+    yield from (*(("metadata", name) for name in _LIFECYCLE_FIELDS), *BOOKKEEPING, *_BY_KIND.get(kind, ()))
     # The status of a custom resource may be ordinary data.
     if kind.partition(".")[2] in ("", "apiextensions.k8s.io", "apiregistration.k8s.io"):
         yield ("status",)
@@ -78,12 +78,14 @@ def assigned(kind: str, body: Json) -> Iterator[Field]:
 def _is_pinned(body: Json, name: str) -> bool:
     """Return True if a client has set this field. An allocated address and a scheduled node have no field manager."""
     managers = at(body, ("metadata", "managedFields"))
-    owned = [at(one, ("fieldsV1", "f:spec", f"f:{name}")) for one in managers] if isinstance(managers, list) else []
+    owned = (
+        [at(manager, ("fieldsV1", "f:spec", f"f:{name}")) for manager in managers] if isinstance(managers, list) else []
+    )
     try:
         applied = json.loads(at(body, LAST_APPLIED))
     except (ValueError, TypeError, RecursionError):
         applied = None
-    return any(one is not None for one in owned) or bool(at(applied, ("spec", name)))
+    return any(ownership is not None for ownership in owned) or bool(at(applied, ("spec", name)))
 
 
 def is_secret(key: bytes, body: Json) -> bool:

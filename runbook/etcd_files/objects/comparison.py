@@ -43,11 +43,11 @@ class Comparison:
 
     def __init__(self, before: Index, after: Index, *, everything: bool, show_secrets: bool) -> None:
         self._before, self._after, self._everything, self._show_secrets = before, after, everything, show_secrets
-        self._verdicts = bytes(self._verdict(*places) for places in paired(before.live, after.live))
+        self._verdicts = bytes(self._judge(*places) for places in paired(before.live, after.live))
         self.unchanged, self.ignored = self._verdicts.count(_UNCHANGED), self._verdicts.count(_IGNORED)
         self.kinds: dict[str, Counter[str]] = defaultdict(Counter)
 
-    def _verdict(self, key: bytes, old: EntryLocation | None, new: EntryLocation | None) -> int:
+    def _judge(self, key: bytes, old: EntryLocation | None, new: EntryLocation | None) -> int:
         if old and new and self._before.stored(key, old)[1] == self._after.stored(key, new)[1]:
             return _UNCHANGED
         if key.startswith(_NOISE) and not (self._everything or self._before.wanted.names):
@@ -59,61 +59,63 @@ class Comparison:
     def _keys(self, verdict: int) -> Iterator[bytes]:
         upto = self._verdicts[: self._verdicts.rfind(verdict) + 1]
         rows = zip(upto, paired(self._before.live, self._after.live), strict=False)
-        return (key for found, (key, _, _) in rows if found == verdict)
+        return (key for key_verdict, (key, _, _) in rows if key_verdict == verdict)
 
-    def _counted(self, key: bytes, verb: str) -> str:
+    def _count(self, key: bytes, verb: str) -> str:
         self.kinds[kind_of(key)][verb] += 1
         return label(key)
 
     def removed(self) -> Iterator[str]:
         """Yield the objects that only the first database has."""
-        return (self._counted(key, "removed") for key in self._keys(_REMOVED))
+        return (self._count(key, "removed") for key in self._keys(_REMOVED))
 
     def added(self) -> Iterator[str]:
         """Yield the objects that only the second database has."""
-        return (self._counted(key, "added") for key in self._keys(_ADDED))
+        return (self._count(key, "added") for key in self._keys(_ADDED))
 
     def changed(self) -> Iterator[Change]:
         """Yield the objects that differ."""
         for key in self._keys(_DIFFERENT):
-            change = _change(key, self._before, self._after, self._everything, self._show_secrets)
+            change = _compare_object(key, self._before, self._after, self._everything, self._show_secrets)
             if change.fields or change.unreadable:
-                self._counted(key, "changed")
+                self._count(key, "changed")
                 yield change
             else:
                 self.ignored += 1
 
 
-def _change(key: bytes, before: Index, after: Index, everything: bool, show_secrets: bool) -> Change:
+def _compare_object(key: bytes, before: Index, after: Index, everything: bool, show_secrets: bool) -> Change:
     try:
         old, new = before.object(key), after.object(key)
     except Refused as error:
         return Change(label(key), unreadable=error.reference)
     for body in () if everything else (old.body, new.body):
         cleaning.strip(body, (*cleaning.BOOKKEEPING, ("status",)))
-    found = list(_differences("", old.body, new.body))
+    differences = list(_find_differences("", old.body, new.body))
     if not show_secrets and (cleaning.is_secret(key, old.body) or cleaning.is_secret(key, new.body)):
-        for one in found:
-            if one["path"].startswith(_SENSITIVE):
-                one.update({side: cleaning.masked(one[side]) for side in ("before", "after") if side in one})
-    return Change(label(key), found, "" if old.unknown == new.unknown else "object-undecodable")
+        for difference in differences:
+            if difference["path"].startswith(_SENSITIVE):
+                difference.update(
+                    {side: cleaning.masked(difference[side]) for side in ("before", "after") if side in difference}
+                )
+    return Change(label(key), differences, "" if old.unknown == new.unknown else "object-undecodable")
 
 
-def _differences(path: str, old: Any, new: Any) -> Iterator[Json]:
+def _find_differences(path: str, old: Any, new: Any) -> Iterator[Json]:
     if isinstance(old, dict) and isinstance(new, dict):
         left, right = ({cleaning.step(name): value for name, value in side.items()} for side in (old, new))
     elif isinstance(old, list) and isinstance(new, list):
-        left, right = _items(old, new)
+        left, right = _pair_items(old, new)
     else:
         if old != new or isinstance(old, bool) != isinstance(new, bool):
             sides = {side: value for side, value in (("before", old), ("after", new)) if value is not _ABSENT}
             yield {"path": path.removeprefix("."), **sides}
         return
     for step in left | right:
-        yield from _differences(path + step, left.get(step, _ABSENT), right.get(step, _ABSENT))
+        yield from _find_differences(path + step, left.get(step, _ABSENT), right.get(step, _ABSENT))
 
 
-def _items(old: list[Any], new: list[Any]) -> tuple[Json, Json]:
+def _pair_items(old: list[Any], new: list[Any]) -> tuple[Json, Json]:
     """Pair items by name, so that an insertion is one change. Without unique names in one order, pair by position."""
     left, right = (
         {f"[name={name}]": item for item in side if (name := cleaning.at(item, ("name",)))} for side in (old, new)

@@ -42,15 +42,17 @@ def has_ended(kind: str, body: Json) -> bool:
     if kind == "pods":
         return at(body, ("status", "phase")) in ("Succeeded", "Failed")
     conditions = at(body, ("status", "conditions")) if kind == "jobs" else None
-    true = [at(one, ("type",)) for one in conditions or () if at(one, ("status",)) == "True"]
-    return any(one in true for one in ("Complete", "Failed", "SuccessCriteriaMet", "FailureTarget"))
+    true_conditions = [
+        at(condition, ("type",)) for condition in conditions or () if at(condition, ("status",)) == "True"
+    ]
+    return any(ending in true_conditions for ending in ("Complete", "Failed", "SuccessCriteriaMet", "FailureTarget"))
 
 
 def rare_first(names: Iterable[str]) -> list[str]:
     """Sort the names of objects for a message, so that a hundred Pods do not hide one Service."""
-    every = sorted(names)
-    counts = Counter(name.partition("/")[0] for name in every)
-    return sorted(every, key=lambda name: counts[name.partition("/")[0]])
+    ordered = sorted(names)
+    counts = Counter(name.partition("/")[0] for name in ordered)
+    return sorted(ordered, key=lambda name: counts[name.partition("/")[0]])
 
 
 def _is_controlled(key: bytes, body: Json, index: Index) -> bool:
@@ -62,12 +64,16 @@ def _is_controlled(key: bytes, body: Json, index: Index) -> bool:
     if kind == "endpoints" and _has_selector(key.replace(b"/services/endpoints/", b"/services/specs/", 1), index):
         return True
     owners = body["metadata"].get("ownerReferences")
-    return is_made_by(kind, owners) and not any(at(one, ("kind",)) == "CronJob" for one in owners)  # it repeats no Job
+    return is_made_by(kind, owners) and not any(
+        at(owner, ("kind",)) == "CronJob" for owner in owners
+    )  # it repeats no Job
 
 
 def is_made_by(kind: str, owners: object) -> bool:
     """Return True if one of these owners creates an object of this kind again. A copy would conflict with its own."""
-    controllers = [at(one, ("kind",)) for one in owners if at(one, ("controller",))] if isinstance(owners, list) else []
+    controllers = (
+        [at(owner, ("kind",)) for owner in owners if at(owner, ("controller",))] if isinstance(owners, list) else []
+    )
     if kind == "persistentvolumeclaims":  # Kubernetes refuses an ephemeral volume's claim to any other pod
         return "Pod" in controllers
     if kind in _MAY_BE_UNIQUE:
@@ -76,8 +82,8 @@ def is_made_by(kind: str, owners: object) -> bool:
 
 
 def _is_untouched(account: Json) -> bool:
-    own = set(account) - {"apiVersion", "kind", "metadata"}
-    return not (own or account["metadata"].get("labels") or account["metadata"].get("annotations"))
+    other_fields = set(account) - {"apiVersion", "kind", "metadata"}
+    return not (other_fields or account["metadata"].get("labels") or account["metadata"].get("annotations"))
 
 
 def _has_selector(service: bytes, index: Index) -> bool:

@@ -45,13 +45,13 @@ def decode(value: bytes) -> Decoded:
     if value.startswith(CBOR):
         raise Refused("stored as CBOR; supported are protobuf and JSON", reference="object-undecodable")
     try:
-        found = _protobuf(value) if value.startswith(PROTOBUF) else Decoded(json.loads(value))
-        convert(found.body)
-        if not isinstance(found.body["metadata"], dict):
+        decoded = _decode_protobuf(value) if value.startswith(PROTOBUF) else Decoded(json.loads(value))
+        convert(decoded.body)
+        if not isinstance(decoded.body["metadata"], dict):
             raise TypeError
     except (ValueError, LookupError, TypeError, AttributeError, OverflowError, RecursionError):
         raise Refused("the value is damaged, or not a Kubernetes object", reference="object-undecodable") from None
-    return found
+    return decoded
 
 
 def has_unknown_kind(value: bytes) -> bool:
@@ -65,7 +65,7 @@ def has_unknown_kind(value: bytes) -> bool:
         return False
 
 
-def _protobuf(value: bytes) -> Decoded:
+def _decode_protobuf(value: bytes) -> Decoded:
     """The envelope is a ``runtime.Unknown``."""
     envelope = dict(fields(value[len(PROTOBUF) :]))
     header = dict(fields(envelope[1]))
@@ -74,75 +74,75 @@ def _protobuf(value: bytes) -> Decoded:
     if message is None:
         known = f"runbook knows the kinds up to Kubernetes {table()['kubernetes']}"
         raise Refused(f"{kind:.80} of {version:.80} is unknown; {known}", reference="object-undecodable")
-    found = Decoded({"apiVersion": version, "kind": kind})
-    found.body |= _value(message, envelope[2], "", found)
-    return found
+    decoded = Decoded({"apiVersion": version, "kind": kind})
+    decoded.body |= _value(message, envelope[2], "", decoded)
+    return decoded
 
 
-def _value(message: str, data: Any, path: str, found: Decoded) -> Any:
+def _value(message: str, data: Any, path: str, decoded: Decoded) -> Any:
     if message in LEAVES:
         return LEAVES[message](data)
-    known = table()["messages"][message]
+    known_fields = table()["messages"][message]
     result: Json = {}
     for number, raw in fields(data, fixed=True):
-        if str(number) not in known:
-            found.unknown.append((f"{path}.#{number}", raw))
+        if str(number) not in known_fields:
+            decoded.unknown.append((f"{path}.#{number}", raw))
             continue
-        name, kind, label = known[str(number)]
-        below = f"{path}.{name}" if name else path
+        name, kind, label = known_fields[str(number)]
+        field_path = f"{path}.{name}" if name else path
         if label == "map":
             pair = dict(fields(raw))
-            result.setdefault(name, {})[_text(pair[1])] = _value(kind, pair.get(2, b""), below, found)
+            result.setdefault(name, {})[_decode_text(pair[1])] = _value(kind, pair.get(2, b""), field_path, decoded)
             continue
-        value = _value(kind, raw, below, found)
+        value = _value(kind, raw, field_path, decoded)
         if label == "repeated":
             result.setdefault(name, []).append(value)
         elif not name:
             result |= value
         elif value is not None and not (label == "omitempty" and kind in _SCALARS and not value):
             result[name] = value
-    is_slice = known.get("1", [])[::2] == ["", "repeated"]
+    is_slice = known_fields.get("1", [])[::2] == ["", "repeated"]
     return result.get("", []) if is_slice else result
 
 
-def _text(data: bytes) -> str:
+def _decode_text(data: bytes) -> str:
     return data.decode(errors="replace")
 
 
-def _signed(number: int) -> int:
+def _to_signed(number: int) -> int:
     return number - (1 << 64) if number >> 63 else number
 
 
-def _time(data: bytes, unit: str = "seconds") -> str | None:
+def _decode_time(data: bytes, unit: str = "seconds") -> str | None:
     parts = dict(fields(data))
-    since = timedelta(seconds=_signed(parts.get(1, 0)), microseconds=parts.get(2, 0) // 1000)
+    since = timedelta(seconds=_to_signed(parts.get(1, 0)), microseconds=parts.get(2, 0) // 1000)
     return f"{(datetime(1970, 1, 1) + since).isoformat(timespec=unit)}Z" if data else None
 
 
-def _int_or_string(data: bytes) -> int | str:
+def _decode_int_or_string(data: bytes) -> int | str:
     parts = dict(fields(data))
-    return _text(parts.get(3, b"")) if parts.get(1) else _signed(parts.get(2, 0))
+    return _decode_text(parts.get(3, b"")) if parts.get(1) else _to_signed(parts.get(2, 0))
 
 
-def _embedded(data: bytes) -> Any:
+def _decode_embedded(data: bytes) -> Any:
     return json.loads(dict(fields(data)).get(1) or b"null")
 
 
 _SCALARS: Mapping[str, Callable[[Any], object]] = {
-    "string": _text,
+    "string": _decode_text,
     "bytes": lambda data: base64.b64encode(data).decode(),
     "bool": lambda number: number > 0,
-    "int32": _signed,
-    "int64": _signed,
+    "int32": _to_signed,
+    "int64": _to_signed,
 }
 LEAVES: Mapping[str, Callable[[Any], object]] = {
     **_SCALARS,
-    "Time": _time,
-    "MicroTime": lambda data: _time(data, "microseconds"),
-    "Quantity": lambda data: _text(dict(fields(data)).get(1, b"0")),
-    "IntOrString": _int_or_string,
-    "RawExtension": _embedded,
-    "FieldsV1": _embedded,
+    "Time": _decode_time,
+    "MicroTime": lambda data: _decode_time(data, "microseconds"),
+    "Quantity": lambda data: _decode_text(dict(fields(data)).get(1, b"0")),
+    "IntOrString": _decode_int_or_string,
+    "RawExtension": _decode_embedded,
+    "FieldsV1": _decode_embedded,
 }
 """Scalars, and the types that have a JSON form of their own."""
 

@@ -70,7 +70,9 @@ def providers_in(config: Path | bytes) -> list[dict[str, Any]]:
         raise ValueError(error.strerror) from None
     except yaml.MarkedYAMLError as error:
         mark = error.problem_mark or error.context_mark
-        raise ValueError(_syntax(text, mark.line + 1, mark.column + 1) if mark else "not valid YAML") from None
+        raise ValueError(
+            _describe_syntax_error(text, mark.line + 1, mark.column + 1) if mark else "not valid YAML"
+        ) from None
     except (yaml.YAMLError, ValueError, RecursionError):
         raise ValueError("not a YAML text") from None
     try:
@@ -79,14 +81,14 @@ def providers_in(config: Path | bytes) -> list[dict[str, Any]]:
         raise ValueError(_odd(text) or "not an EncryptionConfiguration: it has no resources[].providers") from None
 
 
-def _syntax(text: str, line: int, column: int) -> str:
+def _describe_syntax_error(text: str, line: int, column: int) -> str:
     tab = whitespace.find_tabs(text.splitlines(), line, column)
     return f"line {line}: {tab.message}" if tab else _odd(text) or f"line {line}, column {column}: not valid YAML"
 
 
 def _odd(text: str) -> str:
-    odd = whitespace.find_unusual_spaces(text.splitlines())
-    return f"line {odd.lines[0]}: {odd.message}" if odd else ""
+    spaces = whitespace.find_unusual_spaces(text.splitlines())
+    return f"line {spaces.lines[0]}: {spaces.message}" if spaces else ""
 
 
 def load_keys(config: Path) -> list[EncryptionKey]:
@@ -113,10 +115,10 @@ def _keys_of(provider: dict[str, Any]) -> Iterator[EncryptionKey]:
 
 def decrypt(etcd_key: bytes, value: bytes, keys: Sequence[EncryptionKey]) -> bytes:
     """Return the plain value, whether it was encrypted or not. Raises Refused."""
-    found = ENCRYPTED.match(value)
-    if not found:
+    match = ENCRYPTED.match(value)
+    if not match:
         return value
-    provider, _, name = map(plain, found.groups())
+    provider, _, name = map(plain, match.groups())
     if provider == "kms":
         raise Refused(f"encrypted by the KMS plugin {name}", reference="object-needs-kms")
     why = "which --encryption-config lacks" if keys else "so --encryption-config is needed"

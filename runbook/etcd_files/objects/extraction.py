@@ -34,24 +34,24 @@ class Extraction:
 
 def extract(index: Index, *, raw: bool, show_secrets: bool, skip_unreadable: bool) -> Extraction:
     """Return the wanted objects. With ``raw``, nothing is stripped or left out. Raises Refused."""
-    result, choosy = Extraction(), bool(index.wanted.namespace) and not raw
-    for key in sorted(_keys(index), key=_order):
+    result, leaves_out = Extraction(), bool(index.wanted.namespace) and not raw
+    for key in sorted(_keys(index), key=_apply_order):
         name = label(key)
-        if choosy and key.startswith(RESTLESS):
+        if leaves_out and key.startswith(RESTLESS):
             result.left_out[name] = controlled.TRANSIENT
             continue
         try:
-            found = index.object(key)
+            decoded = index.object(key)
         except Refused as error:
             if not skip_unreadable:
                 raise Refused(f"{name}: {error.message}", reference=error.reference) from None
             result.left_out[name] = error.reference
             continue
-        reason = controlled.why_left_out(key, found.body, index) if choosy else ""
+        reason = controlled.why_left_out(key, decoded.body, index) if leaves_out else ""
         if reason and reason != controlled.DYING:  # a snapshot from during the accident may be the only one
             result.left_out[name] = reason
             continue
-        _add_object(result, name, key, found, raw=raw, show_secrets=show_secrets)
+        _add_object(result, name, key, decoded, raw=raw, show_secrets=show_secrets)
     result.volumes = volumes_of(result.objects, index)
     return result
 
@@ -74,7 +74,7 @@ def _keys(index: Index) -> set[bytes]:
     return {key for name in index.wanted.names for key in index.named(name)} or set(index.live)
 
 
-def _order(key: bytes) -> tuple[int, bytes]:
+def _apply_order(key: bytes) -> tuple[int, bytes]:
     return wave_of(kind_of(key)).place, key
 
 
@@ -97,12 +97,17 @@ class Volume:
 def volumes_of(objects: Mapping[str, Json], index: Index) -> list[Volume]:
     """Return the volume of each bound claim among the objects, which are by name."""
     claims = {name: body for name, body in objects.items() if name.startswith("persistentvolumeclaims/")}
-    bound = {name: str(volume) for name, body in claims.items() if (volume := at(body, ("spec", "volumeName")))}
-    stored = index.of(Wanted(prefix=_VOLUMES)) if bound else index
-    return [Volume(volume, claim, _policy(stored, volume), _freeing(volume)) for claim, volume in bound.items()]
+    volume_by_claim = {
+        name: str(volume) for name, body in claims.items() if (volume := at(body, ("spec", "volumeName")))
+    }
+    stored = index.of(Wanted(prefix=_VOLUMES)) if volume_by_claim else index
+    return [
+        Volume(volume, claim, _read_reclaim_policy(stored, volume), _freeing_command(volume))
+        for claim, volume in volume_by_claim.items()
+    ]
 
 
-def _policy(index: Index, volume: str) -> str:
+def _read_reclaim_policy(index: Index, volume: str) -> str:
     key = _VOLUMES + volume.encode(errors="replace")
     try:
         if key not in index.live:
@@ -112,5 +117,5 @@ def _policy(index: Index, volume: str) -> str:
         return ""
 
 
-def _freeing(volume: str) -> str:
+def _freeing_command(volume: str) -> str:
     return shlex.join(("kubectl", "patch", f"pv/{volume}", "--type=merge", "-p", _FORGET_UID))

@@ -48,7 +48,10 @@ class Index:
     ) -> None:
         self.name, self.revision, self.wanted = name, revision or database.revision(), wanted
         self._database, self._keys = database, keys
-        endings = tuple((one.key or one.name).encode() if one.is_single else b"" for one in wanted.names)
+        endings = tuple(
+            (object_name.key or object_name.name).encode() if object_name.is_single else b""
+            for object_name in wanted.names
+        )
         later = (self.revision + 1).to_bytes(8, "big")
         self.live = KeyTable(
             (key, offset, size, int.from_bytes(written[:8], "big") if len(written) == 18 else 0)
@@ -70,11 +73,11 @@ class Index:
 
     def named(self, name: ObjectName) -> list[bytes]:
         """Return the keys of this name. If several groups have the kind, the typed group wins, as in kubectl."""
-        found = [key for key in self.live if matches(name, key)]
+        keys = [key for key in self.live if matches(name, key)]
         if name.key:
-            return found
-        of_typed_group = [key for key in found if kind_of(key).partition(".")[2] in name.possible_groups]
-        return of_typed_group or found
+            return keys
+        of_typed_group = [key for key in keys if kind_of(key).partition(".")[2] in name.possible_groups]
+        return of_typed_group or keys
 
     def stored(self, key: bytes, place: EntryLocation | None = None) -> tuple[int, bytes]:
         """Return the revision of a live key's last change, and its value. ``place`` spares a search. Raises Refused."""
@@ -91,9 +94,9 @@ class Index:
     def object(self, key: bytes) -> Decoded:
         """Return a live key's object. Raises Refused."""
         revision, value = self.stored(key)
-        found = decode(decrypt(key, value, self._keys))
-        found.body["metadata"]["resourceVersion"] = str(revision)
-        return found
+        decoded = decode(decrypt(key, value, self._keys))
+        decoded.body["metadata"]["resourceVersion"] = str(revision)
+        return decoded
 
 
 def entries(database: Database, endings: tuple[bytes, ...] = (b"",)) -> Iterator[tuple[bytes, bytes, int, int]]:

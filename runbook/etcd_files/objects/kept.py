@@ -29,17 +29,17 @@ def kept_objects(content: Content, *kinds: str) -> Iterator[Untrusted]:
 # The members that a snapshot names: etcd's own, the control planes among its Nodes, and the API servers' leases.
 def members_named_in(content: Content, like: Node) -> list[Known]:
     """Return each host once. A Node or a lease has only an address, so it gets the scheme and port of ``like``."""
-    found = [Known(m.name, m.peer_urls, (), "the snapshot", Source.SNAPSHOT) for m in content.members]
+    members = [Known(member.name, member.peer_urls, (), "the snapshot", Source.SNAPSHOT) for member in content.members]
     scheme = "https" if like.has_tls else "http"
-    for name, address, by in _control_planes(content):
+    for name, address, origin in _find_control_planes(content):
         url = url_of(scheme, address, clients.peer_port(like))
-        guess = Known(name, (url,), (), by, Source.KUBERNETES)
-        if not any(set(guess.hosts) <= set(known.hosts) for known in found):
-            found.append(guess)
-    return found
+        guess = Known(name, (url,), (), origin, Source.KUBERNETES)
+        if not any(set(guess.hosts) <= set(known.hosts) for known in members):
+            members.append(guess)
+    return members
 
 
-def _control_planes(content: Content) -> Iterator[tuple[str, str, str]]:
+def _find_control_planes(content: Content) -> Iterator[tuple[str, str, str]]:
     """Yield the name and the address of each, and where the snapshot has them."""
     for item in kept_objects(content, "Node"):
         with contextlib.suppress(ParseError):

@@ -38,8 +38,8 @@ class KeyTable:
             self._db.executemany("INSERT OR IGNORE INTO keys VALUES (?, ?, ?, ?)", rows)
             self._db.commit()
         except sqlite3.OperationalError as error:
-            said = f"cannot keep the list of keys in $TMPDIR, or else /var/tmp: {error}"
-            raise Refused(said, reference="snapshot-unreadable") from error
+            message = f"cannot keep the list of keys in $TMPDIR, or else /var/tmp: {error}"
+            raise Refused(message, reference="snapshot-unreadable") from error
 
     def __contains__(self, key: bytes) -> bool:
         return self.place(key) is not None
@@ -65,9 +65,9 @@ class KeyTable:
         return iter(self._db.execute("SELECT key, deleted FROM keys WHERE deleted"))
 
 
-def paired(one: KeyTable, other: KeyTable) -> Iterator[tuple[bytes, EntryLocation | None, EntryLocation | None]]:
+def paired(table: KeyTable, other: KeyTable) -> Iterator[tuple[bytes, EntryLocation | None, EntryLocation | None]]:
     """Yield each key of either table once, in order, with its place in each."""
-    lefts, rights = one.items(), other.items()
+    lefts, rights = table.items(), other.items()
     left, right = next(lefts, None), next(rights, None)
     while left and right:
         if left[0] == right[0]:

@@ -22,9 +22,9 @@ _DEFINITIONS = Wanted(prefix=b"/registry/apiextensions.k8s.io/customresourcedefi
 def resolved(indexes: Sequence[Index]) -> Sequence[Index]:
     """Return indexes in which each wanted name is found at least once. Raises Refused: it is probably a typo."""
     wanted = indexes[0].wanted
-    missing = _missing(indexes)
+    missing = _find_missing(indexes)
     if custom := [name for name in missing if name.kind and not name.built_in_kind]:
-        known = list(itertools.chain.from_iterable(map(_custom_names, indexes)))
+        known = list(itertools.chain.from_iterable(map(_read_custom_names, indexes)))
         meant = {
             name: replace(name, kind=plural, group=group)
             for name in custom
@@ -34,7 +34,7 @@ def resolved(indexes: Sequence[Index]) -> Sequence[Index]:
         if meant:
             wanted = replace(wanted, names=tuple(meant.get(name, name) for name in wanted.names))
             indexes = [index.of(wanted) for index in indexes]
-            missing = _missing(indexes)
+            missing = _find_missing(indexes)
     if missing:
         raise _not_found_error(missing, indexes)
     return indexes
@@ -42,20 +42,20 @@ def resolved(indexes: Sequence[Index]) -> Sequence[Index]:
 
 def _not_found_error(missing: Sequence[ObjectName], indexes: Sequence[Index]) -> NotFound:
     where = " or ".join(index.name for index in indexes)
-    hints = {name: _hint(name, indexes) for name in missing}
+    hints = {name: _make_hint(name, indexes) for name in missing}
     message = "\n".join(f"{name} is not in {where}{hint}" for name, (hint, _) in hints.items())
     _, nearest = hints[missing[0]]
     return NotFound(message, reference="object-not-found", wanted=str(missing[0]), nearest=nearest)
 
 
-def _missing(indexes: Sequence[Index]) -> list[ObjectName]:
+def _find_missing(indexes: Sequence[Index]) -> list[ObjectName]:
     wanted = indexes[0].wanted
     if wanted.namespace and not any(index.live for index in indexes):
         return [ObjectName("namespace", name=wanted.namespace)]
     return [name for name in wanted.names if not any(matches(name, key) for index in indexes for key in index.live)]
 
 
-def _custom_names(index: Index) -> Iterator[tuple[str, str, str]]:
+def _read_custom_names(index: Index) -> Iterator[tuple[str, str, str]]:
     """Yield each other name that a CustomResourceDefinition gives its kind, with the plural and the group."""
     definitions = index.of(_DEFINITIONS)
     for key in definitions.live:
@@ -66,7 +66,7 @@ def _custom_names(index: Index) -> Iterator[tuple[str, str, str]]:
             yield from ((str(word).lower(), plural, group) for word in words if word)
 
 
-def _hint(name: ObjectName, indexes: Sequence[Index]) -> tuple[str, list[str]]:
+def _make_hint(name: ObjectName, indexes: Sequence[Index]) -> tuple[str, list[str]]:
     """Return the end of the message, and the nearest names."""
     revisions = [revision for key, revision in indexes[-1].live.deletions() if matches(name, key)]
     if revisions and name.is_single:

@@ -34,7 +34,7 @@ def longer_ends(lengths: Mapping[str, int], read: Callable[[str, int, int], byte
             first = max(0, start - max(FIRST, total // 4)) // 8 * 8
             start, data, total = first, read(name, first, start) + data, total + start - first
             sink.truncate(0)
-            if reader := _begun(name, head, start, data, sink):
+            if reader := _begin_reader(name, head, start, data, sink):
                 for following, content in later:
                     reader.finish()
                     reader.begin(following)
@@ -50,21 +50,21 @@ def longer_ends(lengths: Mapping[str, int], read: Callable[[str, int, int], byte
         later.insert(0, (name, data))
 
 
-def _begun(name: str, head: bytes, start: int, data: bytes, sink: Sink) -> Reader | None:
+def _begin_reader(name: str, head: bytes, start: int, data: bytes, sink: Sink) -> Reader | None:
     """Return a reader that has read ``data``, which is at ``start`` in its file; None if no entry begins in it."""
     reader = Reader(sink=sink)
     reader.begin(name)
     if not start:
         reader.feed(data)
         return reader
-    for at in range(0, len(data), 8):
-        if data[at + 8 : at + 10] != b"\x08\x02":  # the type of an entry
+    for offset in range(0, len(data), 8):
+        if data[offset + 8 : offset + 10] != b"\x08\x02":  # the type of an entry
             continue
         with contextlib.suppress(IndexError, ValueError):
-            crc, entry, end = _record(data, at)
-            next_crc, following, _ = _record(data, end)
+            crc, entry, end = _parse_record(data, offset)
+            next_crc, following, _ = _parse_record(data, end)
             if records.extend(crc, following) == next_crc:
-                head_crc, _, head_end = _record(head, _record(head, 0)[2])  # the second record has the IDs
+                head_crc, _, head_end = _parse_record(head, _parse_record(head, 0)[2])  # the second record has the IDs
                 reader.feed(head[:head_end] + records.encoded(records.ENTRY, entry, head_crc)[0])
                 reader.skip_to(Cut(0, name, start + end, crc))
                 reader.feed(data[end:])
@@ -72,11 +72,11 @@ def _begun(name: str, head: bytes, start: int, data: bytes, sink: Sink) -> Reade
     return None
 
 
-def _record(data: bytes, at: int) -> tuple[int, bytes, int]:
+def _parse_record(data: bytes, offset: int) -> tuple[int, bytes, int]:
     """Return a record's checksum, its data, and where the next one begins. Raises IndexError and ValueError."""
-    size, padding = records.frame_size(data, at)
-    _, crc, content = records.record(data[at + records.HEADER : at + records.HEADER + size])
-    return crc, content, at + records.HEADER + size + padding
+    size, padding = records.frame_size(data, offset)
+    _, crc, content = records.record(data[offset + records.HEADER : offset + records.HEADER + size])
+    return crc, content, offset + records.HEADER + size + padding
 
 
 # Tell a hole in a log from its end. etcd cannot: at its start, it cuts off everything behind either.

@@ -29,7 +29,7 @@ class Sink(Protocol):
         """Drop the entries above ``last``."""
 
 
-class _Bad(Exception):
+class _BadRecord(Exception):
     """A record is invalid; the message says why."""
 
     def __init__(self, why: str, tail: Tail = Tail.CORRUPT) -> None:
@@ -48,14 +48,14 @@ class Reader:
         self, upto: int | None = None, known: int | None = None, names: int = 50, sink: Sink | None = None
     ) -> None:
         self._upto = upto
-        self._raft = _Raft(Writes(known, names) if known is not None else None, sink)
+        self._raft = _RaftState(Writes(known, names) if known is not None else None, sink)
         self._crc = 0
         self._extend = records.crc32c()
         self._files: list[str] = []
         self._buffer, self._at, self._offset = b"", 0, 0
-        self._place = 0
+        self._records_read = 0
         """The number of records read from this file. A checksum and the metadata must come first, and only there."""
-        self._over = False
+        self._is_file_done = False
         """Nothing more of this file is needed."""
         self._end = ("", 0, 0)
         self._cut: Cut | None = None
@@ -74,7 +74,7 @@ class Reader:
 
     def rewind(self) -> int:
         """Forget what followed the last valid record, because the file still grows. Return where to feed from."""
-        self._buffer, self._at, self._over, self._bad = b"", 0, False, None
+        self._buffer, self._at, self._is_file_done, self._bad = b"", 0, False, None
         return self._offset
 
     def begin(self, name: str) -> None:
@@ -83,7 +83,7 @@ class Reader:
             raise ValueError("files must be read in the order of their names")
         self._files.append(name)
         self._buffer, self._at, self._offset = b"", 0, 0
-        self._place, self._over = 0, self.broken
+        self._records_read, self._is_file_done = 0, self.broken
 
     def resume(self, after: Cut) -> None:
         """Begin in the middle of a file, where an earlier reader of the same log has ended."""
@@ -92,35 +92,35 @@ class Reader:
 
     def skip_to(self, after: Cut) -> None:
         """Go on at a later record of the current file."""
-        self._offset, self._crc, self._place = after.offset, after.crc, 2
+        self._offset, self._crc, self._records_read = after.offset, after.crc, 2
         self._end = (after.file, after.offset, after.crc)
 
     def feed(self, piece: bytes) -> bool:
         """Read the next bytes of the file. Return False when no further piece of this file is needed."""
-        if bool(self._over):
+        if bool(self._is_file_done):
             return False
         self._buffer = self._buffer[self._at :] + piece
         self._at = 0
         try:
-            while self._next():
+            while self._take_record():
                 pass
-        except _Bad as bad:
+        except _BadRecord as bad:
             self._stop(str(bad), bad.tail)
         except (IndexError, ValueError):
             self._stop("a record is not a valid etcd message")
-        if self._over:
+        if self._is_file_done:
             self._buffer = b""
-        return not self._over
+        return not self._is_file_done
 
     def finish(self) -> None:
         """End the file: it has no further bytes, or none that are needed."""
         rest = self._buffer[self._at :]
-        if not self._over and not records.is_zero(rest):
-            begun = len(rest) < records.HEADER or records.is_begun(rest, self._offset)
-            self._stop("the last record is truncated", Tail.TORN if begun else Tail.CORRUPT)
-        elif not self._place and not self.broken:
+        if not self._is_file_done and not records.is_zero(rest):
+            is_begun = len(rest) < records.HEADER or records.is_begun(rest, self._offset)
+            self._stop("the last record is truncated", Tail.TORN if is_begun else Tail.CORRUPT)
+        elif not self._records_read and not self.broken:
             self._stop("the file has no records")
-        self._over, self._buffer, self._at = True, b"", 0
+        self._is_file_done, self._buffer, self._at = True, b"", 0
 
     def log(self, others: Iterable[str] = ()) -> Log:
         """Return the log; ``others`` are names of files that exist but were not fed.
@@ -139,30 +139,30 @@ class Reader:
 
     def _stop(self, why: str, tail: Tail = Tail.CORRUPT) -> None:
         self._bad = (self._files[-1], tail, f"{why}, at byte {self._offset}")
-        self._over = True
+        self._is_file_done = True
 
-    def _next(self) -> bool:
+    def _take_record(self) -> bool:
         """Take one record from the buffer. Return False if the buffer does not have all of the record."""
-        buffer, at = self._buffer, self._at
-        start = at + records.HEADER
+        buffer, position = self._buffer, self._at
+        start = position + records.HEADER
         if len(buffer) < start:
             return False
-        size, padding = records.frame_size(buffer, at)
+        size, padding = records.frame_size(buffer, position)
         if not size:
-            return self._zero()
+            return self._take_zero_length()
         if size > records.MOST:
-            raise _Bad(f"a record claims to have {size} bytes")
+            raise _BadRecord(f"a record claims to have {size} bytes")
         stop = start + size
         if len(buffer) < stop + padding:
             return False
         if not records.is_zero(buffer[stop : stop + padding]):
-            raise _Bad("a record has invalid padding")
+            raise _BadRecord("a record has invalid padding")
         frame = buffer[start:stop]
         try:
-            take = self._checked(*records.record(frame))
-        except (_Bad, IndexError, ValueError):
+            take = self._check_record(*records.record(frame))
+        except (_BadRecord, IndexError, ValueError):
             if records.is_torn(frame, self._offset + records.HEADER):
-                raise _Bad("the last record was not written completely", Tail.TORN) from None
+                raise _BadRecord("the last record was not written completely", Tail.TORN) from None
             raise
         self._at = stop + padding
         self._offset += records.HEADER + size + padding
@@ -172,39 +172,41 @@ class Reader:
             self._cut = Cut(index, *self._end)
         return True
 
-    def _zero(self) -> bool:
+    def _take_zero_length(self) -> bool:
         """Handle a length of zero, which ends the file's records. Raises _Bad if anything but zeros follows."""
         rest = self._buffer[self._at : self._at + AHEAD]
         if not records.is_zero(rest):
-            raise _Bad("there are zeros between the records")
-        self._over = len(rest) == AHEAD
+            raise _BadRecord("there are zeros between the records")
+        self._is_file_done = len(rest) == AHEAD
         return False
 
-    def _checked(self, kind: int, crc: int, data: bytes) -> Callable[[], int] | None:
+    def _check_record(self, kind: int, crc: int, data: bytes) -> Callable[[], int] | None:
         """Check a record against the checksums so far, and add its own. Return the function that applies the record."""
-        if (self._place == 0) != (kind == records.CRC) or (self._place == 1) != (kind == records.METADATA):
-            raise _Bad(f"record {self._place + 1} of the file has the unexpected type {kind}")
+        if (self._records_read == 0) != (kind == records.CRC) or (self._records_read == 1) != (
+            kind == records.METADATA
+        ):
+            raise _BadRecord(f"record {self._records_read + 1} of the file has the unexpected type {kind}")
         take = None
         if kind == records.CRC:
             if data or (self._crc and crc != self._crc):
-                raise _Bad("the first checksum does not match the end of the previous file")
+                raise _BadRecord("the first checksum does not match the end of the previous file")
             self._crc = crc
         else:
             after = self._extend(self._crc, data)
             if crc != after:
-                raise _Bad("a record has a wrong checksum")
+                raise _BadRecord("a record has a wrong checksum")
             take = self._raft.step(kind, data)
             self._crc = after
-        self._place += 1
+        self._records_read += 1
         return take
 
 
-class _Raft:
+class _RaftState:
     """The state that results from the records."""
 
     def __init__(self, writes: Writes | None, sink: Sink | None) -> None:
         self.writes = writes
-        self._sinks = [one for one in (writes, sink) if one is not None]
+        self._sinks = [receiver for receiver in (writes, sink) if receiver is not None]
         self.last_index = 0
         self._first = 0
         """0: no entry yet. The first one may have any index, because earlier files may have been purged."""
@@ -245,8 +247,8 @@ class _Raft:
         index, _, members = self._snapshot
         if members is None or self._first > index + 1:
             return None
-        for at, changed in self._changes:
-            if index < at <= upto:
+        for change_index, changed in self._changes:
+            if index < change_index <= upto:
                 if len(changed) != 1:
                     return None  # joint consensus, which etcd does not use
                 members = members.changed(changed[0].kind, changed[0].node)
@@ -259,13 +261,13 @@ class _Raft:
         """
         if kind == records.ENTRY:
             entry = records.entry(data)
-            self._may_follow(entry)
+            self._require_may_follow(entry)
             changed = records.changes(entry)
             return lambda: self._take_entry(entry, changed)
         if kind == records.STATE:
             state = records.state(data)
             if state[0] < self._state[0]:
-                raise _Bad(f"term {state[0]} comes after term {self._state[0]}")
+                raise _BadRecord(f"term {state[0]} comes after term {self._state[0]}")
             return lambda: self._take_state(state)
         if kind == records.SNAPSHOT:
             snapshot = records.snapshot(data)
@@ -273,19 +275,19 @@ class _Raft:
         if kind == records.METADATA:
             ids = records.numbers(data, 1, 2)
             if any(self._ids) and ids != self._ids:
-                raise _Bad("the file belongs to another member or cluster than the previous files")
+                raise _BadRecord("the file belongs to another member or cluster than the previous files")
             return lambda: self._take_ids(ids)
-        raise _Bad(f"a record has the unknown type {kind}")
+        raise _BadRecord(f"a record has the unknown type {kind}")
 
-    def _may_follow(self, entry: records.Entry) -> None:
+    def _require_may_follow(self, entry: records.Entry) -> None:
         """Raise _Bad for an entry that Raft would not write after the previous ones."""
         if not entry.index or (self._first and entry.index > self.last_index + 1):
-            raise _Bad(f"entry {entry.index} comes after entry {self.last_index}")
+            raise _BadRecord(f"entry {entry.index} comes after entry {self.last_index}")
         before = self._term_at(entry.index - 1)
         if entry.term < before:
-            raise _Bad(f"entry {entry.index} of term {entry.term} comes after one of term {before}")
+            raise _BadRecord(f"entry {entry.index} of term {entry.term} comes after one of term {before}")
         if len(self._terms) > MOST_CHANGES or len(self._changes) > MOST_CHANGES:
-            raise _Bad(f"more than {MOST_CHANGES} changes of leader or members")
+            raise _BadRecord(f"more than {MOST_CHANGES} changes of leader or members")
 
     def _take_ids(self, ids: tuple[int, ...]) -> int:
         self._ids = ids
@@ -313,8 +315,8 @@ class _Raft:
         self._restored |= term == 1  # the first leader has the term 2, so only `etcdutl snapshot restore` writes this
         if index >= self._snapshot[0]:
             self._snapshot = (index, term, members)
-        own = self._first and (index < self._first or (index <= self.last_index and self._term_at(index) == term))
-        if own or not index:
+        is_in_log = self._first and (index < self._first or (index <= self.last_index and self._term_at(index) == term))
+        if is_in_log or not index:
             return -1
         # the leader's whole state: the log continues after it, and earlier entries are not part of the log
         self._truncate(0)

@@ -86,12 +86,12 @@ def crc32c() -> Callable[[int, bytes], int]:
     return update
 
 
-def frame_size(header: bytes, at: int) -> tuple[int, int]:
-    """Return the size of the record with its frame at ``at``, and of the padding after it; 0, 0 without a frame.
+def frame_size(header: bytes, position: int) -> tuple[int, int]:
+    """Return the size of the record with its frame at ``position``, and of the padding after it; 0, 0 without a frame.
 
     Raises ValueError if the two do not agree.
     """
-    length = int.from_bytes(header[at : at + HEADER], "little")
+    length = int.from_bytes(header[position : position + HEADER], "little")
     size, high = length & 0x00FFFFFFFFFFFFFF, length >> 56
     padding = -size % 8
     if high != (0x80 | padding if padding else 0):
@@ -106,28 +106,28 @@ def is_zero(data: bytes) -> bool:
 
 def record(data: bytes) -> tuple[int, int, bytes]:
     """Return a record's type, checksum and data. Only etcd's exact form is valid: the checksum covers only the data."""
-    kind, at = _tagged(data, 0, 0x08)
-    crc, at = _tagged(data, at, 0x10)
-    if at == len(data):
+    kind, position = _parse_tagged(data, 0, 0x08)
+    crc, position = _parse_tagged(data, position, 0x10)
+    if position == len(data):
         return kind, crc, b""
-    size, at = _tagged(data, at, 0x1A)
-    if at + size != len(data):
+    size, position = _parse_tagged(data, position, 0x1A)
+    if position + size != len(data):
         raise ValueError("no record")
-    return kind, crc, data[at:]
+    return kind, crc, data[position:]
 
 
-def _tagged(data: bytes, at: int, tag: int) -> tuple[int, int]:
-    if data[at] != tag:
+def _parse_tagged(data: bytes, position: int, tag: int) -> tuple[int, int]:
+    if data[position] != tag:
         raise ValueError("no record")
-    return varint(data, at + 1)
+    return varint(data, position + 1)
 
 
 def state(data: bytes) -> tuple[int, int, int]:
     """Return term, vote and commit of a HardState. Only etcd's exact form is valid."""
-    term, at = _tagged(data, 0, 0x08)
-    vote, at = _tagged(data, at, 0x10)
-    commit, at = _tagged(data, at, 0x18)
-    if at != len(data):
+    term, position = _parse_tagged(data, 0, 0x08)
+    vote, position = _parse_tagged(data, position, 0x10)
+    commit, position = _parse_tagged(data, position, 0x18)
+    if position != len(data):
         raise ValueError("no state")
     return term, vote, commit
 
@@ -151,8 +151,8 @@ def entry(data: bytes) -> Entry:
 
 def numbers(data: bytes, *wanted: int) -> tuple[int, ...]:
     """Return these number fields of a message, 0 for a missing one; for metadata, HardState and the like."""
-    found = {number: value for number, value in fields(data) if isinstance(value, int)}
-    return tuple(found.get(number, 0) for number in wanted)
+    values = {number: value for number, value in fields(data) if isinstance(value, int)}
+    return tuple(values.get(number, 0) for number in wanted)
 
 
 def snapshot(data: bytes) -> tuple[int, int, Members | None]:
@@ -169,33 +169,37 @@ def snapshot(data: bytes) -> tuple[int, int, Members | None]:
     ids: tuple[set[int], set[int], set[int]] = (set(), set(), set())
     for number, value in fields(state):
         if number in _CONF_STATE:
-            ids[_CONF_STATE[number]].update([value] if isinstance(value, int) else _packed(value))
+            ids[_CONF_STATE[number]].update([value] if isinstance(value, int) else _parse_packed(value))
     voters, learners, joint = ids
     return index, term, None if joint else Members(frozenset(voters), frozenset(learners))
 
 
-def _packed(data: bytes) -> Iterator[int]:
-    at = 0
-    while at < len(data):
-        number, at = varint(data, at)
+def _parse_packed(data: bytes) -> Iterator[int]:
+    position = 0
+    while position < len(data):
+        number, position = varint(data, position)
         yield number
 
 
-def changes(found: Entry) -> tuple[MemberChange, ...]:
+def changes(raft_entry: Entry) -> tuple[MemberChange, ...]:
     """Return an entry's changes of the members; nothing for an ordinary entry."""
-    if found.kind not in (NORMAL, CONF_CHANGE, CONF_CHANGE_V2) or (found.kind and not found.data):
+    if raft_entry.kind not in (NORMAL, CONF_CHANGE, CONF_CHANGE_V2) or (raft_entry.kind and not raft_entry.data):
         raise ValueError("no entry")
-    if found.kind == CONF_CHANGE:
-        request, kind, node = numbers(found.data, 1, 2, 3)
-        context = dict(fields(found.data)).get(4)
-        return (MemberChange(found.index, kind, node, _peer_urls(context), kind == REMOVE_NODE and not request),)
-    if found.kind == CONF_CHANGE_V2:
-        singles = [v for number, v in fields(found.data) if number == 2 and isinstance(v, bytes)]
-        return tuple(MemberChange(found.index, kind, node) for kind, node in (numbers(one, 1, 2) for one in singles))
+    if raft_entry.kind == CONF_CHANGE:
+        request, kind, node = numbers(raft_entry.data, 1, 2, 3)
+        context = dict(fields(raft_entry.data)).get(4)
+        return (
+            MemberChange(raft_entry.index, kind, node, _parse_peer_urls(context), kind == REMOVE_NODE and not request),
+        )
+    if raft_entry.kind == CONF_CHANGE_V2:
+        singles = [value for number, value in fields(raft_entry.data) if number == 2 and isinstance(value, bytes)]
+        return tuple(
+            MemberChange(raft_entry.index, kind, node) for kind, node in (numbers(single, 1, 2) for single in singles)
+        )
     return ()
 
 
-def _peer_urls(context: object) -> frozenset[str]:
+def _parse_peer_urls(context: object) -> frozenset[str]:
     try:
         return frozenset(map(str, json.loads(context)["peerURLs"])) if isinstance(context, bytes) else frozenset()
     except (ValueError, KeyError, TypeError, RecursionError):
@@ -209,41 +213,41 @@ def is_torn(record: bytes, offset: int) -> bool:
     agree with the frame's length. Otherwise, a damaged length that reaches into zeros would look like an incomplete
     write.
     """
-    known = _before_zeros(record, offset)
-    return known < len(record) and _agrees(record[:known], len(record))
+    known = _count_before_zeros(record, offset)
+    return known < len(record) and _agrees_with_size(record[:known], len(record))
 
 
 def is_begun(frame: bytes, offset: int) -> bool:
     """Return True if these are the first bytes of an incomplete frame; ``offset`` is the frame's position."""
     size, _ = frame_size(frame, 0)
     known = frame[HEADER:]
-    return _agrees(known[: _before_zeros(known, offset + HEADER)], size)
+    return _agrees_with_size(known[: _count_before_zeros(known, offset + HEADER)], size)
 
 
-def _before_zeros(record: bytes, offset: int) -> int:
+def _count_before_zeros(record: bytes, offset: int) -> int:
     """Return the number of bytes before the first sector of zeros, or of all bytes."""
-    at = 0
-    while at < len(record):
-        size = SECTOR - (offset + at) % SECTOR
-        if is_zero(record[at : at + size]):
-            return at
-        at += size
+    position = 0
+    while position < len(record):
+        size = SECTOR - (offset + position) % SECTOR
+        if is_zero(record[position : position + size]):
+            return position
+        position += size
     return len(record)
 
 
-def _agrees(known: bytes, size: int) -> bool:
+def _agrees_with_size(known: bytes, size: int) -> bool:
     """Return True if the lengths at the beginning of a record agree with ``size``. Missing parts do not count."""
     try:
-        _, at = _tagged(known, 0, 0x08)
-        _, at = _tagged(known, at, 0x10)
-        if at == size:
+        _, position = _parse_tagged(known, 0, 0x08)
+        _, position = _parse_tagged(known, position, 0x10)
+        if position == size:
             return True
-        length, at = _tagged(known, at, 0x1A)
+        length, position = _parse_tagged(known, position, 0x1A)
     except IndexError:
         return True
     except ValueError:
         return False
-    return at + length == size
+    return position + length == size
 
 
 # Writing.
@@ -252,7 +256,7 @@ def _agrees(known: bytes, size: int) -> bool:
 def encoded(kind: int, data: bytes, crc: int) -> tuple[bytes, int]:
     """Return a framed record as etcd writes it after records with the checksum ``crc``, and the new checksum."""
     after = crc if kind == CRC else extend(crc, data)
-    body = _number(1, kind) + _number(2, after) + (_bytes(3, data) if data else b"")
+    body = _encode_number(1, kind) + _encode_number(2, after) + (_encode_bytes(3, data) if data else b"")
     padding = -len(body) % 8
     size = len(body) | ((0x80 | padding) << 56 if padding else 0)
     return size.to_bytes(HEADER, "little") + body + bytes(padding), after
@@ -260,20 +264,23 @@ def encoded(kind: int, data: bytes, crc: int) -> tuple[bytes, int]:
 
 def hard_state(term: int, vote: int, commit: int) -> bytes:
     """Return Raft's HardState as a message."""
-    return _number(1, term) + _number(2, vote) + _number(3, commit)
+    return _encode_number(1, term) + _encode_number(2, vote) + _encode_number(3, commit)
 
 
 def sparse(*values: int | bytes) -> bytes:
     """Return a message with the fields 1, 2, 3 and so on. Zeros and empty values are left out, as in proto3."""
     given = ((field, value) for field, value in enumerate(values, 1) if value)
-    return b"".join(_number(field, v) if isinstance(v, int) else _bytes(field, v) for field, v in given)
+    return b"".join(
+        _encode_number(field, value) if isinstance(value, int) else _encode_bytes(field, value)
+        for field, value in given
+    )
 
 
-def _number(field: int, value: int) -> bytes:
+def _encode_number(field: int, value: int) -> bytes:
     return written(field << 3) + written(value)
 
 
-def _bytes(field: int, value: bytes) -> bytes:
+def _encode_bytes(field: int, value: bytes) -> bytes:
     return written(field << 3 | 2) + written(len(value)) + value
 
 
@@ -281,9 +288,9 @@ def written(value: int) -> bytes:
     """Return a number as protobuf writes it."""
     if value < 0x80:
         return value.to_bytes()
-    found = bytearray()
+    octets = bytearray()
     while value > 0x7F:
-        found.append(value & 0x7F | 0x80)
+        octets.append(value & 0x7F | 0x80)
         value >>= 7
-    found.append(value)
-    return bytes(found)
+    octets.append(value)
+    return bytes(octets)

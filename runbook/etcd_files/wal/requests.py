@@ -62,7 +62,7 @@ def possible_writes(kind: int, body: bytes) -> Iterator[tuple[int, Message]]:
     if kind in (PUT, DELETE):
         yield kind, message(body)
     elif kind == TXN:
-        for inner in _in_branches(body):
+        for inner in _requests_in_branches(body):
             yield from possible_writes(*inner)
 
 
@@ -82,15 +82,15 @@ def refused(alarms: set[tuple[int, int]], kind: int, body: bytes) -> bool:
         return CORRUPT in active
     if kind != TXN:
         return kind in (PUT, GRANT)
-    return any(inner == PUT for inner, _ in _in_branches(body))
+    return any(inner == PUT for inner, _ in _requests_in_branches(body))
 
 
 def has_put(kind: int, body: bytes) -> bool:
     """Return True if there is a put in any branch, also of a nested transaction."""
-    return kind == PUT or (kind == TXN and any(has_put(*inner) for inner in _in_branches(body)))
+    return kind == PUT or (kind == TXN and any(has_put(*inner) for inner in _requests_in_branches(body)))
 
 
-def _in_branches(body: bytes) -> Iterator[tuple[int, bytes]]:
+def _requests_in_branches(body: bytes) -> Iterator[tuple[int, bytes]]:
     parts = (part for number, part in fields(body) if number != _COMPARE and isinstance(part, bytes))
     return ((_IN_TXN.get(number, 0), inner) for part in parts for number, inner in message(part).items())
 

@@ -11,10 +11,10 @@ from dataclasses import dataclass
 
 from runbook.etcd_files.wal import records, requests
 
-_WITH_KEY = {requests.PUT: "put", requests.DELETE: "delete"}
-_OTHERS = {requests.COMPACT: "compact", requests.GRANT: "lease grant", requests.REVOKE: "lease revoke"}
+_VERBS_WITH_KEY = {requests.PUT: "put", requests.DELETE: "delete"}
+_VERBS_WITHOUT_KEY = {requests.COMPACT: "compact", requests.GRANT: "lease grant", requests.REVOKE: "lease revoke"}
 """Requests without a key that change the data for clients."""
-_LONGEST = 256
+_MAX_KEY_LENGTH = 256
 """The maximum length of a key, in characters."""
 
 
@@ -42,8 +42,8 @@ class Uncertain:
 class Writes:
     """Collect the writes of entries above ``known``, the first ``most`` of them by name."""
 
-    def __init__(self, known: int, most: int) -> None:
-        self._known, self._most = known, most
+    def __init__(self, known: int, limit: int) -> None:
+        self._known, self._limit = known, limit
         self._base = known
         self._writing = bytearray()
         """For each entry above ``_base``, 1 if it writes."""
@@ -55,13 +55,13 @@ class Writes:
             return
         if not self._writing:
             self._base = entry.index - 1
-        found = False
+        has_write = False
         for verb, key in writes(entry):
-            found = True
-            if len(self._found) >= self._most:
+            has_write = True
+            if len(self._found) >= self._limit:
                 break
             self._found.append(Write(entry.index, verb, shown(key)))
-        self._writing.append(found)
+        self._writing.append(has_write)
 
     def truncate(self, last: int) -> None:
         """Drop the entries above ``last``."""
@@ -80,17 +80,19 @@ def writes(entry: records.Entry) -> Iterator[tuple[str, bytes]]:
         return
     try:
         kind, body = requests.request(entry.data)
-        if kind in _OTHERS:
-            yield _OTHERS[kind], b""
+        if kind in _VERBS_WITHOUT_KEY:
+            yield _VERBS_WITHOUT_KEY[kind], b""
         for verb, write in requests.possible_writes(kind, body):
             key = write.get(requests.KEY)
-            yield _WITH_KEY[verb], key if isinstance(key, bytes) else b""
+            yield _VERBS_WITH_KEY[verb], key if isinstance(key, bytes) else b""
     except (IndexError, ValueError, TypeError, RecursionError):
         return
 
 
 def shown(key: bytes) -> str:
     """Return a key as printable text, shortened if necessary."""
-    text = key[: _LONGEST + 1].decode("utf-8", "backslashreplace")
-    text = "".join(c if c.isprintable() else c.encode("unicode_escape").decode() for c in text)
-    return text if len(text) <= _LONGEST else text[: _LONGEST - 1] + "…"
+    text = key[: _MAX_KEY_LENGTH + 1].decode("utf-8", "backslashreplace")
+    text = "".join(
+        character if character.isprintable() else character.encode("unicode_escape").decode() for character in text
+    )
+    return text if len(text) <= _MAX_KEY_LENGTH else text[: _MAX_KEY_LENGTH - 1] + "…"

@@ -35,24 +35,24 @@ class LaterFiles:
                 series.setdefault(names.shape(backup.entry.name), []).append(backup)
         early: set[Backup] = set()
         for files in series.values():
-            unordered = _in_no_order(files)
+            unordered = _find_unordered(files)
             early.update(file for file in files if file in unordered and self._is_early(file))
-            early.update(self._by_bisection([file for file in files if file not in unordered]))
+            early.update(self._bisect_early([file for file in files if file not in unordered]))
         return early
 
-    def _by_bisection(self, oldest_first: Sequence[Backup]) -> Iterator[Backup]:
+    def _bisect_early(self, oldest_first: Sequence[Backup]) -> Iterator[Backup]:
         files = list(oldest_first)
-        at = 0  # if the dates are right, the first file shows that
+        index = 0  # if the dates are right, the first file shows that
         while files:
-            is_early = self._is_early(files[at])
+            is_early = self._is_early(files[index])
             if is_early is None:
-                del files[at]
+                del files[index]
             elif is_early:
-                yield files[at]
-                del files[: at + 1]
+                yield files[index]
+                del files[: index + 1]
             else:
-                del files[at:]
-            at = len(files) // 2
+                del files[index:]
+            index = len(files) // 2
 
     def _is_early(self, backup: Backup) -> bool | None:
         """Return None for a file that is unusable. The date stands for one that the store does not deliver."""
@@ -86,7 +86,7 @@ def about_the_date(chosen: Read, until: datetime | None) -> Iterator[ChoiceWarni
         )
 
 
-def _in_no_order(oldest_first: Sequence[Backup]) -> set[Backup]:
+def _find_unordered(oldest_first: Sequence[Backup]) -> set[Backup]:
     """Return the files whose times may be those of a copy. Files that were copied together have them in any order."""
     if all(names.date_in(file.entry.name) for file in oldest_first):
         return set()

@@ -19,7 +19,7 @@ CLOCKS_DIFFER = 300
 """Seconds by which two machines may date the same moment."""
 BUMP = 100_000_000
 """Without a Raft index, so many revisions are taken for a restore's bump. etcd's manual suggests ten times as many."""
-_EVERYWHERE = ("//localhost:2379", "//localhost:2380", "//127.0.0.1:2379", "//127.0.0.1:2380")
+_LOOPBACK_ADDRESSES = ("//localhost:2379", "//localhost:2380", "//127.0.0.1:2379", "//127.0.0.1:2380")
 
 
 class Kind(StrEnum):
@@ -143,13 +143,15 @@ def raft_of(position: Position) -> Raft:
     """Describe a database's position."""
     ids = (f"{number:x}" for number in (*position.members, *position.removed))
     urls = (url for peer in position.members.values() for url in peer.peer_urls | peer.client_urls)
-    return _raft(position.applied, position.term, ids, urls)
+    return _make_raft_position(position.applied, position.term, ids, urls)
 
 
-def _raft(index: int, term: int, ids: Iterable[str], urls: Iterable[str]) -> Raft:
+def _make_raft_position(index: int, term: int, ids: Iterable[str], urls: Iterable[str]) -> Raft:
     if index <= 1:  # a snapshot that was built from a log has no position
         index = term = 0
-    return Raft(index, term, "", frozenset(ids), frozenset(url for url in urls if not url.endswith(_EVERYWHERE)))
+    return Raft(
+        index, term, "", frozenset(ids), frozenset(url for url in urls if not url.endswith(_LOOPBACK_ADDRESSES))
+    )
 
 
 def on_hosts(copy: Copy, wanted: Wanted) -> Copy:
@@ -172,7 +174,7 @@ def of_content(source: str, content: Content) -> Copy:
         uid=content.identity.uid,
         evidence=evidence,
         writes=Writes(content.inventory, content.deleted, compacted, content.created, content.bumped_to),
-        raft=_raft(content.index, content.term, ids, urls),
+        raft=_make_raft_position(content.index, content.term, ids, urls),
         authorities=public_keys(content.authorities),
     )
 

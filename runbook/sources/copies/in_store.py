@@ -49,14 +49,17 @@ class Shelf:
             entries = store.tree()
         except StoreTrouble:
             entries = store.entries()
-            if not any(is_name(one.name) for one in entries):
+            if not any(is_name(entry.name) for entry in entries):
                 raise
             store.unlisted = tuple(store.folders())
-        own = {one.name for one in entries if is_name(posixpath.basename(one.name))}
-        others = [one for one in entries if one.name not in own and names.may_be_backup(one.name)]
+        runbook_snapshots = {entry.name for entry in entries if is_name(posixpath.basename(entry.name))}
+        others = [entry for entry in entries if entry.name not in runbook_snapshots and names.may_be_backup(entry.name)]
         others.sort(key=names.order_among(others), reverse=True)
-        folders, filled = set(map(posixpath.dirname, own)), frozenset(one.name.partition("/")[0] for one in entries)
-        backups = tuple(Backup(store, one) for one in others)
+        folders, filled = (
+            set(map(posixpath.dirname, runbook_snapshots)),
+            frozenset(entry.name.partition("/")[0] for entry in entries),
+        )
+        backups = tuple(Backup(store, entry) for entry in others)
         return cls(store, backups, tuple(sorted(folders)), filled, wanted or Wanted())
 
     @property
@@ -71,7 +74,7 @@ class Shelf:
 
     def near(self, name: str) -> list[Backup]:
         """Return the backups in the same part of the store as this file."""
-        return [one for one in self.backups if _folder(one.entry.name) == _folder(name)]
+        return [backup for backup in self.backups if _top_folder(backup.entry.name) == _top_folder(name)]
 
     def up_to(self, until: datetime | None) -> Shelf:
         """Leave out the backups that are dated after a time, unless their content is from before it. Raises OSError."""
@@ -84,44 +87,58 @@ class Shelf:
 
     def unsearched(self) -> list[str]:
         """Return the folders and links that may hide backups. An empty folder may be a mount point."""
-        every = self.store.folders()
-        empty = (name for name in every if name.startswith(".") or not (name in self.filled or names.has_date(name)))
+        all_folders = self.store.folders()
+        empty = (
+            name for name in all_folders if name.startswith(".") or not (name in self.filled or names.has_date(name))
+        )
         folders = {f"{name}/" for name in (*empty, *self.store.unlisted) if name != "lost+found"}
-        found = (*folders, *self.store.unfollowed_links())
-        return sorted(name for name in found if names.may_hide_backups(name))
+        places = (*folders, *self.store.unfollowed_links())
+        return sorted(name for name in places if names.may_hide_backups(name))
 
     def read(self, reading: Reading, known: Sequence[Copy] = (), withheld: str = "") -> None:
         """Read what may be the best backup. Raises StoreTrouble and OSError."""
-        likely = {one for one in self.backups if names.is_likely(one.entry)}
-        likely |= {one for one in self.at_home if one.entry.name.endswith(PACKED_SUFFIXES) or not (likely or known)}
+        likely = {backup for backup in self.backups if names.is_likely(backup.entry)}
+        likely |= {
+            backup for backup in self.at_home if backup.entry.name.endswith(PACKED_SUFFIXES) or not (likely or known)
+        }
         folders: dict[str, list[Lead]] = {"": []}
-        for one in self.backups:
-            folders.setdefault(_folder(one.entry.name), []).append(Lead(one, withheld, one in likely))
+        for backup in self.backups:
+            folders.setdefault(_top_folder(backup.entry.name), []).append(Lead(backup, withheld, backup in likely))
         reading.add(folders.pop(""), known)
-        if home := reading.ranked(known).chosen:
-            leads = [lead for own in folders.values() for lead in own]
-            reading.add(leads, known, partial(_beside, home, reading.of(home), knows_hosts=bool(reading.wanted.cas)))
+        if top_level_best := reading.ranked(known).chosen:
+            leads = [lead for folder_leads in folders.values() for lead in folder_leads]
+            reading.add(
+                leads,
+                known,
+                partial(
+                    _judge_in_folder, top_level_best, reading.of(top_level_best), knows_hosts=bool(reading.wanted.cas)
+                ),
+            )
         else:
             for leads in folders.values():
                 reading.add(leads, on_their_own=True)
 
 
-def _folder(name: str) -> str:
+def _top_folder(name: str) -> str:
     folder = posixpath.dirname(name)
     first = folder.partition("/")[0]
     is_dated = names.has_date(first) or (names.has_date(folder) and not any(map(str.isalpha, first)))
     return "" if is_dated else first
 
 
-def _beside(home: Copy, file: Read | None, copy: Copy, content: Content, *, knows_hosts: bool) -> Copy:
+def _judge_in_folder(
+    top_level_best: Copy, file: Read | None, copy: Copy, content: Content, *, knows_hosts: bool
+) -> Copy:
     """Judge a backup in a folder. A cluster that was built from a snapshot has its UID, but other members."""
-    if not lineage.have_one_uid(copy, home) and copy.evidence <= home.evidence:
-        why = f"it is of another cluster than {home.source}"
+    if not lineage.have_one_uid(copy, top_level_best) and copy.evidence <= top_level_best.evidence:
+        why = f"it is of another cluster than {top_level_best.source}"
         may_be_rebuilt = knows_hosts and not copy.misfits
         return replace(copy, withheld=why) if may_be_rebuilt else replace(copy, unusable=why)
-    ours = {url for member in file.opened.content.members for url in member.peer_urls} if file and file.opened else None
-    if ours and ours.isdisjoint(url for member in content.members for url in member.peer_urls):
-        return replace(copy, withheld=f"it has other members than {home.source}, so it may be of a clone")
+    peer_urls = (
+        {url for member in file.opened.content.members for url in member.peer_urls} if file and file.opened else None
+    )
+    if peer_urls and peer_urls.isdisjoint(url for member in content.members for url in member.peer_urls):
+        return replace(copy, withheld=f"it has other members than {top_level_best.source}, so it may be of a clone")
     return copy
 
 
@@ -141,7 +158,7 @@ class Choice:
     @property
     def effort(self) -> str:
         """How many files were compared; "" if all were."""
-        unread = sum(one.count for one in self.reading.unread())
+        unread = sum(copy.count for copy in self.reading.unread())
         return f"{plural(len(self.reading.read), 'file')} read, {unread} unread" if unread else ""
 
     def warnings(self) -> tuple[ChoiceWarning, ...]:
@@ -173,13 +190,13 @@ def about_deltas(deltas: Sequence[Backup], chosen: Copy | None) -> Iterator[Choi
 
 def faults(skipped: Sequence[Read]) -> str:
     """Name files with the reasons against them."""
-    return some([f"{one.backup.entry.name} ({one.copy.unusable or one.copy.withheld})" for one in skipped])
+    return some([f"{file.backup.entry.name} ({file.copy.unusable or file.copy.withheld})" for file in skipped])
 
 
 def about_newer(newer: Sequence[Copy], ranking: Ranking) -> Iterator[ChoiceWarning]:
     """Yield a warning if usable copies have writes that the chosen one lacks."""
     if newer:
-        named = [f"{described(one.source, one.revision, one.last_write)}: {ranking.reason(one)}" for one in newer]
+        named = [f"{described(copy.source, copy.revision, copy.last_write)}: {ranking.reason(copy)}" for copy in newer]
         yield ChoiceWarning("newer-copy", f"newer writes may be in {some(named, 3)}", "to use such a file, name it")
 
 

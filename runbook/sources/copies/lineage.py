@@ -39,10 +39,10 @@ class Lineage:
 def relate(first: Copy, second: Copy) -> Lineage:
     """Return the one relation that two copies have."""
     if first.history and first.history == second.history:
-        return _within_an_election(first, second)
-    if difference := _other_cluster(first, second):
+        return _relate_within_election(first, second)
+    if difference := _describe_cluster_difference(first, second):
         return Lineage(Relation.OTHER_CLUSTER, difference)
-    lineage = _by_content(first, second)
+    lineage = _relate_by_content(first, second)
     if lineage.relation in (Relation.CONTINUES, Relation.PRECEDES) and _ran_apart(first, second):
         return Lineage(Relation.UNKNOWN, "they have other members at other addresses, so one may be of a clone")
     return lineage
@@ -59,7 +59,10 @@ def has_more(copy: Copy, other: Copy) -> bool:
         return False
     if continues(copy, other) or not have_one_uid(copy, other):
         return True
-    if _by_content(other, copy).relation in (Relation.SAME, Relation.CONTINUES):  # it was restored on other machines
+    if _relate_by_content(other, copy).relation in (
+        Relation.SAME,
+        Relation.CONTINUES,
+    ):  # it was restored on other machines
         return False
     return not (copy.writes and other.writes) or _has_own_writes(copy.writes, other.writes, copy.revision)
 
@@ -71,7 +74,7 @@ def have_one_uid(first: Copy, second: Copy) -> bool:
 
 def may_be_two_clusters(first: Copy, second: Copy) -> bool:
     """Return True if they are of different clusters, or if one may be of a clone of the other."""
-    return bool(_other_cluster(first, second)) or have_other_addresses(first, second)
+    return bool(_describe_cluster_difference(first, second)) or have_other_addresses(first, second)
 
 
 def have_other_addresses(first: Copy, second: Copy) -> bool:
@@ -110,7 +113,7 @@ def is_dated_before(first: Copy, second: Copy) -> bool:
     return 0 < first.last_write < second.last_write - tolerance
 
 
-def _within_an_election(first: Copy, second: Copy) -> Lineage:
+def _relate_within_election(first: Copy, second: Copy) -> Lineage:
     evidence = "their logs share a request"
     first_end = first.log_end, first.revision
     second_end = second.log_end, second.revision
@@ -119,7 +122,7 @@ def _within_an_election(first: Copy, second: Copy) -> Lineage:
     return Lineage(Relation.CONTINUES if first_end > second_end else Relation.PRECEDES, evidence)
 
 
-def _other_cluster(first: Copy, second: Copy) -> str:
+def _describe_cluster_difference(first: Copy, second: Copy) -> str:
     if not have_one_uid(first, second):
         return "their namespaces kube-system have different UIDs"
     if _share_nothing(first.authorities, second.authorities) and _have_other_members(first, second):
@@ -139,19 +142,19 @@ def _ran_apart(first: Copy, second: Copy) -> bool:
     return _have_other_members(first, second) and have_other_addresses(first, second)
 
 
-def _by_content(first: Copy, second: Copy) -> Lineage:
+def _relate_by_content(first: Copy, second: Copy) -> Lineage:
     """A leader of a later term may have dropped what a member had logged, but not committed."""
     if first.committed and second.raft.term > first.raft.term:
         first = first.committed
     if second.committed and first.raft.term > second.raft.term:
         second = second.committed
     if first.revision >= second.revision:
-        return _in_order(first, second)
-    lineage = _in_order(second, first)
+        return _relate_in_order(first, second)
+    lineage = _relate_in_order(second, first)
     return Lineage(Relation.PRECEDES, lineage.evidence) if lineage.relation is Relation.CONTINUES else lineage
 
 
-def _in_order(later: Copy, earlier: Copy) -> Lineage:
+def _relate_in_order(later: Copy, earlier: Copy) -> Lineage:
     """Relate two copies of which the first has no lower revision."""
     end = earlier.revision
     if later.writes and earlier.writes:
@@ -213,7 +216,7 @@ def _lacks_every_trace(later: Copy, earlier: Copy) -> bool:
 @functools.lru_cache(maxsize=1024)
 def _has_a_trace(later: Writes, earlier: Writes, since: int) -> bool:
     keys = _created_since(earlier, since)
-    return not keys or not keys.keys().isdisjoint(_revisions(later.live + later.deleted))
+    return not keys or not keys.keys().isdisjoint(_unpack_revisions(later.live + later.deleted))
 
 
 @functools.lru_cache(maxsize=1024)
@@ -223,11 +226,11 @@ def _knows_the_last_creation(later: Writes, earlier: Writes, since: int) -> bool
     if not created:
         return True
     last = max(created, key=created.__getitem__)
-    return _created_since(later, since).get(last) == created[last] or last in _revisions(later.deleted)
+    return _created_since(later, since).get(last) == created[last] or last in _unpack_revisions(later.deleted)
 
 
 def _created_since(writes: Writes, since: int) -> dict[bytes, int]:
-    created = _lasting(writes.live) | _lasting(writes.created)
+    created = _unpack_lasting(writes.live) | _unpack_lasting(writes.created)
     return {key: revision for key, revision in created.items() if revision > since}
 
 
@@ -250,37 +253,37 @@ def _source_revision(restored: Copy, writes: Writes, end: int) -> int:
 @functools.lru_cache(maxsize=1024)
 def _contradicts(later: Writes, earlier: Writes, end: int) -> bool:
     """Return True if the later objects cannot have come from the earlier ones, which are those at revision ``end``."""
-    new = _revisions(later.live)
-    old = _revisions(earlier.live)
+    new = _unpack_revisions(later.live)
+    old = _unpack_revisions(earlier.live)
     if any(revision <= end and old.get(key) != revision for key, revision in new.items()):
         return True
-    created = old | _revisions(earlier.created)
+    created = old | _unpack_revisions(earlier.created)
     if any(revision <= end and created.get(key) != revision for key, revision in inventory.unpack(later.created)):
         return True
     if later.compacted > end:
         return False
-    deleted = _revisions(later.deleted)  # each deletion since then has left its tombstone
+    deleted = _unpack_revisions(later.deleted)  # each deletion since then has left its tombstone
     return any(key not in new and deleted.get(key, 0) <= end for key in old)
 
 
 @functools.lru_cache(maxsize=1024)
 def _has_own_writes(writes: Writes, other: Writes, end: int) -> bool:
     """Return True if an object was written or deleted after the last write that both have, and up to ``end``."""
-    ours = _lasting(writes.live)
-    theirs = _lasting(other.live)
+    ours = _unpack_lasting(writes.live)
+    theirs = _unpack_lasting(other.live)
     parted = max((revision for key, revision in ours.items() if theirs.get(key) == revision), default=0)
     if any(revision > parted or theirs.get(key, revision) < revision for key, revision in ours.items()):
         return True
-    if any(revision > parted for revision in _lasting(writes.deleted).values()):
+    if any(revision > parted for revision in _unpack_lasting(writes.deleted).values()):
         return True
-    created = theirs | _lasting(other.created)
+    created = theirs | _unpack_lasting(other.created)
     return any(key not in ours and revision <= end for key, revision in created.items())
 
 
-def _lasting(packed: tuple[str, ...]) -> dict[bytes, int]:
+def _unpack_lasting(packed: tuple[str, ...]) -> dict[bytes, int]:
     """Two histories can renew the same Lease at the same revision, and nobody misses such a write."""
     return {key: revision for key, revision in inventory.unpack(packed) if not key.startswith(ROUTINE)}
 
 
-def _revisions(packed: tuple[str, ...]) -> dict[bytes, int]:
+def _unpack_revisions(packed: tuple[str, ...]) -> dict[bytes, int]:
     return dict(inventory.unpack(packed))

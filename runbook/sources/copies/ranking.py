@@ -16,7 +16,7 @@ from runbook.sources.copies.lineage import Relation
 
 EMPTY = "it is of an empty cluster"
 _NOT_SET_UP = "it seems to be of an empty cluster: it has workloads, but a new UID and no kubeadm-config"
-_APART = {
+_WHY_UNRELATED = {
     Relation.FORKED: "it is of another history than the chosen copy",
     Relation.OTHER_CLUSTER: "it is of another cluster than the chosen copy",
     Relation.UNKNOWN: "nothing proves that the chosen copy continues it",
@@ -35,51 +35,63 @@ class Ranking:
     @property
     def newer(self) -> list[Copy]:
         """The usable copies with writes that the chosen one lacks; without one, the end of each history."""
-        return self.newer_than(self.chosen) if self.chosen else ends([one for one in self.copies if not one.unusable])
+        return (
+            self.newer_than(self.chosen) if self.chosen else ends([copy for copy in self.copies if not copy.unusable])
+        )
 
-    def newer_than(self, own: Copy) -> list[Copy]:
+    def newer_than(self, reference: Copy) -> list[Copy]:
         """Return the usable copies with writes that this one lacks."""
-        return [copy for copy in self.copies if copy != own and not copy.unusable and self._has_more(copy, own)]
+        return [
+            copy for copy in self.copies if copy != reference and not copy.unusable and self._has_more(copy, reference)
+        ]
 
-    def _has_more(self, copy: Copy, own: Copy) -> bool:
+    def _has_more(self, copy: Copy, reference: Copy) -> bool:
         """A restored copy may show only its source, which in turn shows the copies before it."""
-        if not lineage.has_more(copy, own):
+        if not lineage.has_more(copy, reference):
             return False
-        if not own.is_restored or lineage.relate(copy, own).relation is not Relation.UNKNOWN:
+        if not reference.is_restored or lineage.relate(copy, reference).relation is not Relation.UNKNOWN:
             return True
         for source in self.copies:
-            is_between = copy.revision < source.revision < own.revision and source.writes and not source.unusable
-            if is_between and lineage.continues(own, source) and lineage.continues_its_log(source, copy):
+            is_between = copy.revision < source.revision < reference.revision and source.writes and not source.unusable
+            if is_between and lineage.continues(reference, source) and lineage.continues_its_log(source, copy):
                 return False
         return True
 
-    def reason(self, one: Copy) -> str:
+    def reason(self, copy: Copy) -> str:
         """Say why a copy was chosen, or why not."""
-        if one == self.chosen:
-            return one.obeyed or "it is the latest copy of the present history that may be chosen"
-        if one.unusable or one.withheld or not self.chosen:
-            return one.unusable or one.withheld
-        if not self._has_more(one, self.chosen):
+        if copy == self.chosen:
+            return copy.obeyed or "it is the latest copy of the present history that may be chosen"
+        if copy.unusable or copy.withheld or not self.chosen:
+            return copy.unusable or copy.withheld
+        if not self._has_more(copy, self.chosen):
             return "the chosen copy has all of its writes"
-        related = lineage.relate(one, self.chosen)
-        if related.relation is not Relation.OTHER_CLUSTER and lineage.have_other_addresses(one, self.chosen):
+        related = lineage.relate(copy, self.chosen)
+        if related.relation is not Relation.OTHER_CLUSTER and lineage.have_other_addresses(copy, self.chosen):
             return "its members have other addresses than those of the chosen copy, so one may be of a clone"
         if related.relation is Relation.CONTINUES:
             return f"it continues the chosen copy, but {self.chosen.obeyed or 'not in the present history'}"
-        return f"{_APART[related.relation]}: {related.evidence}"
+        return f"{_WHY_UNRELATED[related.relation]}: {related.evidence}"
 
 
 def rank(candidates: Sequence[Copy]) -> Ranking:
     """Order the copies, and choose one if any may be chosen. A copy that is withheld has no say in that."""
-    if any(_is_beyond_doubt(one) for one in candidates):
-        candidates = [replace(one, withheld=one.withheld or one.doubt) for one in candidates]
+    if any(_is_beyond_doubt(copy) for copy in candidates):
+        candidates = [replace(copy, withheld=copy.withheld or copy.doubt) for copy in candidates]
     judged = _rule_out_empty(candidates)
-    usable = [one for one in judged if not one.unusable]
-    eligible = [one for one in usable if not one.withheld]
-    abandoned = [one for one in usable if one.abandoned]
-    best = _undefeated(ends([one for one in eligible if one.obeyed] or _at_home(_present(eligible, abandoned))))
+    usable = [copy for copy in judged if not copy.unusable]
+    eligible = [copy for copy in usable if not copy.withheld]
+    abandoned = [copy for copy in usable if copy.abandoned]
+    best = _keep_undefeated(
+        ends(
+            [copy for copy in eligible if copy.obeyed]
+            or _drop_from_other_hosts(_keep_present_history(eligible, abandoned))
+        )
+    )
     chosen = best[0] if best else None
-    others = [*_in_order([one for one in usable if one is not chosen]), *(one for one in judged if one.unusable)]
+    others = [
+        *_sort_ends_first([copy for copy in usable if copy is not chosen]),
+        *(copy for copy in judged if copy.unusable),
+    ]
     return Ranking((chosen, *others) if chosen else tuple(others), chosen, tuple(best) if best[1:] else ())
 
 
@@ -99,14 +111,14 @@ def _mark_empty(copy: Copy) -> Copy:
     return replace(copy, unusable=_NOT_SET_UP if copy.evidence is Evidence.WORKLOADS else EMPTY)
 
 
-def _is_empty(one: Copy, most: Evidence, real: set[str]) -> bool:
+def _is_empty(copy: Copy, best_evidence: Evidence, real_uids: set[str]) -> bool:
     """A cluster that has lost kubeadm's ConfigMap keeps its UID. One that has started empty has a new one."""
-    if one.unusable:
+    if copy.unusable:
         return False
-    return one.evidence is Evidence.NONE or (one.evidence < most and one.uid not in real)
+    return copy.evidence is Evidence.NONE or (copy.evidence < best_evidence and copy.uid not in real_uids)
 
 
-def _present(copies: Sequence[Copy], abandoned: Sequence[Copy]) -> list[Copy]:
+def _keep_present_history(copies: Sequence[Copy], abandoned: Sequence[Copy]) -> list[Copy]:
     """Return the copies with the strongest sign of presence, and those that continue them."""
     sign = max((copy.presence for copy in copies), default=Presence.NONE)
     anchors = [copy for copy in copies if copy.presence is sign]
@@ -117,7 +129,7 @@ def _present(copies: Sequence[Copy], abandoned: Sequence[Copy]) -> list[Copy]:
     return [copy for copy in copies if copy in anchors or _may_follow_the_run(copy, anchors, abandoned)]
 
 
-def _at_home(copies: Sequence[Copy]) -> list[Copy]:
+def _drop_from_other_hosts(copies: Sequence[Copy]) -> list[Copy]:
     """Leave out what ran on other hosts. A clone of the disks keeps all IDs, so it seems to continue the original."""
     fitting = [copy for copy in copies if copy.raft.addresses and not copy.misfits]
 
@@ -138,7 +150,7 @@ def _may_follow_the_run(copy: Copy, sources: Sequence[Copy], abandoned: Sequence
     return not any(lineage.fit_one_log(copy, old) for old in (*sources, *abandoned))
 
 
-def _undefeated(rivals: Sequence[Copy]) -> list[Copy]:
+def _keep_undefeated(rivals: Sequence[Copy]) -> list[Copy]:
     """Return the ends that fit the hosts best, and that no restore has replaced."""
     fewest = min((copy.misfits for copy in rivals), default=0)
     fitting = [copy for copy in rivals if copy.misfits == fewest]
@@ -158,19 +170,19 @@ def has_replaced(restored: Copy, other: Copy) -> bool:
 
 def ends(copies: Sequence[Copy]) -> list[Copy]:
     """Return the last copy of each history."""
-    return [history[0] for history in _histories(copies)]
+    return [history[0] for history in _group_histories(copies)]
 
 
-def _in_order(copies: Sequence[Copy]) -> list[Copy]:
+def _sort_ends_first(copies: Sequence[Copy]) -> list[Copy]:
     """The end of each history comes first, because only the first copies are shown in full."""
-    histories = _histories(copies)
+    histories = _group_histories(copies)
     ordered = [history[0] for history in histories]
     for history in histories:
         ordered += history[1:]
     return ordered
 
 
-def _histories(copies: Sequence[Copy]) -> list[list[Copy]]:
+def _group_histories(copies: Sequence[Copy]) -> list[list[Copy]]:
     """Group the copies, each history from its end backwards. Dates only say which history is listed first."""
     is_one_log = len({copy.history for copy in copies}) == 1
 

@@ -43,9 +43,9 @@ TINY = 2 << 20
 """Bytes of a file that is read even if its position shows that another copy continues it."""
 MOST = 50
 """The most files of one series that are read after a usable copy is known."""
-_AT_ONCE = 600
+_COPIED_TOGETHER_SECONDS = 600
 """Seconds. More than a few files of a series within this time were copied, so their times show no order."""
-_ZONES = 38 * 3600
+_NAME_TOLERANCE_SECONDS = 38 * 3600
 """Seconds by which a right name may differ from its file's time: it may have only the day, and that in local time."""
 Glance = Callable[[Backup], Copy | None]
 """Describes a file by its position alone, without a download; None if that is impossible."""
@@ -118,47 +118,50 @@ class _Series:
     def has_right_name(self, lead: Lead) -> bool:
         """Return True if the name of the file or of its folder has a date, and the file's time confirms that."""
         if names.has_date(lead.backup.entry.name):
-            return abs(self.claims[lead] - _written(lead)) <= _ZONES
+            return abs(self.claims[lead] - _file_time(lead)) <= _NAME_TOLERANCE_SECONDS
         of_folder = names.date_in(lead.backup.place)
-        return bool(of_folder and abs(of_folder[0].timestamp() - _written(lead)) <= _ZONES)
+        return bool(of_folder and abs(of_folder[0].timestamp() - _file_time(lead)) <= _NAME_TOLERANCE_SECONDS)
 
     def continues(self, copy: Copy) -> bool:
         """Return True if a file that was read has a later state of this usable copy, and may be chosen like it."""
-        files = (one.copy for one in self.read.values() if not (copy.unusable or one.copy.unusable))
-        alike = (one for one in files if one.evidence >= copy.evidence and (copy.withheld or not one.withheld))
-        return any(one.revision > copy.revision and lineage.continues(one, copy) for one in alike)
+        files = (file.copy for file in self.read.values() if not (copy.unusable or file.copy.unusable))
+        alike = (other for other in files if other.evidence >= copy.evidence and (copy.withheld or not other.withheld))
+        return any(other.revision > copy.revision and lineage.continues(other, copy) for other in alike)
 
-    def note(self, lead: Lead, found: Read) -> None:
+    def note(self, lead: Lead, file: Read) -> None:
         """Add a file that was read."""
-        self.read[lead], own = found, replace(found.copy, withheld="")
-        self.best = rank([self.best, own] if self.best else [own]).chosen
+        self.read[lead], copy = file, replace(file.copy, withheld="")
+        self.best = rank([self.best, copy] if self.best else [copy]).chosen
 
     @cached_property
-    def _written(self) -> list[float]:
-        return sorted(map(_written, self.claims))
+    def _file_times(self) -> list[float]:
+        return sorted(map(_file_time, self.claims))
 
     def may_have_better(self, lead: Lead, best: Copy) -> bool:
         """Return True unless the dates, or the files that were read, show that this file is older."""
-        own = {one: found.copy for one, found in self.read.items() if found.opened and not found.copy.unusable}
-        dates = self.claims[lead], _written(lead)
-        dates_lie = any(copy.last_write > _written(one) + CLOCKS_DIFFER for one, copy in own.items())
+        usable = {other: file.copy for other, file in self.read.items() if file.opened and not file.copy.unusable}
+        dates = self.claims[lead], _file_time(lead)
+        dates_lie = any(copy.last_write > _file_time(other) + CLOCKS_DIFFER for other, copy in usable.items())
         if best.last_write and not dates_lie:
             if max(dates) < best.last_write:
                 return False
             if min(dates) > best.last_write + CLOCKS_DIFFER or not names.has_date(lead.backup.entry.name):
                 return True
         # An empty cluster's files are in order too, but the best file is the one before them.
-        copies = [copy for copy in own.values() if copy.evidence >= best.evidence]
+        copies = [copy for copy in usable.values() if copy.evidence >= best.evidence]
         if len(copies) < 2 or not lineage.continues(copies[-2], copies[-1]):
             return True
-        return _written(lead) > _written(next(iter(own))) and not self._was_copied(lead)
+        return _file_time(lead) > _file_time(next(iter(usable))) and not self._was_copied(lead)
 
     def _was_copied(self, lead: Lead) -> bool:
-        first, last = (bisect.bisect(self._written, _written(lead) + seconds) for seconds in (-_AT_ONCE, _AT_ONCE))
+        first, last = (
+            bisect.bisect(self._file_times, _file_time(lead) + seconds)
+            for seconds in (-_COPIED_TOGETHER_SECONDS, _COPIED_TOGETHER_SECONDS)
+        )
         return last - first > FEW
 
 
-def _written(lead: Lead) -> float:
+def _file_time(lead: Lead) -> float:
     return lead.backup.entry.at.timestamp()
 
 
@@ -167,7 +170,7 @@ def _seems_older(lead: Lead, series: _Series, best: Copy) -> bool:
     if position := series.positions.get(lead):
         return lineage.continues_its_log(best, position) or bool(series.read)
     if not lead.likely:  # it was left out for its owner, and not for its dates
-        return series.has_right_name(lead) and _written(lead) < best.last_write and not best.is_restored
+        return series.has_right_name(lead) and _file_time(lead) < best.last_write and not best.is_restored
     has_sample = any(series.positions.values()) or any(not file.copy.unusable for file in series.read.values())
     return series.has_right_name(lead) or has_sample or len(series.claims) > 2
 
@@ -197,7 +200,7 @@ class Reading:
         self,
         leads: Sequence[Lead],
         known: Sequence[Copy] = (),
-        judged: Callable[[Copy, Content], Copy] = lambda copy, _: copy,
+        judge: Callable[[Copy, Content], Copy] = lambda copy, _: copy,
         *,
         on_their_own: bool = False,
     ) -> None:
@@ -212,13 +215,13 @@ class Reading:
         leads = sorted(dates, key=lambda lead: (lead.likely, dates[lead]), reverse=True)
         for lead in leads:
             series = self._series_of(lead)
-            series.claims[lead], series.judged = dates[lead][0].timestamp(), judged
+            series.claims[lead], series.judged = dates[lead][0].timestamp(), judge
         best = None if on_their_own else self.ranked(known).chosen
         for lead in leads:
             series = self._series_of(lead)
-            if lead in series.read or not self._is_worth_it(lead, series, best):
+            if lead in series.read or not self._is_worth_reading(lead, series, best):
                 continue
-            copy = self._take(lead, series, is_needed=lead.likely and not (best or self.goes_on))
+            copy = self._read_file(lead, series, is_needed=lead.likely and not (best or self.goes_on))
             best = rank([best, copy] if best else [copy]).chosen
 
     def look_for_restores(self, known: Sequence[Copy], *, samples: bool = False) -> None:
@@ -229,20 +232,20 @@ class Reading:
         """
         for series in self._series.values():
             before = len(self.read)
-            left = [lead for lead in series.claims if lead not in series.read and names.is_likely(lead.backup.entry)]
-            sizes = [lead.backup.entry.size for lead in left]
-            if len(left) <= SPARE_FILES and sum(self._spent) + sum(sizes) <= SPARE_BYTES:
+            unread = [lead for lead in series.claims if lead not in series.read and names.is_likely(lead.backup.entry)]
+            sizes = [lead.backup.entry.size for lead in unread]
+            if len(unread) <= SPARE_FILES and sum(self._spent) + sum(sizes) <= SPARE_BYTES:
                 self._spent += sizes
-                for lead in left:
+                for lead in unread:
                     if not self._is_spared(lead, series, known):
-                        self._take(lead, series)
+                        self._read_file(lead, series)
             elif (ranking := self.ranked(known)).chosen:
                 newest = next(iter(series.claims))
-                if samples and newest.likely and not (series.read or self._position(newest, series)):
-                    self._take(newest, series)
+                if samples and newest.likely and not (series.read or self._read_position(newest, series)):
+                    self._read_file(newest, series)
                 self._check_dates(series, ranking.chosen, known)
-            series.continued += [one for one in self.read[before:] if series.continues(one.copy)]
-            self.read[before:] = [one for one in self.read[before:] if one not in series.continued]
+            series.continued += [file for file in self.read[before:] if series.continues(file.copy)]
+            self.read[before:] = [file for file in self.read[before:] if file not in series.continued]
 
     def _check_dates(self, series: _Series, best: Copy, known: Sequence[Copy]) -> None:
         """Read the large files whose positions belie their dates, and the last one from before each restore."""
@@ -250,54 +253,56 @@ class Reading:
         misnamed = [lead for lead in leads if not series.has_right_name(lead)]
         for lead in dict.fromkeys((*leads[:1], *misnamed[:FEW], *leads[-1:])):
             if lead not in series.read and self._has_uncovered_position(lead, series, known):
-                self._take(lead, series)
-        has_other_logs = any(not lineage.continues_its_log(best, copy) for copy in self._usable(known))
+                self._read_file(lead, series)
+        has_other_logs = any(not lineage.continues_its_log(best, copy) for copy in self._usable_copies(known))
         end = best if best.is_restored or has_other_logs else None
-        while end and (lead_before := self._last_outside(series, leads, end)):
+        while end and (lead_before := self._find_last_of_other_log(series, leads, end)):
             end = series.read[lead_before].copy
             leads = leads[leads.index(lead_before) + 1 :]
             if not (end.is_restored or lineage.has_more(end, best)):
                 break
 
     def _has_uncovered_position(self, lead: Lead, series: _Series, known: Sequence[Copy]) -> bool:
-        position = self._position(lead, series)
+        position = self._read_position(lead, series)
         return bool(position and not self._is_covered(position, known))
 
-    def _last_outside(self, series: _Series, newest_first: Sequence[Lead], end: Copy) -> Lead | None:
+    def _find_last_of_other_log(self, series: _Series, newest_first: Sequence[Lead], end: Copy) -> Lead | None:
         """Bisect for the newest file that is not of the log of ``end``, and read it."""
         leads = list(newest_first)
         outside = None
-        at = len(leads) - 1  # the oldest first: most series begin after the restore
+        index = len(leads) - 1  # the oldest first: most series begin after the restore
         while leads and len(series.read) < MOST:
-            lead = leads[at]
-            copy = series.read[lead].copy if lead in series.read else self._position(lead, series)
+            lead = leads[index]
+            copy = series.read[lead].copy if lead in series.read else self._read_position(lead, series)
             if not copy or (lead not in series.read and not lineage.continues_its_log(end, copy)):
-                copy = self._take(lead, series)
+                copy = self._read_file(lead, series)
             if copy.unusable or copy.evidence < min(end.evidence, Evidence.WORKLOADS):
-                del leads[at]
+                del leads[index]
             elif lineage.continues_its_log(end, copy) or lineage.is_dated_before(end, copy):
-                del leads[: at + 1]
+                del leads[: index + 1]
             else:
                 outside = lead
-                del leads[at:]
-            at = len(leads) // 2
+                del leads[index:]
+            index = len(leads) // 2
         return outside
 
-    def _position(self, lead: Lead, series: _Series) -> Copy | None:
+    def _read_position(self, lead: Lead, series: _Series) -> Copy | None:
         asked = sum(len(other.positions) for other in self._series.values())
         if lead not in series.positions and asked < MOST:
             series.positions[lead] = self.glance(lead.backup)
         return series.positions.get(lead)
 
     def _is_spared(self, lead: Lead, series: _Series, known: Sequence[Copy]) -> bool:
-        position = lead.likely and lead.backup.entry.size > TINY and self._position(lead, series)
+        position = lead.likely and lead.backup.entry.size > TINY and self._read_position(lead, series)
         return bool(position and self._is_covered(position, known))
 
-    def _usable(self, known: Sequence[Copy]) -> list[Copy]:
+    def _usable_copies(self, known: Sequence[Copy]) -> list[Copy]:
         return [copy for copy in self.ranked(known).copies if not copy.unusable]
 
     def _is_covered(self, position: Copy, known: Sequence[Copy]) -> bool:
-        return any(lineage.continues_its_log(copy, position) for copy in self._usable(known) if not copy.withheld)
+        return any(
+            lineage.continues_its_log(copy, position) for copy in self._usable_copies(known) if not copy.withheld
+        )
 
     def in_doubt(self, ranking: Ranking) -> Iterator[Copy]:
         """Yield the entries of :meth:`unread` with a file that may have writes which the chosen copy lacks."""
@@ -311,26 +316,26 @@ class Reading:
                 yield entry
                 break
 
-    def _take(self, lead: Lead, series: _Series, *, is_needed: bool = False) -> Copy:
+    def _read_file(self, lead: Lead, series: _Series, *, is_needed: bool = False) -> Copy:
         try:
-            found = read(lead)
+            file = read(lead)
         except (StoreTrouble, OSError) as error:
             if is_needed:
                 raise
             why = error.what if isinstance(error, StoreTrouble) else str(error)
-            found = Read(lead.backup, Copy(lead.backup.place, state=State.UNREAD, unusable=why))
-        if found.opened and not found.copy.unusable:
-            content = found.opened.content
+            file = Read(lead.backup, Copy(lead.backup.place, state=State.UNREAD, unusable=why))
+        if file.opened and not file.copy.unusable:
+            content = file.opened.content
             copy = replace(
-                found.copy, unusable=self.objection(content), withheld=found.copy.withheld or self.doubt(content)
+                file.copy, unusable=self.objection(content), withheld=file.copy.withheld or self.doubt(content)
             )
-            found = replace(found, copy=series.judged(on_hosts(copy, self.wanted), content))
+            file = replace(file, copy=series.judged(on_hosts(copy, self.wanted), content))
         if self.by_kubeadm is False:
-            found = replace(found, copy=without_kubeadm(found.copy))
-        series.note(lead, found)
-        self.read.append(found)
+            file = replace(file, copy=without_kubeadm(file.copy))
+        series.note(lead, file)
+        self.read.append(file)
         self._release_all_but_the_best()
-        return found.copy
+        return file.copy
 
     def ranked(self, known: Sequence[Copy] = ()) -> Ranking:
         """Rank the files that were read together with other copies, which come first among equals."""
@@ -339,33 +344,33 @@ class Reading:
     @property
     def copies(self) -> list[Copy]:
         """What was read. An unrelated file that is called like a good backup is a backup that has failed."""
-        good = {names.shape(one.backup.entry.name) for one in self.read if one.opened}
-        return [one.copy for one in self.read if not one.unrelated or names.shape(one.backup.entry.name) in good]
+        good = {names.shape(file.backup.entry.name) for file in self.read if file.opened}
+        return [file.copy for file in self.read if not file.unrelated or names.shape(file.backup.entry.name) in good]
 
     def of(self, copy: Copy | None) -> Read | None:
         """Return the file behind a copy; None for a copy of another origin."""
-        return next((one for one in self.read if copy and one.copy.source == copy.source), None)
+        return next((file for file in self.read if copy and file.copy.source == copy.source), None)
 
     def skipped(self, ranking: Ranking) -> list[Read]:
         """Return the unusable files that are dated after the chosen copy. If none was chosen, return all files."""
         since = float(ranking.chosen.last_write) if ranking.chosen else 0.0
-        if own := self.of(ranking.chosen):
-            claimed = own.backup.taken.timestamp()
+        if chosen_file := self.of(ranking.chosen):
+            claimed = chosen_file.backup.taken.timestamp()
             since = min(since or claimed, claimed)
-        judged = {one.source: one for one in ranking.copies if one.unusable or not ranking.chosen}
-        later = (one for one in self.read if one.copy.source in judged and one.backup.taken.timestamp() >= since)
-        return [replace(one, copy=judged[one.copy.source]) for one in later]
+        judged = {copy.source: copy for copy in ranking.copies if copy.unusable or not ranking.chosen}
+        later = (file for file in self.read if file.copy.source in judged and file.backup.taken.timestamp() >= since)
+        return [replace(file, copy=judged[file.copy.source]) for file in later]
 
     def unread(self) -> Iterator[Copy]:
         """Yield one entry for the unread files of each series."""
         for series in self._series.values():
-            if left := series.left:
+            if unread_leads := series.left:
                 why = "it is older by its name or time, and no content contradicts that"
                 if series.is_cut:
                     why = f"at most {MOST} files of one series are read"
-                elif not left[0].likely:
-                    why = left[0].withheld or "neither its name nor its size suggests a snapshot"
-                yield Copy(left[0].backup.place, state=State.UNREAD, unusable=why, count=len(left))
+                elif not unread_leads[0].likely:
+                    why = unread_leads[0].withheld or "neither its name nor its size suggests a snapshot"
+                yield Copy(unread_leads[0].backup.place, state=State.UNREAD, unusable=why, count=len(unread_leads))
 
     def continued(self) -> Iterator[Copy]:
         """Yield one entry for the older files of each series that were read in vain."""
@@ -374,9 +379,9 @@ class Reading:
 
     def limits(self) -> Iterator[str]:
         """Yield a warning for each series whose unread files may be newer."""
-        for series in (one for one in self._series.values() if one.is_cut):
-            left = [lead.backup.place for lead in series.left]
-            yield f"{plural(len(left), 'file')} like {left[0]} stay unread, and may be newer: their dates show no order"
+        for series in (series for series in self._series.values() if series.is_cut):
+            places = [lead.backup.place for lead in series.left]
+            yield f"{plural(len(places), 'file')} like {places[0]} stay unread, and may be newer: their dates show no order"
 
     def _series_of(self, lead: Lead) -> _Series:
         scheme, _, rest = lead.backup.place.partition("://")
@@ -384,7 +389,7 @@ class Reading:
         key = f"{scheme}://{host}/{names.shape(path)}", "withheld" if lead.withheld else ""
         return self._series.setdefault(key, _Series())
 
-    def _is_worth_it(self, lead: Lead, series: _Series, best: Copy | None) -> bool:
+    def _is_worth_reading(self, lead: Lead, series: _Series, best: Copy | None) -> bool:
         best = best or series.best
         if lead.likely and (not best or (lead.is_needed and best.kind is not Kind.MEMBER)):
             return True
@@ -410,28 +415,28 @@ class Reading:
     def _may_have_more(self, lead: Lead, series: _Series, best: Copy) -> bool:
         if self._may_be_of_the_former_cluster(lead, series, best):
             return True
-        others = [one for one in series.read.values() if one.opened and one.copy.source != best.source]
+        others = [file for file in series.read.values() if file.opened and file.copy.source != best.source]
         is_bisected_later = self.goes_on and (series.best or any(series.positions.values()))
         if (best.is_restored or best.misfits) and not (others or is_bisected_later):
-            position = self._position(lead, series)
+            position = self._read_position(lead, series)
             if not (position and lineage.continues_its_log(best, position)):
                 return True
-        own = series.best if series.best and series.best.evidence >= best.evidence else best
-        return series.may_have_better(lead, best) and series.may_have_better(lead, own)
+        series_best = series.best if series.best and series.best.evidence >= best.evidence else best
+        return series.may_have_better(lead, best) and series.may_have_better(lead, series_best)
 
     def _may_be_of_the_former_cluster(self, lead: Lead, series: _Series, best: Copy) -> bool:
         """A cluster that is empty or new may have replaced the real one. An earlier file shows that."""
-        found = self.of(best)
+        best_file = self.of(best)
         is_suspect = best.evidence < (Evidence.KUBEADM if self.by_kubeadm else Evidence.WORKLOADS)
-        if not (born := found.opened.content.identity.created if found and found.opened else 0):
+        if not (created := best_file.opened.content.identity.created if best_file and best_file.opened else 0):
             return is_suspect
-        earlier = [one for one, file in series.read.items() if series.claims[one] < born and file.opened]
+        earlier = [other for other, file in series.read.items() if series.claims[other] < created and file.opened]
         enough = 1 if best.evidence is Evidence.KUBEADM else 2  # a name may have only the day
-        return series.claims[lead] < born and (is_suspect or len(earlier) < enough)
+        return series.claims[lead] < created and (is_suspect or len(earlier) < enough)
 
     def _release_all_but_the_best(self) -> None:
-        held = [one for one in self.read if held_copy.named(one.backup.place)]
-        best = rank([one.copy for one in held]).chosen
-        for one in held:
-            if one.copy != best:
-                held_copy.release(one.backup.place)
+        held = [file for file in self.read if held_copy.named(file.backup.place)]
+        best = rank([file.copy for file in held]).chosen
+        for file in held:
+            if file.copy != best:
+                held_copy.release(file.backup.place)

@@ -35,16 +35,18 @@ MOST = 4000
 """Files that one host lists."""
 SEARCH = Script("copies.SEARCH", mounts.FUNCTIONS + writers.FUNCTIONS + load(__file__, "search"))
 _LINE = re.compile(r"(?P<what>[a-z]+) (?:(?P<at>\d{1,10})(?:\.\d+)? )?(?:(?P<size>\d{1,18}) )?(?P<path>/.*)", re.ASCII)
-_SECONDS = 20.0
+_TIMEOUT = 20.0
 
 
 def question(
     part: Literal["backups", "set_aside", "of_runs"], paths: Paths, etcd_user: int = 0, workspaces: Sequence[str] = ()
 ) -> Command:
     """Return the question for one part of the search. ``workspaces`` are further ones that runs may have used."""
-    lists = ("\n".join(dict.fromkeys(one)) for one in ((paths.workspace, *workspaces), FOR_BACKUPS, FOR_WORK))
-    asked = script(SEARCH, part, paths.data_dir, str(etcd_user), *lists, str(DEPTH), str(MOST), timeout=_SECONDS)
-    return replace(asked, changes=False, large_output=True)
+    lists = (
+        "\n".join(dict.fromkeys(directories)) for directories in ((paths.workspace, *workspaces), FOR_BACKUPS, FOR_WORK)
+    )
+    command = script(SEARCH, part, paths.data_dir, str(etcd_user), *lists, str(DEPTH), str(MOST), timeout=_TIMEOUT)
+    return replace(command, changes=False, large_output=True)
 
 
 @dataclass(frozen=True)
@@ -78,40 +80,40 @@ class Listing:
         """Parse the answer to a :func:`question`."""
         hits = []
         for line in writers.lines(result.out):
-            if (found := _LINE.fullmatch(line.text)) and ".." not in found["path"].split("/"):
-                size, at = int(found["size"] or 0), int(found["at"] or 0)
-                hits.append(Hit(found["path"], size, at, line.exposed, found["what"]))
+            if (match := _LINE.fullmatch(line.text)) and ".." not in match["path"].split("/"):
+                size, modified_at = int(match["size"] or 0), int(match["at"] or 0)
+                hits.append(Hit(match["path"], size, modified_at, line.exposed, match["what"]))
         return cls(tuple(hits), mounts.unmounted(result), result.ok)
 
-    def every(self, *whats: str) -> list[Hit]:
+    def every(self, *kinds: str) -> list[Hit]:
         """Return the lines that begin with one of these words."""
-        return [one for one in self.hits if one.what in whats]
+        return [hit for hit in self.hits if hit.what in kinds]
 
     def backups(self, *, exposed: bool = False) -> list[Hit]:
         """Return the files that look like backups of etcd, by their dates the newest first."""
         files = self.every("file", "kept")
-        own = [one for one in files if bool(one.exposed) == exposed and names.is_likely(one.entry)]
-        order = names.order_among(one.entry for one in own)
-        return sorted(own, key=lambda one: order(one.entry), reverse=True)
+        likely = [hit for hit in files if bool(hit.exposed) == exposed and names.is_likely(hit.entry)]
+        order = names.order_among(hit.entry for hit in likely)
+        return sorted(likely, key=lambda hit: order(hit.entry), reverse=True)
 
     @property
     def broken_links(self) -> list[str]:
         """The links that may lead to backups, on a disk that is not mounted."""
-        places = {one.path for one in self.every("place")}
+        places = {hit.path for hit in self.every("place")}
 
         def may_be_folder(path: str) -> bool:
             parent, name = posixpath.split(path)
             return "." not in name and (path in places or parent in places or bool(re.search(r"\d\d", name)))
 
-        links = (one.path for one in self.every("broken") if names.may_be_backup(one.path))
+        links = (hit.path for hit in self.every("broken") if names.may_be_backup(hit.path))
         return sorted({path for path in links if names.suggests_cluster(path) or may_be_folder(path)})
 
     def strangers(self, host: str, known: Collection[str] = ()) -> Iterator[str]:
         """Yield a warning about the backups that an unprivileged account could have written, but for ``known`` URLs."""
-        if found := [one for one in self.backups(exposed=True) if f"host://{host}{one.path}" not in known]:
-            newest, *older = found
+        if untrusted := [hit for hit in self.backups(exposed=True) if f"host://{host}{hit.path}" not in known]:
+            newest, *older = untrusted
             saw = f"host://{host}{newest.path} is {writers.NOT_CHOSEN} ({newest.exposed})"
-            more = f", and the same holds for {some([one.path for one in older])}" if older else ""
+            more = f", and the same holds for {some([hit.path for hit in older])}" if older else ""
             yield f"{saw}{more}: if you trust such a file, name it with --snapshot"
 
     def gaps(self, host: str) -> Iterator[str]:
@@ -120,10 +122,10 @@ class Listing:
         yield from (mounts.hidden_backups(mount, host) for mount in self.unmounted)
         if links := [f"host://{host}{path}" for path in self.broken_links]:
             yield f"these links lead to nothing; if backups belong there, mount their disk: {some(links)}"
-        if (slow := [one.path for one in self.every("slow")]) or not self.finished:
+        if (slow := [hit.path for hit in self.every("slow")]) or not self.finished:
             where = f" in {some(slow)}" if slow else ""
             yield f"the search on {host} did not finish{where}, perhaps because a mount hangs: {advice}"
-        if deep := [one.path for one in self.every("deep")]:
+        if deep := [hit.path for hit in self.every("deep")]:
             yield f"the search on {host} ends {DEPTH} folders deep, so {some(deep, 1)} was not searched: {advice}"
-        if crowded := sorted((one.path for one in self.every("more")), key=names.suggests_cluster, reverse=True):
+        if crowded := sorted((hit.path for hit in self.every("more")), key=names.suggests_cluster, reverse=True):
             yield f"{host} has too many files, so the oldest in {some(crowded, 2)} were not searched: {advice}"

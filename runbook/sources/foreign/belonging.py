@@ -47,8 +47,8 @@ class Wanted:
         """Like :meth:`objection`, for a database whose members fit."""
         if marks.readable_uid and self.uids:
             return self.other_uid(marks.readable_uid)
-        ours, theirs = public_keys(self.cas), public_keys(marks.authorities)
-        return OTHER_CA if ours and theirs and ours.isdisjoint(theirs) else ""
+        host_keys, data_keys = public_keys(self.cas), public_keys(marks.authorities)
+        return OTHER_CA if host_keys and data_keys and host_keys.isdisjoint(data_keys) else ""
 
     def misfits(self, authorities: frozenset[bytes], addresses: frozenset[str]) -> int:
         """Count how many of the two differ from the hosts': the CA, and the members' addresses."""
@@ -60,7 +60,9 @@ class Wanted:
 
     def has_other_ca(self, fingerprints: Mapping[str, str]) -> bool:
         """Return True if a sidecar names another certificate, which may also be a renewed one."""
-        return any(fingerprints.get(file, own) != own for file, own in self.fingerprints.items())
+        return any(
+            fingerprints.get(file, fingerprint) != fingerprint for file, fingerprint in self.fingerprints.items()
+        )
 
 
 def is_certain(content: Content, cas: Iterable[str], uids: Collection[str]) -> bool:
@@ -75,12 +77,12 @@ def objection(content: Content, members: Iterable[Node], cas: Iterable[str], uid
     """
     if content.identity.uid and uids:
         is_same, differs = content.identity.uid in uids, _OTHER_UID
-    elif (ours := public_keys(cas)) and (theirs := public_keys(content.authorities)):
-        is_same, differs = bool(ours & theirs), _OTHER_CA
+    elif (host_keys := public_keys(cas)) and (data_keys := public_keys(content.authorities)):
+        is_same, differs = bool(host_keys & data_keys), _OTHER_CA
     else:
         known = {word for node in members for word in (node.name, *node.peer_urls)}
-        is_same = not content.members or any(known & {m.name, *m.peer_urls} for m in content.members)
-        differs = printable(f"its members are {listed(m.name for m in content.members[:7])}")
+        is_same = not content.members or any(known & {member.name, *member.peer_urls} for member in content.members)
+        differs = printable(f"its members are {listed(member.name for member in content.members[:7])}")
     return "" if is_same else f"it is of another cluster: {differs}"
 
 
@@ -89,9 +91,9 @@ def public_keys(texts: Iterable[str]) -> frozenset[bytes]:
     from cryptography import x509
     from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
-    found = set()
+    keys = set()
     for text in texts:
         with contextlib.suppress(ValueError, UnsupportedAlgorithm):
-            for one in x509.load_pem_x509_certificates(text.encode()):
-                found.add(one.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo))
-    return frozenset(found)
+            for certificate in x509.load_pem_x509_certificates(text.encode()):
+                keys.add(certificate.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo))
+    return frozenset(keys)

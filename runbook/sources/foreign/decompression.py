@@ -44,7 +44,7 @@ def _skip_padding(stream: Stream) -> None:
         stream.read(len(ahead) - len(ahead.lstrip(b"\0")))
 
 
-def _in_steps(stream: Stream, decompressor: Any, step: int) -> Iterator[bytes]:
+def _decompress_in_steps(stream: Stream, decompressor: Any, step: int) -> Iterator[bytes]:
     """Limit the output by the input. The format's highest ratio gives ``step``."""
     while not decompressor.eof:
         packed = stream.peek(step)
@@ -58,7 +58,9 @@ def _in_steps(stream: Stream, decompressor: Any, step: int) -> Iterator[bytes]:
         yield piece
 
 
-def _with_a_limit(stream: Stream, decompressor: bz2.BZ2Decompressor | lzma.LZMADecompressor) -> Iterator[bytes]:
+def _decompress_with_limit(
+    stream: Stream, decompressor: bz2.BZ2Decompressor | lzma.LZMADecompressor
+) -> Iterator[bytes]:
     """The last input stays in the stream until it is known how much of it belongs to this compressed stream."""
     given = 0
     while not decompressor.eof:
@@ -77,15 +79,15 @@ def _with_a_limit(stream: Stream, decompressor: bz2.BZ2Decompressor | lzma.LZMAD
     stream.read(given - len(decompressor.unused_data))
 
 
-def _zstd(stream: Stream) -> Iterator[bytes]:
-    return _in_steps(stream, zstandard.ZstdDecompressor(max_window_size=1 << 31).decompressobj(), 2 << 10)
+def _decompress_zstd(stream: Stream) -> Iterator[bytes]:
+    return _decompress_in_steps(stream, zstandard.ZstdDecompressor(max_window_size=1 << 31).decompressobj(), 2 << 10)
 
 
 KINDS: dict[str, Callable[[Stream], Iterator[bytes]]] = {
-    "gzip": lambda stream: _in_steps(stream, zlib.decompressobj(wbits=31), 16 << 10),
-    "bzip2": lambda stream: _with_a_limit(stream, bz2.BZ2Decompressor()),
-    "xz": lambda stream: _with_a_limit(stream, lzma.LZMADecompressor()),
-    "zstd": _zstd,
+    "gzip": lambda stream: _decompress_in_steps(stream, zlib.decompressobj(wbits=31), 16 << 10),
+    "bzip2": lambda stream: _decompress_with_limit(stream, bz2.BZ2Decompressor()),
+    "xz": lambda stream: _decompress_with_limit(stream, lzma.LZMADecompressor()),
+    "zstd": _decompress_zstd,
 }
 
 

@@ -33,15 +33,15 @@ _VARYING = re.compile(
     rf"(?<![a-z\d])[a-f\d]{{4,}}(?![a-z\d])|\d+|(?<![a-z])({'|'.join(_MONTHS)}|mon|tue|wed|thu|fri|sat|sun|[ap]m)(?![a-z])",
     re.IGNORECASE,
 )
-_SECONDS = re.compile(r"(?<![0-9a-f])(1[5-9]\d{8}|2[01]\d{8})(?:\d{3})?(?![0-9a-f])")
-_OTHER = re.compile(
+_UNIX_TIME = re.compile(r"(?<![0-9a-f])(1[5-9]\d{8}|2[01]\d{8})(?:\d{3})?(?![0-9a-f])")
+_NO_BACKUP = re.compile(
     r"(^|/)(\.|member/|static_kuberesources|dpkg\.|apt\.|alternatives\.tar|(passwd|group|g?shadow)\.bak|readme)"
     r"|\.drill\.|\.(json|ya?ml|log|txt|md|sh|py|conf|crt|key|pem|pub|sig|asc|lock|bundle|prom)$|(sha\d+|md5)(sums?)?$",
     re.IGNORECASE,
 )
 _HIDING = re.compile(r"\..*(etcd|snap|backup|sync|old|trash|version)", re.IGNORECASE)
-_OF_A_SNAPSHOT = re.compile(r"snap|\.db\b|^(?!.*\.t(ar|gz)).*etcd", re.IGNORECASE)
-_OF_A_CLUSTER = re.compile(
+_SNAPSHOT_NAME = re.compile(r"snap|\.db\b|^(?!.*\.t(ar|gz)).*etcd", re.IGNORECASE)
+_CLUSTER_PATH = re.compile(
     r"etcd|snap|\.db\b|kube|k8s|master|control|cluster|/(backup)?[-_\d:T]*\.[^/]*$", re.IGNORECASE
 )
 _DELTA = re.compile(r"Incr-\d{8,19}-(\d{8,19})-\d+(\.\w+)*")
@@ -55,7 +55,7 @@ def delta_end(name: str) -> int:
 
 def may_be_backup(name: str) -> bool:
     """Return False for the files that usually lie beside backups. ``name`` is relative to the store."""
-    return name.isprintable() and not _OTHER.search(name)
+    return name.isprintable() and not _NO_BACKUP.search(name)
 
 
 def may_hide_backups(path: str) -> bool:
@@ -66,12 +66,12 @@ def may_hide_backups(path: str) -> bool:
 
 def promises_snapshot(name: str) -> bool:
     """Return True if the backup has failed, should a file of this name have no snapshot."""
-    return bool(_OF_A_SNAPSHOT.search(posixpath.basename(name)))
+    return bool(_SNAPSHOT_NAME.search(posixpath.basename(name)))
 
 
 def suggests_cluster(path: str) -> bool:
     """Return True if a file that nobody has pointed to is worth reading."""
-    return may_be_backup(path) and bool(_OF_A_CLUSTER.search(path))
+    return may_be_backup(path) and bool(_CLUSTER_PATH.search(path))
 
 
 def is_likely(entry: Entry) -> bool:
@@ -86,19 +86,19 @@ def date_in(name: str, day_first: bool | None = None) -> tuple[datetime, bool] |
     A date counts only if its year comes first, its month is a word, or its numbers or ``day_first`` tell the day.
     """
     for form in _IN_WORDS:
-        name = re.sub(form, _in_figures, name, flags=re.IGNORECASE | re.ASCII)
-    name = _YEAR_LAST.sub(lambda date: _year_first(date, day_first), name)
-    for found in reversed(list(_DATE.finditer(name))):
-        year, month, day, hour, minute, second = (int(part or 0) for part in found.group(1, 3, 4, 5, 6, 7))
+        name = re.sub(form, _rewrite_in_figures, name, flags=re.IGNORECASE | re.ASCII)
+    name = _YEAR_LAST.sub(lambda date: _rewrite_year_first(date, day_first), name)
+    for match in reversed(list(_DATE.finditer(name))):
+        year, month, day, hour, minute, second = (int(part or 0) for part in match.group(1, 3, 4, 5, 6, 7))
         with contextlib.suppress(ValueError):
-            return datetime(year, month, day, hour, minute, second, tzinfo=UTC), found[5] is not None
+            return datetime(year, month, day, hour, minute, second, tzinfo=UTC), match[5] is not None
         with contextlib.suppress(ValueError):
             return datetime(year, month, day, tzinfo=UTC), False
-    seconds = _SECONDS.search(name)
+    seconds = _UNIX_TIME.search(name)
     return (datetime.fromtimestamp(int(seconds[1]), UTC), True) if seconds else None
 
 
-def _in_figures(date: re.Match[str]) -> str:
+def _rewrite_in_figures(date: re.Match[str]) -> str:
     return f" {date['year']}-{_MONTHS.index(date['month'].lower()) + 1:02}-{int(date['day']):02}"
 
 
@@ -108,7 +108,7 @@ def _is_day_first(date: re.Match[str]) -> bool | None:
     return None if first == second else first
 
 
-def _year_first(date: re.Match[str], day_first: bool | None) -> str:
+def _rewrite_year_first(date: re.Match[str], day_first: bool | None) -> str:
     if day_first is None:
         day_first = _is_day_first(date)
     if day_first is None:
@@ -133,10 +133,10 @@ def has_date(name: str) -> bool:
 
 def taken(entry: Entry, day_first: bool | None = None) -> datetime:
     """Return when a backup was taken: by its name, because a copy gets a new time; else when it was written."""
-    found = date_in(entry.name, day_first)
-    if not found:
+    date = date_in(entry.name, day_first)
+    if not date:
         return entry.at
-    named, has_time = found
+    named, has_time = date
     return entry.at if not has_time and entry.at.astimezone(UTC).date() == named.date() else named
 
 
@@ -145,5 +145,5 @@ def order_among(entries: Iterable[Entry]) -> Callable[[Entry], tuple[datetime, d
     seen: dict[str, set[bool | None]] = {}
     for entry in entries:
         seen.setdefault(shape(entry.name), set()).update(map(_is_day_first, _YEAR_LAST.finditer(entry.name)))
-    day_first = {form: True in ways for form, ways in seen.items() if len(ways - {None}) == 1}
-    return lambda one: (taken(one, day_first.get(shape(one.name))), one.at, one.name)
+    day_first = {pattern: True in orders for pattern, orders in seen.items() if len(orders - {None}) == 1}
+    return lambda entry: (taken(entry, day_first.get(shape(entry.name))), entry.at, entry.name)

@@ -32,18 +32,18 @@ ENTRIES = 20_000
 _PIECE = 1 << 20
 _PAGE = 4096
 """The smallest page of a database."""
-_LAYERS = 4
+_MAX_LAYERS = 4
 """Enough for a compressed archive inside another."""
-_SMALL, _ALL_SMALL = 4 << 20, 64 << 20
+_MAX_SMALL_FILE, _MAX_ALL_SMALL_FILES = 4 << 20, 64 << 20
 """The most bytes of one small file, and of all."""
 
 
 class BadArchive(Refused):
     """A file gives no snapshot. ``found`` says why, without the file's name."""
 
-    def __init__(self, name: str, found: str, *, reference: str) -> None:
-        self.found, self.reference = found, reference
-        super().__init__(f"{name}: {found}", reference=self.reference)
+    def __init__(self, name: str, saw: str, *, reference: str) -> None:
+        self.found, self.reference = saw, reference
+        super().__init__(f"{name}: {saw}", reference=self.reference)
 
 
 class NoSnapshot(BadArchive):
@@ -61,30 +61,30 @@ class Unpacked:
 
 
 def unpack(
-    pieces: Iterable[bytes], name: str, into: IO[bytes], where: str, *, only_snapshots: bool = False
+    pieces: Iterable[bytes], name: str, into: IO[bytes], directory: str, *, only_snapshots: bool = False
 ) -> Unpacked:
-    """Write the snapshot to ``into``, an empty file in the directory ``where``. The caller verifies it.
+    """Write the snapshot to ``into``, an empty file in the directory ``directory``. The caller verifies it.
 
     A file that is not packed is copied as it is, unless it is no database and ``only_snapshots`` is set.
     Raises Refused, OSError, and what ``pieces`` raises.
     """
     stored = Counted(pieces)
-    stream, search = Stream(stored), _Search(name, into, where)
+    stream, search = Stream(stored), _Search(name, into, directory)
     kind = packing(stream.peek(HEAD))
     if kind == "zip":
         with scratch.room(0) as whole:  # a zip has its list of files at its end
             scratch.write(stream, whole, scratch.place())
             with zipped.opened(os.dup(whole.fileno()), name) as inside:
-                scratch.require_room(where, inside.size)
+                scratch.require_room(directory, inside.size)
                 inside.unpack(into)
     elif kind in READABLE:
         search.look(stream)
         search.require_one(kind)
     elif only_snapshots and not _is_database(stream.peek(HEAD)):
-        found = "it is encrypted, or not an etcd snapshot" if stream.peek(1) else "the file is empty"
-        raise NoSnapshot(name, f"runbook does not unpack {kind}" if kind else found, reference="snapshot-invalid")
+        saw = "it is encrypted, or not an etcd snapshot" if stream.peek(1) else "the file is empty"
+        raise NoSnapshot(name, f"runbook does not unpack {kind}" if kind else saw, reference="snapshot-invalid")
     else:
-        scratch.write(stream, into, where)
+        scratch.write(stream, into, directory)
         return Unpacked()
     return Unpacked(kind, search.files, stored.sha256)
 
@@ -99,8 +99,8 @@ def small_files(pieces: Iterable[bytes], name: str) -> list[File]:
 class _Search:
     """One pass through all layers of a file. Without a file to write ``into``, databases are passed over."""
 
-    def __init__(self, name: str, into: IO[bytes] | None, where: str) -> None:
-        self._name, self._into, self._where = name, into, where
+    def __init__(self, name: str, into: IO[bytes] | None, directory: str) -> None:
+        self._name, self._into, self._where = name, into, directory
         self.files: list[File] = []
         self._snapshots: list[str] = []
         self._raw: list[str] = []
@@ -111,7 +111,7 @@ class _Search:
         """The lengths of the entries that are neither packed nor databases."""
         self._declared = self._entries = self._in_memory = 0
         self._too_deep = False
-        self._made = [0] * _LAYERS
+        self._decompressed_bytes = [0] * _MAX_LAYERS
         """The decompressed bytes of each layer. An archive's headers do not show those of a compressed entry."""
 
     def look(
@@ -121,34 +121,36 @@ class _Search:
         head = stream.peek(HEAD)
         kind = packing(head)
         if _is_database(head):
-            self._database(stream, entry)
-        elif kind and layer >= _LAYERS:
+            self._take_database(stream, entry)
+        elif kind and layer >= _MAX_LAYERS:
             self._too_deep = True
         elif kind in decompression.KINDS:
             self.look(Stream(self._decompressed(stream, kind, entry, layer)), entry, layer + 1, as_stored=False)
         elif kind == "tar":
-            self._archive(stream, entry, layer)
+            self._scan_archive(stream, entry, layer)
         elif entry and as_stored:
-            self._other_file(stream, entry)
+            self._take_other_file(stream, entry)
 
     def require_one(self, kind: str) -> None:
-        found = self._snapshots or self._raw
-        if not found and self._too_deep:
-            raise self._too_large(f"it has more than {_LAYERS} layers of archives and compression, which is the limit")
-        if not found:
-            said = f"this {kind} file has no etcd snapshot in it"
+        databases = self._snapshots or self._raw
+        if not databases and self._too_deep:
+            raise self._too_large(
+                f"it has more than {_MAX_LAYERS} layers of archives and compression, which is the limit"
+            )
+        if not databases:
+            saw = f"this {kind} file has no etcd snapshot in it"
             if self._others:
                 largest = printable(max(self._others, key=self._others.__getitem__)[-80:])
-                said += f"; its largest file is {largest}: if that is encrypted, unpack and decrypt it first"
-            raise NoSnapshot(self._name, said, reference="snapshot-invalid")
-        if len(found) > 1:
-            some = listed(printable(name[-80:]) for name in found[:3])
-            said = f"it has {len(found)} databases ({some}), so take the right one out yourself"
-            raise BadArchive(self._name, said, reference="archive-ambiguous")
+                saw += f"; its largest file is {largest}: if that is encrypted, unpack and decrypt it first"
+            raise NoSnapshot(self._name, saw, reference="snapshot-invalid")
+        if len(databases) > 1:
+            first_names = listed(printable(name[-80:]) for name in databases[:3])
+            saw = f"it has {len(databases)} databases ({first_names}), so take the right one out yourself"
+            raise BadArchive(self._name, saw, reference="archive-ambiguous")
         for name, length in self._others.items():
             if self._snapshots and self._was_a_snapshot(name, length):
-                said = f"its entry {printable(name[-80:])} looks like a second snapshot whose start is damaged"
-                raise BadArchive(self._name, said, reference="archive-damaged")
+                saw = f"its entry {printable(name[-80:])} looks like a second snapshot whose start is damaged"
+                raise BadArchive(self._name, saw, reference="archive-damaged")
 
     def _was_a_snapshot(self, name: str, length: int) -> bool:
         """Go by name and length, because the content no longer tells."""
@@ -156,25 +158,25 @@ class _Search:
             return True
         return length > 0 and any(names.are_alike(name, other) for other in self._holders)
 
-    def _other_file(self, stream: Stream, entry: tarfile.TarInfo) -> None:
+    def _take_other_file(self, stream: Stream, entry: tarfile.TarInfo) -> None:
         self._others[entry.name] = entry.size
-        if entry.size <= _SMALL and self._in_memory < _ALL_SMALL:
+        if entry.size <= _MAX_SMALL_FILE and self._in_memory < _MAX_ALL_SMALL_FILES:
             self._in_memory += entry.size
-            self.files.append(File(entry.name, stream.read(_SMALL), entry.mode))
+            self.files.append(File(entry.name, stream.read(_MAX_SMALL_FILE), entry.mode))
 
     def _decompressed(self, stream: Stream, kind: str, entry: tarfile.TarInfo | None, layer: int) -> Iterator[bytes]:
         try:
             for piece in decompression.decompressed(stream, kind):
-                self._made[layer] += len(piece)
-                if self._made[layer] > LIMIT:
+                self._decompressed_bytes[layer] += len(piece)
+                if self._decompressed_bytes[layer] > LIMIT:
                     raise self._too_large(f"it unpacks to more than the limit of {size(LIMIT)}")
                 yield piece
         except decompression.Damaged as error:
             raise self._damaged(f"this {kind} file {error}", entry) from None
-        if not (layer or self._made[layer]):
+        if not (layer or self._decompressed_bytes[layer]):
             raise self._damaged(f"this {kind} file is empty", entry)
 
-    def _archive(self, stream: Stream, outer: tarfile.TarInfo | None, layer: int) -> None:
+    def _scan_archive(self, stream: Stream, outer: tarfile.TarInfo | None, layer: int) -> None:
         try:
             for entry, file in tars.entries(stream):
                 self._count(max(0, entry.size) + entry.offset_data - entry.offset)
@@ -205,10 +207,10 @@ class _Search:
         self._entries += 1
         if self._declared > LIMIT:
             raise self._too_large(f"it unpacks to at least {size(self._declared)}, but the limit is {size(LIMIT)}")
-        if self._entries > ENTRIES or self._in_memory > 2 * _ALL_SMALL:
+        if self._entries > ENTRIES or self._in_memory > 2 * _MAX_ALL_SMALL_FILES:
             raise self._too_large(f"its list of files is too long; the limit is {ENTRIES} entries")
 
-    def _database(self, stream: Stream, entry: tarfile.TarInfo | None) -> None:
+    def _take_database(self, stream: Stream, entry: tarfile.TarInfo | None) -> None:
         is_raw = entry is not None and (entry.size % 512 != TRAILER and "/snap/" in f"/{entry.name}")
         (self._raw if is_raw else self._snapshots).append(entry.name if entry else "")
         is_best = len(self._snapshots) + (len(self._raw) if is_raw else 0) == 1
@@ -227,13 +229,13 @@ class _Search:
         if stream.peek(1):
             raise self._too_large(f"it unpacks to far more than the {size(used)} of the database in it")
 
-    def _damaged(self, found: str, entry: tarfile.TarInfo | None) -> BadArchive:
+    def _damaged(self, saw: str, entry: tarfile.TarInfo | None) -> BadArchive:
         if entry:
-            found = f"its entry {printable(entry.name[-80:])}: {found}"
-        return BadArchive(self._name, found, reference="archive-damaged")
+            saw = f"its entry {printable(entry.name[-80:])}: {saw}"
+        return BadArchive(self._name, saw, reference="archive-damaged")
 
-    def _too_large(self, found: str) -> BadArchive:
-        return BadArchive(self._name, found, reference="archive-too-large")
+    def _too_large(self, saw: str) -> BadArchive:
+        return BadArchive(self._name, saw, reference="archive-too-large")
 
 
 def _is_database(head: bytes) -> bool:

@@ -95,8 +95,8 @@ class Flawed(Refused):
 def of_file(facts: SnapshotFacts) -> Iterator[Flaw]:
     """Yield the flaws that show before the keys are read."""
     if facts.world_readable:
-        found = "it holds every Secret of the cluster, and every user on that machine can read it"
-        yield Flaw(WORLD_READABLE, found, f"chmod 600 {shlex.quote(str(facts.path))}")
+        saw = "it holds every Secret of the cluster, and every user on that machine can read it"
+        yield Flaw(WORLD_READABLE, saw, f"chmod 600 {shlex.quote(str(facts.path))}")
     if not facts.has_trailer:
         do = "a restore needs spec.snapshot.allowMissingTrailer: true, and only the plan's sha256 can verify it"
         yield Flaw(NO_TRAILER, "it has no checksum at its end, so damage may go unnoticed", do, Use.TRUST)
@@ -111,16 +111,16 @@ def of_file(facts: SnapshotFacts) -> Iterator[Flaw]:
 def of_content(content: Content, *, is_raw: bool) -> Iterator[Flaw]:
     """Yield the flaws of the keys. ``is_raw``: the file is a copy of ``member/snap/db``."""
     if content.lacks:
-        found = f"it lacks {content.lacks}, so writes are missing"
+        saw = f"it lacks {content.lacks}, so writes are missing"
         if is_raw:
             do = "copy the database again while etcd is stopped, or use another member's"
-            yield Flaw(GAP, found, do, Use.RESTORE)
+            yield Flaw(GAP, saw, do, Use.RESTORE)
         else:
             do = "use a snapshot of another member, if you can"
-            yield Flaw(GAP, f"{found}: its member was damaged", do, Use.TRUST)
+            yield Flaw(GAP, f"{saw}: its member was damaged", do, Use.TRUST)
     if CORRUPT in content.alarms:
-        found = "it was taken under the alarm CORRUPT: the members had different data, and this member's may be wrong"
-        yield Flaw("corrupt-alarm", found, "prefer a snapshot from before the alarm")
+        saw = "it was taken under the alarm CORRUPT: the members had different data, and this member's may be wrong"
+        yield Flaw("corrupt-alarm", saw, "prefer a snapshot from before the alarm")
     if not content.keys:
         yield Flaw(NO_KEYS, "it contains no keys, so there is nothing to restore", "use another snapshot", Use.RESTORE)
     elif not content.objects:
@@ -147,13 +147,15 @@ def of_sidecar(sidecar: Sidecar, facts: SnapshotFacts, content: Content) -> Iter
     """
     is_compacted_away = facts.revision < content.compacted == sidecar.revision  # the last entry was a deletion
     revision = content.compacted if is_compacted_away else facts.revision
-    for what, has, says in (("size", facts.size, sidecar.size), ("revision", revision, sidecar.revision)):
-        if has != says:
-            yield Flaw("metadata-differs", f"its {what} is {has}, but its metadata file says {says}", stops=Use.TRUST)
+    for figure, actual, declared in (("size", facts.size, sidecar.size), ("revision", revision, sidecar.revision)):
+        if actual != declared:
+            yield Flaw(
+                "metadata-differs", f"its {figure} is {actual}, but its metadata file says {declared}", stops=Use.TRUST
+            )
     for kind in sorted({*content.kinds, *sidecar.kinds} - {"other"}) if sidecar.kinds else ():
-        has, says = content.kinds.get(kind, 0), sidecar.kinds.get(kind, 0)
-        if has != says:
-            yield Flaw("counts-differ", f"it has {has} {kind}, but its metadata file says {says}")
+        actual, declared = content.kinds.get(kind, 0), sidecar.kinds.get(kind, 0)
+        if actual != declared:
+            yield Flaw("counts-differ", f"it has {actual} {kind}, but its metadata file says {declared}")
 
 
 def of_error(error: Refused | Unsealable | NotBolt | Changed, name: str = "") -> Flaw:

@@ -52,7 +52,7 @@ def new(size: int, name: str = OF_A_NODE) -> Iterator[HeldCopy]:
     """Yield an empty copy in place of any of that name. It is held unless the block fails. Raises OSError."""
     release(name)
     with contextlib.ExitStack() as stack:
-        file, path = stack.enter_context(scratch.held(size, _private))
+        file, path = stack.enter_context(scratch.held(size, _private_directory))
         copy = HeldCopy(file, path, {name})
         yield copy
         copy.closing = stack.pop_all()
@@ -96,6 +96,6 @@ def release_all() -> None:
         _HELD[-1].release()
 
 
-def _private() -> Path:
+def _private_directory() -> Path:
     state_path().mkdir(mode=0o700, parents=True, exist_ok=True)
     return state_path()

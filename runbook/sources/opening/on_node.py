@@ -73,15 +73,15 @@ _KNOWN: dict[tuple[There, tuple[int, ...], int], Fetched] = {}
 _LOCK = threading.Lock()
 
 
-def begin_there(there: There) -> Future[Fetched]:
+def begin_there(snapshot: There) -> Future[Fetched]:
     """Start :func:`fetch`. Calls share its result while it runs; later ones ask whether the file has changed."""
     with _LOCK:
-        if there not in _UNDER_WAY or _UNDER_WAY[there].done():
-            _UNDER_WAY[there] = beside(lambda: fetch(there))
-        return _UNDER_WAY[there]
+        if snapshot not in _UNDER_WAY or _UNDER_WAY[snapshot].done():
+            _UNDER_WAY[snapshot] = beside(lambda: fetch(snapshot))
+        return _UNDER_WAY[snapshot]
 
 
-def fetch(there: There) -> Fetched:
+def fetch(snapshot: There) -> Fetched:
     """Fetch a snapshot, verify it and read it, unless this command has it already.
 
     Raises:
@@ -89,27 +89,27 @@ def fetch(there: There) -> Fetched:
         TimeoutError: the data stopped coming.
         OSError: the file could not be fetched, or the copy could not be read.
     """
-    link = Link(Address.from_json(there.address))
-    path = Path(there.path)
+    link = Link(Address.from_json(snapshot.address))
+    path = Path(snapshot.path)
     try:
         refuse_part(path)
-        before, mode = _seen(link, path)
-        if (known := _KNOWN.get((there, before, mode))) and held_copy.path_of(known.facts.sha256):
+        before, mode = _stat_snapshot(link, path)
+        if (known := _KNOWN.get((snapshot, before, mode))) and held_copy.path_of(known.facts.sha256):
             return known
         with held_copy.new(before[2]) as held:
             _stream(link, path, held.file, before)
-            sha256, raw = there.sha256 or None, there.allow_missing_trailer
+            sha256, raw = snapshot.sha256 or None, snapshot.allow_missing_trailer
             opened = open_snapshot(
-                held.path, Use.READ, name=there.path, sha256=sha256, allow_raw=raw, wanted=there.wanted
+                held.path, Use.READ, name=snapshot.path, sha256=sha256, allow_raw=raw, wanted=snapshot.wanted
             )
             facts = replace(opened.facts, world_readable=bool(mode & stat.S_IROTH))  # the original's, not the copy's
             held.sha256 = facts.sha256
     except (SnapshotDamaged, Changed) as error:
-        raise Flawed(there.path, flaws.of_error(error)) from error
+        raise Flawed(snapshot.path, flaws.of_error(error)) from error
     finally:
         link.drop()
-    found = _KNOWN[there, before, mode] = Fetched(facts, replace(opened.content, touched=before))
-    return found
+    fetched = _KNOWN[snapshot, before, mode] = Fetched(facts, replace(opened.content, touched=before))
+    return fetched
 
 
 def _ask(link: Link, path: Path) -> Result:
@@ -117,7 +117,7 @@ def _ask(link: Link, path: Path) -> Result:
     return remote_command.ask(link, [command])[0]
 
 
-def _seen(link: Link, path: Path) -> tuple[tuple[int, ...], int]:
+def _stat_snapshot(link: Link, path: Path) -> tuple[tuple[int, ...], int]:
     """Return the file's attributes and mode. Raises SnapshotDamaged if the file is not a snapshot."""
     result = _ask(link, path)
     if result.code == GONE:

@@ -30,7 +30,7 @@ from runbook.stores.base import NotThere
 from runbook.stores.sealing import Locked, Unsealable
 from runbook.stores.sidecar import Sidecar
 
-_SMALL = 2 << 20
+_SMALL_FILE_BYTES = 2 << 20
 """Bytes below which reading a file takes far less time than starting a process for it."""
 
 
@@ -59,8 +59,8 @@ class Opened:
     def flaws(self) -> tuple[Flaw, ...]:
         """All that is wrong with it."""
         differences = flaws.of_sidecar(self.sidecar, self.facts, self.content) if self.sidecar else ()
-        of_content = flaws.of_content(self.content, is_raw=not self.facts.has_trailer)
-        return (*flaws.of_file(self.facts), *of_content, *differences)
+        content_flaws = flaws.of_content(self.content, is_raw=not self.facts.has_trailer)
+        return (*flaws.of_file(self.facts), *content_flaws, *differences)
 
     @property
     def cluster(self) -> str:
@@ -160,7 +160,7 @@ def open_snapshot(  # the sources differ in what is known of them
     name = name or place
     raw = use is Use.READ if allow_raw is None else allow_raw
 
-    def of_path(path: Path) -> Opened:
+    def open_path(path: Path) -> Opened:
         content = partial(_content, path, wanted)
         if use > Use.IDENTIFY:
             begin_reading(path, wanted)
@@ -170,10 +170,10 @@ def open_snapshot(  # the sources differ in what is known of them
 
     with _as_flaws(name, place), contextlib.ExitStack() as on_failure:
         if isinstance(source, Backup):
-            copy = _downloaded(source, download or Download())
+            copy = _download(source, download or Download())
             on_failure.callback(copy.release)
             opened = replace(
-                of_path(copy.path), copy=copy, sidecar=source.sidecar, url=source.url(copy.unpacked.packing)
+                open_path(copy.path), copy=copy, sidecar=source.sidecar, url=source.url(copy.unpacked.packing)
             )
             copy.names.add(opened.url)
         elif not isinstance(source, Path):
@@ -182,12 +182,12 @@ def open_snapshot(  # the sources differ in what is known of them
             facts = inspect_open(name, fd, allow_missing_trailer=raw, sha256=sha256)
             opened = Opened(name, Path(f"/dev/fd/{fd}"), facts, partial(read_open, fd, wanted), sidecar)
         elif is_packed(source) and not is_sent_as_it_is:
-            copy = _unpacked(source)
+            copy = _unpack(source)
             on_failure.callback(copy.release)
-            opened = replace(of_path(copy.path), copy=copy)
+            opened = replace(open_path(copy.path), copy=copy)
             opened.facts = replace(opened.facts, world_readable=bool(source.stat().st_mode & stat.S_IROTH))
         else:
-            opened = of_path(source)
+            opened = open_path(source)
         if use > Use.IDENTIFY:
             opened.require(use)
         on_failure.pop_all()
@@ -207,12 +207,12 @@ def open_candidate(backup: Backup, identities: Sequence[Any] = ()) -> Opened | F
 def begin_reading(path: Path, wanted: Sequence[str]) -> None:
     """Start to read a large file in the background, so that opening it takes less time."""
     with contextlib.suppress(OSError, ValueError):
-        if path.stat().st_size >= _SMALL:
+        if path.stat().st_size >= _SMALL_FILE_BYTES:
             reader.begin(path, wanted)
 
 
 def _content(path: Path, wanted: Sequence[str]) -> Content:
-    return read(path, wanted) if path.stat().st_size < _SMALL else reader.begin(path, wanted).result()
+    return read(path, wanted) if path.stat().st_size < _SMALL_FILE_BYTES else reader.begin(path, wanted).result()
 
 
 @contextlib.contextmanager
@@ -225,38 +225,40 @@ def _as_flaws(name: str, place: str = "") -> Iterator[None]:
         raise Flawed(name, flaws.of_error(error, place)) from error
 
 
-def _downloaded(backup: Backup, how: Download) -> HeldCopy:
+def _download(backup: Backup, download: Download) -> HeldCopy:
     refuse_part(Path(backup.entry.name))
-    coming, where = how.coming or Coming(backup.place, backup.entry.size), how.where or scratch.place()
+    progress, directory = download.coming or Coming(backup.place, backup.entry.size), download.where or scratch.place()
     held = held_copy.named(backup.place)
     if held and held.version != backup.version:
         held = None
     if held:
-        coming.came = coming.size
-        if not how.into:
+        progress.came = progress.size
+        if not download.into:
             return held
     size = backup.sidecar.size if backup.sidecar else backup.entry.size
-    size = 0 if how.may_be_anything and not backup.sidecar else size
-    with contextlib.nullcontext(how.into) if how.into else held_copy.new(size, backup.place) as copy:
+    size = 0 if download.may_be_anything and not backup.sidecar else size
+    with contextlib.nullcontext(download.into) if download.into else held_copy.new(size, backup.place) as copy:
         if held:
-            scratch.write(from_the_start(held.file), copy.file, where)
+            scratch.write(from_the_start(held.file), copy.file, directory)
             copy.unpacked = held.unpacked
             held.release()
         else:
-            copy.unpacked = bring(backup, how.identities, copy.file, where, coming, only_snapshots=how.may_be_anything)
+            copy.unpacked = bring(
+                backup, download.identities, copy.file, directory, progress, only_snapshots=download.may_be_anything
+            )
         copy.version = backup.version
-        _date(copy, backup.taken.timestamp())
+        _set_date(copy, backup.taken.timestamp())
     return copy
 
 
-def _unpacked(path: Path) -> HeldCopy:
+def _unpack(path: Path) -> HeldCopy:
     with path.open("rb") as packed, held_copy.new(0, str(path)) as copy:
         copy.unpacked = unpack(from_the_start(packed), str(path), copy.file, scratch.place())
-        _date(copy, os.fstat(packed.fileno()).st_mtime)
+        _set_date(copy, os.fstat(packed.fileno()).st_mtime)
     return copy
 
 
-def _date(copy: HeldCopy, at: float) -> None:
+def _set_date(copy: HeldCopy, timestamp: float) -> None:
     """Give a copy the date of its original: that is the only one of a snapshot without a Lease."""
     copy.file.flush()
-    os.utime(copy.file.fileno(), (at, at))
+    os.utime(copy.file.fileno(), (timestamp, timestamp))

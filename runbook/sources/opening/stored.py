@@ -60,14 +60,14 @@ class Backup:
 
     def pieces(self) -> Generator[bytes, None, None]:
         """Yield the file. Raises Unsealable if its size is not the listed one, so that no store can fill the disk."""
-        came, size = 0, self.entry.size
+        received, size = 0, self.entry.size
         for piece in self.stored():
-            came += len(piece)
-            if came > size:
+            received += len(piece)
+            if received > size:
                 raise Unsealable(f"the store sent more than the {size} bytes that it lists")
             yield piece
-        if came != size:
-            raise Unsealable(f"the download is incomplete: {came} of {size} bytes")
+        if received != size:
+            raise Unsealable(f"the download is incomplete: {received} of {size} bytes")
 
 
 class Coming:
@@ -79,19 +79,25 @@ class Coming:
         self._began = time.monotonic()
 
     def __str__(self) -> str:
-        came = so_far(self.came, self.size)
+        received = so_far(self.came, self.size)
         if self.came >= self.size:
-            return f"{self.what}: {came} downloaded, verifying"
+            return f"{self.what}: {received} downloaded, verifying"
         if self.came and (seconds := time.monotonic() - self._began) >= WAITS.first_notice:
             rate = self.came / seconds
-            came += f", {size(round(rate))}/s, {duration(round((self.size - self.came) / rate))} left"
-        return f"{self.what}: {came if self.came else 'waiting for the store'}"
+            received += f", {size(round(rate))}/s, {duration(round((self.size - self.came) / rate))} left"
+        return f"{self.what}: {received if self.came else 'waiting for the store'}"
 
 
 def bring(
-    backup: Backup, identities: Sequence[Any], into: IO[bytes], where: str, coming: Coming, *, only_snapshots: bool
+    backup: Backup,
+    identities: Sequence[Any],
+    into: IO[bytes],
+    directory: str,
+    progress: Coming,
+    *,
+    only_snapshots: bool,
 ) -> Unpacked:
-    """Write the plain snapshot to ``into``, an open file in the directory ``where``, and return how it was packed.
+    """Write the plain snapshot to ``into``, an open file in the directory ``directory``, and return how it was packed.
 
     Raises:
         Unsealable: the content does not match the sidecar, or none of ``identities`` can decrypt it.
@@ -101,9 +107,9 @@ def bring(
     """
     name = backup.entry.name
     if backup.sidecar:
-        stored = _watched(backup.stored(), coming)
+        stored = _count_progress(backup.stored(), progress)
         with contextlib.closing(sealing.Opened(stored, backup.sidecar, identities)) as plain:
-            scratch.write(plain, into, where)
+            scratch.write(plain, into, directory)
         return Unpacked()
     # Any other file than a .db is streamed, because its first bytes may show that it is none.
     if only_snapshots and name.endswith(".db") and backup.store.copy_compressed(name, into):
@@ -112,9 +118,9 @@ def bring(
         with scratch.room(backup.entry.size) as packed:
             scratch.write(from_the_start(into), packed, scratch.place())
             into.truncate(into.seek(0))
-            return unpack(from_the_start(packed), backup.place, into, where)
+            return unpack(from_the_start(packed), backup.place, into, directory)
     with contextlib.closing(backup.pieces()) as pieces:
-        return unpack(_watched(pieces, coming), backup.place, into, where, only_snapshots=only_snapshots)
+        return unpack(_count_progress(pieces, progress), backup.place, into, directory, only_snapshots=only_snapshots)
 
 
 def from_the_start(file: IO[bytes]) -> Iterator[bytes]:
@@ -123,7 +129,7 @@ def from_the_start(file: IO[bytes]) -> Iterator[bytes]:
     yield from iter(lambda: file.read(PIECE), b"")
 
 
-def _watched(pieces: Iterable[bytes], coming: Coming) -> Iterator[bytes]:
+def _count_progress(pieces: Iterable[bytes], progress: Coming) -> Iterator[bytes]:
     for piece in pieces:
-        coming.came += len(piece)
+        progress.came += len(piece)
         yield piece
