@@ -73,7 +73,10 @@ class Backups:
     """Reads each backup at most once in a triage. ``given`` is the ``--snapshot``, and ``store_at`` opens a URL."""
 
     def __init__(self, given: Source, hosts: Sequence[Host], store_at: Callable[[str], Store], wanted: Wanted) -> None:
-        self.given, self.hosts, self.wanted, self._store_at = given, hosts, wanted, store_at
+        self.given = given
+        self.hosts = hosts
+        self.wanted = wanted
+        self._store_at = store_at
         self.reading = Reading(
             wanted.objection, wanted.by_kubeadm, goes_on=True, wanted=wanted, glance=positions.glance
         )
@@ -88,7 +91,9 @@ class Backups:
     def is_named(self) -> bool:
         """Whether the user has chosen the snapshot, by its name or its time."""
         store = self.given.store
-        return store.option.startswith("at=") if store else bool(self.given.url)
+        if store:
+            return store.option.startswith("at=")
+        return bool(self.given.url)
 
     @cached_property
     def records(self) -> Records:
@@ -127,7 +132,8 @@ class Backups:
             saw = [plural(len(shelf.backups), "file of another tool", "files of other tools")]
             saw += [f"snapshots of runbook in {folder or '.'}/" for folder in shelf.own]
             limits = (*in_store.about_unsearched(shelf.unsearched()), *in_store.missing_disks(store))
-            self.searched += [Searched(state.url, ", ".join(saw)), *(Searched(state.url, limit=w.saw) for w in limits)]
+            self.searched.append(Searched(state.url, ", ".join(saw)))
+            self.searched += [Searched(state.url, limit=limit.saw) for limit in limits]
         except StoreTrouble as error:
             self.searched.append(Searched(state.url, limit=f"--snapshot is not used: {error}"))
             self.given = Source(store=state)
@@ -147,7 +153,9 @@ class Backups:
         """Read what the hosts have outside the store that was named."""
         if self._has_read_hosts:
             return
-        self._has_read_hosts, leads, kept = True, [], set()
+        self._has_read_hosts = True
+        leads = []
+        kept = set()
         inside = f"{self._named.url}/" if self._named and not self.is_named else None
         for host in sorted(self.hosts, key=lambda host: bool(host.unplanned)):
             self.searched += host.searched()
@@ -199,8 +207,11 @@ class Backups:
         """Yield what was read, and then one entry for the unread files of each series."""
         yield from (one for offers in self._own.values() for one in offers)
         shown = self.reading.copies
-        for found in (one for one in self.reading.read if one.copy in shown):
-            host, source = self._hosts.get(found.backup), None
+        for found in self.reading.read:
+            if found.copy not in shown:
+                continue
+            host = self._hosts.get(found.backup)
+            source = None
             is_kept = found.backup in self._kept
             if found.opened:
                 doubts = () if is_kept else self._doubts(found.copy.source, found.opened.content)
@@ -214,8 +225,9 @@ class Backups:
     def passed_over(self, named: Sequence[Copy]) -> Iterator[str]:
         """Yield the warnings about files that are passed over, unless the verdict has ``named`` them as newer."""
         read = {one.backup.place for one in self.reading.read if one.copy in named}
-        for host in self.hosts if self._has_read_hosts else ():
-            yield from (*host.files.strangers(host.name, read), *host.data.strangers(host.name, read))
+        if self._has_read_hosts:
+            for host in self.hosts:
+                yield from (*host.files.strangers(host.name, read), *host.data.strangers(host.name, read))
         for offers in self._own.values():
             unusable = [one.copy for one in offers if one.copy.unusable]
             if skipped := [copy for copy in unusable if copy.state is State.DAMAGED or copy.remark]:

@@ -41,7 +41,9 @@ def is_in_question(c: Cluster) -> bool:
     """Return True if the members' own data may not be enough. A cluster that serves its data costs no copy."""
     if c.began_empty or c.unconfigured or c.dispute or not c.viable:
         return True
-    return not c.quorum and (not c.survivor or sum(1 for m in c.voting if m.broken or m.silent) > c.spare)
+    if c.quorum:
+        return False
+    return not c.survivor or sum(1 for m in c.voting if m.broken or m.silent) > c.spare
 
 
 def best_backup(backups: Backups) -> Source:
@@ -115,11 +117,8 @@ def _gathered(c: Cluster, found: Found) -> tuple[list[Offer], dict[Aside, Offer]
     if any(one.copy.unusable in ("", OTHER_CA) for one in others):
         members = list(disk_copies.of_members(c, found.disks, found.prefix))
     if c.serves_its_data and c.survivor and members:
-        others = [
-            one
-            for one in others
-            if one.disk or not old_data.was_saved_meanwhile(one.copy, members[0].copy, found.disks)
-        ]
+        serving = members[0].copy
+        others = [one for one in others if one.disk or not old_data.was_saved_meanwhile(one.copy, serving, found.disks)]
     return _distinct([*members, *others]), aside
 
 
@@ -190,10 +189,12 @@ def _with_sources(c: Cluster, offers: Sequence[Offer], ranking: Ranking, found: 
     if kept and (not c.survivor or kept.copy == ranking.chosen):
         c = replace(c, kept=c.snapshot if kept == backup else kept.snapshot)
     if is_named and kept and kept.copy == ranking.chosen:
-        url, revision = kept.copy.source, kept.copy.revision
+        url = kept.copy.source
+        revision = kept.copy.revision
         what = f"the snapshot that a run has kept, {url} (revision {revision}),"
         return replace(c, other_source=OtherSource(url, revision, what, "every change since that snapshot"))
-    if not (disk := _best(offers, ranking, Kind.MEMBER, Kind.SET_ASIDE)):
+    disk = _best(offers, ranking, Kind.MEMBER, Kind.SET_ASIDE)
+    if not disk:
         return c
     if disk.other and disk.other.has_log and disk.disk:
         logged, deleted = deletions(events(disk.disk), found.since)
@@ -209,7 +210,10 @@ def _snapshot(best: Offer | None, ranking: Ranking, backups: Backups) -> Source:
     elif not (backups.is_named or (given.store and given.store.trouble)):
         source = Source()
     was_read = given.store and any(one.place == given.store.url for one in backups.searched)
-    doubts = ["" if was_read else given.damage, source.damage, *(backups.strange_owner(best.copy) if best else ())]
+    doubts = [] if was_read else [given.damage]
+    doubts.append(source.damage)
+    if best:
+        doubts += backups.strange_owner(best.copy)
     doubts += [one.saw for one in in_store.about_reading(backups.reading, ranking)]
     doubts += [f"{one.source}: {one.remark}" for one in ranking.copies if one.remark and not one.unusable]
     doubts += [

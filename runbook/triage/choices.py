@@ -44,7 +44,8 @@ def choices(s: Situation) -> list[Choice]:
 
 def only_choice(s: Situation) -> Choice | None:
     """Return the way to recommend, if only one history can be restored."""
-    if not (last := s.cluster.last_history):
+    last = s.cluster.last_history
+    if not last:
         return None
     choice = _choice(s, next(history for history in s.cluster.rivals if history.hosts == last.hosts))
     if not choice.way.open:
@@ -75,7 +76,8 @@ def _choice(s: Situation, history: History) -> Choice:
         why = LACKS_WRITES
     elif history.if_chosen:
         chosen = Situation.of(replace(s.facts, etcd=history.if_chosen))
-        if not (why := _cannot_grow(chosen)):
+        why = _cannot_grow(chosen)
+        if not why:
             return _replacing(s, history, chosen)
     elif any(m.serves and m.name in history.hosts for m in s.cluster.members):
         why = "its member list could not be read"
@@ -87,9 +89,11 @@ def _restoring(s: Situation, history: History, why: str) -> Way:
         return Survivor().closed(f"this data cannot be restored: {history.unread}")
     if found := blockers(s):
         return Survivor().closed(f"a restored member would fail too: {said(found)}")
-    member, others = history.read_from or history.hosts[0], _others(s.cluster, history.hosts)
+    member = history.read_from or history.hosts[0]
+    others = _others(s.cluster, history.hosts)
     why = f"this puts the data of {member} on all hosts; the others cannot simply join it, because {why}"
-    loses, source = f"what is only in the data of {listed(others)}", f"member://{member}?force=true"
+    loses = f"what is only in the data of {listed(others)}"
+    source = f"member://{member}?force=true"
     losses = [Loss("other-cluster", others)]
     if history.longer_logs:
         loses += f"; the writes after revision {history.revision}, which {listed(history.longer_logs)} had"
@@ -106,11 +110,14 @@ def _cannot_grow(s: Situation) -> str:
     if c.alarms:
         return f"it has the alarm {listed(c.alarms)}"
     urls = {one.id: one.peer_urls for one in c.roster}
-    for m in (m for m in c.members if not m.broken):
+    for m in c.members:
+        if m.broken:
+            continue
         if set(urls.get(m.id, ())) != set(m.node.peer_urls):
             return f"its member list does not have {m.name} at {listed(m.node.peer_urls)}"
         process = s.process(m)
-        if m.learner or (not m.serves and (m.silent or process.is_fenced or process.lacks_settings)):
+        stays_down = not m.serves and (m.silent or process.is_fenced or process.lacks_settings)
+        if m.learner or stays_down:
             return f"its member {m.name} does not vote"
     way = ReplaceMembers().judge(s)
     return "" if way.open else way.why
@@ -128,7 +135,8 @@ def _replacing(disputed: Situation, history: History, s: Situation) -> Choice:
 
 
 def _outage(s: Situation) -> str:
-    c, stopped = s.cluster, [m.name for m in s.cluster.broken]
+    c = s.cluster
+    stopped = [m.name for m in s.cluster.broken]
     if not any(host.api and host.api.ready for host in s.facts.hosts if host.name not in stopped):
         return "until an API server with this data is ready"
     if len(c.sound) < 3 and (forced := [m for m in c.sound if s.process(m).forces_new_cluster]):
@@ -138,7 +146,8 @@ def _outage(s: Situation) -> str:
 
 def _work(s: Situation) -> Work:
     """Fences come first, so that the other clusters take no more writes. Then all members that stay must run."""
-    c, replacing = s.cluster, ReplaceMembers().replacing(s, s.cluster.broken)
+    c = s.cluster
+    replacing = ReplaceMembers().replacing(s, s.cluster.broken)
     staying = (m for m in c.members if not (m.broken or m.silent))
     to_start = [m for m in staying if not m.serves or s.process(m).forces_new_cluster or s.cured(m, Cure.RESTART)]
     if obstacles := [work for m in to_start for work in s.obstacles(m, RestartStopped.needs)]:

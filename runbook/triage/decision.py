@@ -81,7 +81,8 @@ def _judged(way: WayOut, s: Situation) -> Way:
 def with_fence_first(ways: Sequence[Way]) -> list[Way]:
     """Return the ways with an open fence ahead of them, for a first way that cannot stop the empty cluster at once."""
     first, *others = ways
-    if not (fence := next((way for way in others if way.id is Cure.FENCE and way.open), None)):
+    fence = next((way for way in others if way.id is Cure.FENCE and way.open), None)
+    if not fence:
         return list(ways)
     others.remove(fence)
     fence = replace(fence, why_not="", rank=Rank.DEADLINE)

@@ -8,6 +8,7 @@ import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from datetime import datetime
+from typing import NamedTuple
 
 from runbook.base.text import listed
 from runbook.cluster.identity import KUBEADM_CONFIG
@@ -34,40 +35,53 @@ _DELETED = (NAMESPACES.decode(), f"{_CONFIG.decode().rpartition('/')[0]}/")
 """How the keys begin whose puts and deletes :func:`deletions` looks at."""
 
 
+class _DeletionStart(NamedTuple):
+    """The first event of a deletion. ``key`` is empty for a namespace."""
+
+    event: Event
+    writes_before: int
+    namespace: str
+    key: str
+
+
 def deletions(changes: Iterable[Event], since: float) -> tuple[int, tuple[Deletion, ...]]:
     """Return the log's first revision, and the deletions after ``since``, oldest first.
 
     These are the newest deletion of each namespace, and that of kubeadm's ConfigMap with those just before it. An
     object that exists again does not count.
     """
-    first = first_time = writes = 0
-    begun: dict[bytes, tuple[Event, int, str, str]] = {}
-    run: tuple[Event, int, str, str] | None = None
-    last_of_run = 0
+    first_revision = 0
+    first_time = 0
+    writes = 0
+    starts: dict[bytes, _DeletionStart] = {}
+    burst_start: _DeletionStart | None = None
+    burst_end_time = 0
     for event in changes:
-        first, first_time = first or event.revision, first_time or event.time
-        deletes = event.verb in DELETIONS
-        writes += not deletes and not event.key.startswith(RESTLESS)
-        if found := _NAMESPACE.fullmatch(event.key):
-            if not deletes:
-                begun.pop(event.key, None)
-            elif event.key not in begun:
-                begun[event.key] = (event, writes, found[1].decode(), "")
+        first_revision = first_revision or event.revision
+        first_time = first_time or event.time
+        is_delete = event.verb in DELETIONS
+        if not is_delete and not event.key.startswith(RESTLESS):
+            writes += 1
+        if namespace_match := _NAMESPACE.fullmatch(event.key):
+            if not is_delete:
+                starts.pop(event.key, None)
+            elif event.key not in starts:
+                starts[event.key] = _DeletionStart(event, writes, namespace_match[1].decode(), "")
         key = _CONFIG if event.key <= _CONFIG < event.end else event.key
-        if deletes and _BESIDE_CONFIG.fullmatch(key):
-            if not run or _is_wide(event) or event.time - last_of_run > BURST:
-                run = (event, writes, "kube-system", key.decode())
-            last_of_run = event.time
+        if is_delete and _BESIDE_CONFIG.fullmatch(key):
+            if not burst_start or _is_wide(event) or event.time - burst_end_time > BURST:
+                burst_start = _DeletionStart(event, writes, "kube-system", key.decode())
+            burst_end_time = event.time
             if key == _CONFIG:
-                begun[key] = run
+                starts[key] = burst_start
         elif key == _CONFIG:
-            begun.pop(key, None)
+            starts.pop(key, None)
     recent = (
-        Deletion(namespace, event.revision, rfc3339(event.time), writes - before, key, _is_wide(event))
-        for event, before, namespace, key in begun.values()
+        Deletion(namespace, event.revision, rfc3339(event.time), writes - writes_before, key, _is_wide(event))
+        for event, writes_before, namespace, key in starts.values()
         if (event.time or first_time or since) >= since
     )
-    return first, tuple(sorted(recent, key=lambda deletion: deletion.revision))
+    return first_revision, tuple(sorted(recent, key=lambda deletion: deletion.revision))
 
 
 def _is_wide(event: Event) -> bool:
@@ -98,8 +112,11 @@ def keeper(s: Situation) -> str:
 def described(burst: Sequence[Deletion]) -> str:
     """Return a sentence that says what was deleted, and when."""
     spaces = [deletion.namespace for deletion in burst if not deletion.key]
-    shown = listed(spaces[:5]) + (f" and {len(spaces) - 5} more" if spaces[5:] else "")
-    what = [f"the {'namespaces' if spaces[1:] else 'namespace'} {shown}"] if spaces else []
+    shown = listed(spaces[:5])
+    if len(spaces) > 5:
+        shown += f" and {len(spaces) - 5} more"
+    noun = "namespaces" if len(spaces) > 1 else "namespace"
+    what = [f"the {noun} {shown}"] if spaces else []
     if len(spaces) < len(burst):
         what.append("the ConfigMap kubeadm-config")
     when = burst[0].time or f"revision {burst[0].revision}"

@@ -34,10 +34,12 @@ def weights(disks: Sequence[HostDisk]) -> dict[HostDisk, Weight]:
 
 def read_whole(disks: Mapping[HostDisk, Weight]) -> None:
     """Read the logs, and let the databases be verified. Raises OSError at once if this machine lacks the room."""
-    logs, databases = sum(one.log for one in disks.values()), [one.database for one in disks.values()]
+    logs = sum(one.log for one in disks.values())
+    databases = [one.database for one in disks.values()]
     scratch.require_room(scratch.place(), logs + max(databases, default=0))
     for disk in disks:
-        disk.skimmed, disk.continues = False, frozenset()
+        disk.skimmed = False
+        disk.continues = frozenset()
         disk.parallel = scratch.has_room(2 * logs + sum(databases))
     read_whole_logs(list(disks))
 
@@ -63,7 +65,8 @@ def read_ends(
         else:  # if all lack the object, it may just have been deleted, and a long copy would outlast etcd's history
             is_set_up = skimming.was_set_up(disk)
         # After a change of the members, only the whole log shows how many votes a new quorum needs.
-        votes_known = c.quorum or not (disk.log and disk.log.changes and disk.log.first_index > 1)
+        has_membership_change = disk.log and disk.log.changes and disk.log.first_index > 1
+        votes_known = c.quorum or not has_membership_change
         return is_intact and is_set_up and votes_known and not (disk.detached or started_empty(disk.candidate()))
 
     return all(in_parallel(disks, read)) and skimming.share_one_history(disks)
@@ -121,7 +124,9 @@ def with_gaps(c: Cluster, no_room: OSError | None = None) -> Cluster:
     why = "it is large, so damage in it may have been missed; --deep reads it"
     unknown = (m.name for m in c.members if m.unread and m.data is Data.UNKNOWN)
     gaps = [NotChecked("large-disk", name, f"the data of {name}: {why}") for name in unknown]
-    return replace(c, not_checked=(*c.not_checked, *([lack_of_room(no_room)] if no_room else gaps)))
+    if no_room:
+        gaps = [lack_of_room(no_room)]
+    return replace(c, not_checked=(*c.not_checked, *gaps))
 
 
 def lack_of_room(error: OSError) -> NotChecked:

@@ -57,12 +57,10 @@ def workspaces(node: Node) -> list[str]:
     with contextlib.suppress(OSError, RunbookError):
         for file in sorted(state_path().glob("runs/*/plan.yaml"), key=lambda file: file.stat().st_mtime)[-_RUNS:]:
             with contextlib.suppress(OSError, RunbookError):
-                if b"workspace" in (text := file.read_bytes()):
-                    found += [
-                        plan_node.paths.workspace
-                        for plan_node in planfile.read(text, file)[0].nodes
-                        if plan_node.name == node.name
-                    ]
+                text = file.read_bytes()
+                if b"workspace" in text:
+                    plan, _ = planfile.read(text, file)
+                    found += [plan_node.paths.workspace for plan_node in plan.nodes if plan_node.name == node.name]
     return list(dict.fromkeys(found))
 
 
@@ -90,11 +88,14 @@ def of_members(c: Cluster, disks: Sequence[Disk], prefix: str | None = None) -> 
         if any(one.read_from == m.name for one in c.rivals):
             yield Offer(replace(described(url, disk, disk), withheld=DISPUTED))
         elif m.data is Data.INTACT and not (elected or c.dispute):  # the freshest log does not reach back to it
-            copy, what = described(url, disk, disk), f"the data of {m.name}, which had fallen behind,"
+            copy = described(url, disk, disk)
+            what = f"the data of {m.name}, which had fallen behind,"
             yield Offer(copy, other=OtherSource(url, copy.revision, what, f"every change since {m.name} fell behind"))
         else:
-            why = f"it is a part of {elected or 'a competing history'}"
-            why = why if m.data is Data.INTACT else m.why or f"its data is {m.data}"
+            if m.data is Data.INTACT:
+                why = f"it is a part of {elected or 'a competing history'}"
+            else:
+                why = m.why or f"its data is {m.data}"
             yield Offer(replace(as_copy.at_a_glance(url, Kind.MEMBER, disk), state=_state(m), unusable=why))
 
 
@@ -171,9 +172,10 @@ def _verdict(disk: Disk, wanted: Wanted) -> tuple[State, str]:
     if not disk.applied:
         return State.DAMAGED, disk.why or "it is not a member's database"
     peers = disk.position.members.values()
-    if not any(
+    lists_a_member = any(
         peer.name == node.name or peer.peer_urls & set(node.peer_urls) for peer in peers for node in wanted.members
-    ):
+    )
+    if not lists_a_member:
         return State.UNREAD, "it is of another cluster"
     disk.read_log()
     if started_empty(disk.candidate()) and not (disk.marks and disk.marks.workloads):
@@ -214,7 +216,8 @@ def _elected(alike: dict[Aside, Offer], directory: str) -> dict[Aside, Offer]:
         chosen = undisputed([one.disk.candidate() for one in alike])
     except Refused:
         return {}
-    url, joined = f"member://{FRESHEST}?dir={quote(directory)}", {}
+    url = f"member://{FRESHEST}?dir={quote(directory)}"
+    joined = {}
     for one, offer in alike.items():
         if one.disk.name == chosen.winner:
             copy = replace(offer.copy, source=url)

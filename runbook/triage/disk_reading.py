@@ -109,7 +109,9 @@ def with_disks(cluster: Cluster, visit: Visit) -> Cluster:
             if not is_needed and (found := _by_their_ends(cluster, visit, disks, disks)):
                 return depth.with_gaps(found, no_room)
             raise
-        return with_last_history(_with_other_data(_with_hashes(cluster, visit), visit, disks), disks)
+        cluster = _with_hashes(cluster, visit)
+        cluster = _with_other_data(cluster, visit, disks)
+        return with_last_history(cluster, disks)
 
 
 def _needs_objects(c: Cluster, visit: Visit) -> bool:
@@ -127,9 +129,11 @@ def _by_their_ends(c: Cluster, visit: Visit, disks: Sequence[HostDisk], large: C
     if not depth.read_ends(c, disks, large, visit.configured):
         return None
     depth.take_members(disks, {m.name: _member_list(visit, [m]) for m in c.members})
-    if depth.is_in_doubt(_situation(c := _judged(c, visit, disks), visit)):
+    c = _judged(c, visit, disks)
+    if depth.is_in_doubt(_situation(c, visit)):
         return None
-    if depth.is_in_doubt(_situation(c := _with_hashes(c, visit), visit)):
+    c = _with_hashes(c, visit)
+    if depth.is_in_doubt(_situation(c, visit)):
         return None
     c = _with_other_data(c, visit, disks)
     return None if depth.gives_data_up(_situation(c, visit)) else c
@@ -152,7 +156,8 @@ def _judged(unjudged: Cluster, visit: Visit, disks: Sequence[HostDisk]) -> Clust
 def _if_chosen(c: Cluster, history: History, visit: Visit) -> Cluster | None:
     """Return the cluster as this history sees it; None unless it has a quorum."""
     serving = [m for m in c.members if m.serves and m.name in history.hosts]
-    if not (live := _member_list(visit, serving)):
+    live = _member_list(visit, serving)
+    if not live:
         return None
     unconfigured = any(visit.configured.get(m.name) is False for m in serving)
     c = replace(taken_as_right(c, history.hosts), unconfigured=unconfigured)
@@ -178,7 +183,8 @@ def _situation(c: Cluster, visit: Visit) -> Situation:
 
 def _with_other_data(c: Cluster, visit: Visit, disks: Sequence[HostDisk]) -> Cluster:
     """Add the snapshot, the data that was set aside, and the members elsewhere."""
-    hosts, nodes = visit.hosts, visit.nodes
+    hosts = visit.hosts
+    nodes = visit.nodes
     if any(deletion.revision <= c.compacted for deletion in c.deletions):
         c = replace(c, saved_since=kept_history.first_revision(nodes, disks, c.logged))
     visit.tell("backups, and data that was set aside")
@@ -189,7 +195,8 @@ def _with_other_data(c: Cluster, visit: Visit, disks: Sequence[HostDisk]) -> Clu
     c = given_snapshot.judged(c, content)
     visit.tell("members on other hosts")
     c = unnamed_hosts.added(c, unnamed_hosts.find(c, hosts, nodes, visit.hosts_of, content), visit.seen)
-    return unexamined.marked(_with_newer_data(c, hosts, nodes, disks, visit.prefix), visit.places, visit.facts)
+    c = _with_newer_data(c, hosts, nodes, disks, visit.prefix)
+    return unexamined.marked(c, visit.places, visit.facts)
 
 
 def _with_copies(c: Cluster, visit: Visit, disks: Sequence[HostDisk]) -> Cluster:
@@ -210,7 +217,8 @@ def _with_copies(c: Cluster, visit: Visit, disks: Sequence[HostDisk]) -> Cluster
 
 def _with_newer_data(c: Cluster, hosts: Hosts, nodes: Sequence[Target], disks: Sequence[Disk], prefix: str) -> Cluster:
     """This is the last look at the disks, because the comparison keeps only the end of a log."""
-    targets, read = {target.name: target for target in nodes}, {disk.name: disk for disk in disks}
+    targets = {target.name: target for target in nodes}
+    read = {disk.name: disk for disk in disks}
     return with_own_writes(c, lambda name, by: newer_data.objection(read[name], hosts, targets[by], prefix))
 
 
@@ -218,7 +226,8 @@ def with_own_writes(c: Cluster, objection: Callable[[str, str], str]) -> Cluster
     """Mark the former members with writes that the cluster lacks. ``objection`` compares one with a serving member."""
     if c.dispute or not (c.sound and c.viable):
         return c
-    members, in_list = [], {entry.id for entry in c.roster}
+    members = []
+    in_list = {entry.id for entry in c.roster}
     for m in c.members:
         would_join = m.id not in in_list and (m.broken or not m.serves) and not m.silent
         if would_join and m.has_database and (lacked := objection(m.name, c.sound[0].name)):
@@ -248,9 +257,10 @@ def _with_etcds_view(cluster: Cluster, alarms: set[tuple[int, str]]) -> Cluster:
     blamed = [m for m in cluster.members if (m.id and (m.id, "CORRUPT") in alarms) or (everyone and m not in cleared)]
     if not blamed or cluster.dispute or cluster.disputed or any(m.data is Data.CORRUPT for m in cluster.members):
         return cluster
-    members = tuple(
-        replace(m, blamed=True, data=m.data if m.silent else Data.CORRUPT) if m in blamed else m
-        for m in cluster.members
-    )
+    members = tuple(_mark_blamed(m) if m in blamed else m for m in cluster.members)
     best = max((m for m in members if m.data is Data.INTACT), key=lambda m: m.revision, default=None)
     return replace(cluster, members=members, survivor=f"member://{best.name}" if best else "", complete=False)
+
+
+def _mark_blamed(member: Member) -> Member:
+    return replace(member, blamed=True, data=member.data if member.silent else Data.CORRUPT)

@@ -41,7 +41,8 @@ def by_revisions(c: Cluster, hosts: Hosts, nodes: Sequence[Target], facts: Facts
     serving = [m for m in c.members if m.serves and not m.broken]
     if c.dispute or c.disputed or len(serving) < 2 or not c.sound:
         return c
-    logins, asked = _logins(serving, nodes), defaultdict[str, list[Command]](list)
+    logins = _logins(serving, nodes)
+    asked = defaultdict[str, list[Command]](list)
     for m in serving:
         target, elsewhere = _way_to(m, c, logins)
         asked[target.name].append(etcdctl(target, *elsewhere, "endpoint", "status"))
@@ -67,7 +68,8 @@ def compared(
     quorum needs every member. ``is_well``: nothing is to be done, so recent kept hashes of all members are enough.
     """
     serving = [m for m in c.members if m.serves and not m.broken]
-    if c.dispute or c.disputed or len(serving) < 2 or all(m.hash is not None for m in serving) or not c.sound:
+    has_all_hashes = all(m.hash is not None for m in serving)
+    if c.dispute or c.disputed or len(serving) < 2 or has_all_hashes or not c.sound:
         return c
     logins = _logins(serving, nodes)
     kept = _with_kept(c, hosts, logins) if any(m.unread for m in serving) else c

@@ -26,19 +26,38 @@ def table(s: Situation) -> list[str]:
     return columns([("MEMBER", "HOST", "ETCD", "API", "DATA", "REVISION"), *(_row(s, m) for m in s.hosts)])
 
 
-def _row(s: Situation, m: Member) -> tuple[str, ...]:
-    host = s.facts.host(m.name) or HostFacts(m.node)
-    etcd = "serves" if m.serves else "?" if m.silent else "outside quorum" if m.answers else "no answer"
-    etcd = "in another cluster" if m.answers and m.has_own_cluster else etcd
-    etcd = "under another ID" if m.answers and m.fault == COPIED else etcd
-    etcd = "never started" if not m.started else "learner" if m.learner and m.serves else etcd
-    etcd = "fenced" if s.process(m).is_fenced and not m.answers else etcd
-    api = "?" if not host.api else "ready" if host.api.ready else "not ready"
-    api = api if m.node.is_api_host else "-"
-    if not m.node.is_member:
-        return printable(m.name), printable(m.node.host), "-", api, "-", "-"
-    data = {EMPTIED: "empty", COPIED: "copied"}.get(m.fault, m.data)
-    return printable(m.name), printable(m.node.host), etcd, api, data, str(m.revision or "-")
+def _row(situation: Situation, member: Member) -> tuple[str, ...]:
+    host = situation.facts.host(member.name) or HostFacts(member.node)
+    etcd = _describe_etcd_state(situation, member)
+    api = _describe_api_state(host) if member.node.is_api_host else "-"
+    if not member.node.is_member:
+        return printable(member.name), printable(member.node.host), "-", api, "-", "-"
+    data = {EMPTIED: "empty", COPIED: "copied"}.get(member.fault, member.data)
+    return printable(member.name), printable(member.node.host), etcd, api, data, str(member.revision or "-")
+
+
+def _describe_etcd_state(situation: Situation, member: Member) -> str:
+    if situation.process(member).is_fenced and not member.answers:
+        return "fenced"
+    if not member.started:
+        return "never started"
+    if member.learner and member.serves:
+        return "learner"
+    if member.answers and member.fault == COPIED:
+        return "under another ID"
+    if member.answers and member.has_own_cluster:
+        return "in another cluster"
+    if member.serves:
+        return "serves"
+    if member.silent:
+        return "?"
+    return "outside quorum" if member.answers else "no answer"
+
+
+def _describe_api_state(host: HostFacts) -> str:
+    if not host.api:
+        return "?"
+    return "ready" if host.api.ready else "not ready"
 
 
 def set_aside(c: Cluster) -> list[str]:
@@ -46,7 +65,8 @@ def set_aside(c: Cluster) -> list[str]:
     said = []
     for data in c.set_aside:
         state = f"verified, revision {data.revision}" if data.revision else data.why
-        said.append((data.member, f"{data.member}: data was set aside in {data.directory}{state and f' ({state})'}"))
+        remark = f" ({state})" if state else ""
+        said.append((data.member, f"{data.member}: data was set aside in {data.directory}{remark}"))
     return merged(said)
 
 
@@ -57,7 +77,8 @@ def copies(c: Cluster, screen: Screen) -> Iterator[str]:
     for one in c.copies:
         more = f", and {one.count - 1} more" if one.count > 1 else ""
         yield from screen.wrapped(printable(f"{one}{more}: {one.state}; {one.reason}"), "  ", "    ")
-    if places := [f"{one.place} ({one.saw})" if one.saw else one.place for one in c.searched if not one.limit]:
+    places = [f"{one.place} ({one.saw})" if one.saw else one.place for one in c.searched if not one.limit]
+    if places:
         yield from screen.wrapped(printable(f"Searched: {listed(places)}"), "", "  ")
 
 
@@ -90,8 +111,10 @@ def _details(s: Situation, facts_file: str) -> Iterator[str]:
     yield from merged((m.name, f"{m.name}: {m.why}") for m in s.hosts if m.why)
     yield from set_aside(c)
     if hashed := [m for m in c.members if m.hash is not None]:
-        same = len({m.hash for m in hashed}) == 1
-        said = f"equal on {listed(m.name for m in hashed)}" if same else listed(f"{m.name} {m.hash}" for m in hashed)
+        if len({m.hash for m in hashed}) == 1:
+            said = f"equal on {listed(m.name for m in hashed)}"
+        else:
+            said = listed(f"{m.name} {m.hash}" for m in hashed)
         yield f"hashes at revision {c.compared}: {said}"
     if workers := [one.name for one in s.facts.hosts if s.facts.is_worker(one.name)]:
         yield f"examined as workers: {listed(workers)}"
@@ -104,7 +127,8 @@ def _problems(analysis: Analysis, screen: Screen) -> Iterator[str]:
     for finding in findings(analysis.roots):
         first = finding[0]
         yield from ("", *screen.wrapped(f"{first.severity.title()}: {first.cause.title} [{first.id}]", "", "  "))
-        if len(seen := merged((one.host, one.evidence) for one in finding)) > 1:
+        seen = merged((one.host, one.evidence) for one in finding)
+        if len(seen) > 1:
             for text in seen:
                 yield from screen.labelled("  Seen:", text, LABEL + 2)
         for text in merged((one.host, one.evidence) for root in finding for one in analysis.below(root)):
@@ -118,7 +142,12 @@ def _problems(analysis: Analysis, screen: Screen) -> Iterator[str]:
 
 
 def _history(c: Cluster, choice: Choice, screen: Screen) -> Iterator[str]:
-    title = "restore it" if choice.way.source else "fence and replace the others" if choice.way.open else "no plan"
+    if choice.way.source:
+        title = "restore it"
+    elif choice.way.open:
+        title = "fence and replace the others"
+    else:
+        title = "no plan"
     yield from ("", *screen.wrapped(f"If the data of {printable(listed(choice.history.hosts))} is right: {title}"))
     for label, text in _history_lines(c, choice.history).items():
         yield from screen.labelled(f"  {label}", printable(text), LABEL + 2)
@@ -163,9 +192,11 @@ def summary(history: History) -> str:
 
 
 def _age(history: History) -> str:
-    if (seconds := history.age_seconds) is None:
+    seconds = history.age_seconds
+    if seconds is None:
         return "its age is unknown"
-    return f"last written about {plural(seconds // _DAY, 'day') if seconds >= 2 * _DAY else duration(seconds)} ago"
+    age = plural(seconds // _DAY, "day") if seconds >= 2 * _DAY else duration(seconds)
+    return f"last written about {age} ago"
 
 
 def _some(objects: Objects, which: str) -> str:

@@ -54,7 +54,7 @@ def refuse_locked(seen: Sequence[HostFacts]) -> None:
     """Raise HostLocked for an unfinished run. What looks broken may be its work, and a repair would undo that work."""
     locked = [(s, s.setup.holder) for s in seen if s.setup.holder]
     if locked:
-        holder = locked[0][1]
+        _, holder = locked[0]
         hosts = [s for s, other in locked if other.run == holder.run]
         raise HostLocked(
             f"an unfinished run has locked {listed(s.setup.name or s.name for s in hosts)}: "
@@ -99,7 +99,8 @@ def examine(draft: Draft, seen: Sequence[HostFacts], options: Options, tell: Tel
             cluster = with_disks(replace(cluster, voters=0), visit)
             if cluster.searched or cluster.deletions or not cluster.serves_its_data:
                 cluster = replace(cluster, found=newest_backups(search.with_backups))
-            return replace(facts, etcd=cluster, line=0 if options.monitor else _line(facts, cluster, hosts, nodes))
+            upload_rate = 0 if options.monitor else _line(facts, cluster, hosts, nodes)
+            return replace(facts, etcd=cluster, line=upload_rate)
         except OSError as error:
             failure = Refused(f"the answer depends on the members' data, but {error}", reference="no-room-in-tmpdir")
             facts = replace(facts, not_checked=(*facts.not_checked, depth.lack_of_room(error)))
@@ -112,10 +113,9 @@ def _line(facts: Facts, cluster: Cluster, hosts: SshHosts, nodes: Sequence[Targe
     """Measure the line with 2 MiB, if the cluster is down until much data has crossed it."""
     if cluster.viable or max(facts.largest_database, cluster.snapshot.size) <= SMALL_SNAPSHOT_BYTES:
         return 0
-    remote = [target.name for target in nodes if not Address.from_target(target).is_local] or [
-        target.name for target in nodes
-    ]
-    return round(hosts.measure_upload_rate(remote[:1], 2 << 20) or 0)
+    remote = [target for target in nodes if not Address.from_target(target).is_local]
+    names = [target.name for target in remote or nodes]
+    return round(hosts.measure_upload_rate(names[:1], 2 << 20) or 0)
 
 
 def examine_without_plan(seen: Sequence[HostFacts], refusal: RunbookError, tell: Tell) -> Facts:
@@ -124,17 +124,24 @@ def examine_without_plan(seen: Sequence[HostFacts], refusal: RunbookError, tell:
     nodes = {}
     for s, name in zip(seen, names, strict=True):
         if s.setup.member or s.setup.api or s.setup.has_etcd_manifest or s.setup.kubeconfig:
-            services = (ETCD,) if s.setup.etcd_only else API_AND_CONTROLLERS if s.api_only else COMPONENTS
-            if not (s.setup.member or s.setup.has_etcd_manifest) and units.has_unusable_member(
-                s.setup.units, s.setup.api
-            ):
-                services = API_AND_CONTROLLERS
+            services = _infer_services(s)
             node = replace(target(s, len(seen)).node, peer_urls=s.setup.peer_urls, services=services)
-            nodes[replace(node, name=name if name and names.count(name) == 1 else s.name)] = s
+            is_unique = name and names.count(name) == 1
+            nodes[replace(node, name=name if is_unique else s.name)] = s
     visits = [_visit(Plan("triage", tuple(nodes), runs_as=s.setup.runs_as), node, s) for node, s in nodes.items()]
     visits += _visits(Plan("triage", tuple(nodes)), {}, [s for s in seen if s not in nodes.values()])
     with contextlib.closing(connect([visit.target for visit in visits], READ_ONLY_CLAIM)) as hosts:
         return _without_data(_collected(hosts, visits, tell), seen, refusal)
+
+
+def _infer_services(host: HostFacts) -> tuple[str, ...]:
+    setup = host.setup
+    has_etcd_settings = setup.member or setup.has_etcd_manifest
+    if not has_etcd_settings and units.has_unusable_member(setup.units, setup.api):
+        return API_AND_CONTROLLERS
+    if setup.etcd_only:
+        return (ETCD,)
+    return API_AND_CONTROLLERS if host.api_only else COMPONENTS
 
 
 def _without_data(facts: Facts, seen: Sequence[HostFacts], refusal: RunbookError) -> Facts:
@@ -158,7 +165,8 @@ def _visits(plan: Plan, nodes: Mapping[Node, HostFacts], seen: Sequence[HostFact
 def _visit(plan: Plan, place: Node | Worker, seen: HostFacts) -> collecting.Visit:
     """Return a visit that uses the host's own tools: triage uploads none."""
     other_target = Target(replace(plan, tools=target(seen).plan.tools), RunInputs(run="triage"), place)
-    known, answered = HostFacts(place, seen.machine, setup=seen.setup), {}
+    known = HostFacts(place, seen.machine, setup=seen.setup)
+    answered = {}
     if seen.setup.is_recent:
         answered = dict(seen.setup.answered)
         if is_serving_voter(seen) and seen.roster.members:

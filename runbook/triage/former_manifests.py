@@ -50,7 +50,9 @@ class FormerManifests:
     """Holds the texts from a bundle between the search and the plan, because the facts must not have them."""
 
     def __init__(self, asked: Request, seen: Sequence[HostFacts], snapshot: str) -> None:
-        self._asked, self._seen, self._snapshot = asked, seen, snapshot
+        self._asked = asked
+        self._seen = seen
+        self._snapshot = snapshot
         self._texts: dict[FormerManifest, str] = {}
         self._unread: list[str] = []
 
@@ -71,13 +73,14 @@ class FormerManifests:
         statuses = [one.member.status for one in s.facts.hosts if one.member and one.member.status]
         tell("former manifests")
         with contextlib.closing(connect(list(targets.values()), READ_ONLY_CLAIM)) as hosts:
-            found = tuple(
-                replace(one, former=self._on(Host.among(hosts, targets[one.name], statuses), s, one, version))
-                if one.name in targets
-                else one
-                for one in s.facts.hosts
-            )
-        return replace(s, facts=replace(s.facts, hosts=found))
+            all_facts = []
+            for host_facts in s.facts.hosts:
+                if host_facts.name in targets:
+                    connected = Host.among(hosts, targets[host_facts.name], statuses)
+                    all_facts.append(replace(host_facts, former=self._on(connected, s, host_facts, version)))
+                else:
+                    all_facts.append(host_facts)
+        return replace(s, facts=replace(s.facts, hosts=tuple(all_facts)))
 
     def _on(self, host: Host, s: Situation, facts: HostFacts, version: str) -> Former:
         node = host.target.node
@@ -88,12 +91,12 @@ class FormerManifests:
             other_data = "".join(rules.other_data(host, change) for change in chosen)
         except ParseError as error:
             return Former(node, refused=(str(error),))
-        texts = {
-            FormerManifest(
-                one.name, copy.path, copy.saved_ago, one.former.version, one.present.version, copy.is_on_host
-            ): copy.text
-            for one, copy in chosen.items()
-        }
+        texts = {}
+        for change, copy in chosen.items():
+            manifest = FormerManifest(
+                change.name, copy.path, copy.saved_ago, change.former.version, change.present.version, copy.is_on_host
+            )
+            texts[manifest] = copy.text
         self._texts |= texts
         refused = (*(redact(f"{one.saw}: {one.do}") for one in search.refused[:2]), *self._unread)
         return Former(_described(node, config_after(host, list(chosen))), tuple(texts), refused, other_data)
@@ -105,11 +108,15 @@ class FormerManifests:
         if not self._snapshot or self._snapshot.startswith("member://"):
             return found
         try:
-            reference, now = stored_snapshot.reference_of(snapshot_part(self._snapshot)), datetime.now(UTC)
+            reference = stored_snapshot.reference_of(snapshot_part(self._snapshot))
+            now = datetime.now(UTC)
             with stored_snapshot.store_at(reference.store_url, self._seen) as store:
                 listed = catalogue.read(store, now)
                 sidecars = [item.sidecar for item in listed.items if item.good and item.sidecar and item.sidecar.bundle]
-                if not (sidecars and (named := find(store, reference, now, own_only=True, listed=listed).sidecar)):
+                if not sidecars:
+                    return found
+                named = find(store, reference, now, own_only=True, listed=listed).sidecar
+                if not named:
                     return found
                 ours = [one for one in sidecars if one.cluster == named.cluster and one.taken <= named.taken]
                 for sidecar in sorted(ours, key=lambda one: now - one.taken)[:_BUNDLES]:
@@ -136,7 +143,8 @@ class FormerManifests:
         sources: dict[tuple[str, str], list[str]] = {}
         for one in own.chosen:
             directory, name = posixpath.split(one.path)
-            source, sha256 = directory if name == f"{one.component}.yaml" else one.path, ""
+            source = directory if name == f"{one.component}.yaml" else one.path
+            sha256 = ""
             if not one.is_on_host:
                 content = self._texts[one].encode()
                 sha256 = hashlib.sha256(content).hexdigest()
@@ -153,7 +161,8 @@ def _described(node: Node, config: HostConfig) -> Node:
     """Return the node as its former manifests have it. What is known of it is from the faulty ones."""
     if config.api and config.api.listens:
         node = replace(node, api_server=config.api.listens)
-    if not (member := config.member):
+    member = config.member
+    if not member:
         return node
     paths = member.with_paths(replace(node.paths, data_dir=""))
     return replace(node, name=member.name, peer_urls=member.peer_urls, client_urls=member.client_urls, paths=paths)
@@ -161,7 +170,8 @@ def _described(node: Node, config: HostConfig) -> Node:
 
 def _with_nodes(writer: Writer, nodes: dict[str, Node], tools: str) -> Writer:
     """Return a writer that describes these hosts so. The present manifests may have made no plan at all."""
-    s, draft = writer.situation, writer.draft
+    s = writer.situation
+    draft = writer.draft
     members = tuple(replace(m, node=nodes.get(m.name, m.node)) for m in s.cluster.members)
     draft = replace(
         draft,

@@ -54,7 +54,9 @@ def _opened(c: Cluster, disks: Sequence[Disk]) -> Opened | Flaw | None:
 
 def judged(c: Cluster, found: Content | None) -> Cluster:
     """Return the facts without the snapshot if it is of an empty cluster, so that no way can choose it."""
-    empty = Profile(found.identity, found.kinds).stage is not Stage.SET_UP if found else c.snapshot.marked_empty
+    empty = c.snapshot.marked_empty
+    if found:
+        empty = Profile(found.identity, found.kinds).stage is not Stage.SET_UP
     if found and c.setup == BY_WORKLOADS and of_content("", found).evidence is Evidence.NAMESPACES:
         return c
     return replace(c, snapshot=Source(store=c.snapshot.store), empty_snapshot=c.snapshot.url) if empty else c
@@ -67,7 +69,8 @@ def offers(backups: Backups, c: Cluster, disks: Sequence[Disk]) -> Iterator[Offe
         return
     c = replace(c, snapshot=given)
     copy = Copy(given.url, state=copies.State.UNREAD, revision=given.revision or 0)
-    found, wanted = _opened(c, disks), backups.wanted
+    found = _opened(c, disks)
+    wanted = backups.wanted
     if isinstance(found, Flaw):
         copy = replace(copy, state=copies.State.DAMAGED, unusable=found.found)
         doubts = [found.text(given.url)]

@@ -21,7 +21,8 @@ NOT_COMPARED = "not-compared"
 
 def of_revisions(cluster: Cluster, points: Mapping[str, Point]) -> Cluster:
     """Compare the revisions at the same applied index."""
-    if not (sides := divergence.sides(points)):
+    sides = divergence.sides(points)
+    if not sides:
         return cluster
     voters = {m.name for m in cluster.voting}
     right = next((side for side in sides if len(voters.intersection(side)) >= cluster.majority), None)
@@ -37,7 +38,8 @@ def of_revisions(cluster: Cluster, points: Mapping[str, Point]) -> Cluster:
 
 def of_statuses(cluster: Cluster, points: Mapping[str, Point]) -> Cluster:
     """Like :func:`of_revisions`, for a difference that no disk has shown. So no objects can be compared."""
-    sides, voted = divergence.sides(points), of_revisions(cluster, points)
+    sides = divergence.sides(points)
+    voted = of_revisions(cluster, points)
     minority = [Holdings(m.name, points[m.name]) for m in voted.broken if m.name in points]
     majority = [Holdings(m.name, points[m.name]) for m in voted.members if m.name in points and not m.broken]
     if voted.dispute or not all(own.outweighs(other) for own in majority for other in minority):
@@ -88,7 +90,10 @@ def of_disks(cluster: Cluster, prints: Mapping[str, Fingerprint]) -> Cluster:
         for revision in sorted({one.revision for one in prints.values()})
     ]
     differing = [(revision, found) for revision, found in rounds if len(set(found.values())) > 1]
-    return _judged(cluster, *(differing or rounds)[0]) if len(prints) > 1 else cluster
+    if len(prints) < 2:
+        return cluster
+    deciding_revision, hash_by_member = (differing or rounds)[0]
+    return _judged(cluster, deciding_revision, hash_by_member)
 
 
 def _hash(one: Fingerprint, revision: int) -> int:

@@ -51,7 +51,8 @@ def compared(c: Cluster, disks: Sequence[Disk], prefix: str) -> list[History]:
 
 def _read(disks: Sequence[Disk], damaged: set[str], prefix: str) -> _Read:
     """Read the first usable database with its log, as a restore from that member would."""
-    history, faults = History(tuple(disk.name for disk in disks)), []
+    history = History(tuple(disk.name for disk in disks))
+    faults = []
     for disk in disks:
         if disk.name in damaged or not (disk.revision or disk.changing):
             faults.append(f"{disk.name} has no usable database")
@@ -69,8 +70,10 @@ def _read(disks: Sequence[Disk], damaged: set[str], prefix: str) -> _Read:
 
 
 def _of_keyspace(history: History, keyspace: Keyspace, prefix: str) -> _Read:
-    own, usual = f"{prefix.rstrip('/')}/".encode(), f"{ETCD_PREFIX}/".encode()
-    keys, now = {}, int(time.time())
+    own = f"{prefix.rstrip('/')}/".encode()
+    usual = f"{ETCD_PREFIX}/".encode()
+    keys = {}
+    now = int(time.time())
     written = created = 0
     for change, _ in keyspace.compacted(keyspace.revision, keyspace.revision):
         if change.deletes or not change.stored:
@@ -79,7 +82,8 @@ def _of_keyspace(history: History, keyspace: Keyspace, prefix: str) -> _Read:
         value = change.parsed().value
         if not key.startswith(RESTLESS):
             keys[key] = hash(value)
-        if (at := lease_time(key, value) or origin(value)[1]) <= now + _CLOCKS_DIFFER:
+        at = lease_time(key, value) or origin(value)[1]
+        if at <= now + _CLOCKS_DIFFER:
             written = max(written, at)
             if not key.startswith(ROUTINE):
                 created = max(created, at)
@@ -94,7 +98,8 @@ def _beside(own: _Read, others: Sequence[_Read]) -> History:
         return own.history
     # A database that no log vouches for stands alone, although it may be a second copy of this history.
     others = [other for other in others if other.objects != own.objects] or others
-    only, changed = [], []
+    only = []
+    changed = []
     for key, value in own.keys.items():
         theirs = [other.keys[key] for other in others if key in other.keys]
         if not theirs:

@@ -57,7 +57,8 @@ def _is_lost(member: Member, disk: Disk, source: Disk) -> bool:
         return False
     if member.has_database and member.fault != "database-damaged":
         return False
-    other, kept = disk.candidate(), source.candidate()
+    other = disk.candidate()
+    kept = source.candidate()
     return other.log_end <= kept.end or relation(other, kept) is Relation.DIFFERENT
 
 

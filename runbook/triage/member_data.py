@@ -98,7 +98,8 @@ def _states(cluster: Cluster, disks: Sequence[Disk], configured: Mapping[str, bo
         empty |= {disk.name for disk in disks if disk.detached and configured.get(disk.name) is False}
     members = []
     for m, disk in zip(cluster.members, disks, strict=True):
-        of_its_side = elect(candidates, disk.name, snapshot) if election and election.dispute and disk.log else election
+        has_a_side = election and election.dispute and disk.log
+        of_its_side = elect(candidates, disk.name, snapshot) if has_a_side else election
         members.append(_judged_member(m, disk, verdicts[disk], of_its_side, is_empty=disk.name in empty))
     return _States(disks, verdicts, candidates, election, horizon, frozenset(field.suspected), tuple(members))
 
@@ -167,7 +168,8 @@ def _with_history(cluster: Cluster, states: _States, vote: _Vote) -> Cluster:
 
 def _with_source(cluster: Cluster, disks: Sequence[Disk], vote: _Vote) -> Cluster:
     """The last stage: name the members' best data as the source of a restore."""
-    if not (best := vote.best):
+    best = vote.best
+    if not best:
         return cluster
     if vote.winner.log:
         member = _member_to_name(disks, vote.election, vote.databases)
@@ -245,7 +247,12 @@ def _state(member: Member, disk: Disk, chosen: Election | None, verdict: Verdict
 def _with_disk(member: Member, disk: Disk, data: Data, verdict: Verdict, chosen: Election | None) -> Member:
     apart = data in (Data.EMPTY, Data.FOREIGN, Data.REMOVED)
     number = disk.log.node_id if disk.log and not apart else 0
-    why = disk.candidate().described() if data is Data.FOREIGN else "" if apart else verdict.why or disk.why
+    if data is Data.FOREIGN:
+        why = disk.candidate().described()
+    elif apart:
+        why = ""
+    else:
+        why = verdict.why or disk.why
     return replace(
         member,
         data=data,
@@ -302,7 +309,8 @@ def _member_to_name(disks: Sequence[Disk], chosen: Election, databases: Sequence
 
 def _roster(winner: Disk, disks: Sequence[Disk], chosen: Election) -> tuple[Listed, ...]:
     """The election knows who is a member. Names and addresses are in the databases, the newest ones in the log."""
-    urls = {change.node: change.peer_urls for change in (winner.log.changes if winner.log else ()) if change.peer_urls}
+    changes = winner.log.changes if winner.log else ()
+    urls = {change.node: change.peer_urls for change in changes if change.peer_urls}
     called: dict[int, str] = {}
     for disk in sorted((disk for disk in disks if _is_ours(disk, chosen)), key=lambda disk: disk.applied):
         urls |= {number: peer.peer_urls for number, peer in disk.position.members.items()}
@@ -321,10 +329,12 @@ def _voted_on(c: Cluster, disks: Sequence[Disk], winner: Disk, prints: Mapping[s
     usable = {m.name for m in c.members if not (m.broken or m.silent)}
     by_name = {disk.name: disk for disk in disks if disk.name in usable}
     points = {name: dissent.point_of(disk) for name, disk in by_name.items()}
-    index, prints = max((one.applied for one in points.values()), default=0), dict(prints)
+    index = max((one.applied for one in points.values()), default=0)
+    prints = dict(prints)
     for name in _lagging(points, prints, c.compacted):
         if later := dissent.fingerprint_at(by_name[name], winner.entries, index, c.compacted):
-            prints[name], points[name] = later, Point(later.applied, later.revision)
+            prints[name] = later
+            points[name] = Point(later.applied, later.revision)
     voted = hashes.of_revisions(c, points)
     if voted.dispute:
         return voted
@@ -344,7 +354,9 @@ def _weighed(before: Cluster, voted: Cluster, disks: Mapping[str, Disk], winner:
     """Take the vote back if it would give up the better data."""
     minority = [m.name for m in voted.members if m.data is Data.CORRUPT and m.name in disks]
     majority = sorted((name for name in disks if name not in minority), key=lambda name: -disks[name].applied)
-    for name in minority if majority else ():
+    if not majority:
+        return voted
+    for name in minority:
         own, theirs = dissent.compared(disks[majority[0]], disks[name], winner.entries)
         lacking = dissent.described(own, theirs)
         if not own.outweighs(theirs):

@@ -18,12 +18,12 @@ def heard(plan: Plan, draft: Draft, seen: Sequence[HostFacts]) -> dict[Node, Hos
     """Return the nodes whose hosts answer, also those that have lost their etcd.yaml. The others still know these."""
     found = {node: s for node in plan.members for s in seen if s.setup.member and s.setup.name == node.name}
     registered = _registered(seen) if plan.is_stacked else {}
-    for s in (s for s in seen if not (s.setup.member or s.silent)):
-        members = ((known.name, known.peer_urls, known.client_urls) for known in members_of(seen, draft.source))
-        for name, peer_urls, client_urls in (
-            *members,
-            *((name, (url,), ()) for name, url in registered.items()),
-        ):
+    for s in seen:
+        if s.setup.member or s.silent:
+            continue
+        members = [(known.name, known.peer_urls, known.client_urls) for known in members_of(seen, draft.source)]
+        members += [(name, (url,), ()) for name, url in registered.items()]
+        for name, peer_urls, client_urls in members:
             there = s.called & {host_of(url) for url in peer_urls}
             if there and name and name not in {node.name for node in (*found, *plan.members)}:
                 node = _node(plan, name, peer_urls, client_urls)
@@ -69,25 +69,26 @@ def completed(
     logs = sum(bool(m.id) and not m.learner for m in cluster.members)
     # The list on a disk may be out of date, unless every quorum includes one of the disks that were read.
     certain = bool(live) or logs + voters // 2 + 1 > voters > 0
-    members, matched = [], set()
+    members = []
+    matched = set()
     for m in (*cluster.members, *_unheard(cluster, plan, draft, seen, bool(roster))):
-        was_reset = process_of(facts, m.name).was_reset and m.name in _registered(
-            seen
-        )  # nobody has deleted its Node, so it is still wanted
+        # Nobody has deleted its Node, so it is still wanted.
+        was_reset = process_of(facts, m.name).was_reset and m.name in _registered(seen)
+        is_former_member = roster and (m.bare or (m.silent and certain))
         if entry := _entry(m, roster):
             matched.add(entry.id)
             members.append(_listed(m, entry, seen, cluster, certain))
-        elif was_reset or not (roster and (m.bare or (m.silent and certain))):  # a former member must stay away
+        elif was_reset or not is_former_member:  # a former member must stay away
             members.append(m)
-    for entry in (entry for entry in roster if entry.id not in matched and entry.peer_urls):
+    for entry in roster:
+        if entry.id in matched or not entry.peer_urls:
+            continue
         node = _node(plan, entry.name or f"{entry.id:x}", entry.peer_urls)
         if given := next((s for s in seen if node.host in s.called), None):
             node = replace(node, host=given.place.host, ssh=given.place.ssh)
-        why = (
-            (given.silent or "the host answers, but has no manifest or systemd service for etcd")
-            if given
-            else NOT_NAMED
-        )
+            why = given.silent or "the host answers, but has no manifest or systemd service for etcd"
+        else:
+            why = NOT_NAMED
         members.append(_listed(Member(node, why=why, absent=True), entry, seen, cluster, certain))
     return replace(cluster, members=tuple(members), roster=roster, voters=voters or len(members))
 
@@ -127,9 +128,8 @@ def _entry(m: Member, roster: Sequence[Listed]) -> Listed | None:
 def _listed(m: Member, entry: Listed, seen: Sequence[HostFacts], cluster: Cluster, certain: bool) -> Member:
     """The members that were read may see the etcd of a host without a login."""
     ours = {one.name for one in cluster.members if one.serves}
-    sighted = [
-        e for s in seen if s.setup.name in ours for e in s.roster.everyone if e.member_id == entry.id and e.leader
-    ]
+    statuses = [status for host in seen if host.setup.name in ours for status in host.roster.everyone]
+    sighted = [status for status in statuses if status.member_id == entry.id and status.leader]
     ran = entry.name or sighted or m.id == entry.id or not certain
     m = replace(m, id=entry.id, learner=entry.learner, started=bool(ran))
     if m.silent and sighted:

@@ -53,8 +53,10 @@ def _lacked(c: Cluster, first: Way) -> list[FoundCopy]:
     if c.undecided:
         ends = [one for one in c.copies if one.source in c.undecided]
         return ends + [one for one in c.copies if all(one.source in end.lacks for end in ends)]
-    if c.copy_of(first.source) or c.copy_of(c.survivor):
-        return c.newer_than(first.source if c.copy_of(first.source) else c.survivor)
+    if c.copy_of(first.source):
+        return c.newer_than(first.source)
+    if c.copy_of(c.survivor):
+        return c.newer_than(c.survivor)
     rivals = [one for one in c.copies if one.snapshot and (one.kind is Kind.MEMBER or one.chosen)]
     others = (one for one in c.copies if one.snapshot and one not in rivals)
     return [one for one in others if all(one.source in rival.lacks for rival in rivals)]

@@ -24,9 +24,8 @@ def unexplained(member: Copy, ranking: Ranking) -> tuple[str, ...]:
     """Return the copies of this cluster with writes that the members lack, though no restore has given these up."""
     sources = []
     for copy in ranking.newer_than(member):
-        is_of_a_run = (
-            copy.kind is Kind.SET_ASIDE and "/." in copy.source
-        )  # the search looks into no other hidden directory
+        # The search looks into no other hidden directory.
+        is_of_a_run = copy.kind is Kind.SET_ASIDE and "/." in copy.source
         is_ours = lineage.have_one_uid(copy, member) and not copy.misfits
         if is_ours and not (is_of_a_run or _has_given_up(member, copy)):
             sources.append(copy.source)

@@ -56,7 +56,8 @@ def unused(logs: Sequence[Disk], chosen: Copy | None) -> Iterator[str]:
         if chosen and disk.log and chosen.presence is not Presence.MEMBER and not as_copy.is_just_restored(disk):
             last = max((event.revision for event in events(disk, uncertain=True)), default=0)
             is_of_its_log = _knows_member(chosen, disk) and chosen.is_restored >= disk.log.restored
-            if not is_of_its_log or (chosen.raft.index < disk.log.last_index and not 0 < last <= chosen.revision):
+            goes_further = chosen.raft.index < disk.log.last_index and not 0 < last <= chosen.revision
+            if not is_of_its_log or goes_further:
                 ahead.append(disk.name)
     if ahead:
         saw = f"the log of {listed(ahead)} may have newer writes, but it continues no copy that may be chosen"
@@ -82,7 +83,8 @@ def _as_file(base: Offer) -> Source | None:
 
 
 def _continued(base: Offer, logs: Sequence[Disk], disks: Sequence[Disk], prefix: str) -> Offer | None:
-    if not (snapshot := _as_file(base)):
+    snapshot = _as_file(base)
+    if not snapshot:
         return None
     with contextlib.ExitStack() as held:
         file = held.enter_context(scratch.room(0)) if base.disk else plain_file(snapshot, disks, held)

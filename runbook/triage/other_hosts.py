@@ -44,27 +44,43 @@ class Lead:
 
 def leads(seen: Sequence[HostFacts], snapshot: Source) -> Iterator[Lead]:
     """Yield every mention of a control plane or a member, the best sources first."""
-    for s in seen:
-        for m in s.roster.members:
-            yield Lead(m.name, _hosts(*m.peer_urls, *m.client_urls), f"etcd's member list on {s.name}", True)
+    for host in seen:
+        for member in host.roster.members:
+            addresses = _hosts(*member.peer_urls, *member.client_urls)
+            yield Lead(member.name, addresses, f"etcd's member list on {host.name}", is_current=True)
     # A live list of several members outdates the files. A list of one may be that of a wiped host.
-    unlisted = () if any(len(s.roster.members) > 1 for s in seen) else seen
-    for s in unlisted:
-        yield from (
-            Lead(n, _hosts(*urls), f"etcd's settings on {s.name}", True) for n, urls in s.setup.initial_cluster.items()
-        )
-        servers = [url for url in s.foreign if host_of(url) not in balancers(seen)]
-        yield from (Lead("", _hosts(url), f"--etcd-servers on {s.name}", True) for url in servers)
-    for s in seen:
-        for node in (node for node in s.registered.nodes if node.control_plane):
-            yield Lead(node.name, (node.internal, *node.addresses), f"the Nodes on {s.name}")
-        yield from (Lead("", (address,), f"etcd's data on {s.name}") for address in s.roster.api_addresses)
-    for s in unlisted:
-        yield from (
-            Lead(w.name, _hosts(*w.peer_urls, *w.client_urls), f"etcd's data on {s.name}") for w in s.roster.written
-        )
-    if unlisted:
-        yield from (Lead(w.name, _hosts(*w.peer_urls, *w.client_urls), "the snapshot") for w in snapshot.members)
+    files_count = not any(len(host.roster.members) > 1 for host in seen)
+    if files_count:
+        yield from _find_leads_in_settings(seen)
+    yield from _find_leads_in_kubernetes(seen)
+    if files_count and seen:
+        yield from _find_leads_in_databases(seen, snapshot)
+
+
+def _find_leads_in_settings(seen: Sequence[HostFacts]) -> Iterator[Lead]:
+    for host in seen:
+        for name, urls in host.setup.initial_cluster.items():
+            yield Lead(name, _hosts(*urls), f"etcd's settings on {host.name}", is_current=True)
+        for url in host.foreign:
+            if host_of(url) not in balancers(seen):
+                yield Lead("", _hosts(url), f"--etcd-servers on {host.name}", is_current=True)
+
+
+def _find_leads_in_kubernetes(seen: Sequence[HostFacts]) -> Iterator[Lead]:
+    for host in seen:
+        for node in host.registered.nodes:
+            if node.control_plane:
+                yield Lead(node.name, (node.internal, *node.addresses), f"the Nodes on {host.name}")
+        for address in host.roster.api_addresses:
+            yield Lead("", (address,), f"etcd's data on {host.name}")
+
+
+def _find_leads_in_databases(seen: Sequence[HostFacts], snapshot: Source) -> Iterator[Lead]:
+    for host in seen:
+        for member in host.roster.written:
+            yield Lead(member.name, _hosts(*member.peer_urls, *member.client_urls), f"etcd's data on {host.name}")
+    for member in snapshot.members:
+        yield Lead(member.name, _hosts(*member.peer_urls, *member.client_urls), "the snapshot")
 
 
 def _hosts(*urls: str) -> tuple[str, ...]:
@@ -75,21 +91,27 @@ class Finder:
     """Widens a request. ``discover`` is the option; ``agrees`` asks a person, and is None if there is nobody."""
 
     def __init__(self, *, discover: bool = False, agrees: Callable[[str], bool] | None = None) -> None:
-        self._discover, self._agrees = discover, agrees
+        self._discover = discover
+        self._agrees = agrees
         self._visited: list[Lead] = []
         self._left: list[Lead] = []
 
     def ask_hosts(self, asked: Request) -> tuple[Request, tuple[HostFacts, ...], Source]:
         """Ask the named hosts and those that they lead to. Also return the request that names them all."""
         seen, snapshot = ask_hosts(asked)
-        while not any(s.setup.holder for s in seen) and (wider := self.widened(asked, seen, leads(seen, snapshot))):
+        while not any(s.setup.holder for s in seen):
+            wider = self.widened(asked, seen, leads(seen, snapshot))
+            if not wider:
+                break
             try:
-                asked, (seen, snapshot) = wider, ask_hosts(wider)
+                seen, snapshot = ask_hosts(wider)
+                asked = wider
             except UsageError:  # two addresses lead to one machine, as that of a load balancer does
                 for word in wider.hosts[len(asked.hosts) :]:
                     with contextlib.suppress(UsageError):
                         one_more = replace(wider, hosts=(*asked.hosts, word))
-                        asked, (seen, snapshot) = one_more, ask_hosts(one_more)
+                        seen, snapshot = ask_hosts(one_more)
+                        asked = one_more
         return asked, seen, snapshot
 
     def widened(self, asked: Request, seen: Sequence[HostFacts], found: Iterable[Lead]) -> Request | None:
@@ -97,7 +119,8 @@ class Finder:
         heard = [(word, s) for word, s in zip(asked.hosts, seen, strict=True) if not s.silent]
         found = list(found)
         if self._discover:  # a better source may name a host that was left out
-            found, self._left = [*found, *self._left], []
+            found += self._left
+            self._left = []
         new = self._new(found, seen) if heard else []
         if not (new and (self._discover or self._agrees)):
             self._left += new
@@ -112,7 +135,9 @@ class Finder:
         ssh = asked.ssh
         if len({(s.place.ssh.identity_file, s.place.ssh.jump) for s in seen}) == 1:  # an inventory may have set them
             ssh = replace(ssh, identity_file=like.place.ssh.identity_file, jump=like.place.ssh.jump)
-        return replace(asked, hosts=(*asked.hosts, *(words[lead] for lead in chosen)), ssh=ssh) if chosen else None
+        if not chosen:
+            return None
+        return replace(asked, hosts=(*asked.hosts, *(words[lead] for lead in chosen)), ssh=ssh)
 
     def _new(self, found: Sequence[Lead], seen: Sequence[HostFacts]) -> list[Lead]:
         """Return each machine once, and none that was named or offered."""
@@ -149,7 +174,8 @@ def _same_login(lead: Lead, word: str, like: HostFacts) -> str:
     The SSH configuration or known_hosts may know the host only by its name. Another cluster may use the same name, so
     it counts only if it leads to the same address.
     """
-    login, host = like.place.ssh.for_others(), lead.places[0]
+    login = like.place.ssh.for_others()
+    host = lead.places[0]
     is_known = lead.name and not host_fault(lead.name) and worker_logins.has_key(lead.name, login)
     if is_known and login_addresses(lead.name, login) & {*lead.places}:
         host = lead.name

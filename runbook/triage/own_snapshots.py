@@ -74,7 +74,10 @@ class OwnStore:
             if base.segments:
                 own = series.offers.get(base.sidecar.name) or series.judge(base.sidecar)
                 is_latest = is_alone and last is newest
-                yield from self._log(base, series.offer(last), known, is_latest) if own.snapshot else [own]
+                if own.snapshot:
+                    yield from self._log(base, series.offer(last), known, is_latest)
+                else:
+                    yield own
         suspects = _of_other_clusters(cluster_names.of_cluster(listed.items, name) or ())
         yield from map(series.judge, suspects)
         yield from self._passed_over([item for item in listed.items if item.sidecar not in suspects], series)
@@ -90,8 +93,10 @@ class OwnStore:
 
     def _passed_over(self, items: Sequence[catalogue.Item], series: SnapshotSeries) -> Iterator[Offer]:
         """Yield each snapshot that is not good, and one entry for the good ones that were not needed."""
-        for item in (item for item in items if not item.good):
-            state = State.VERIFIED if item.suspect else State.DAMAGED if item.sidecar and item.why else State.UNREAD
+        for item in items:
+            if item.good:
+                continue
+            state = _state_of_unusable(item)
             remark = "it may have newer writes" if _may_be_newer(item, series.good[0]) else ""
             why = item.why or "it is not verified"
             yield Offer(Copy(f"{self.store.url}/{item.name}", state=state, unusable=why, remark=remark))
@@ -105,8 +110,10 @@ class OwnStore:
     def _snapshot(self, sidecar: Sidecar, cluster: str, known: Sequence[Copy]) -> Offer:
         """Judge a snapshot by its content if this machine can decrypt it, and else by its metadata file."""
         url = self._url(sidecar)
-        copy, source = of_sidecar(url, sidecar), stored_snapshot.of_sidecar(url, sidecar)
-        objection, is_certain = self.wanted.other_uid(copy.uid), bool(copy.uid and self.wanted.uids)
+        copy = of_sidecar(url, sidecar)
+        source = stored_snapshot.of_sidecar(url, sidecar)
+        objection = self.wanted.other_uid(copy.uid)
+        is_certain = bool(copy.uid and self.wanted.uids)
         if not (objection or _is_overtaken(copy, known)) and (found := self._read(sidecar)):
             copy = found.copy
             if found.opened:
@@ -127,9 +134,8 @@ class OwnStore:
             copy = replace(copy, unusable=copy.unusable or objection, withheld=self.withheld or doubt)
         copy = copy if self.wanted.by_kubeadm else without_kubeadm(copy)
         owner = in_store.strange_owner(self.store, sidecar.name) if self.given else ()
-        source = replace(
-            source, cluster=cluster, damage="; ".join(filter(None, (source.damage, *(one.saw for one in owner))))
-        )
+        doubts = [source.damage, *(warning.saw for warning in owner)]
+        source = replace(source, cluster=cluster, damage="; ".join(filter(None, doubts)))
         return Offer(copy, source if copy.unusable in ("", OTHER_CA) else None)
 
     def _as_given(self, copy: Copy, source: Source, newest: Sidecar) -> Offer:
@@ -169,6 +175,12 @@ class OwnStore:
         return read_snapshot(self.store, sidecar, _identities(sidecar))
 
 
+def _state_of_unusable(item: catalogue.Item) -> State:
+    if item.suspect:
+        return State.VERIFIED
+    return State.DAMAGED if item.sidecar and item.why else State.UNREAD
+
+
 def _identities(sidecar: Sidecar) -> Sequence[Any]:
     with contextlib.suppress(age_keys.NoKey, OSError):
         return age_keys.of_environment() if sidecar.stored.recipients else ()
@@ -194,9 +206,8 @@ def _of_other_clusters(items: Sequence[catalogue.Item]) -> list[Sidecar]:
 def _is_overtaken(copy: Copy, known: Sequence[Copy]) -> bool:
     """A metadata file has no Raft index, so only a bump and the cluster ID tell it from what a restore has given up."""
     for later in known:
-        is_comparable = not later.is_restored or (
-            copy.is_restored and copy.raft.cluster_id == later.raft.cluster_id != ""
-        )
+        has_same_cluster_id = copy.raft.cluster_id == later.raft.cluster_id != ""
+        is_comparable = not later.is_restored or (copy.is_restored and has_same_cluster_id)
         if is_comparable and not (later.unusable or later.withheld) and lineage.continues_its_log(later, copy):
             return True
     return False

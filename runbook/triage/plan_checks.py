@@ -74,9 +74,8 @@ class PlanChecks:
             return []
         self.tell(f"the checks of {file.name}")
         with contextlib.closing(connect(targets, READ_ONLY_CLAIM)) as hosts:
-            findings = drop_follow_on_findings(
-                inspect(checks, plan, inputs, hosts, targets, RealClock(), known=self.facts)
-            )
+            findings = inspect(checks, plan, inputs, hosts, targets, RealClock(), known=self.facts)
+            findings = drop_follow_on_findings(findings)
         blocking = [self._blocker(one) for one in findings if one.is_blocking]
         self.found.extend(blocking)
         return blocking

@@ -21,7 +21,11 @@ def glance(backup: Backup) -> Copy | None:
     if backup.entry.name.endswith(PACKED_SUFFIXES):
         return None
     with contextlib.suppress(NotBolt, Unreadable, OSError):
-        if (position := _position(backup)) and (raft := raft_of(position)).index:
+        position = _position(backup)
+        if not position:
+            return None
+        raft = raft_of(position)
+        if raft.index:
             return Copy(backup.place, state=State.UNREAD, revision=position.revision, raft=raft)
     return None
 

@@ -57,7 +57,8 @@ class Writer:
         """Write these repairs, make them the way's plan, and add the step that runs it."""
         if not repairs:
             return way
-        repairs, now = keeping_history(self.situation, repairs), datetime.now(UTC)
+        repairs = keeping_history(self.situation, repairs)
+        now = datetime.now(UTC)
         try:
             file = self.out / f"{name}.yaml" if self.out else own_directory() / f"{name}-{now:%Y%m%dt%H%M%S}z.yaml"
             file = free_name(file)
@@ -131,10 +132,18 @@ def render(
 
 def _needed(repairs: Sequence[Repair], cluster: Cluster) -> list[Member]:
     """A newcomer must know every member, also one whose host was not read. Otherwise only hosts with a login count."""
-    named, joins = {repair.target for repair in repairs}, any(repair.adds_member for repair in repairs)
-    named |= set(repair_order.required_nodes(repairs))
+    targets = {repair.target for repair in repairs}
+    adds_member = any(repair.adds_member for repair in repairs)
+    targets |= set(repair_order.required_nodes(repairs))
+    with_login = [member for member in cluster.members if not (member.silent or member.bare)]
     if repairs[0].fences_host:  # its check looks for the real data, which may be on a damaged disk
-        named |= {m.name for m in cluster.members if not (m.silent or m.bare)}
-    others = [m for m in cluster.members if f"{m.id:x}" not in named and not (m.bare or m.broken)]
-    found = [m for m in cluster.members if m.name in named - {f"{m.id:x}"} or (m in others and (joins or not m.silent))]
-    return found or [m for m in cluster.members if not (m.silent or m.bare)]  # no plan is valid without a member
+        targets |= {member.name for member in with_login}
+
+    def is_needed(member: Member) -> bool:
+        member_id = f"{member.id:x}"
+        if member.name in targets and member.name != member_id:
+            return True
+        stays = member_id not in targets and not (member.bare or member.broken)
+        return stays and (adds_member or not member.silent)
+
+    return list(filter(is_needed, cluster.members)) or with_login  # no plan is valid without a member

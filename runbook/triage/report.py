@@ -30,7 +30,8 @@ from runbook.triage.verdict import Answer
 from runbook.triage.warnings import of_problems
 from runbook.triage.way import Way
 
-FAULT, ONLY_RISKS = 9, 10
+FAULT = 9
+ONLY_RISKS = 10
 """The exit codes for monitoring."""
 _PUBLIC = ("name", "data", "why", "revision", "answers", "serves")
 _EVIDENCE = ("fault", "learner", "started", "hash", "verified_by")
@@ -52,11 +53,14 @@ class Report:
         """The exit code with ``--exit-code``. A cluster that could not be judged does not count as healthy."""
         if self.situation.faults:
             return FAULT
-        return ONLY_RISKS if self.situation.analysis.problems or self.ways[0].id is not Cure.NOTHING else 0
+        if self.situation.analysis.problems or self.ways[0].id is not Cure.NOTHING:
+            return ONLY_RISKS
+        return 0
 
     def document(self, exit_code: int = 0) -> dict[str, Any]:
         """Return the report for programs; see ``schemas/triage.schema.json``."""
-        s, c = self.situation, self.situation.cluster
+        s = self.situation
+        c = self.situation.cluster
         warnings = (*self.warnings, *(one.warning for one in self.newer), *of_problems(s))
         return {
             "recommended": self.ways[0].id,
@@ -82,7 +86,8 @@ class Report:
 
     def _copy_document(self, copy: FoundCopy) -> dict[str, Any]:
         newer = {one.copy: one.way for one in self.newer}
-        way = newer.get(copy) or way_of(self.situation.cluster, copy, (*self.ways, *(h.way for h in self.histories)))
+        all_ways = (*self.ways, *(choice.way for choice in self.histories))
+        way = newer.get(copy) or way_of(self.situation.cluster, copy, all_ways)
         document = {key: getattr(copy, key) for key in ("source", "kind", "state", "chosen", "reason", "count")}
         document |= {"revision": copy.revision or None, "last_write": rfc3339(copy.last_write) or None}
         document["newer"] = copy in newer
@@ -123,7 +128,7 @@ def _history_document(c: Cluster, history: History) -> dict[str, Any]:
     keys = ("hosts", "revision", "last_write", "age_seconds", "newest_object", "unread")
     document = {key: getattr(history, key) for key in keys} | {"quorum": evidence.serves(c, history)}
     for key, objects in (("only", history.only), ("different", history.different)):
-        document[key] = objects and asdict(objects) | {"kinds": dict(objects.kinds)}
+        document[key] = objects and (asdict(objects) | {"kinds": dict(objects.kinds)})
     return document
 
 

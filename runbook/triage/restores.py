@@ -48,13 +48,14 @@ def with_plan(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts
     if not way.source:
         found = _searched(cluster)
         unusable = (f"{data.directory} on {data.member} ({data.why})" for data in cluster.set_aside if data.why)
-        found += f"; data that was set aside, but is not usable: {said}" if (said := listed(unusable)) else ""
+        if directories := listed(unusable):
+            found += f"; data that was set aside, but is not usable: {directories}"
         find = by_hand(f"fetch the newest backup from before the incident, and run triage with --snapshot FILE{found}")
         others = by_hand("if the cluster has other control planes, first name them with --host: they may have the data")
-        return replace(way, steps=(find,) if cluster.roster or cluster.members[1:] else (others, find))
-    if key := _key_to_fetch(restoring.source_of(cluster, way), way) or _key_to_fetch(
-        cluster.snapshot, way
-    ):  # without it, the other members may be unknown too
+        knows_members = cluster.roster or len(cluster.members) > 1
+        return replace(way, steps=(find,) if knows_members else (others, find))
+    key = _key_to_fetch(restoring.source_of(cluster, way), way) or _key_to_fetch(cluster.snapshot, way)
+    if key:  # without it, the other members may be unknown too
         return replace(way, steps=(key,))
     try:
         return _planned(way, writer, asked, seen, stem)
@@ -85,7 +86,8 @@ def _searched(cluster: Cluster) -> str:
         return f"; files on the hosts: {listed(cluster.found)}" if cluster.found else ""
     saw = some([f"{one.place} ({one.saw})" for one in cluster.searched if one.saw], 3)
     said = f" or --snapshot host://{cluster.members[0].name}/PATH; it has searched {search.WHERE}"
-    return f"{said}, and saw {f'only {saw}' if saw else 'nothing'}"
+    result = f"only {saw}" if saw else "nothing"
+    return f"{said}, and saw {result}"
 
 
 def for_newer(one: Newer, writer: Writer, asked: Request, seen: Sequence[HostFacts], stem: str) -> Newer:
@@ -287,7 +289,8 @@ def _key_to_fetch(snapshot: Source, way: Way) -> NextStep | None:
     """Return the step for a source that this machine cannot decrypt."""
     if not (snapshot.recipients and way.source.startswith(snapshot.url)):
         return None
-    if not (why := age_keys.missing_from_environment(snapshot.recipients)):
+    why = age_keys.missing_from_environment(snapshot.recipients)
+    if not why:
         return None
     how = f"type `export {age_keys.IDENTITY}=FILE`, and run triage again"
     if invocation.has_sudo():
@@ -320,9 +323,8 @@ def for_move(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts]
             with_etcd = asked.for_plans.added_to([s for s in seen if s.setup.member or s.silent])
             draft = plan_from(replace(asked, verb="init", plans=None), with_etcd, Source()).draft
             # Workers that use a load balancer's address need no change, and so no login.
-            if all(parse_ip_address(host) for host in _endpoints(facts)) and _endpoints(facts).isdisjoint(
-                _old_and_new(moved)
-            ):
+            endpoints = _endpoints(facts)
+            if all(parse_ip_address(host) for host in endpoints) and endpoints.isdisjoint(_old_and_new(moved)):
                 draft.workers = []
             way = replace(writer, draft=replace(draft, source=writer.draft.source)).with_plan(way)
     except (OSError, RunbookError) as error:  # the findings are worth showing without a plan
@@ -333,9 +335,9 @@ def for_move(way: Way, writer: Writer, asked: Request, seen: Sequence[HostFacts]
 def _endpoints(facts: Facts) -> set[str]:
     """Return the hosts of the servers in the admins' kubeconfigs."""
     files = (host.certificates.of(ADMIN) for host in facts.hosts if host.certificates)
-    return {
-        at[0] for file in files if file and (at := host_and_port(file.server, 0)) and not is_self_address(at[0])
-    } or {""}
+    servers = (host_and_port(file.server, 0) for file in files if file)
+    hosts = {host for host, _ in filter(None, servers) if not is_self_address(host)}
+    return hosts or {""}
 
 
 def _old_and_new(moved: Sequence[MovedHost]) -> set[str]:
@@ -347,8 +349,10 @@ def _before_move(facts: Facts, moved: Sequence[MovedHost]) -> Iterator[NextStep]
     yield by_hand(
         f"make {listed(one.new for one in moved)} static, or reserve it in DHCP, so that it outlasts a reboot"
     )
-    for one in (one for one in moved if one.others):
-        yield by_hand(f"{one.name} also has {listed(one.others[:4])}; if that is the right one, correct the plan")
-    direct = {"", *_old_and_new(moved), *(m.node.address for m in (facts.etcd.members if facts.etcd else ()))}
+    for one in moved:
+        if one.others:
+            yield by_hand(f"{one.name} also has {listed(one.others[:4])}; if that is the right one, correct the plan")
+    members = facts.etcd.members if facts.etcd else ()
+    direct = {"", *_old_and_new(moved), *(m.node.address for m in members)}
     if fronts := sorted(_endpoints(facts) - direct):
         yield by_hand(f"give the load balancer or the DNS name {listed(fronts)} the new addresses")

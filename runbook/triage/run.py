@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from runbook.base import invocation
@@ -44,113 +44,183 @@ def run(
     """Read the hosts, and write the plans into the directory ``out``. Raises UsageError, Refused and HostLocked."""
     tell("the first answers of the hosts")
     finder = finder or Finder()
-    asked, first, snapshot = finder.ask_hosts(replace(asked, plans=out))
-    facts, draft, seen = _examined(asked, first, snapshot, options, tell)
-    s = Situation.of(facts)
-    if wider := finder.widened(asked, seen, unnamed_hosts.leads(s.cluster)):
-        return run(wider, options, out, digest, tell, finder)
-    former = FormerManifests(asked, seen, snapshot.url)
-    s = former.added_to(s, draft, tell)
-    writer, again = Writer(s, draft, out, digest), _again(asked, s.cluster, draft.ssh.user)
+    asked, first_answers, snapshot = finder.ask_hosts(replace(asked, plans=out))
+    facts, draft, seen = _examined(asked, first_answers, snapshot, options, tell)
+    situation = Situation.of(facts)
+    if wider_request := finder.widened(asked, seen, unnamed_hosts.leads(situation.cluster)):
+        return run(wider_request, options, out, digest, tell, finder)
+    former_manifests = FormerManifests(asked, seen, snapshot.url)
+    situation = former_manifests.added_to(situation, draft, tell)
+    next_triage = _again(asked, situation.cluster, draft.ssh.user)
     if any(map(failed_logins.lacks_users_keys, seen)):
-        again = _without_sudo(asked, seen)
+        next_triage = _without_sudo(asked, seen)
 
-    decided, checks = decide(s), PlanChecks(s.facts, tell)
+    planner = _Planner(
+        request=asked,
+        seen=seen,
+        decided=decide(situation),
+        writer=Writer(situation, draft, out, digest),
+        checks=PlanChecks(situation.facts, tell),
+        former_manifests=former_manifests,
+        next_triage=next_triage,
+    )
+    ways, histories = planner.plan_ways()
+    newer_copies = planner.plan_newer_copies(ways)
+    notes = [*warnings(planner.situation), *finder.notes(), *_suggest_extracts(ways)]
+    facts_file = ""
+    try:
+        facts_file = str(planner.writer.save_facts(keeps_older=bool(out) and not options.monitor))
+    except (OSError, RunbookError) as error:
+        notes.append(("facts-not-saved", f"the facts could not be saved: {reason(error)}"))
+    return Report(planner.situation, tuple(ways), tuple(notes), histories, facts_file, newer_copies)
 
-    def checking(name: str, *, is_shown: bool) -> Writer:
-        if decided[0].id is Cure.NOTHING and not is_shown:
-            return writer
-        return replace(writer, checks=replace(checks, way=name, is_brief=not is_shown))
 
-    def with_steps(way: Way, *, is_shown: bool) -> Way:
+@dataclass
+class _Planner:
+    """Gives the ways their plans and steps. ``decided`` begins with the recommended one."""
+
+    request: Request
+    seen: Sequence[HostFacts]
+    decided: Sequence[Way]
+    writer: Writer
+    checks: PlanChecks
+    former_manifests: FormerManifests
+    next_triage: NextStep
+
+    @property
+    def situation(self) -> Situation:
+        """After :meth:`plan_ways`, its facts also say what blocks each plan."""
+        return self.writer.situation
+
+    def plan_ways(self) -> tuple[list[Way], tuple[Choice, ...]]:
+        """Return the ways in their final order, and a choice for each competing history."""
+        best = self._plan_way(self.decided[0], is_shown=True)
+        must_wait = self._must_wait(best)
+        shown = offered(self.situation, self.decided)
+        if must_wait:
+            shown += [way for way in self.decided if way.id is Cure.FENCE]
+        ways = [best, *(self._plan_way(way, is_shown=way in shown) for way in self.decided[1:])]
+        histories = tuple(replace(choice, way=self._plan_choice(choice)) for choice in choices(self.situation))
+        ways, histories = with_blocked_restores(self.situation, ways, histories, self._plan_blocked_restore)
+
+        self.writer = replace(self.writer, situation=self._situation_with_blockers())
+        ways = after_checks(ways, self.situation)
+        if must_wait:
+            ways = with_fence_first(ways)
+        return ways, _add_blockers_to_histories(histories, self.situation)
+
+    def plan_newer_copies(self, ways: Sequence[Way]) -> tuple[Newer, ...]:
+        """Return the copies with writes that the recommended way gives up, each with its plan."""
+        copies = newer(self.situation.cluster, ways)
+        return tuple(self._plan_newer_copy(copy, number) for number, copy in enumerate(copies, 1))
+
+    def _must_wait(self, best: Way) -> bool:
+        """Return True if the recommended way cannot run at once."""
+        prepares_first = best.id in RESTORES and best.digest
+        return bool(prepares_first or self.checks.found or not any(step.verb == "run" for step in best.steps))
+
+    def _situation_with_blockers(self) -> Situation:
+        facts = replace(self.situation.facts, blockers=tuple(self.checks.found))
+        return replace(self.situation, facts=facts)
+
+    def _make_writer(self, plan_name: str, *, is_shown: bool) -> Writer:
+        """A plan that the verdict does not show gets only brief checks, and none beside a healthy cluster."""
+        if self.decided[0].id is Cure.NOTHING and not is_shown:
+            return self.writer
+        return replace(self.writer, checks=replace(self.checks, way=plan_name, is_brief=not is_shown))
+
+    def _plan_way(self, way: Way, *, is_shown: bool) -> Way:
         if not way.open or way.id is Cure.NOTHING:
             return way
         if way.id is Cure.INVESTIGATE:
-            return _investigating(way, writer, again)
-        own = checking(way.id.value, is_shown=is_shown)
+            return _investigating(way, self.writer, self.next_triage)
+        writer = self._make_writer(way.id.value, is_shown=is_shown)
         if way.id in RESTORES:
-            return restores.with_plan(way, own, asked, seen)
+            return restores.with_plan(way, writer, self.request, self.seen)
         if way.id is Cure.REVERT:
-            way = former.with_plan(way, own)
+            way = self.former_manifests.with_plan(way, writer)
         elif way.id is Cure.READDRESS:
-            way = restores.for_move(way, own, asked, seen)
-        elif way.id is Cure.REPLACE and (choice := only_choice(s)):
-            way = replace(own, situation=choice.situation).with_work(way, choice.work, way.id)
+            way = restores.for_move(way, writer, self.request, self.seen)
+        elif way.id is Cure.REPLACE and (choice := only_choice(self.situation)):
+            way = replace(writer, situation=choice.situation).with_work(way, choice.work, way.id)
         else:
-            way = own.with_plan(way)
-        return replace(way, steps=(*way.steps, again))
+            way = writer.with_plan(way)
+        return replace(way, steps=(*way.steps, self.next_triage))
 
-    def planned(choice: Choice) -> Way:
-        name, own = choice.name, checking(choice.name, is_shown=True)
+    def _plan_choice(self, choice: Choice) -> Way:
+        plan_name = choice.name
+        writer = self._make_writer(plan_name, is_shown=True)
         if not choice.way.open:
             return choice.way
         if choice.way.id in RESTORES:
-            return restores.with_plan(choice.way, own, asked, seen, name)
-        way = replace(own, situation=choice.situation).with_work(choice.way, choice.work, name)
-        return replace(way, steps=(*way.steps, again))
+            return restores.with_plan(choice.way, writer, self.request, self.seen, plan_name)
+        way = replace(writer, situation=choice.situation).with_work(choice.way, choice.work, plan_name)
+        return replace(way, steps=(*way.steps, self.next_triage))
 
-    def with_own_plan(one: Newer, number: int) -> Newer:
-        if not one.way or one.way.steps:
-            return one
-        name = f"newer-{number}"
-        own = checking(name, is_shown=False) if number <= _CHECKED_COPIES else writer
-        one = restores.for_newer(one, own, asked, seen, name)
-        checked = replace(s, facts=replace(s.facts, blockers=tuple(checks.found)))
-        return replace(one, way=with_blockers(one.way, checked, name)) if one.way else one
+    def _plan_blocked_restore(self, way: Way, if_fit: Situation, plan_name: str) -> Way | None:
+        writer = replace(self._make_writer(plan_name, is_shown=True), situation=if_fit)
+        return restores.with_blocked_plan(way, writer, self.request, self.seen, plan_name)
 
-    def if_blocked(way: Way, if_fit: Situation, name: str) -> Way | None:
-        fit_writer = replace(checking(name, is_shown=True), situation=if_fit)
-        return restores.with_blocked_plan(way, fit_writer, asked, seen, name)
+    def _plan_newer_copy(self, newer_copy: Newer, number: int) -> Newer:
+        if not newer_copy.way or newer_copy.way.steps:
+            return newer_copy
+        plan_name = f"newer-{number}"
+        writer = self._make_writer(plan_name, is_shown=False) if number <= _CHECKED_COPIES else self.writer
+        newer_copy = restores.for_newer(newer_copy, writer, self.request, self.seen, plan_name)
+        if not newer_copy.way:
+            return newer_copy
+        return replace(newer_copy, way=with_blockers(newer_copy.way, self._situation_with_blockers(), plan_name))
 
-    best = with_steps(decided[0], is_shown=True)
-    prepares_first = best.id in RESTORES and best.digest
-    must_wait = prepares_first or checks.found or not any(step.verb == "run" for step in best.steps)
-    shown = [*offered(s, decided), *(way for way in decided if must_wait and way.id is Cure.FENCE)]
-    ways = [best, *(with_steps(way, is_shown=way in shown) for way in decided[1:])]
-    histories = tuple(replace(one, way=planned(one)) for one in choices(s))
-    ways, histories = with_blocked_restores(s, ways, histories, if_blocked)
-    s = replace(s, facts=replace(s.facts, blockers=tuple(checks.found)))
-    writer, ways = replace(writer, situation=s), after_checks(ways, s)
-    if must_wait:
-        ways = with_fence_first(ways)
-    histories = tuple(replace(one, way=with_blockers(one.way, s, one.name)) for one in histories)
-    others = tuple(with_own_plan(one, number) for number, one in enumerate(newer(s.cluster, ways), 1))
-    notes, file = [*warnings(s), *finder.notes()], ""
-    can_undelete = any(way.id is Cure.UNDELETE and way.plan for way in ways)
-    for way in (way for way in ways if way.extract and not can_undelete):
-        typed = ", and then ".join(f"`{one}`" for one in (way.before_extract, way.extract) if one)
-        notes.append(("extract-instead", f"to save a deleted namespace without a restore, type {typed}"))
-    try:
-        file = str(writer.save_facts(keeps_older=bool(out) and not options.monitor))
-    except (OSError, RunbookError) as error:
-        notes.append(("facts-not-saved", f"the facts could not be saved: {reason(error)}"))
-    return Report(s, tuple(ways), tuple(notes), histories, file, others)
+
+def _add_blockers_to_histories(histories: Sequence[Choice], situation: Situation) -> tuple[Choice, ...]:
+    return tuple(replace(choice, way=with_blockers(choice.way, situation, choice.name)) for choice in histories)
+
+
+def _suggest_extracts(ways: Sequence[Way]) -> Iterator[tuple[str, str]]:
+    """Yield a warning with the commands that save a deleted namespace, unless a plan can undelete it."""
+    if any(way.id is Cure.UNDELETE and way.plan for way in ways):
+        return
+    for way in ways:
+        if way.extract:
+            commands = ", and then ".join(f"`{command}`" for command in (way.before_extract, way.extract) if command)
+            yield "extract-instead", f"to save a deleted namespace without a restore, type {commands}"
 
 
 def replay(facts: Facts, file: Path) -> Report:
     """Decide from saved facts. No plan is written, because the hosts may have changed since."""
-    s = Situation.of(facts)
-    if facts.blockers is None and decide(s)[0].id not in (Cure.NOTHING, Cure.INVESTIGATE):
+    situation = Situation.of(facts)
+    if facts.blockers is None and decide(situation)[0].id not in (Cure.NOTHING, Cure.INVESTIGATE):
         gap = NotChecked("plan-checks", "", "whether the plan's checks accept it: these facts do not say")
-        s = Situation.of(replace(facts, not_checked=(*facts.not_checked, gap)))
-    live = by_hand("for a plan, run triage with --host instead of --facts")
+        situation = Situation.of(replace(facts, not_checked=(*facts.not_checked, gap)))
+    live_triage = by_hand("for a plan, run triage with --host instead of --facts")
 
-    def with_steps(way: Way) -> Way:
-        if not way.open or way.id is Cure.NOTHING:
-            return way
-        if way.id is Cure.INVESTIGATE:
-            return replace(way, steps=tuple(dict.fromkeys(investigation(s))))
-        return replace(way, steps=(*map(by_hand, WAYS[way.id].work(s).by_hand), live))
+    def offer_blocked_restore(way: Way, _: Situation, plan_name: str) -> Way | None:
+        blockers = [blocker for blocker in facts.blockers or () if blocker.way == plan_name]
+        return replace(way, steps=(live_triage,)) if blockers and not has_guard(blockers) else None
 
-    def if_blocked(way: Way, _: Situation, name: str) -> Way | None:
-        blockers = [blocker for blocker in facts.blockers or () if blocker.way == name]
-        return replace(way, steps=(live,)) if blockers and not has_guard(blockers) else None
+    histories = tuple(_replay_choice(choice, live_triage) for choice in choices(situation))
+    decided = [_replay_way(way, situation, live_triage) for way in decide(situation)]
+    decided, histories = with_blocked_restores(situation, decided, histories, offer_blocked_restore)
+    histories = _add_blockers_to_histories(histories, situation)
+    ways = tuple(after_checks(decided, situation))
+    notes = tuple(warnings(situation))
+    return Report(situation, ways, notes, histories, str(file), tuple(newer(situation.cluster, ways)))
 
-    histories = tuple(replace(one, way=replace(one.way, steps=(live,))) if one.way.open else one for one in choices(s))
-    decided, histories = with_blocked_restores(s, [with_steps(way) for way in decide(s)], histories, if_blocked)
-    histories = tuple(replace(one, way=with_blockers(one.way, s, one.name)) for one in histories)
-    ways = tuple(after_checks(decided, s))
-    return Report(s, ways, tuple(warnings(s)), histories, str(file), tuple(newer(s.cluster, ways)))
+
+def _replay_way(way: Way, situation: Situation, live_triage: NextStep) -> Way:
+    """Add the steps that need no plan."""
+    if not way.open or way.id is Cure.NOTHING:
+        return way
+    if way.id is Cure.INVESTIGATE:
+        return replace(way, steps=tuple(dict.fromkeys(investigation(situation))))
+    work = WAYS[way.id].work(situation)
+    return replace(way, steps=(*map(by_hand, work.by_hand), live_triage))
+
+
+def _replay_choice(choice: Choice, live_triage: NextStep) -> Choice:
+    if not choice.way.open:
+        return choice
+    return replace(choice, way=replace(choice.way, steps=(live_triage,)))
 
 
 def survey(asked: Request, options: Options, tell: Tell) -> tuple[Facts, Draft, Sequence[HostFacts]]:
@@ -170,13 +240,9 @@ def _examined(
         if not options.despite_locks:
             raise
         return examine_without_plan(seen, error, tell), Draft(ssh=seen[0].place.ssh.for_others()), seen
-    apart = (any(s.setup.unit for s in seen) or api_hosts.is_external(seen)) and not any(
-        s.setup.member and s.setup.api and not s.setup.unit for s in seen
-    )
-    # A host that has lost its etcd.yaml is a finding here, and no reason to refuse the others.
-    planned = [s for s in seen if s.setup.member or s.silent or (apart and (s.api_only or s.setup.kubeconfig))]
+    hosts_for_plan = _select_hosts_for_plan(seen)
     try:
-        draft = hosts_from(asked, planned if any(s.setup.member for s in seen) else seen, snapshot)
+        draft = hosts_from(asked, hosts_for_plan, snapshot)
     except Refused as error:
         if all(s.silent for s in seen) or error.reference == "distribution-unsupported":  # nothing can be read
             raise
@@ -186,26 +252,45 @@ def _examined(
     return replace(facts, etcd=replace(cluster, notes=tuple(_notes(cluster, draft, seen)))), draft, seen
 
 
+def _select_hosts_for_plan(seen: Sequence[HostFacts]) -> Sequence[HostFacts]:
+    """A host that has lost its etcd.yaml is a finding here, and no reason to refuse the others."""
+    has_external_etcd = any(host.setup.unit for host in seen) or api_hosts.is_external(seen)
+    has_stacked_host = any(host.setup.member and host.setup.api and not host.setup.unit for host in seen)
+    needs_api_hosts = has_external_etcd and not has_stacked_host
+    if not any(host.setup.member for host in seen):
+        return seen
+    return [
+        host
+        for host in seen
+        if host.setup.member or host.silent or (needs_api_hosts and (host.api_only or host.setup.kubeconfig))
+    ]
+
+
 def _notes(cluster: Cluster, draft: Draft, seen: Sequence[HostFacts]) -> Iterator[tuple[str, str]]:
     """Yield the warnings that only the hosts' first answers show."""
-    known = {m.node.host for m in (*cluster.members, *cluster.clients)}
-    workers = {name for s in seen for n in s.registered.nodes if not n.control_plane for name in (n.name, *n.addresses)}
-    strangers = [s for s in seen if s.place.host not in known and (s.silent or not workers & s.called)]
-    for s in strangers:
+    unknown_hosts = _find_unknown_hosts(cluster, seen)
+    for host in unknown_hosts:
         why = "it has no etcd that may start, and was examined as a worker; a repair plan with `add` would let it join"
-        yield "host-ignored", f"{s.name} is no known member: {s.silent or why}"
-    if membership.lacks_nodes(seen) and not all(s.silent for s in strangers):
+        yield "host-ignored", f"{host.name} is no known member: {host.silent or why}"
+    if membership.lacks_nodes(seen) and not all(host.silent for host in unknown_hosts):
         yield "nodes-unread", "no API server listed the Nodes, which show whether that host should join again"
-    yield from (("virtual-ip", s.setup.virtual_login) for s in seen if s.setup.virtual_login)
+    yield from (("virtual-ip", host.setup.virtual_login) for host in seen if host.setup.virtual_login)
     yield from (("api-host-missing", text) for text in draft.notes("api hosts"))
-    versions = [
-        *(s.setup.member.version for s in seen if s.setup.member),
-        *(e.version for s in seen for e in s.statuses),
-    ]
-    if newer := untested(kubernetes=(s.setup.api.version for s in seen if s.setup.api), etcd=versions):
-        yield "newer-versions", newer
+    etcd_versions = [host.setup.member.version for host in seen if host.setup.member]
+    etcd_versions += [status.version for host in seen for status in host.statuses]
+    api_versions = (host.setup.api.version for host in seen if host.setup.api)
+    if version_warning := untested(kubernetes=api_versions, etcd=etcd_versions):
+        yield "newer-versions", version_warning
     if damage := cluster.snapshot.damage:
         yield "snapshot-doubtful", damage
+
+
+def _find_unknown_hosts(cluster: Cluster, seen: Sequence[HostFacts]) -> list[HostFacts]:
+    """Return the named hosts that are not known as a member, an API server or a worker."""
+    known = {member.node.host for member in (*cluster.members, *cluster.clients)}
+    workers = [node for host in seen for node in host.registered.nodes if not node.control_plane]
+    worker_names = {name for node in workers for name in (node.name, *node.addresses)}
+    return [host for host in seen if host.place.host not in known and (host.silent or not worker_names & host.called)]
 
 
 def _investigating(way: Way, writer: Writer, again: NextStep) -> Way:
@@ -223,7 +308,8 @@ def _without_sudo(asked: Request, seen: Sequence[HostFacts]) -> NextStep:
     hosts = list(asked.hosts)
     if any(s.place.ssh.is_local for s in seen):  # the other hosts have got this machine's user, which was root
         for at, (word, s) in enumerate(zip(asked.hosts, seen, strict=True)):
-            if failed_logins.lacks_users_keys(s) and word.startswith("root@") and not isinstance(word, HostArgument):
+            has_default_user = word.startswith("root@") and not isinstance(word, HostArgument)
+            if failed_logins.lacks_users_keys(s) and has_default_user:
                 hosts[at] = invocation.sudo_user() + word.removeprefix("root")
     return failed_logins.as_user(replace(asked, plans=None).to(hosts))
 

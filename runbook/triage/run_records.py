@@ -6,6 +6,7 @@ import posixpath
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
+from typing import NamedTuple
 from urllib.parse import quote
 
 from runbook.model import generation
@@ -15,6 +16,15 @@ from runbook.sources.copies.search import Hit
 
 _GENERATION = re.compile(r".*?/(?P<run>[^/]+)(/back-(?P<number>\d{1,6}))?")
 _OF_A_RESTORE = re.compile(r".*/\.(?P<tag>[^/.]+(?P<back>\.back-\d+)?)\.old/member")
+
+
+class _Swap(NamedTuple):
+    """One marker of a swap. The order of the fields makes the latest one the greatest."""
+
+    at: int
+    run: str
+    generation: int
+    directory: str
 
 
 @dataclass(frozen=True)
@@ -34,14 +44,14 @@ class Records:
         for marker in markers:
             directory = posixpath.dirname(marker.path)
             if not marker.exposed and (parts := _GENERATION.fullmatch(directory)):
-                swaps.append((marker.at, parts["run"], int(parts["number"] or 0), directory))
+                swaps.append(_Swap(marker.at, parts["run"], int(parts["number"] or 0), directory))
         if not swaps:
             return cls()
-        last_run = max(swaps)[1]
-        generations = sorted((number, at, directory) for at, run, number, directory in swaps if run == last_run)
-        _, at, directory = generations.pop()
-        brought_back = generation.generation_tag(last_run, generations[-1][0]) if generations else ""
-        return cls(f"{directory}/snapshot.db", brought_back, at)
+        last_run = max(swaps).run
+        of_last_run = [swap for swap in swaps if swap.run == last_run]
+        *earlier, last = sorted(of_last_run, key=lambda swap: (swap.generation, swap.at, swap.directory))
+        brought_back = generation.generation_tag(last_run, earlier[-1].generation) if earlier else ""
+        return cls(f"{last.directory}/snapshot.db", brought_back, last.at)
 
     def left_behind(self, directory: str) -> str:
         """Return why a directory is not of the present history; "" if no restore has set it aside for good."""

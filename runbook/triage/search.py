@@ -122,7 +122,9 @@ class Search:
             asked[host_target.name] = [search.question("set_aside", s.setup.paths, s.setup.etcd_user, workspaces)]
             if s.setup.member and isinstance(host_target.host, Node):
                 asked[host_target.name].append(ca_question(host_target))
-        answers, hosts, cas = self.hosts.ask(asked), [], list[str]()
+        answers = self.hosts.ask(asked)
+        hosts = []
+        cas = list[str]()
         for host_target, s in self._answering():
             data, *ca = answers[host_target.name]
             unplanned = "" if ca and s.setup.name not in bare else s.place.host

@@ -119,7 +119,6 @@ class Situation:
 
 def _unless_retired(host: HostFacts, cluster: Cluster) -> HostFacts:
     """Return a former control plane with only what it has seen of the cluster. Its services are meant to be gone."""
-    counts = isinstance(host.place, Worker) or any(m.name == host.name for m in (*cluster.members, *cluster.clients))
-    return (
-        host if counts else HostFacts(Worker(host.place.host, host.place.ssh), requests=host.requests, nodes=host.nodes)
-    )
+    if isinstance(host.place, Worker) or any(m.name == host.name for m in (*cluster.members, *cluster.clients)):
+        return host
+    return HostFacts(Worker(host.place.host, host.place.ssh), requests=host.requests, nodes=host.nodes)

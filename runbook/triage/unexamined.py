@@ -19,11 +19,10 @@ _OF_THE_SYSTEM = ("/var", "/var/lib")
 
 def marked(cluster: Cluster, locations: Mapping[str, Location], facts: Facts) -> Cluster:
     """Mark the members whose data may be elsewhere. Such data is unknown, and neither missing nor damaged."""
-    found = {
-        m.name: one
-        for m in cluster.members
-        if m.name in locations and (one := _of(m, process_of(facts, m.name), locations[m.name]))
-    }
+    found = {}
+    for m in cluster.members:
+        if m.name in locations and (one := _of(m, process_of(facts, m.name), locations[m.name])):
+            found[m.name] = one
     others_serve = sum(m.name not in found for m in cluster.sound) >= cluster.majority
     members = []
     for m in cluster.members:

@@ -41,7 +41,8 @@ def with_blocked_restores(
     by_id = {way.id: way for way in others}
     for way in decide(if_fit):
         is_needed = way.rank <= Rank.RESTORE or way.id is Cure.SALVAGE
-        if not (is_needed and (blocked := offer(way, way.id.value))):
+        blocked = offer(way, way.id.value) if is_needed else None
+        if not blocked:
             continue
         if way.id is first.id:
             first = replace(blocked, why_not="")

@@ -30,7 +30,8 @@ def find(
         s = seen[target.name]
         known = list(named_on_host(s.setup.config, members=s.roster.members))
         known += [Known(w.name, w.peer_urls, w.client_urls, "etcd's data", Source.DATA) for w in s.roster.written]
-        known += members_named_in(snapshot, target.node) if snapshot else []
+        if snapshot:
+            known += members_named_in(snapshot, target.node)
         if is_wiped and (c.empty_snapshot or not snapshot):
             known += _in_older_data(c)
         known += [caller for caller in callers if all(caller.hosts != one.hosts for one in known)]
@@ -57,7 +58,9 @@ def _callers(hosts: Hosts, nodes: Sequence[Target]) -> list[Known]:
     answers = hosts.ask(asked)
     for target in nodes:
         for line in answers[target.name][0].out.splitlines():
-            address = "".join(line.split()[-1:]).rpartition(":")[0].strip("[]").removeprefix("::ffff:")
+            last_column = "".join(line.split()[-1:])
+            host, _, _ = last_column.rpartition(":")
+            address = host.strip("[]").removeprefix("::ffff:")
             url = url_of("https" if target.node.has_tls else "http", address, peer_port(target.node))
             found.append(Known("", (url,), (), "connections to the peer port", Source.DATA))
     return found
@@ -66,7 +69,8 @@ def _callers(hosts: Hosts, nodes: Sequence[Target]) -> list[Known]:
 def added(c: Cluster, found: Sequence[Outsider], seen: Sequence[HostFacts]) -> Cluster:
     """Add those that run. If no disk has a member list, the stopped ones count too, because they may have the data."""
     named = {address for s in seen for address in s.called}
-    members, running = list(c.members), dict[str, Unnamed]()
+    members = list(c.members)
+    running = dict[str, Unnamed]()
     for one in sorted(found, key=lambda one: not one.shares_cluster):
         if named & {*one.known.hosts} or host_fault(one.host):
             continue

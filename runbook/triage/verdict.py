@@ -111,7 +111,8 @@ class Answer:
 
     def verdict(self, *, options_above: bool = False) -> Iterator[str]:
         """Yield the part that begins with ``Verdict:``."""
-        s, way = self.s, self.ways[0]
+        s = self.s
+        way = self.ways[0]
         yield from self._said("Verdict:", f"{self._title()}. No host was changed.")
         yield from self._said("State:", _lost_quorum(s.cluster))
         yield from self._findings([*self._pressing_risks(), *s.faults])
@@ -169,9 +170,8 @@ class Answer:
     def _gaps(self) -> Iterator[str]:
         gaps = [gap for gap in self.s.analysis.not_checked if gap.id != REFUSED_WRITE]
         parts = merged((gap.host, gap.why) for gap in gaps if gap.id not in _USUAL_GAPS)
-        if unread := sum(
-            one.count for one in self.s.cluster.copies if one.kind is Kind.BACKUP and one.state is State.UNREAD
-        ):
+        backups = [copy for copy in self.s.cluster.copies if copy.kind is Kind.BACKUP]
+        if unread := sum(copy.count for copy in backups if copy.state is State.UNREAD):
             parts.append(f"{plural(unread, 'unread file')} among the backups")
         if usual := listed(name for id_, name in _USUAL_GAPS.items() if any(gap.id == id_ for gap in gaps)):
             parts.append(usual)
@@ -187,7 +187,8 @@ class Answer:
 
     def _pressing_risks(self) -> list[Problem]:
         """Return the risks that belong in the verdict. Beside a fault: those of etcd, of workers, or of its steps."""
-        s, asked_for = self.s, {step.note for step in self.ways[0].steps}
+        s = self.s
+        asked_for = {step.note for step in self.ways[0].steps}
         risks = [one for one in s.analysis.roots if not one.is_fault]
         ids = {one.id for one in risks if not s.faults or one.remedy in asked_for or s.facts.is_worker(one.host)}
         return [one for one in risks if one.id in ids or one.cause.layer is Layer.ETCD]
@@ -231,7 +232,8 @@ class Answer:
 
     def _next(self) -> Iterator[str]:
         """Yield the recommendation's steps, without those that stand beside their findings."""
-        way, roots = self.ways[0], self.s.analysis.roots
+        way = self.ways[0]
+        roots = self.s.analysis.roots
         remedies = {one.remedy for one in roots if _remedy(one, way)}
         shown = {step for one in roots for step in one.steps}
         steps = [step for step in way.steps if step not in shown and step.note not in remedies]
@@ -265,9 +267,10 @@ class Answer:
         for one in rivals:
             yield from self._said("Either:" if one is rivals[0] else "Or:", f"restore {one.copy}")
             yield from self._commands(one.way.steps if one.way else ())
-        if not self.newer[len(rivals) :]:
+        remaining = self.newer[len(rivals) :]
+        if not remaining:
             return
-        best, *others = self.newer[len(rivals) :]
+        best, *others = remaining
         plan = f". Its plan is {best.way.plan}" if best.way and best.way.plan else ""
         yield from self._said("Newer:", f"{best.copy}: {best.copy.reason}{plan}")
         if best.way:
@@ -344,13 +347,15 @@ def offered(s: Situation, ways: Sequence[Way]) -> list[Way]:
             found.append(_first_open(others, Cure.SALVAGE))
         elif blockers(s) and not restore_is_no_cure(s):
             found.append(_first_open([way for way in others if way.blocked_by], *RESTORES))
-    elif first.id is Cure.RESTART and any(
-        m.node.host in s.cluster.silent_hosts and not m.serves for m in s.cluster.members
-    ):
+    elif first.id is Cure.RESTART and _has_dead_host(s.cluster):
         found.append(_first_open(others, Cure.REPLACE, Cure.SURVIVOR, Cure.SNAPSHOT))
     if s.cluster.log_lacks_writes and first.id is Cure.NOTHING:
         found.append(_first_open(others, Cure.SURVIVOR))
     return [way for way in found if way]
+
+
+def _has_dead_host(cluster: Cluster) -> bool:
+    return any(member.node.host in cluster.silent_hosts and not member.serves for member in cluster.members)
 
 
 def _remedy(one: Problem, way: Way) -> str:
@@ -371,7 +376,11 @@ def _remedy(one: Problem, way: Way) -> str:
 
 def _cut(text: str, most: int) -> str:
     """Cut out the middle: a log's line names its subject first, and has the error at its end."""
-    return text if len(text) <= most else f"{text[: most * 2 // 5].rstrip()} … {text[3 - most * 3 // 5 :].lstrip()}"
+    if len(text) <= most:
+        return text
+    head_length = most * 2 // 5
+    tail_length = most * 3 // 5 - len(" … ")
+    return f"{text[:head_length].rstrip()} … {text[-tail_length:].lstrip()}"
 
 
 def _lost_quorum(c: Cluster) -> str:

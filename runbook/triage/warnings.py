@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from runbook.base.text import listed
 from runbook.cluster.identity import BY_KUBEADM
 from runbook.cluster.kubeadm_objects import UPLOAD_CONFIG
-from runbook.survey.facts.etcd import Cluster, Data, names
+from runbook.survey.facts.etcd import Cluster, Data, Member, names
 from runbook.triage.deletions import keeper, to_undo, window_closes
 from runbook.triage.situation import Situation
 from runbook.triage.ways.fence import FenceEmpty
@@ -20,57 +20,75 @@ _ALSO_WARNINGS = (
 _WARNED_AS = {"force-new-cluster": "flag-destroys-data", "clock-wrong": "clock-differs"}
 
 
-def of_problems(s: Situation) -> Iterator[tuple[str, str]]:
+def of_problems(situation: Situation) -> Iterator[tuple[str, str]]:
     """Yield the problems that programs written for 0.3.0 look for among the warnings."""
-    for one in s.analysis.problems:
-        if (id_ := _WARNED_AS.get(one.id, one.id)) in _ALSO_WARNINGS:
-            yield id_, f"{one.evidence}: {one.remedy}"
+    for problem in situation.analysis.problems:
+        warning_id = _WARNED_AS.get(problem.id, problem.id)
+        if warning_id in _ALSO_WARNINGS:
+            yield warning_id, f"{problem.evidence}: {problem.remedy}"
 
 
-def warnings(s: Situation) -> Iterator[tuple[str, str]]:
+def warnings(situation: Situation) -> Iterator[tuple[str, str]]:
     """Yield ID and text of each warning."""
-    c = s.cluster
-    yield from c.notes
-    if empty := [m for m in c.members if m.data is Data.EMPTY and not s.process(m).is_fenced]:
+    cluster = situation.cluster
+    yield from cluster.notes
+    empty = [m for m in cluster.members if m.data is Data.EMPTY and not situation.process(m).is_fenced]
+    if empty:
+        yield "empty-cluster", _describe_empty_cluster(situation, empty)
+    if snapshot := cluster.empty_snapshot:
+        yield "snapshot-empty", f"{snapshot} is of an empty cluster, so no plan uses it: name an older snapshot"
+    for unnamed in cluster.unnamed:
+        if unnamed not in cluster.runs_elsewhere:
+            advice = "name it too" if unnamed.shares_cluster else "the named hosts are not in its cluster"
+            yield "member-not-named", f"{unnamed.says}: {advice}"
+    if cluster.unconfigured:
+        yield "no-kubeadm-config", _describe_missing_config(cluster)
+    if cluster.viable and (passed_over := cluster.passed_over.names):
+        text = f"the data of {listed(passed_over)} may have writes of its own, as after --force-new-cluster"
+        yield "passed-over", f"{text}: copy that data directory before the member is replaced"
+    if cluster.kept:
+        text = f"a run has kept a snapshot of revision {cluster.kept.revision}, {cluster.kept.url}"
+        yield "run-kept-snapshot", f"{text}; do not `finish` that run yet, and give any newer backup with --snapshot"
+    if not cluster.copies:
+        yield from _by_revisions(cluster)
+    yield from _of_deletions(situation)
+
+
+def _describe_empty_cluster(situation: Situation, empty: list[Member]) -> str:
+    if FenceEmpty().judge(situation).open:
+        danger = "kubelets that read from it may delete their pods: take the recommended steps now, which stop it"
+    elif situation.cluster.stacked:
         danger = "kubelets that reach its API server may delete their pods: take it out of the load balancer now"
-        if not c.stacked:
-            danger = "every API server may read from it, and kubelets then delete their pods: stop that etcd now"
-        if FenceEmpty().judge(s).open:
-            danger = "kubelets that read from it may delete their pods: take the recommended steps now, which stop it"
-        state = "can look healthy" if any(m.answers for m in empty) else "does not answer now, but may later"
-        yield "empty-cluster", f"the empty cluster on {names(empty)} {state}; {danger}"
-    if c.empty_snapshot:
-        yield "snapshot-empty", f"{c.empty_snapshot} is of an empty cluster, so no plan uses it: name an older snapshot"
-    for one in (one for one in c.unnamed if one not in c.runs_elsewhere):
-        advice = "name it too" if one.shares_cluster else "the named hosts are not in its cluster"
-        yield "member-not-named", f"{one.says}: {advice}"
-    if c.unconfigured:
-        said = f"the cluster has no {c.setup.name}: make sure that its data is yours"
-        if c.setup == BY_KUBEADM:
-            undelete = "runbook undelete configmap/kube-system/kubeadm-config --snapshot BACKUP --host HOST"
-            said += f"; joins and upgrades need it, and `{undelete}` brings it back"
-            said += f"; without a backup, type `{UPLOAD_CONFIG}` with your kubeadm configuration"
-        yield "no-kubeadm-config", said
-    if c.viable and c.passed_over.names:
-        said = f"the data of {listed(c.passed_over.names)} may have writes of its own, as after --force-new-cluster"
-        yield "passed-over", f"{said}: copy that data directory before the member is replaced"
-    if c.kept:
-        said = f"a run has kept a snapshot of revision {c.kept.revision}, {c.kept.url}"
-        yield "run-kept-snapshot", f"{said}; do not `finish` that run yet, and give any newer backup with --snapshot"
-    if not c.copies:
-        yield from _by_revisions(c)
-    yield from _of_deletions(s)
+    else:
+        danger = "every API server may read from it, and kubelets then delete their pods: stop that etcd now"
+    state = "can look healthy" if any(member.answers for member in empty) else "does not answer now, but may later"
+    return f"the empty cluster on {names(empty)} {state}; {danger}"
+
+
+def _describe_missing_config(cluster: Cluster) -> str:
+    text = f"the cluster has no {cluster.setup.name}: make sure that its data is yours"
+    if cluster.setup == BY_KUBEADM:
+        undelete = "runbook undelete configmap/kube-system/kubeadm-config --snapshot BACKUP --host HOST"
+        text += f"; joins and upgrades need it, and `{undelete}` brings it back"
+        text += f"; without a backup, type `{UPLOAD_CONFIG}` with your kubeadm configuration"
+    return text
 
 
 def _by_revisions(c: Cluster) -> Iterator[tuple[str, str]]:
     """The saved facts of an older release have no ranking."""
-    if c.survivor and not c.quorum and (c.snapshot.revision or 0) > max((m.revision for m in c.members), default=0):
+    highest = max((m.revision for m in c.members), default=0)
+    if c.survivor and not c.quorum and (c.snapshot.revision or 0) > highest:
         yield "snapshot-newer", "the snapshot has a higher revision than every database: preview both plans"
     newest = max((m.revision for m in c.members if m.data is not Data.EMPTY), default=0)
     for data in c.set_aside:
         if not c.other_source and data.revision > newest:
             said = f"{data.directory} on {data.member} has a higher revision than the members' data, {data.revision}"
             yield "set-aside-newer", f"{said}; to use it instead, restore {data.url}"
+
+
+def _has_repair_kept_history(cluster: Cluster) -> bool:
+    saved_since = cluster.saved_since
+    return saved_since is not None and any(saved_since < deletion.revision for deletion in cluster.deletions)
 
 
 def _of_deletions(s: Situation) -> Iterator[tuple[str, str]]:
@@ -82,13 +100,9 @@ def _of_deletions(s: Situation) -> Iterator[tuple[str, str]]:
         elif s.faults:
             said += ", or what a repair or restore from here keeps on the hosts; `runbook finish` removes that"
         yield "window-closes", said
-    elif (
-        not window_closes(c) and c.saved_since is not None and any(c.saved_since < one.revision for one in c.deletions)
-    ):
-        yield (
-            "window-closes",
-            "etcd has compacted, but a repair has kept what undoes the deletion until `runbook finish`",
-        )
+    elif not window_closes(c) and _has_repair_kept_history(c):
+        said = "etcd has compacted, but a repair has kept what undoes the deletion until `runbook finish`"
+        yield "window-closes", said
     undone = to_undo(c.deletions)
     if earlier := [one for one in c.deletions if one.revision < undone[0].revision]:
         said = listed(f"{one.target} at {one.time or f'revision {one.revision}'}" for one in earlier[-5:])

@@ -168,8 +168,10 @@ def newer_writes(c: Cluster, source: str) -> str:
 
 def against_old_data(s: Situation) -> list[str]:
     """Return the work that keeps etcd from serving data that needs a restore, once it has valid certificates."""
+    if not s.cluster.needs_restore:
+        return []
     work = []
-    for m in s.cluster.members if s.cluster.needs_restore else ():
+    for m in s.cluster.members:
         process = s.process(m)
         stays_down = process.is_stopped and (process.is_switched_off or process.is_fenced or process.moved_manifest)
         if not (stays_down or m.broken):
@@ -184,7 +186,8 @@ def by_hand(work: str) -> NextStep:
 
 def stop_etcd(s: Situation, m: Member, why: str) -> str:
     """Return the work of stopping a member, with the commands for its host."""
-    work, halt = f"stop etcd on {m.name}: {why}", s.process(m).halt
+    work = f"stop etcd on {m.name}: {why}"
+    halt = s.process(m).halt
     return f"{work}; there, type `{'; '.join(halt)}`" if halt else work
 
 
@@ -202,5 +205,6 @@ def entry(kind: type[Repair], s: Situation, m: Member, then_start: tuple[str, ..
 
 def of_separate_clusters(members: Sequence[Member]) -> tuple[Loss, ...]:
     """Return what is lost with the data of those members that have a cluster of their own."""
-    empty, other = (tuple(m.name for m in members if m.data is data) for data in (Data.EMPTY, Data.FOREIGN))
+    empty = tuple(m.name for m in members if m.data is Data.EMPTY)
+    other = tuple(m.name for m in members if m.data is Data.FOREIGN)
     return tuple(loss for loss in (Loss("empty-cluster", empty), Loss("other-cluster", other)) if loss.members)

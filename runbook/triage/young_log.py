@@ -22,7 +22,8 @@ def lacks_writes(disk: Disk) -> bool:
     A member that has lost its log begins a new one beside its old database. ``--force-new-cluster`` drops the entries
     after the commit on record, although the database may have them.
     """
-    log, candidate = disk.log, disk.candidate()
+    log = disk.log
+    candidate = disk.candidate()
     if not log or log.first_index != 1 or log.snapshot_index:
         return False
     if disk.position.series not in ("", "3.4", "3.5") and log.known_commit > _SNAPSHOT_IN_MEMORY:

@@ -12,8 +12,10 @@ from runbook.triage.way import NO_LOGIN, Rank, Way, WayOut, Work
 class ClearAlarms(WayOut):
     """Let etcd take writes again."""
 
-    id, title = Cure.ALARM, "clear the alarm"
-    open_if, lost = "etcd has quorum and an alarm, and no member is corrupt", "old revisions"
+    id = Cure.ALARM
+    title = "clear the alarm"
+    open_if = "etcd has quorum and an alarm, and no member is corrupt"
+    lost = "old revisions"
     needs = frozenset({Need.WRITE_DATA})
 
     def judge(self, s: Situation) -> Way:

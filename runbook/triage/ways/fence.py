@@ -13,15 +13,18 @@ from runbook.triage.way import Rank, Way, WayOut, Work
 class FenceEmpty(WayOut):
     """Stop the hosts that serve an empty cluster."""
 
-    id, title = Cure.FENCE, "stop the empty cluster"
+    id = Cure.FENCE
+    title = "stop the empty cluster"
     open_if = "a host serves an empty cluster, and the real data was found elsewhere"
     needs = frozenset({Need.STOP_SERVICES})
     chooses_data = False
 
     def judge(self, s: Situation) -> Way:
-        if not (serving := serving_empty(s)):
+        serving = serving_empty(s)
+        if not serving:
             return self.closed("no host serves an empty cluster")
-        if not (where := real_data(s)):
+        where = real_data(s)
+        if not where:
             return self.closed("nothing that was read shows where the real data is")
         danger = "takes writes that will be lost"
         if not any(_has_leader(s, m) for m in serving):
@@ -29,11 +32,8 @@ class FenceEmpty(WayOut):
         why = f"an empty cluster on {names(serving)} {danger}; the real data is {where}"
         down = "no API server answers until the real cluster is back"
         outage = "none for the real cluster" if s.cluster.quorum else down
-        if (
-            s.cluster.quorum
-            and not s.cluster.stacked
-            and (api_hosts := [m for m in _to_fence(s) if m.node.is_api_host])
-        ):
+        external_etcd_serves = s.cluster.quorum and not s.cluster.stacked
+        if external_etcd_serves and (api_hosts := [m for m in _to_fence(s) if m.node.is_api_host]):
             outage = f"none for etcd; the API server on {names(api_hosts)} stops too, until its member is replaced"
         why_not = "the recommended plan stops that cluster too"
         return self.opened(Rank.DEADLINE, why, outage=outage, why_not=why_not, remark=why)
@@ -81,7 +81,8 @@ def real_data(s: Situation) -> str:
         return ""
     if any(m.has_workloads for m in serving_empty(s)) and not any(m.data is Data.DAMAGED for m in c.members):
         return ""
-    if source := c.other_source.url if c.other_source else c.survivor:
+    source = c.other_source.url if c.other_source else c.survivor
+    if source:
         return f"in {source}"
     return "in the snapshot" if c.snapshot.revision and all(m.broken for m in c.members) else ""
 

@@ -22,19 +22,20 @@ from runbook.triage.ways.salvage import SalvageDisk, is_all_that_is_left
 class Investigate(WayOut):
     """Show the evidence and the remedies. The loop of triage ends here."""
 
-    id, title = Cure.INVESTIGATE, "investigate"
+    id = Cure.INVESTIGATE
+    title = "investigate"
     open_if = "only a person can correct a fault, such as a wrong flag, or the evidence supports no other option"
     chooses_data = needs_members = False
 
     def judge(self, s: Situation) -> Way:
         c = s.cluster
-        if not (found := for_a_person(s)):
+        found = for_a_person(s)
+        if not found:
             return self.closed("no fault was found that the other options leave open")
         if c.disputed:
             return self._because(c, Rank.NEEDED_FIRST, said(found))
-        return self._because(
-            c, Rank.REPAIR if any(_comes_first(s, one) for one in found) else Rank.OTHERWISE, said(found)
-        )
+        rank = Rank.REPAIR if any(_comes_first(s, one) for one in found) else Rank.OTHERWISE
+        return self._because(c, rank, said(found))
 
     def as_last_answer(self, s: Situation) -> Way:
         """Return the way for a cluster for which no other one can be recommended."""
@@ -83,11 +84,16 @@ def investigation(s: Situation) -> Iterator[NextStep]:
     elif is_all_that_is_left(s):
         yield by_hand("if there is a backup or another control plane, run triage with --snapshot or its --host")
         yield by_hand(f"if there is none, {SalvageDisk.title}")
-    if sum(any(m.serves and m.name in history for m in c.members) for history in c.histories) > 1:
+    serving_sides = sum(any(m.serves and m.name in history for m in c.members) for history in c.histories)
+    if serving_sides > 1:
         yield by_hand("several sides serve now, and only one can keep its writes: choose soon")
     if c.histories and not c.last_history:
         yield by_hand("compare the sides with --explain, and keep one of them")
-    for m in () if c.dispute else (m for m in unjudged(c) if not m.unexamined):
+    if c.dispute:
+        return
+    for m in unjudged(c):
+        if m.unexamined:
+            continue
         cause = f" ({m.why})" if m.why else ""
         yield by_hand(f"before you restore other data, find out why that of {m.name} could not be verified{cause}")
 

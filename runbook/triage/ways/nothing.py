@@ -14,7 +14,8 @@ from runbook.triage.way import Rank, Way, WayOut
 class Nothing(WayOut):
     """Leave a healthy cluster alone."""
 
-    id, title = Cure.NOTHING, "do nothing"
+    id = Cure.NOTHING
+    title = "do nothing"
     open_if = "there is no fault; risks and deletions are only named"
 
     def judge(self, s: Situation) -> Way:

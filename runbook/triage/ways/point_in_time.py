@@ -16,7 +16,8 @@ from runbook.triage.ways.restoring import Restore, after, passed_over, with_opti
 class PointInTime(Restore):
     """Restore the moment before a deletion."""
 
-    id, title = Cure.POINT, "restore a point in time"
+    id = Cure.POINT
+    title = "restore a point in time"
     open_if = "a namespace or the ConfigMap `kubeadm-config` was deleted in the last two hours (`--since`)"
     lost = "all later changes"
 
@@ -26,7 +27,8 @@ class PointInTime(Restore):
             why = "no recent deletion of a namespace was found; for other accidents, see `runbook history`"
             return self.closed(why)
         burst = to_undo(c.deletions)
-        why, taken = described(burst), c.undoing.revision
+        why = described(burst)
+        taken = c.undoing.revision
         deletion = next((one for one in burst if base_of(c, one)), burst[0])
         base = base_of(c, deletion)
         if not base and taken and taken < deletion.revision:

@@ -24,18 +24,21 @@ _WHY_NOT = "if the old address can come back, that is the better cure"
 class MoveToNewAddress(WayOut):
     """Give the cluster the addresses that its hosts have."""
 
-    id, title = Cure.READDRESS, "move to the new address"
+    id = Cure.READDRESS
+    title = "move to the new address"
     open_if = "a control plane of kubeadm has another address than its settings or the member list"
     lost = "nothing; if the move needs a restore, as with `survivor` or `snapshot`"
     needs = TO_RUN_ETCD | TO_RUN_API | {Need.SIGN, Need.STOP_SERVICES, Need.RESTART_KUBELET}
 
     def judge(self, s: Situation) -> Way:
-        c, moved = s.cluster, moved_hosts(s.facts)
+        c = s.cluster
+        moved = moved_hosts(s.facts)
         if not moved:
             return self.closed("no control plane has a new address")
         if not c.stacked or c.setup != BY_KUBEADM:
             return self.closed("runbook moves only kubeadm's stacked control plane")
-        why, s = listed(f"{one.name} has {one.new} instead of {one.old}" for one in moved), once_moved(s)
+        why = listed(f"{one.name} has {one.new} instead of {one.old}" for one in moved)
+        s = once_moved(s)
         if reason := _reason_to_restore(s):
             way = _best_restore(s)
             if not way.open:
@@ -49,14 +52,17 @@ class MoveToNewAddress(WayOut):
         return self.opened(Rank.BEST_OFFER, why, outage=outage, why_not=_WHY_NOT)
 
     def work(self, s: Situation) -> Work:
-        s, work, moved = once_moved(s), Work(), {one.name: one for one in moved_hosts(s.facts)}
+        moved = {one.name: one for one in moved_hosts(s.facts)}
+        s = once_moved(s)
+        work = Work()
         if _reason_to_restore(s):
             return Survivor().work(s)
         staying = [m for m in s.cluster.voting if m.name not in moved]
         if staying and not any(m in s.cluster.sound for m in staying):
             return Work(by_hand=[f"first let {names(staying)} serve, and name them with --host: the repair needs them"])
         for m in _movers(s):
-            process, expired = s.process(m), s.cured(m, Cure.RENEW)
+            process = s.process(m)
+            expired = s.cured(m, Cure.RENEW)
             obstacles = [one.remedy for one in expired if BY_HAND in one.details]
             obstacles += s.obstacles(m, self.needs, [Cure.RENEW])
             if m.broken or m.learner or process.is_fenced:
@@ -68,7 +74,8 @@ class MoveToNewAddress(WayOut):
                 obstacles.append(f"write the new address into {process.config_file} on {m.name}")
             work.by_hand += obstacles
             if not obstacles:
-                work.repairs[:0] = [Renew(m.name, files_only=True)] if expired else []
+                if expired:
+                    work.repairs.insert(0, Renew(m.name, files_only=True))
                 work.repairs.append(Readdress(m.name, old_address=moved[m.name].old))
         return work
 
@@ -83,7 +90,8 @@ def _movers(s: Situation) -> list[Member]:
 
 def _reason_to_restore(s: Situation) -> str:
     """Return why the moved members cannot simply start on their data; "" if they can."""
-    c, movers = s.cluster, _movers(s)
+    c = s.cluster
+    movers = _movers(s)
     if c.needs_restore:
         return c.needs_restore
     missing = [m for m in c.voting if m.broken or m in movers]
@@ -103,6 +111,7 @@ def _best_restore(s: Situation) -> Way:
 
 def once_moved(s: Situation) -> Situation:
     """Return the situation without the problems that the move cures, and without their consequences."""
-    moved, causes = {one.name for one in moved_hosts(s.facts)}, (*OF_OLD_ADDRESS, WRONG_NAMES, PEER_URL_OUTDATED)
+    moved = {one.name for one in moved_hosts(s.facts)}
+    causes = (*OF_OLD_ADDRESS, WRONG_NAMES, PEER_URL_OUTDATED)
     cured = [one for one in s.analysis.problems if one.host in moved and one.cause in causes]
     return s.without(cured)

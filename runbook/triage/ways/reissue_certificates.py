@@ -13,12 +13,14 @@ from runbook.triage.way import Rank, Way, WayOut, Work, against_old_data, said, 
 class ReissueCertificates(WayOut):
     """Give a host new keys and certificates."""
 
-    id, title = Cure.REISSUE, "issue new certificates"
+    id = Cure.REISSUE
+    title = "issue new certificates"
     open_if = "a host has another host's certificates or another CA; only offered for a lost or damaged pair"
     needs = TO_RUN_ETCD | TO_RUN_API | {Need.SIGN, Need.STOP_SERVICES}
 
     def judge(self, s: Situation) -> Way:
-        if not (hosts := _to_reissue(s)):
+        hosts = _to_reissue(s)
+        if not hosts:
             return self.closed("no certificate was found that runbook should issue anew")
         if found := [one for m in hosts for one in s.blockers(m, self.needs) if one not in _flaws(s, m)]:
             return self.closed(f"the host would fail with new certificates too: {said(found)}")
@@ -35,7 +37,8 @@ class ReissueCertificates(WayOut):
             return Work(by_hand=stops)
         work = Work()
         for m in _to_reissue(s):
-            process, own = s.process(m), {one.remedy for one in _flaws(s, m)}
+            process = s.process(m)
+            own = {one.remedy for one in _flaws(s, m)}
             if obstacles := [one for one in s.obstacles(m, self.needs, [self.id, Cure.RENEW]) if one not in own]:
                 work.by_hand += obstacles
             elif m.broken and process.unit and not (process.is_stopped or s.cured(m, self.id)):

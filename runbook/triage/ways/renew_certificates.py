@@ -13,12 +13,14 @@ from runbook.triage.way import Rank, Way, WayOut, Work, against_old_data, said, 
 class RenewCertificates(WayOut):
     """Sign a host's certificates again."""
 
-    id, title = Cure.RENEW, "renew certificates"
+    id = Cure.RENEW
+    title = "renew certificates"
     open_if = "a certificate has expired or one of etcd's own keys is lost, and the host's clock is right"
     needs = TO_RUN_ETCD | TO_RUN_API | {Need.SIGN, Need.STOP_SERVICES}
 
     def judge(self, s: Situation) -> Way:
-        if not (hosts := _to_renew(s)):
+        hosts = _to_renew(s)
+        if not hosts:
             return self.closed("no expired certificate was found on a member that keeps its data")
         if found := [one for m in hosts for one in s.blockers(m, self.needs)]:
             return self.closed(f"a renewal would fail: {said(found)}")
@@ -33,10 +35,10 @@ class RenewCertificates(WayOut):
             return Work(by_hand=stops)
         work = Work()
         for m in _to_renew(s):
-            process, faults = s.process(m), s.cured(m, self.id)
-            obstacles = [one.remedy for one in faults if BY_HAND in one.details] or s.obstacles(
-                m, self.needs, [self.id]
-            )
+            process = s.process(m)
+            faults = s.cured(m, self.id)
+            manual_renewals = [one.remedy for one in faults if BY_HAND in one.details]
+            obstacles = manual_renewals or s.obstacles(m, self.needs, [self.id])
             if obstacles:
                 work.by_hand += obstacles
             elif m.broken and not (s.cluster.stacked or process.is_stopped):

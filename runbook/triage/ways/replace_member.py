@@ -23,7 +23,8 @@ JOIN = "`kubeadm join --control-plane`"
 class ReplaceMembers(WayOut):
     """Remove members, and let them join again with a copy of the others' data."""
 
-    id, title = Cure.REPLACE, "replace one member"
+    id = Cure.REPLACE
+    title = "replace one member"
     open_if = "a member has unusable data, does not serve or is a learner, and the others have quorum and agree"
     lost = "only what that member took as a separate cluster"
     needs = TO_GET_NEW_DATA | TO_RUN_API
@@ -32,7 +33,8 @@ class ReplaceMembers(WayOut):
         c = s.cluster
         if c.disputed:
             return self.closed("the members have different data, and a new member could copy the wrong one")
-        if not (members := to_replace(s)):
+        members = to_replace(s)
+        if not members:
             return self.closed("every member serves, and no damaged data was found")
         # Stopping a member that serves must leave a quorum, even if one of the others is not in the member list.
         spare = c.voters - c.majority if any(m.serves and not m.learner for m in members) else c.spare
@@ -45,6 +47,11 @@ class ReplaceMembers(WayOut):
             return self.closed(LACKS_WRITES)
         if any(one.key for one in c.deletions) and UndeleteObjects().judge(s).open:
             return self.closed("the deleted objects must come back first: without them, the cluster looks empty")
+        return self._open_for(s, members, staying)
+
+    def _open_for(self, s: Situation, members: list[Member], staying: list[Member]) -> Way:
+        """Return the open way that replaces these ``members``."""
+        c = s.cluster
         keeps = f"the cluster keeps the data of {names(staying)}, {_proof(c, staying)}"
         why = "; ".join([*(_state(s, m) for m in members), keeps])
         later = "" if c.broken else "it is needed only if the member cannot come back"
@@ -78,7 +85,8 @@ class ReplaceMembers(WayOut):
         back = [m for m in failed if m not in gone]
         renews = [Cure.RENEW] if c.stacked else []
         obstacles = [work for m in back for work in s.obstacles(m, self._needs(s, m), renews)]
-        if obstacles := obstacles + [work for m in s.held_back for work in _to_start_as_it_is(s, m)]:
+        obstacles += [work for m in s.held_back for work in _to_start_as_it_is(s, m)]
+        if obstacles:
             return Work(by_hand=obstacles)
         expired = (m for m in back if renews and s.cured(m, Cure.RENEW))
         repairs = [*(Renew(m.name, files_only=s.process(m).is_fenced) for m in expired), *_entries(s, gone, back)]
@@ -149,7 +157,9 @@ def _entries(s: Situation, gone: list[Member], back: list[Member]) -> list[Repai
         return [*others, entry(Replace, s, back[0], waiting)]
     first = leaving[:1] if waiting else []
     repairs = [*(entry(Remove, s, m, waiting) for m in first), *others]
-    return [*repairs, *(entry(Remove, s, m) for m in leaving[len(first) :]), *(entry(Add, s, m) for m in back)]
+    repairs += [entry(Remove, s, m) for m in leaving[len(first) :]]
+    repairs += [entry(Add, s, m) for m in back]
+    return repairs
 
 
 def _to_start_as_it_is(s: Situation, m: Member) -> Iterator[str]:

@@ -16,7 +16,8 @@ from runbook.triage.way import Rank, Way, WayOut, Work, entry, said
 class RestartStopped(WayOut):
     """Start what is stopped, on its own data."""
 
-    id, title = Cure.RESTART, "restart what is stopped"
+    id = Cure.RESTART
+    title = "restart what is stopped"
     open_if = "a start cures a root cause, such as a stopped kubelet, and a quorum can form"
     needs = TO_RUN_ETCD | TO_RUN_API | {Need.STOP_SERVICES}
 
@@ -31,7 +32,8 @@ class RestartStopped(WayOut):
             return self.closed(f"a quorum needs {plural(c.majority, 'member')} with data, and fewer are left")
         if s.needs_new_member_list:
             return self.closed("no quorum can form with this member list")
-        if not (helped := [m for m in s.hosts if _reasons(s, m)]):
+        helped = [m for m in s.hosts if _reasons(s, m)]
+        if not helped:
             return self.closed("nothing shows that a restart would help")
         failing = (m for m in c.voting if any(one.is_fault and _stays(one) for one in s.on(m)))
         stuck = [m for m in failing if m not in helped]

@@ -44,9 +44,8 @@ class Restore(WayOut):
             return way
         own = s.cluster.snapshot.size if way.source == s.cluster.snapshot.url else 0
         octets = own or s.facts.largest_database
-        copying = measured_outage.estimate_copy_seconds(
-            octets, sum(not m.silent for m in s.cluster.members), s.facts.line
-        )
+        host_count = sum(not m.silent for m in s.cluster.members)
+        copying = measured_outage.estimate_copy_seconds(octets, host_count, s.facts.line)
         if measured_outage.is_small(octets, copying):
             return way
         advice = f"; {measured_outage.FASTER_NEARBY_HINT}" if copying and copying > progress.SLOW else ""
@@ -58,7 +57,8 @@ class Restore(WayOut):
         """Return the open way, with what every restore loses."""
         others = (c.other_source or c).passed_over
         if others.names and self.id in (Cure.SURVIVOR, Cure.POINT):  # the others lose all writes after their source
-            loses, losses = f"{loses}; {others.loses}", (*losses, Loss("passed-over", others.names))
+            loses = f"{loses}; {others.loses}"
+            losses = (*losses, Loss("passed-over", others.names))
         if writes := newer_writes(c, source):
             loses += f"; also {writes}"
         if apart := [m for m in c.members if m.has_own_cluster]:
@@ -90,7 +90,9 @@ def unjudged(c: Cluster) -> list[Member]:
 def passed_over(c: Cluster) -> str:
     """Return why no other source than the freshest of the members' logs is recommended; "" if one may be."""
     members = names(unjudged(c))
-    return members and f"the data of {members} was not verified, and may be newer than what a restore would use"
+    if not members:
+        return ""
+    return f"the data of {members} was not verified, and may be newer than what a restore would use"
 
 
 def after(revision: int) -> tuple[Loss, ...]:
@@ -155,7 +157,8 @@ def can_start_kubelets(s: Situation) -> bool:
 
 def preparation(s: Situation, *, starts_kubelets: bool) -> Work:
     """Return what the hosts of a restore need first. ``starts_kubelets``: the restore itself does that."""
-    work, down = Work(by_hand=list(_to_take_part(s))), []
+    work = Work(by_hand=list(_to_take_part(s)))
+    down = []
     if any(s.cured(m, Cure.RENEW) for m in hosts_of(s)):
         work.by_hand += against_old_data(s)
     for m in hosts_of(s):
@@ -176,7 +179,8 @@ def preparation(s: Situation, *, starts_kubelets: bool) -> Work:
 
 
 def _to_start(s: Situation, m: Member, daemon: str) -> str:
-    work, host = f"start the {daemon} on {m.name}", s.facts.host(m.name)
+    work = f"start the {daemon} on {m.name}"
+    host = s.facts.host(m.name)
     if daemon == KUBELET:
         return f"{work} with `systemctl start kubelet`"
     if host and host.kubelet and host.kubelet.runtime:
@@ -187,7 +191,8 @@ def _to_start(s: Situation, m: Member, daemon: str) -> str:
 def _to_take_part(s: Situation) -> Iterator[str]:
     """Yield the work for members that the plan would lack, although the restore needs them."""
     for m in gone(s):
-        has_data, unit = m.revision and not m.broken, s.process(m).unit
+        has_data = m.revision and not m.broken
+        unit = s.process(m).unit
         if unit and (has_data or m.node.is_api_host):
             yield f"let {unit} start on {m.name}: install it, or remove {hold_of(unit)} and type {_RELOAD}"
         elif has_data:

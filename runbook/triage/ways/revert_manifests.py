@@ -30,13 +30,16 @@ _NEVER = (
 class RevertToFormer(WayOut):
     """Put back the last manifests that can have worked. ``triage/former_manifests.py`` finds them."""
 
-    id, title = Cure.REVERT, "put the former manifests back"
+    id = Cure.REVERT
+    title = "put the former manifests back"
     open_if = "a static pod fails after an edit, or an upgrade is half done, and a former manifest fits the host"
     needs_members = False
 
     def judge(self, s: Situation) -> Way:
-        if not (found := to_revert(s)):
-            if not (searched := [(host.name, host.former) for host in s.facts.hosts if host.former]):
+        found = to_revert(s)
+        if not found:
+            searched = [(host.name, host.former) for host in s.facts.hosts if host.former]
+            if not searched:
                 return self.closed("nothing shows that a change of a manifest has failed")
             refused = "; ".join(f"on {name}, {why}" for name, former in searched for why in former.refused)
             return self.closed(refused or "no former manifest was found; with --snapshot, a bundle is searched too")
@@ -45,7 +48,8 @@ class RevertToFormer(WayOut):
         if _is_down(s):
             outage = "the cluster stays down at least until the manifests are back"
         if choice := "; ".join(f"on {host.name}, {own.other_data}" for host, own in found if own.other_data):
-            loses, why_not = "the writes that only the other directory has", "a person must choose between the two"
+            loses = "the writes that only the other directory has"
+            why_not = "a person must choose between the two"
             return self.opened(Rank.BEST_OFFER, choice, outage=outage, loses=loses, why_not=why_not)
         if doubt := s.cluster.needs_restore or next(_doubts(s, found), ""):
             return self.opened(Rank.BEST_OFFER, why, outage=outage, why_not=doubt)
@@ -94,25 +98,34 @@ def _described(one: FormerManifest) -> str:
 
 def _doubts(s: Situation, found: list[tuple[HostFacts, Former]]) -> Iterator[str]:
     """Yield why a program should not take this way by itself."""
-    c, cured = s.cluster, [one for host, _ in found for one in failing(s, host)]
+    c = s.cluster
+    cured = [one for host, _ in found for one in failing(s, host)]
     if not any(one.is_fault for one in cured):
         yield "these pods work, so you can also finish the upgrade, or correct the manifest"
     with_etcd = {host.name for host, own in found if any(one.component == ETCD for one in own.chosen)}
     names = {host.name for host, _ in found}
-    for fault in (one for one in s.faults if one not in cured):
+    for fault in s.faults:
+        if fault in cured:
+            continue
         is_inside = fault.host in names and fault.cause.layer < Layer.CLIENT and Cure.RESTART not in fault.cured_by
-        if (is_inside or Need.TRUST_DATA in fault.prevents) and not (c.no_plan and with_etcd and not fault.host):
+        may_be_of_etcd_manifest = c.no_plan and with_etcd and not fault.host
+        if (is_inside or Need.TRUST_DATA in fault.prevents) and not may_be_of_etcd_manifest:
             yield f"another fault comes first: {fault.id}"
     able = [m for m in c.voting if m.name in with_etcd or (not m.broken and (m.answers or m.name in names))]
     if not c.quorum and len(able) < c.majority:
         yield "etcd would still have no quorum"
     for host, own in found:
-        if any(one.is_fault and not blames_manifest(one) and not was_edited(one, host) for one in failing(s, host)):
-            yield f"the manifest on {host.name} has not changed in the last day, so the cause may be elsewhere"
-        for one in own.chosen:
-            is_in_use = one.version in (one.present_version, s.facts.kubeadm_version, *_in_use(s, one.component))
-            if not is_in_use and one.saved_ago > RECENT:
-                yield f"{one.path} may be from before an upgrade that has succeeded"
+        yield from _find_doubts_on_host(s, host, own)
+
+
+def _find_doubts_on_host(situation: Situation, host: HostFacts, former: Former) -> Iterator[str]:
+    faults = (problem for problem in failing(situation, host) if problem.is_fault)
+    if any(not blames_manifest(fault) and not was_edited(fault, host) for fault in faults):
+        yield f"the manifest on {host.name} has not changed in the last day, so the cause may be elsewhere"
+    for manifest in former.chosen:
+        in_use = (manifest.present_version, situation.facts.kubeadm_version, *_in_use(situation, manifest.component))
+        if manifest.version not in in_use and manifest.saved_ago > RECENT:
+            yield f"{manifest.path} may be from before an upgrade that has succeeded"
 
 
 def _in_use(s: Situation, component: str) -> list[str]:

@@ -12,7 +12,8 @@ from runbook.triage.ways.restoring import Restore, blockers, with_option
 class SalvageDisk(Restore):
     """Restore what can still be read of a damaged disk."""
 
-    id, title = Cure.SALVAGE, "salvage a damaged disk"
+    id = Cure.SALVAGE
+    title = "salvage a damaged disk"
     open_if = "no member's data is intact, and a damaged database or log is left; it is never recommended"
     lost = "[what cannot be read](../other-clusters.md#salvage-a-damaged-disk), which is only partly known"
 
@@ -41,6 +42,6 @@ def is_all_that_is_left(s: Situation) -> bool:
     c = s.cluster
     if any(map(c.failed_login, c.members)):
         return False
-    return (
-        not (c.survivor or c.other_source or c.snapshot.url or c.dispute or c.no_plan) and SalvageDisk().judge(s).open
-    )
+    if c.survivor or c.other_source or c.snapshot.url or c.dispute or c.no_plan:
+        return False
+    return SalvageDisk().judge(s).open

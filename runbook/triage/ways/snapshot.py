@@ -17,7 +17,8 @@ from runbook.triage.ways.salvage import is_all_that_is_left
 class FromSnapshot(Restore):
     """Restore a backup."""
 
-    id, title = Cure.SNAPSHOT, "restore a snapshot"
+    id = Cure.SNAPSHOT
+    title = "restore a snapshot"
     open_if = "there is a snapshot, or no usable database was found; a log that continues the snapshot is applied to it"
     lost = "all changes since the snapshot, or since the end of that log"
 
@@ -45,10 +46,10 @@ def _rank(s: Situation) -> tuple[Rank, str]:
     if unread := [m for m in c.members if m.data is Data.UNKNOWN]:
         why_not = f"the data of {names(unread)} was not verified, and may be newer than any snapshot"
     if (c.viable and not c.needs_restore) or (unread and not (is_newer and c.survivor)):
-        return Rank.BEST_OFFER if is_newer else Rank.OFFER, why_not
+        return (Rank.BEST_OFFER if is_newer else Rank.OFFER), why_not
     if is_all_that_is_left(s):
         return Rank.OFFER, "no snapshot is known"
-    return Rank.BEST_RESTORE if is_newer else Rank.RESTORE, why_not
+    return (Rank.BEST_RESTORE if is_newer else Rank.RESTORE), why_not
 
 
 def _found_by_the_search(c: Cluster) -> str:

@@ -16,7 +16,8 @@ from runbook.triage.young_log import LACKS_WRITES
 class Survivor(Restore):
     """Restore the best data that is left on the members' disks."""
 
-    id, title = Cure.SURVIVOR, "restore a survivor's data"
+    id = Cure.SURVIVOR
+    title = "restore a survivor's data"
     open_if = "quorum or most members' data is lost, and a database is left, also without its log or set aside"
     lost = "[at most the last writes](../incident.md#recover-from-lost-quorum), or those since it was set aside"
 
@@ -30,29 +31,25 @@ class Survivor(Restore):
             return self.closed("the members have different data, and no majority shows which is right")
         if found := blockers(s):
             return self.closed(f"a restored member would fail too: {said(found)}")
-        source, what, (loses, losses), later = c.survivor, "the freshest disk that is left", _loss(c), ""
+        return self._open_with_best_disk(s)
+
+    def _open_with_best_disk(self, s: Situation) -> Way:
+        c = s.cluster
         if c.other_source:
-            source, what, loses, losses = (
-                c.other_source.url,
-                c.other_source.what,
-                c.other_source.loses,
-                after(c.other_source.revision),
-            )
+            source = c.other_source.url
+            what = c.other_source.what
+            loses = c.other_source.loses
+            losses = after(c.other_source.revision)
             later = passed_over(c)
+        else:
+            source = c.survivor
+            what = "the freshest disk that is left"
+            loses, losses = _loss(c)
+            later = ""
         if c.quorum and source.startswith("member://"):
             source = with_option(source, "force=true")
-        state = said(one for one in s.faults if self.id in one.cured_by)
-        if s.is_deadlocked:
-            state += f", and keeps {names(s.held_back)} from starting"
-        elif c.serves_its_data and not c.cannot_grow:
-            state = LACKS_WRITES
-            later = "it is needed only before a host joins"
-        elif c.needs_restore:
-            state = c.needs_restore
-        elif c.serves_its_data:
-            state = f"{names(c.broken)} cannot join: {LACKS_WRITES}"
-        elif c.viable and not s.needs_new_member_list:
-            state, later = "the cluster has no quorum", "it is needed only if no majority can come back"
+        state, why_needless = self._describe_need(s)
+        later = why_needless or later
         why = f"{state}; {what} can restore the cluster"
         way = self.restoring(c, Rank.OFFER if later else Rank.RESTORE, why, source, loses, losses, later)
         remarks = [state] if s.is_deadlocked or c.serves_its_data or c.needs_restore else []
@@ -62,6 +59,22 @@ class Survivor(Restore):
             remarks.append(f"the source is {what.removesuffix(',')}")
         way = replace(way, remark="; ".join(remarks))
         return way if c.other_source or c.alarms else with_last_writes(way, c.members)
+
+    def _describe_need(self, situation: Situation) -> tuple[str, str]:
+        """Return what the restore cures, and why it may not be needed yet; "" if it is needed."""
+        cluster = situation.cluster
+        evidence = said(fault for fault in situation.faults if self.id in fault.cured_by)
+        if situation.is_deadlocked:
+            return f"{evidence}, and keeps {names(situation.held_back)} from starting", ""
+        if cluster.serves_its_data and not cluster.cannot_grow:
+            return LACKS_WRITES, "it is needed only before a host joins"
+        if cluster.needs_restore:
+            return cluster.needs_restore, ""
+        if cluster.serves_its_data:
+            return f"{names(cluster.broken)} cannot join: {LACKS_WRITES}", ""
+        if cluster.viable and not situation.needs_new_member_list:
+            return "the cluster has no quorum", "it is needed only if no majority can come back"
+        return evidence, ""
 
 
 def with_last_writes(way: Way, sources: Sequence[Member]) -> Way:

@@ -17,14 +17,17 @@ from runbook.triage.ways.restoring import with_option
 class UndeleteObjects(WayOut):
     """Create the deleted objects again, through the API."""
 
-    id, title = Cure.UNDELETE, "undelete the objects"
+    id = Cure.UNDELETE
+    title = "undelete the objects"
     open_if = "as for `point-in-time`, if the cluster takes writes and a source has the objects"
 
     def judge(self, s: Situation) -> Way:
-        c, burst = s.cluster, to_undo(s.cluster.deletions)
+        c = s.cluster
+        burst = to_undo(s.cluster.deletions)
         if not burst:
             return self.closed("no recent deletion of a namespace was found; `runbook undelete` takes any object")
-        why, gone = described(burst), [one.target for one in burst if not _entry(c, one, "")]
+        why = described(burst)
+        gone = [one.target for one in burst if not _entry(c, one, "")]
         if c.alarms or not c.serves_its_data or not _working_host(s):
             return self.closed(f"{why}, but an API server must take writes first")
         if any(one.in_wide_range for one in burst):
@@ -39,13 +42,9 @@ class UndeleteObjects(WayOut):
         if any(not base_of(c, one) for one in burst if one.target not in gone):
             loses = f"the changes to these objects since the snapshot, but {loses}"
         if c.lacks_object:
-            return self.opened(
-                Rank.REPAIR,
-                f"{why}; the control plane needs that",
-                outage="none",
-                loses=loses,
-                remark=why if gone else "",
-            )
+            remark = why if gone else ""
+            why += "; the control plane needs that"
+            return self.opened(Rank.REPAIR, why, outage="none", loses=loses, remark=remark)
         why_not = "only you know whether the deletion was intended"
         return self.opened(Rank.OFFER, why, outage="none", loses=loses, why_not=why_not)
 
@@ -62,11 +61,12 @@ def _working_host(s: Situation) -> str:
 
 def _entry(c: Cluster, deletion: Deletion, via: str) -> Undelete | None:
     """Other ConfigMaps may have gone with kubeadm's. Those that exist are not touched."""
-    target, base = f"configmaps -n {deletion.namespace}" if deletion.key else deletion.target, base_of(c, deletion)
+    target = f"configmaps -n {deletion.namespace}" if deletion.key else deletion.target
+    base = base_of(c, deletion)
     if base.startswith("member://") and not deletion.key:
         return Undelete(target, via=via)
     if base:
         return Undelete(target, source=with_option(base, f"until=before-delete:{deletion.target}"), via=via)
-    return (
-        Undelete(target, source=c.undoing.url, via=via) if 0 < (c.undoing.revision or 0) < deletion.revision else None
-    )
+    if 0 < (c.undoing.revision or 0) < deletion.revision:
+        return Undelete(target, source=c.undoing.url, via=via)
+    return None
