@@ -33,9 +33,9 @@ def about(store: Store, reference: SnapshotReference, selected: Found) -> Iterat
     if selected.chosen:
         yield from selected.chosen.warnings()
     if selected.overtaken and listed and selected.chosen and (best := selected.chosen.ranking.chosen):
-        at = rfc3339(best.last_write) or selected.overtaken.at
+        last_write = rfc3339(best.last_write) or selected.overtaken.at
         yield from _warn_of_newer_data(
-            store, listed, replace(selected.overtaken, at=at, revision=best.revision), reference.moment
+            store, listed, replace(selected.overtaken, at=last_write, revision=best.revision), reference.moment
         )
     if not chosen or not listed:
         return

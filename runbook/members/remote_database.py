@@ -83,9 +83,9 @@ def piece_command(path: str, offset: int, length: int) -> Command:
     return command(PIECE, path, str(offset + 1), str(length))
 
 
-def parsed_piece(result: Result | None, max_bytes: int = LENGTH, what: str = "the database") -> tuple[int, bytes]:
+def parsed_piece(result: Result | None, max_bytes: int = LENGTH, subject: str = "the database") -> tuple[int, bytes]:
     """Return the size of the file, and the piece. Raises Unreadable."""
-    size, _, text = checked(result, what).partition("\n")
+    size, _, text = checked(result, subject).partition("\n")
     if not size.isdecimal() or len(size) > 15:
-        raise Unreadable(f"the host did not report the size of {what}")
-    return int(size), piece(text, what, max_bytes)
+        raise Unreadable(f"the host did not report the size of {subject}")
+    return int(size), piece(text, subject, max_bytes)

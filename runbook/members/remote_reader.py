@@ -47,15 +47,15 @@ class Unanswered(Unreadable):
     """The host did not answer, or not in time."""
 
 
-def checked(result: Result | None, what: str) -> str:
+def checked(result: Result | None, subject: str) -> str:
     """Return the output of a command. Raises Unreadable if it failed; the message quotes only errors, never output."""
     if result is None or result.unknown:
         raise Unanswered((result.err.strip() if result else "") or "the host did not answer")
     if not result.ok:
         kind = Unanswered if result.code == TIMED_OUT else Unreadable
-        raise kind(f"{what}: {Result(result.code, err=result.err).tail() or f'exit code {result.code}'}")
+        raise kind(f"{subject}: {Result(result.code, err=result.err).tail() or f'exit code {result.code}'}")
     if CUT in result.out[-200:]:
-        raise Unreadable(f"{what}: the host's answer was too long")
+        raise Unreadable(f"{subject}: the host's answer was too long")
     return result.out
 
 
@@ -69,24 +69,24 @@ def sizes(result: Result, directory: str) -> dict[str, int]:
     return size_by_name
 
 
-def piece(text: str, what: str, max_bytes: int = STRIDE) -> bytes:
+def piece(text: str, subject: str, max_bytes: int = STRIDE) -> bytes:
     """Decode a piece of a file, at most ``max_bytes`` bytes. Raises Unreadable."""
     try:
         data = base64.b64decode(text.removeprefix("gzip:"), validate=True)
     except (binascii.Error, ValueError):
-        raise Unreadable(f"{what}: the host's answer is not valid base64") from None
+        raise Unreadable(f"{subject}: the host's answer is not valid base64") from None
     if text.startswith("gzip:"):
-        data = _unpack(data, what, max_bytes + 1)
+        data = _unpack(data, subject, max_bytes + 1)
     if len(data) > max_bytes:
-        raise Unreadable(f"{what}: the host's answer has more data than requested")
+        raise Unreadable(f"{subject}: the host's answer has more data than requested")
     return data
 
 
-def _unpack(packed: bytes, what: str, max_bytes: int) -> bytes:
+def _unpack(packed: bytes, subject: str, max_bytes: int) -> bytes:
     """An answer that was cut must not look like the end of the file."""
     unpacker = zlib.decompressobj(wbits=31)
     with contextlib.suppress(zlib.error):
         data = unpacker.decompress(packed, max_bytes)
         if unpacker.eof or len(data) == max_bytes:
             return data
-    raise Unreadable(f"{what}: the host's answer is damaged")
+    raise Unreadable(f"{subject}: the host's answer is damaged")

@@ -382,11 +382,11 @@ def _named(store: Store, name: str) -> Found:
 def _no_such_name_error(store: Store, name: str, existing: Sequence[str]) -> NoneFits:
     snapshots = [other for other in existing if other.endswith((".db", ".age", *PACKED_SUFFIXES))]
     near = snapshots or [other for other in existing if "." not in other]
-    there = f"there are {some(sorted(near, reverse=True), _MAX_LISTED)}" if near else "it has no snapshot at all"
+    offer = f"there are {some(sorted(near, reverse=True), _MAX_LISTED)}" if near else "it has no snapshot at all"
     do = f"list its snapshots: {store.typed('list')}"
     if "." not in name:
         do += f"; or, if {name} is a folder of snapshots, use its newest one: {store.url}/{name}?latest=verified"
-    return NoneFits(f"{store.url} has no {name}; {there}", do)
+    return NoneFits(f"{store.url} has no {name}; {offer}", do)
 
 
 def _describe_existing(items: Sequence[catalogue.Item], now: datetime) -> str:

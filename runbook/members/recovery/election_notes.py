@@ -43,8 +43,8 @@ def note(election: Election, database: Choice, disks: Sequence[Disk], member: st
     else:
         _note_no_log(database.disk, report)
     if (used := database.disk.name) != winner.name:
-        how = "the log is applied to" if winner.log else f"in place of that of {winner.name}, the data is from"
-        report.add_note("database", f"{how} the database of {used}", name=used)
+        usage = "the log is applied to" if winner.log else f"in place of that of {winner.name}, the data is from"
+        report.add_note("database", f"{usage} the database of {used}", name=used)
     database.note(report)
 
 

@@ -269,15 +269,15 @@ def _contradicts(later: Writes, earlier: Writes, end: int) -> bool:
 @functools.lru_cache(maxsize=1024)
 def _has_own_writes(writes: Writes, other: Writes, end: int) -> bool:
     """Return True if an object was written or deleted after the last write that both have, and up to ``end``."""
-    ours = _unpack_lasting(writes.live)
-    theirs = _unpack_lasting(other.live)
-    parted = max((revision for key, revision in ours.items() if theirs.get(key) == revision), default=0)
-    if any(revision > parted or theirs.get(key, revision) < revision for key, revision in ours.items()):
+    live = _unpack_lasting(writes.live)
+    other_live = _unpack_lasting(other.live)
+    parted = max((revision for key, revision in live.items() if other_live.get(key) == revision), default=0)
+    if any(revision > parted or other_live.get(key, revision) < revision for key, revision in live.items()):
         return True
     if any(revision > parted for revision in _unpack_lasting(writes.deleted).values()):
         return True
-    created = theirs | _unpack_lasting(other.created)
-    return any(key not in ours and revision <= end for key, revision in created.items())
+    created = other_live | _unpack_lasting(other.created)
+    return any(key not in live and revision <= end for key, revision in created.items())
 
 
 def _unpack_lasting(packed: tuple[str, ...]) -> dict[bytes, int]:
