@@ -171,7 +171,8 @@ class _Inspection:
         if has_trailer and trailer != body_digest:
             raise self._damage_error(
                 "trailer",
-                f"wrong checksum: {trailer.hex()[:16]}… at its end, {body_digest.hex()[:16]}… calculated from its content",
+                f"wrong checksum: {trailer.hex()[:16]}… at its end, "
+                f"{body_digest.hex()[:16]}… calculated from its content",
                 "The file was changed or damaged after etcd wrote it. Copy it again, or use another snapshot.",
             )
         if sha256 is not None and sha256.lower() != file_sha256:

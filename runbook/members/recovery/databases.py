@@ -216,7 +216,8 @@ class _Vote:
             return Refused(self.copies[0].fault, reference="member-data-unreadable")
         faults = [f"{copy.disk.name}: {copy.fault}" for copy in self.wanted if copy.fault]
         if verified := [copy for copy in self._verified_copies() if copy in self.wanted]:
-            message = f"the databases of {listed(copy.disk.name for copy in verified)} have different data, and nothing shows "
+            members = listed(copy.disk.name for copy in verified)
+            message = f"the databases of {members} have different data, and nothing shows "
             figures = [f"{copy.disk.name}: {copy.disk.candidate().described()}" for copy in verified]
             return Refused("; ".join([f"{message}which is right", *figures, *faults]), reference="members-disagree")
         return Refused("; ".join(faults), reference="member-data-unreadable")

@@ -104,7 +104,8 @@ class Holdings:
                 return f"{self.name} still has {extra} that {other.name} may have deleted"
             return ""
         more = " and more" if len(keys) > _MAX_NAMED else ""
-        return f"{self.name} lacks {plural(len(keys), 'object')} of {other.name} ({listed(names(keys[:_MAX_NAMED]))}{more})"
+        examples = listed(names(keys[:_MAX_NAMED]))
+        return f"{self.name} lacks {plural(len(keys), 'object')} of {other.name} ({examples}{more})"
 
 
 def _is_routine(key: bytes) -> bool:

@@ -26,7 +26,7 @@ def first_step(
 ) -> Change:
     """Return a change before which the object was not being deleted. Raises Refused if none can be shown.
 
-    ``known`` is the earliest change that is known to belong to the deletion, and ``first_revision`` the window's first revision.
+    ``known`` is the earliest change known to belong to the deletion. The window begins at ``first_revision``.
     """
     earlier = (change for change in keyspace.newest_first() if change.key == known.key and change.name < known.name)
     versions = list(itertools.takewhile(lambda change: not change.deletes, earlier))

@@ -226,7 +226,10 @@ def _find_objection(
         return "the databases are of different clusters"
     for candidate, other in itertools.product(candidates, alone or [winner]):
         if standing[candidate.name] is not Standing.EMPTY and may_have_forced_out(candidate, other):
-            return f"the database of {candidate.name} has removed members that {other.name} counts, as --force-new-cluster does"
+            return (
+                f"the database of {candidate.name} has removed members that {other.name} counts, "
+                "as --force-new-cluster does"
+            )
     return ""
 
 

@@ -69,7 +69,8 @@ def describe(report: RecoveryReport, remains: Remains, log: Log, survivors: Surv
     if survivors.lost:
         where = listed(map(_describe_span, survivors.lost))
         if survivors.lost[_MAX_SHOWN:]:
-            where = f"{len(survivors.lost)} ranges within {_describe_span(Span(survivors.lost[0].low, survivors.lost[-1].high))}"
+            overall = Span(survivors.lost[0].low, survivors.lost[-1].high)
+            where = f"{len(survivors.lost)} ranges within {_describe_span(overall)}"
         saw = f"objects that were last written in {where} may be missing"
         spans = [[low, None if high == ENDLESS else high] for low, high in survivors.lost]
         report.add_note("lost-revisions", f"{saw}; only those that others need can be named", _COMPARE, spans=spans)
@@ -115,7 +116,8 @@ def _note_overview(report: RecoveryReport, remains: Remains, log: Log, survivors
     for file, offset in log.damage.items():
         logged += f", and damage from byte {offset} of {file}"
     saw = (
-        f"salvaged {plural(len(survivors.live), 'key')} from {report.member}, {survivors.from_log} of them from the log; "
+        f"salvaged {plural(len(survivors.live), 'key')} from {report.member}, "
+        f"{survivors.from_log} of them from the log; "
         f"others may be lost. The database {database}. The log {logged}"
     )
     do = "keep the damaged files: a run sets them aside until `runbook finish`"

@@ -381,7 +381,8 @@ class Reading:
         """Yield a warning for each series whose unread files may be newer."""
         for series in (series for series in self._series.values() if series.is_cut):
             places = [lead.backup.place for lead in series.left]
-            yield f"{plural(len(places), 'file')} like {places[0]} stay unread, and may be newer: their dates show no order"
+            files = plural(len(places), "file")
+            yield f"{files} like {places[0]} stay unread, and may be newer: their dates show no order"
 
     def _series_of(self, lead: Lead) -> _Series:
         scheme, _, rest = lead.backup.place.partition("://")

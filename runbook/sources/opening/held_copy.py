@@ -1,6 +1,6 @@
 """This command's plain copies of snapshots that are elsewhere, so that each travels only once.
 
-A copy has no name on the disk, and ends with the process (``snapshots.scratch``). It takes as much room as the
+A copy has no name on the disk, and ends with the process (``base.scratch``). It takes as much room as the
 database, so release what you no longer need.
 """
 
