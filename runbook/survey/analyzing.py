@@ -33,12 +33,14 @@ class Analysis:
     @cached_property
     def _below(self) -> list[set[int]]:
         """For each problem, the places of all that follow from it, directly or not."""
-        found = [{at for at, other in enumerate(self.problems) if one.explains(other)} for one in self.problems]
-        for between, further in enumerate(found):
-            for reached in found:
-                if between in reached:
-                    reached |= further
-        return found
+        effects_by_index = [
+            {index for index, other in enumerate(self.problems) if problem.explains(other)} for problem in self.problems
+        ]
+        for intermediate, further_effects in enumerate(effects_by_index):
+            for effects in effects_by_index:
+                if intermediate in effects:
+                    effects |= further_effects
+        return effects_by_index
 
     @cached_property
     def roots(self) -> tuple[Problem, ...]:
@@ -58,9 +60,8 @@ class Analysis:
 
     def prevented_by(self, root: Problem) -> frozenset[Need]:
         """Return what a root cause prevents on its host, itself or by what it directly explains."""
-        return root.prevents.union(
-            *(one.prevents for one in self.problems if one.host == root.host and root.explains(one))
-        )
+        effects = [problem for problem in self.problems if problem.host == root.host and root.explains(problem)]
+        return root.prevents.union(*(effect.prevents for effect in effects))
 
 
 def analyze(facts: Facts, analyzers: Sequence[Analyzer]) -> Analysis:

@@ -227,5 +227,8 @@ class Problem:
         effect = other.consequences[0] if other.cause.is_fallback and not self.cause.is_fallback else other.id
         if effect in self.consequences and (not self.host or other.host in ("", self.host)):
             return True
-        own, others = self.cause.also_explains, other.cause.follows_from
-        return other.id != self.id and bool((own and own(self, other)) or (others and others(other, self)))
+        if other.id == self.id:
+            return False
+        if self.cause.also_explains and self.cause.also_explains(self, other):
+            return True
+        return bool(other.cause.follows_from and other.cause.follows_from(other, self))

@@ -78,13 +78,16 @@ def _of_content(file: Credential) -> Iterator[Flaw]:
 
 def of_names(file: Credential, hosts: Sequence[str]) -> Iterator[Flaw]:
     """Yield a flaw unless the certificate is valid for all these hosts."""
-    if file.not_after and (lacks := [host for host in hosts if not covers(file.names, host)]):
+    if not file.not_after:
+        return
+    if lacks := [host for host in hosts if not covers(file.names, host)]:
         says = f"is not valid for {listed(lacks)}: that certificate is for {listed(file.names[:8]) or 'no name at all'}"
         yield Flaw(causes.WRONG_NAMES, file, file.path, says)
 
 
 def _of_dates(file: Credential, now: int) -> Iterator[Flaw]:
-    left, soon = file.not_after - now, SOON
+    left = file.not_after - now
+    soon = SOON
     if file.role == KUBELET_CLIENT:  # a kubelet renews its own before the last tenth of its time
         soon = min(SOON, (file.not_after - file.not_before) // 10)
     if left <= 0:
@@ -129,7 +132,12 @@ def strangers(hosts: Mapping[str, Certificates], role: str, serving: Collection[
     """
     files = shared(hosts, role)
     judges = [file for name, file in files.items() if name in serving] or list(files.values())
-    return [name for name, own in files.items() if 2 * len([one for one in judges if _agree(one, own)]) <= len(judges)]
+    return [name for name, file in files.items() if not _agrees_with_most(file, judges)]
+
+
+def _agrees_with_most(file: Credential, judges: Sequence[Credential]) -> bool:
+    agreeing = [judge for judge in judges if _agree(judge, file)]
+    return 2 * len(agreeing) > len(judges)
 
 
 def _agree(one: Credential, other: Credential) -> bool:
@@ -142,7 +150,8 @@ def _agree(one: Credential, other: Credential) -> bool:
 
 def remedy(place: Node | Worker, flaw: Flaw, node_name: str = "") -> str:
     """Return how a person mends one file. ``node_name`` helps where a kubelet's certificate cannot be read."""
-    file, cause = flaw.file, flaw.cause
+    file = flaw.file
+    cause = flaw.cause
     if file.service == KUBELET and node_name and not file.subject:
         file = replace(file, subject=f"system:node:{node_name}")
     if cause is causes.PREMATURE:
@@ -155,6 +164,12 @@ def remedy(place: Node | Worker, flaw: Flaw, node_name: str = "") -> str:
         return cause.remedy
     if cause is causes.OTHER_CA:
         return f"copy the cluster's CA to {flaw.path} on {place.name}, and issue that host's certificates from it"
+    return _advise_putting_back(place, flaw, file)
+
+
+def _advise_putting_back(place: Node | Worker, flaw: Flaw, file: Credential) -> str:
+    """``file`` is the flaw's, with the kubelet's subject filled in."""
+    cause = flaw.cause
     back = f"put the right {flaw.path} back on {place.name}"
     if cause is causes.KEY_MISMATCH and flaw.path != file.path:
         back += f", or the right {file.path} if that was replaced"

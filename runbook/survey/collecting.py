@@ -83,24 +83,31 @@ def collect(
     new = (HostFacts(visit.target.host) for visit in visits if not facts.host(visit.target.name))
     facts = replace(facts, hosts=(*facts.hosts, *new))
     for cost in Cost:
-        jobs = [Job(one, replace(visit, known=facts)) for visit in visits for one in collectors if one.cost is cost]
+        due = [collector for collector in collectors if collector.cost is cost]
+        jobs = [Job(collector, replace(visit, known=facts)) for visit in visits for collector in due]
         while waiting := [job for job in jobs if job.questions is not None]:
             tell(listed(dict.fromkeys(job.collector.subject for job in waiting)))
             _ask(hosts, waiting)
-        filled = []
-        for host in facts.hosts:
-            found = {job.collector.field: job.found for job in jobs if job.host == host.name and job.found is not None}
-            filled.append(replace(host, **found))
-        gaps = (job.gap for job in jobs if job.gap)
-        facts = replace(facts, hosts=tuple(filled), not_checked=(*facts.not_checked, *gaps))
+        facts = _with_results(facts, jobs)
     return facts
+
+
+def _with_results(facts: Facts, jobs: Sequence[Job]) -> Facts:
+    successful = [job for job in jobs if job.found is not None]
+    hosts = []
+    for host in facts.hosts:
+        new_fields = {job.collector.field: job.found for job in successful if job.host == host.name}
+        hosts.append(replace(host, **new_fields))
+    gaps = (job.gap for job in jobs if job.gap)
+    return replace(facts, hosts=tuple(hosts), not_checked=(*facts.not_checked, *gaps))
 
 
 class Job:
     """One collector on one host. ``questions`` is None once it has ended."""
 
     def __init__(self, collector: Collector, visit: Visit) -> None:
-        self.collector, self.host = collector, visit.target.name
+        self.collector = collector
+        self.host = visit.target.name
         self.answered = visit.answered
         self.found: Any = None
         self.gap: NotChecked | None = None
@@ -148,7 +155,8 @@ def _ask(hosts: Hosts, jobs: Sequence[Job]) -> None:
                 results[job.host][command] = job.answered.pop(command)
             elif command not in results[job.host] and command not in wanted.setdefault(job.host, []):
                 wanted[job.host].append(command)
-    for host, answers in (ask_with_sequels(hosts.ask, wanted) if wanted else {}).items():
-        results[host].update(zip(wanted[host], answers, strict=True))
+    if wanted:
+        for host, answers in ask_with_sequels(hosts.ask, wanted).items():
+            results[host].update(zip(wanted[host], answers, strict=True))
     for job in jobs:
         job.go_on({name: results[job.host][command] for name, command in (job.questions or {}).items()})

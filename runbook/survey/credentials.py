@@ -53,7 +53,8 @@ class _Settings:
     """The files of one service, by its flags."""
 
     def __init__(self, service: str, config: ServiceConfig | None, directory: str) -> None:
-        self.service, self.directory = service, directory
+        self.service = service
+        self.directory = directory
         self.config = config if config and config.readable else None
 
     def _path(self, flag: str, usual: str) -> str:
@@ -79,7 +80,8 @@ def _hosts(urls: Sequence[str]) -> tuple[str, ...]:
 
 
 def _of_member(node: Node, config: ServiceConfig | None) -> Iterator[Credential]:
-    paths, own = node.paths, _Settings(ETCD, config, beside(node))
+    paths = node.paths
+    own = _Settings(ETCD, config, beside(node))
     ca = own.authority(roles.ETCD_CA, "trusted-ca-file", paths.etcd_ca)
     peer_ca = own.authority(roles.PEER_CA, "peer-trusted-ca-file", paths.etcd_ca)
     server = own.pair(roles.ETCD_SERVER, "cert-file", "key-file", paths.etcd_ca, "server.crt")

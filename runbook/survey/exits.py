@@ -36,7 +36,10 @@ def failure(service: Service, works: bool | None) -> Match | None:
     A service in a crash loop runs for moments. The exit is history once the new process works, or has outlived the old.
     """
     ended = service.exit
-    if not ended or not (found := cause_of(ended)):
+    if not ended:
+        return None
+    found = cause_of(ended)
+    if not found:
         return None
     if not service.running:
         return found

@@ -65,8 +65,10 @@ def search(lines: Sequence[str], *logs: Log) -> Iterator[Match]:
     """
     causes = (cause for cause in subjects.catalogue().values() if set(logs) & set(cause.found_in))
     for cause in sorted(causes, key=lambda one: one.layer):
-        if found := next(filter(None, (re.search(cause.pattern, line) for line in reversed(lines))), None):
-            yield Match(cause, quoted(found.string, found.start()))
+        for line in reversed(lines):
+            if match := re.search(cause.pattern, line):
+                yield Match(cause, quoted(line, match.start()))
+                break
 
 
 def first(lines: Sequence[str], *logs: Log) -> Match | None:

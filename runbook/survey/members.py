@@ -20,11 +20,14 @@ from runbook.survey.facts.services import Services
 
 def cluster_of(facts: Facts, problems: Sequence[Problem] = ()) -> Cluster:
     """Return the control planes that have answered. ``problems`` show where etcd has refused its own data."""
-    found = [_member(facts, host, host.place, problems) for host in facts.hosts if isinstance(host.place, Node)]
-    members, clients = tuple(m for m in found if m.node.is_member), tuple(m for m in found if not m.node.is_member)
-    stacked = all(m.node.is_api_host and not process_of(facts, m.name).unit for m in members) and not clients
+    control_planes = [
+        _member(facts, host, host.place, problems) for host in facts.hosts if isinstance(host.place, Node)
+    ]
+    members = tuple(host for host in control_planes if host.node.is_member)
+    clients = tuple(host for host in control_planes if not host.node.is_member)
+    all_are_stacked = all(member.node.is_api_host and not process_of(facts, member.name).unit for member in members)
     raised = tuple(sorted({alarm for _, alarm in alarms(facts.hosts)}))
-    return Cluster(members, len(members), alarms=raised, stacked=stacked, clients=clients)
+    return Cluster(members, len(members), alarms=raised, stacked=all_are_stacked and not clients, clients=clients)
 
 
 def alarms(hosts: Sequence[HostFacts]) -> set[tuple[int, str]]:
@@ -33,7 +36,8 @@ def alarms(hosts: Sequence[HostFacts]) -> set[tuple[int, str]]:
 
 
 def _member(facts: Facts, host: HostFacts, node: Node, problems: Sequence[Problem]) -> Member:
-    status, process = host.member.status if host.member else None, process_of(facts, host.name)
+    status = host.member.status if host.member else None
+    process = process_of(facts, host.name)
     refusals = (
         Refusal(one.id, one.details.get("line", one.evidence), process.is_switched_off)
         for one in problems

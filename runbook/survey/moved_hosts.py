@@ -31,39 +31,43 @@ class MovedHost:
 
 def moved_hosts(facts: Facts) -> list[MovedHost]:
     """Return them. Settings with the address of a host that has not moved are a copy, and no sign of a move."""
-    found = [one for host in facts.hosts for one in _of_host(facts, host)]
-    staying = (
-        host for host in facts.hosts if isinstance(host.place, Node) and all(host.name != one.name for one in found)
-    )
+    moves = [move for host in facts.hosts for move in _of_host(facts, host)]
+    moved_names = {move.name for move in moves}
+    staying = (host for host in facts.hosts if isinstance(host.place, Node) and host.name not in moved_names)
     taken = {address for host in staying for address in host.addresses}
-    return [one for one in found if one.old not in taken]
+    return [move for move in moves if move.old not in taken]
 
 
 def _of_host(facts: Facts, host: HostFacts) -> Iterator[MovedHost]:
-    node, has = host.place, host.addresses
+    node = host.place
+    addresses = host.addresses
     etcd = host.services.of(ETCD) if host.services else None
-    if not (isinstance(node, Node) and etcd and parse_ip_address(node.address)) or is_self_address(node.address):
+    if not (isinstance(node, Node) and etcd and _is_routable_ip(node.address)):
         return
     roster = facts.etcd.roster if facts.etcd else ()
     listed = [host_of(url) for entry in roster if entry.name == node.name for url in entry.peer_urls]
-    if node.address in has:
-        if listed and parse_ip_address(listed[0]) and not is_self_address(listed[0]) and set(listed).isdisjoint(has):
+    has_listed_address = not set(listed).isdisjoint(addresses)
+    if node.address in addresses:
+        if listed and _is_routable_ip(listed[0]) and not has_listed_address:
             yield MovedHost(node.name, listed[0], node.address, is_edited=True)
         return
-    # An address that is only advertised may be translated. If the listed one is there, the settings are what is wrong.
-    if node.address not in map(normalize_host, etcd.listens) or (
-        set(listed) & set(has) and not _api_lacks_it(host, node)
-    ):
+    if node.address not in map(normalize_host, etcd.listens):  # an address that is only advertised may be translated
         return
-    if candidates := [one for one in has if (":" in one) == (":" in node.address)]:
-        new, *others = sorted(candidates, key=lambda one: (one not in listed, *_distance(one, node)))
+    if has_listed_address and not _api_lacks_it(host, node):  # then the settings are what is wrong
+        return
+    is_ipv6 = ":" in node.address
+    if candidates := [address for address in addresses if (":" in address) == is_ipv6]:
+        new, *others = sorted(candidates, key=lambda address: (address not in listed, *_distance(address, node)))
         yield MovedHost(node.name, node.address, new, tuple(others))
 
 
+def _is_routable_ip(address: str) -> bool:
+    return bool(parse_ip_address(address)) and not is_self_address(address)
+
+
 def _api_lacks_it(host: HostFacts, node: Node) -> bool:
-    return bool(
-        host.services and any(one.advertises == node.address for one in host.services.services if one.name != ETCD)
-    )
+    services = host.services.services if host.services else ()
+    return any(service.advertises == node.address for service in services if service.name != ETCD)
 
 
 def _distance(address: str, node: Node) -> tuple[bool, bool]:

@@ -34,7 +34,8 @@ def connections(members: Sequence[Node], answer: Result | None) -> tuple[Connect
     """Parse the answer. A host without a working bash has tried nothing."""
     if not answer or answer.code == NO_ANSWER or answer.out.strip() == "none":
         return ()
-    rows, found = tried_ports(answer), []
+    rows = tried_ports(answer)
+    found = []
     for one in _ports(members):
         error = _error(rows.get((one.host, one.port)))
         found.append(replace(one, error=error, refused="refused" in error))

@@ -25,17 +25,24 @@ def authorities(node: Node) -> tuple[str, ...]:
 
 def _is_kubeadms(node: Node, file: Credential) -> bool:
     """Return True if certificate and key are where the repair writes them, and etcd has one CA."""
-    of_member = kubeadm_certificates.of_member(posixpath.dirname(node.paths.etcd_ca))
-    is_usual = (
-        any((one.path, one.ca) == (file.path, file.ca) for one in of_member) if file.role in _OF_MEMBER else file.renew
-    )
-    return bool(is_usual) and file.key == f"{file.path.removesuffix('.crt')}.key"
+    if file.role in _OF_MEMBER:
+        usual_pairs = kubeadm_certificates.of_member(posixpath.dirname(node.paths.etcd_ca))
+        is_usual = any((pair.path, pair.ca) == (file.path, file.ca) for pair in usual_pairs)
+    else:
+        is_usual = bool(file.renew)
+    return is_usual and file.key == f"{file.path.removesuffix('.crt')}.key"
 
 
 def replaced(name: str, donors: Mapping[str, str], hosts: Mapping[str, Certificates]) -> list[str]:
     """Return the paths of the host's CAs that are not the donors'."""
-    both = ((shared(hosts, role).get(name), shared(hosts, role).get(donor)) for role, donor in donors.items())
-    return [own.path for own, given in both if own and given and set(own.public_keys).isdisjoint(given.public_keys)]
+    paths = []
+    for role, donor in donors.items():
+        files = shared(hosts, role)
+        host_ca = files.get(name)
+        donor_ca = files.get(donor)
+        if host_ca and donor_ca and set(host_ca.public_keys).isdisjoint(donor_ca.public_keys):
+            paths.append(host_ca.path)
+    return paths
 
 
 def obstacles(node: Node, donors: Mapping[str, str], hosts: Mapping[str, Certificates]) -> Iterator[tuple[str, str]]:

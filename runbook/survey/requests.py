@@ -78,7 +78,8 @@ def may_run(host: HostFacts, service: str) -> bool:
 def quorum_is_possible(visit: Visit) -> bool:
     """Return False if too many members are known to be stopped. A longer wait would then only prolong the outage."""
     hosts = [visit.known.host(node.name) for node in visit.target.plan.members]
-    return not hosts or 2 * len([host for host in hosts if not host or may_run(host, ETCD)]) > len(hosts)
+    may_be_running = [host for host in hosts if not host or may_run(host, ETCD)]
+    return not hosts or 2 * len(may_be_running) > len(hosts)
 
 
 def speaks_for_cluster(visit: Visit) -> bool:
@@ -106,8 +107,10 @@ def reason_of(result: Result, without_tool: str = NO_TOOL) -> str:
     """Return a short reason why a tool had no answer; its standard error is often a long line of JSON."""
     if result.code in NOT_INSTALLED:
         return without_tool
-    short = (short for long, short in _SHORT.items() if long in result.err.lower())
-    return next(short, "") or error_of(result)[:200] or "unexpected answer"
+    for phrase, reason in _SHORT.items():
+        if phrase in result.err.lower():
+            return reason
+    return error_of(result)[:200] or "unexpected answer"
 
 
 def state_in(answer: Result) -> MemberState:
@@ -119,8 +122,8 @@ def state_in(answer: Result) -> MemberState:
 def roster_in(answer: Result) -> Roster:
     """Parse etcd's member list. Without a quorum, there is none."""
     try:
-        return (
-            Roster(etcd.member_list(answer.out).members) if answer.ok else Roster(said=reason_of(answer), answer=answer)
-        )
+        if not answer.ok:
+            return Roster(said=reason_of(answer), answer=answer)
+        return Roster(etcd.member_list(answer.out).members)
     except ParseError as error:
         return Roster(said=printable(error), answer=answer)

@@ -27,7 +27,7 @@ def problems(view: ServiceView) -> Iterator[Problem]:
     if access.unknown_user or access.unknown_group:
         yield _unknown_account(view, access)
     denials = [denial for denial in access.denials if denial.lack is not Lack.OWN]
-    lost = [denial for denial in denials if denial.lack is Lack.EXIST and _is_above_data(view, denial)]
+    lost = [denial for denial in denials if _is_lost_data_directory(view, denial)]
     if others := [denial for denial in denials if denial not in lost]:
         yield denied(view, access, others)
     elif lost and not view.is_left_alone and _cannot_create(view, lost):
@@ -39,6 +39,10 @@ def _cannot_create(view: ServiceView, lost: Sequence[Denial]) -> bool:
     if not (failure := exits.failure(view.service, view.works)):
         return False
     return failure.cause is PERMISSION_DENIED or any(denial.purpose is Purpose.HOME for denial in lost)
+
+
+def _is_lost_data_directory(view: ServiceView, denial: Denial) -> bool:
+    return denial.lack is Lack.EXIST and _is_above_data(view, denial)
 
 
 def _is_above_data(view: ServiceView, denial: Denial) -> bool:
@@ -69,7 +73,7 @@ def denied(view: ServiceView, access: Access, denials: Sequence[Denial]) -> Prob
     for denial in denials:
         commands += _mending(access, denial)
     advice = "create what is missing" if all(denial.lack is Lack.EXIST for denial in denials) else "give it access"
-    lacks_data = not access.has_log or any(d.lack is Lack.EXIST and _is_above_data(view, d) for d in denials)
+    lacks_data = not access.has_log or any(_is_lost_data_directory(view, denial) for denial in denials)
     if lacks_data and not service.running and not view.is_left_alone:
         if service.is_unit:
             advice = f"stop etcd, which would start an empty cluster, and {advice}"

@@ -32,55 +32,82 @@ def problems(view: ServiceView) -> Iterator[Problem]:
 
 
 def _manifest(view: ServiceView) -> Iterator[Problem]:
-    own, host = view.service, view.host.name
-    refused = next((one for one in logs.search(view.complaints, Log.POD) if one.cause is causes.MANIFEST_REFUSED), None)
-    if not own.configured and not own.copies:
+    service = view.service
+    host = view.host.name
+    matches = logs.search(view.complaints, Log.POD)
+    refusal = next((match for match in matches if match.cause is causes.MANIFEST_REFUSED), None)
+    should_be_applied = service.copies or view.is_left_alone or (service.changed_ago or 0) > _APPLIED_WITHIN
+    if not service.configured and not service.copies:
         yield _missing(view)
-    elif own.invalid or refused:
-        why = own.invalid or (refused.line if refused else "")
-        if own.invalid and refused and (signs := re.findall(refused.cause.pattern, refused.line)):
-            why += f'; the kubelet logs "{signs[-1]}"'
-        remedy = f"{'unmask or correct' if own.is_unit else 'correct'} {own.origin} on {host}"
-        if own.lookalikes:
-            remedy += f"; {own.lookalikes[0]} may be an earlier version"
-        yield view.at_next_start(causes.MANIFEST_REFUSED, f"{own.origin} on {host} is invalid: {why}", remedy).quoting(
-            why
-        )
-    elif own.differences and (own.copies or view.is_left_alone or (own.changed_ago or 0) > _APPLIED_WITHIN):
-        says = f"{own.name} on {host} is not the one in {own.origin}: it {listed(own.differences)}"
-        found = view.fault(causes.MANIFEST_NOT_APPLIED, says, in_kubelet_log=True)
-        yield found if view.is_down and not view.is_left_alone else replace(found, severity=Severity.RISK)
+    elif service.invalid or refusal:
+        yield _report_invalid_manifest(view, refusal)
+    elif service.differences and should_be_applied:
+        evidence = f"{service.name} on {host} is not the one in {service.origin}: it {listed(service.differences)}"
+        problem = view.fault(causes.MANIFEST_NOT_APPLIED, evidence, in_kubelet_log=True)
+        yield problem if view.is_down and not view.is_left_alone else replace(problem, severity=Severity.RISK)
+
+
+def _report_invalid_manifest(view: ServiceView, refusal: logs.Match | None) -> Problem:
+    service = view.service
+    host = view.host.name
+    why = service.invalid or (refusal.line if refusal else "")
+    if service.invalid and refusal and (phrases := re.findall(refusal.cause.pattern, refusal.line)):
+        why += f'; the kubelet logs "{phrases[-1]}"'
+    remedy = f"{'unmask or correct' if service.is_unit else 'correct'} {service.origin} on {host}"
+    if service.lookalikes:
+        remedy += f"; {service.lookalikes[0]} may be an earlier version"
+    evidence = f"{service.origin} on {host} is invalid: {why}"
+    return view.at_next_start(causes.MANIFEST_REFUSED, evidence, remedy).quoting(why)
 
 
 def _missing(view: ServiceView) -> Problem:
     """A repair takes the manifests from where etcd's was moved, and gives a host that joins all that it lacks."""
-    own, host = view.service, view.host.name
-    says, remedy = f"{own.origin} is missing on {host}", f"on {host}, {causes.MANIFEST_MISSING.remedy}"
-    phase = "etcd local" if own.name == ETCD else f"control-plane {own.name.removeprefix('kube-')}"
+    service = view.service
+    host = view.host.name
+    evidence = f"{service.origin} is missing on {host}"
+    if service.is_unit:
+        evidence += ", or a drop-in of runbook holds it"
+        remedy = f"install {service.origin} on {host}, or add the member"
+    elif elsewhere := service.moved_to or next(iter(service.lookalikes), ""):
+        evidence += f", but there is {elsewhere}"
+        remedy = _advise_moving_back(view, elsewhere)
+    else:
+        remedy = _advise_new_manifest(view)
+    problem = view.at_next_start(causes.MANIFEST_MISSING, evidence, remedy)
+    if service.moved_to:
+        return replace(problem, prevents=frozenset())
+    was_removed = any(path.endswith(".removed") for path in service.lookalikes)
+    if view.all.blank or (service.is_unit and service.name == ETCD) or was_removed:
+        return replace(problem, prevents=frozenset(), cured_by=(Cure.REPLACE,))
+    # A run waits for the controllers.
+    return replace(problem, prevents=problem.prevents or frozenset({Need.START_API}))
+
+
+def _advise_moving_back(view: ServiceView, elsewhere: str) -> str:
+    service = view.service
+    host = view.host
+    remedy = f"if it is current, move {elsewhere} to {service.origin} on {host.name}"
+    if not any(other.configured for other in view.all.services):
+        remedy += f"; create {posixpath.dirname(service.origin)} if that is missing too"
+    if service.name == ETCD and host.disks and not host.disks.database:
+        return f"stop the kubelet on {host.name}, so that no empty cluster starts; then, {remedy}"
+    return remedy
+
+
+def _advise_new_manifest(view: ServiceView) -> str:
+    service = view.service
+    host = view.host
+    phase = "etcd local" if service.name == ETCD else f"control-plane {service.name.removeprefix('kube-')}"
+    remedy = f"on {host.name}, {causes.MANIFEST_MISSING.remedy}"
     remedy += f": `kubeadm init phase {phase} --config FILE`, with this host's configuration"
-    if own.name == ETCD and not (view.host.disks and view.host.disks.database):
-        remedy = f"stop the kubelet on {host}, so that no empty cluster starts; then {remedy}"
-    if own.is_unit:
-        says, remedy = f"{says}, or a drop-in of runbook holds it", f"install {own.origin} on {host}, or add the member"
-    elif elsewhere := own.moved_to or next(iter(own.lookalikes), ""):
-        says, remedy = (
-            f"{says}, but there is {elsewhere}",
-            f"if it is current, move {elsewhere} to {own.origin} on {host}",
-        )
-        if not any(service.configured for service in view.all.services):
-            remedy += f"; create {posixpath.dirname(own.origin)} if that is missing too"
-        if own.name == ETCD and view.host.disks and not view.host.disks.database:
-            remedy = f"stop the kubelet on {host}, so that no empty cluster starts; then, {remedy}"
-    found = view.at_next_start(causes.MANIFEST_MISSING, says, remedy)
-    if own.moved_to:
-        return replace(found, prevents=frozenset())
-    if view.all.blank or (own.is_unit and own.name == ETCD) or any(one.endswith(".removed") for one in own.lookalikes):
-        return replace(found, prevents=frozenset(), cured_by=(Cure.REPLACE,))
-    return replace(found, prevents=found.prevents or frozenset({Need.START_API}))  # a run waits for the controllers
+    if service.name == ETCD and not (host.disks and host.disks.database):
+        return f"stop the kubelet on {host.name}, so that no empty cluster starts; then {remedy}"
+    return remedy
 
 
 def _copies(view: ServiceView) -> Iterator[Problem]:
-    own, host = view.service, view.host.name
+    own = view.service
+    host = view.host.name
     for path in own.copies:
         yield causes.MANIFEST_COPY.seen(
             host,
@@ -93,7 +120,8 @@ def _copies(view: ServiceView) -> Iterator[Problem]:
 
 def refused_flags(view: ServiceView) -> Iterator[Problem]:
     """Yield a problem if etcd has been asked about its command line, and refuses it."""
-    service, host = view.service, view.host.name
+    service = view.service
+    host = view.host.name
     if error := service.flag_error:
         evidence = f"etcd on {host} refuses a flag of {service.origin}: {error}"
         remedy = f"correct or remove that flag in {listed(service.flag_files) or service.origin} on {host}"
@@ -105,31 +133,38 @@ def refused_flags(view: ServiceView) -> Iterator[Problem]:
 
 def _files(view: ServiceView) -> Iterator[Problem]:
     """The analyzer of certificates reports those that it knows, because it can say how to get them back."""
-    own, host = view.service, view.host
-    credentials = host.certificates.files if host.certificates else ()
-    reported = {path for one in credentials if one.lost or one.unreadable for path in (one.path, *one.lost)}
-    last_words = " ".join((*own.exit.fatal, *own.exit.telling)) if own.exit and view.is_down else ""
-    volumes = tuple(f"{file.path.rstrip('/')}/" for file in own.missing if file.is_volume)
-    for file in own.missing:
+    service = view.service
+    credentials = view.host.certificates.files if view.host.certificates else ()
+    unusable = [credential for credential in credentials if credential.lost or credential.unreadable]
+    reported = {path for credential in unusable for path in (credential.path, *credential.lost)}
+    last_words = " ".join((*service.exit.fatal, *service.exit.telling)) if service.exit and view.is_down else ""
+    volumes = tuple(f"{file.path.rstrip('/')}/" for file in service.missing if file.is_volume)
+    for file in service.missing:
         if not file.is_mounted:
             if file.path in last_words:
                 yield _not_mounted(view, file)
         elif file.is_volume or not (file.path in reported or file.path.startswith(volumes)):
-            state = _KINDS.get(file.found, f"is no {file.wanted}")
-            says = f"{file.path} on {host.name} {state}, but {own.name} needs that {file.wanted} for {file.named_by}"
-            remedy = f"put {file.path} back on {host.name}, or correct its path in {own.origin}"
-            found = view.at_next_start(causes.VOLUME_MISSING if file.is_volume else FILE_MISSING, says, remedy)
-            prevents = view.fault(causes.VOLUME_MISSING, says).prevents
-            yield replace(
-                found,
-                prevents=prevents,
-                consequences=(*found.consequences, "certificate-unusable"),
-                details={"certificate": file.path} if file.is_tls else {},
-            )
+            yield _report_missing_file(view, file)
+
+
+def _report_missing_file(view: ServiceView, file: MissingFile) -> Problem:
+    service = view.service
+    host = view.host.name
+    state = _KINDS.get(file.found, f"is no {file.wanted}")
+    evidence = f"{file.path} on {host} {state}, but {service.name} needs that {file.wanted} for {file.named_by}"
+    remedy = f"put {file.path} back on {host}, or correct its path in {service.origin}"
+    problem = view.at_next_start(causes.VOLUME_MISSING if file.is_volume else FILE_MISSING, evidence, remedy)
+    return replace(
+        problem,
+        prevents=view.fault(causes.VOLUME_MISSING, evidence).prevents,
+        consequences=(*problem.consequences, "certificate-unusable"),
+        details={"certificate": file.path} if file.is_tls else {},
+    )
 
 
 def _not_mounted(view: ServiceView, file: MissingFile) -> Problem:
-    own, host = view.service, view.host.name
+    own = view.service
+    host = view.host.name
     says = f"{own.name} fails on {host}: no such file {file.path}, which {file.named_by} names"
     if file.found == "none":
         return view.fault(FILE_MISSING, f"{says}; the host lacks it too")
@@ -139,10 +174,13 @@ def _not_mounted(view: ServiceView, file: MissingFile) -> Problem:
 
 def _is_foreign(view: ServiceView, host: str) -> bool:
     """Return True for an IP address that the host is known not to have."""
-    own = view.host.machine.addresses if view.host.machine else ()
-    if not (own and (address := parse_ip_address(host))):
+    host_addresses = view.host.machine.addresses if view.host.machine else ()
+    address = parse_ip_address(host)
+    if not (host_addresses and address):
         return False
-    return not (is_self_address(host) or address.is_link_local) and address not in map(parse_ip_address, own)
+    if is_self_address(host) or address.is_link_local:
+        return False
+    return address not in map(parse_ip_address, host_addresses)
 
 
 def lost_addresses(view: ServiceView) -> list[str]:
@@ -151,17 +189,21 @@ def lost_addresses(view: ServiceView) -> list[str]:
 
 
 def _addresses(view: ServiceView) -> Iterator[Problem]:
-    own, host = view.service, view.host
-    if not (lost := listed(lost_addresses(view))) or not host.machine:
+    own = view.service
+    host = view.host
+    addresses = lost_addresses(view)
+    lost = listed(addresses)
+    if not lost or not host.machine:
         return
     says = f"{own.name} on {host.name} listens on {lost}, but the host does not have that address"
     remedy = f"give {host.name} the address {lost} back; the certificates and the member list name it too"
-    if own.name != ETCD or not any(one in url for one in lost_addresses(view) for url in _peer_urls(view)):
+    is_in_peer_url = any(address in url for address in addresses for url in _peer_urls(view))
+    if own.name != ETCD or not is_in_peer_url:
         remedy = f"correct {own.origin} on {host.name}, or give the host the address {lost}"
     follows = ["peer-unreachable", "probe-fails", "killed-repeatedly"]
     has_moved = any(one.name == host.name for one in moved_hosts(view.facts))
     for other in view.facts.hosts:
-        if not has_moved and other.machine and set(other.machine.addresses) & set(lost_addresses(view)):
+        if not has_moved and other.machine and set(other.machine.addresses) & set(addresses):
             remedy = f"correct {own.origin} on {host.name}: it names another host's address, and may be a copy"
             follows.append("certificate-names")
     found = view.at_next_start(ADDRESS_MISSING, f"{says}: it has {listed(host.addresses[:3]) or 'none'}", remedy)
@@ -173,11 +215,13 @@ def _addresses(view: ServiceView) -> Iterator[Problem]:
 
 
 def _network(view: ServiceView) -> Iterator[Problem]:
-    own, host = view.service, view.host.name
+    own = view.service
+    host = view.host.name
     if not own.has_host_network and view.is_down:
         yield view.fault(causes.NO_HOST_NETWORK, f"{own.origin} on {host} lacks `hostNetwork: true`")
     # kubeadm probes the address that it advertises. If both are foreign, the address may be translated.
-    probed = {at[0] for probe in own.probes if probe.url and (at := host_and_port(probe.url, 0))}
+    endpoints = (host_and_port(probe.url, 0) for probe in own.probes if probe.url)
+    probed = {address for address, _ in filter(None, endpoints)}
     if probed and own.advertises not in probed and _is_foreign(view, own.advertises):
         says = f"{own.origin} on {host} has --advertise-address={own.advertises}, which is not the host's address"
         yield causes.ADVERTISED_ADDRESS.seen(host, says, service=own.name)
@@ -192,7 +236,8 @@ def _probes(view: ServiceView) -> Iterator[Problem]:
     for probe in own.probes:
         if why := _why_it_fails(view, probe):
             says = f"the {probe.kind} of {own.name} on {view.host.name} asks {probe.url}, {why}"
-            says, remedy = f"{says}; the kubelet kills it after {duration(probe.kills_after)}", ""
+            says += f"; the kubelet kills it after {duration(probe.kills_after)}"
+            remedy = ""
             if probe.listens_by and not probe.is_served:
                 remedy = f"correct {probe.listens_by} in {own.origin} on {view.host.name}; if that is right, the probes"
             yield view.fault(causes.PROBE_FAILS, says, remedy)

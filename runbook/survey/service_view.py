@@ -14,7 +14,7 @@ from runbook.survey.cause import Cause, Look, Need, Problem, Severity
 from runbook.survey.causes.consequences import OF_SERVICE
 from runbook.survey.causes.services import IMAGE_MISSING, MANIFEST_NOT_APPLIED
 from runbook.survey.facts import Facts, HostFacts
-from runbook.survey.facts.kubelet import KUBELET
+from runbook.survey.facts.kubelet import KUBELET, Complaint
 from runbook.survey.facts.services import Services
 
 _WITH_CRICTL = (IMAGE_MISSING, MANIFEST_NOT_APPLIED)
@@ -59,18 +59,24 @@ class ServiceView:
         own = self.service
         if own.is_unit or not self.host.kubelet:
             return []
-        since = min(
-            (ago for ago in (own.changed_ago, own.age, own.exit.ago if own.exit else None) if ago is not None),
-            default=None,
-        )
-        about = (one for one in self.host.kubelet.complaints if one.service == own.name)
         return [
-            one.line for one in about if since is None or one.ago <= since or (one.ago <= 20 < (own.changed_ago or 0))
+            complaint.line
+            for complaint in self.host.kubelet.complaints
+            if complaint.service == own.name and self._is_current(complaint)
         ]
+
+    def _is_current(self, complaint: Complaint) -> bool:
+        service = self.service
+        exit_ago = service.exit.ago if service.exit else None
+        event_ages = [ago for ago in (service.changed_ago, service.age, exit_ago) if ago is not None]
+        if all(complaint.ago <= ago for ago in event_ages):
+            return True
+        return complaint.ago <= 20 < (service.changed_ago or 0)
 
     def fault(self, cause: Cause, evidence: str, remedy: str = "", *, in_kubelet_log: bool = False) -> Problem:
         """Return a problem that keeps the service down. It explains and prevents only what depends on this service."""
-        own, host = self.service, self.host
+        own = self.service
+        host = self.host
         log = Look(ssh_command(host.place, *own.show_log), f"shows the log of {own.name} on {host.name}")
         settings = self.all.config_file if own.name == ETCD and self.all.config_file else own.origin
         first = f"; before crictl, type `{own.before_crictl}`" if own.before_crictl and cause in _WITH_CRICTL else ""

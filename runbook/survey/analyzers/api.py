@@ -45,28 +45,30 @@ def api_servers(facts: Facts) -> Iterator[Problem | NotChecked]:
     for host in facts.hosts:
         if not (api := host.api):
             continue
-        if api.lacks_keys_flag:
-            said = (
-                f"{API_SERVER} on {host.name} has no --encryption-provider-config for its Secrets: {api.secret_error}"
-            )
-            yield causes.SECRETS_UNREADABLE.seen(host.name, said, service=API_SERVER, remedy=_FLAG_BACK).quoting(
-                api.secret_error
-            )
-        elif api.secret_error:
-            said = f"{API_SERVER} on {host.name} cannot decrypt Secrets with its encryption keys: {api.secret_error}"
-            yield causes.SECRETS_UNREADABLE.seen(host.name, said, service=API_SERVER).quoting(api.secret_error)
-        elif api.ready and not api.reads_secrets:
-            yield NotChecked("secrets", host.name, f"whether {host.name} decrypts Secrets: it did not list them")
+        yield from _judge_secrets(host, api)
         if api.ready:
             continue
         if may_run(host, API_SERVER):
-            said = f"{API_SERVER} on {host.name} was not ready: {api.said}"
+            evidence = f"{API_SERVER} on {host.name} was not ready: {api.said}"
             steps = log_of(host, API_SERVER)
-            yield causes.API_NOT_READY.seen(host.name, said, service=API_SERVER, steps=steps).quoting(api.said)
+            yield causes.API_NOT_READY.seen(host.name, evidence, service=API_SERVER, steps=steps).quoting(api.said)
         if re.search(causes.ADMIN_FORBIDDEN.pattern, api.said):
-            said = f"{API_SERVER} on {host.name} forbids the admin even to ask whether it is ready: {api.said}"
-            yield causes.ADMIN_FORBIDDEN.seen(host.name, said, service=API_SERVER, explains=(causes.API_NOT_READY.id,))
+            evidence = f"{API_SERVER} on {host.name} forbids the admin even to ask whether it is ready: {api.said}"
+            explains = (causes.API_NOT_READY.id,)
+            yield causes.ADMIN_FORBIDDEN.seen(host.name, evidence, service=API_SERVER, explains=explains)
         yield from _without_etcd(facts, host, api)
+
+
+def _judge_secrets(host: HostFacts, api: ApiState) -> Iterator[Problem | NotChecked]:
+    error = api.secret_error
+    if api.lacks_keys_flag:
+        evidence = f"{API_SERVER} on {host.name} has no --encryption-provider-config for its Secrets: {error}"
+        yield causes.SECRETS_UNREADABLE.seen(host.name, evidence, service=API_SERVER, remedy=_FLAG_BACK).quoting(error)
+    elif error:
+        evidence = f"{API_SERVER} on {host.name} cannot decrypt Secrets with its encryption keys: {error}"
+        yield causes.SECRETS_UNREADABLE.seen(host.name, evidence, service=API_SERVER).quoting(error)
+    elif api.ready and not api.reads_secrets:
+        yield NotChecked("secrets", host.name, f"whether {host.name} decrypts Secrets: it did not list them")
 
 
 def _without_etcd(facts: Facts, host: HostFacts, api: ApiState) -> Iterator[Problem]:
@@ -91,7 +93,8 @@ def _without_etcd(facts: Facts, host: HostFacts, api: ApiState) -> Iterator[Prob
 
 def _lacks_name(host: HostFacts, tried: Attempt) -> certificate_flaws.Flaw | None:
     """Return the flaw of a member's certificate that is not for the address at which its own API server asks it."""
-    file, asked = host.certificates.of(ETCD_SERVER) if host.certificates else None, host_and_port(tried.what, 0)
+    file = host.certificates.of(ETCD_SERVER) if host.certificates else None
+    asked = host_and_port(tried.what, 0)
     own = ("localhost", *host.machine.addresses) if host.machine else ()
     if not (file and asked and asked[0] in own and tried.error.startswith(_UNVERIFIED)):
         return None
@@ -117,7 +120,9 @@ def writes(facts: Facts) -> Iterator[Problem | NotChecked]:
 @Analyzer
 def backends(facts: Facts) -> Iterator[Problem]:
     """Judge what the API server passes requests on to. A stopped kubelet is a problem of its own."""
-    for host, requests in ((host, host.requests) for host in facts.hosts if host.requests):
+    for host in facts.hosts:
+        if not (requests := host.requests):
+            continue
         if named := listed(f"{one.what} ({one.error})" for one in requests.unavailable[:5]):
             yield causes.API_SERVICE_UNAVAILABLE.seen("", f"these APIServices are not available: {named}")
         if idle := [f"{hook.name} (Service {hook.service})" for hook in requests.fail_closed if hook.lacks_pods]:
@@ -133,7 +138,8 @@ def backends(facts: Facts) -> Iterator[Problem]:
 
 
 def _of_write(facts: Facts, host: HostFacts, requests: Requests, attempt: Attempt) -> Problem | NotChecked:
-    error, kubeconfig = attempt.error, host.place.paths.kubeconfig
+    error = attempt.error
+    kubeconfig = host.place.paths.kubeconfig
     said = f"no {attempt.what} can be created (a dry run on {host.name}): "
     refused = NotChecked(REFUSED_WRITE, "", f"a whole write: the dry run of a {attempt.what} ended with: {error}")
     if found := logs.first([error], Log.WRITE):

@@ -57,11 +57,10 @@ def own_files(facts: Facts) -> Iterator[Problem]:
                 groups.setdefault(_cause_of(flaw), []).append(flaw)
         for cause, group in groups.items():
             problem = _problem(facts, host, cause, group)
-            yield (
-                _with_renewal(facts, problem, host, found, group)
-                if cause.cured_by
-                else _with_reissue(facts, problem, host, group)
-            )
+            if cause.cured_by:
+                yield _with_renewal(facts, problem, host, found, group)
+            else:
+                yield _with_reissue(facts, problem, host, group)
 
 
 def _cause_of(flaw: Flaw) -> Cause:
@@ -92,7 +91,8 @@ def _problem(facts: Facts, host: HostFacts, cause: Cause, group: Sequence[Flaw])
         evidence = f"the certificate in {evidence}"
     if others := [posixpath.basename(path) for path in paths][1:]:
         evidence += f"; likewise {listed(others)}"
-    do = remedy(host.place, first, next((node.name for node in facts.nodes.nodes if node.host == host.name), ""))
+    node_name = next((node.name for node in facts.nodes.nodes if node.host == host.name), "")
+    do = remedy(host.place, first, node_name)
     if others:
         do = f"mend {listed(others)} in the same way as {posixpath.basename(first.path)}: {do}"
     if cause is causes.EXPIRES_SOON and first.file.kind is not Kind.AUTHORITY and isinstance(host.place, Node):
@@ -118,11 +118,10 @@ def _with_renewal(
     if not isinstance(host.place, Node):
         return replace(problem, cured_by=())
     units = {one.name for one in host.services.services if one.is_unit} if host.services else set()
-    if problem.cause is causes.KEY_LOST:
-        # With its key, an etcd starts at once. So one with wrong data is left to a person.
-        has_wrong_data = facts.etcd and any(m.name == host.name and m.has_wrong_data for m in facts.etcd.members)
-        if has_wrong_data or units or not host.place.is_api_host:
-            return replace(problem, cured_by=(), prevents=frozenset({Need.START_ETCD}))
+    # With its key, an etcd starts at once. So one with wrong data is left to a person.
+    is_left_to_person = _has_wrong_data(facts, host) or units or not host.place.is_api_host
+    if problem.cause is causes.KEY_LOST and is_left_to_person:
+        return replace(problem, cured_by=(), prevents=frozenset({Need.START_ETCD}))
     lacks_kubeadm = API_SERVER in units or (facts.etcd and facts.etcd.setup != BY_KUBEADM)
     if found.not_renewable or lacks_kubeadm or any(flaw.file.kind is Kind.AUTHORITY for flaw in group):
         why = f" ({'; '.join(found.not_renewable)})" if found.not_renewable else ""
@@ -132,7 +131,8 @@ def _with_renewal(
 
 def _with_reissue(facts: Facts, problem: Problem, host: HostFacts, group: Sequence[Flaw]) -> Problem:
     """Mark a problem that new pairs would end. They are its cure only where no right file can have been mislaid."""
-    node, hosts = host.place, {one.name: one.certificates for one in facts.hosts if one.certificates}
+    node = host.place
+    hosts = {one.name: one.certificates for one in facts.hosts if one.certificates}
     of_pairs = problem.cause in _OF_PAIRS and all(flaw.file.role in _REISSUED for flaw in group)
     if not (isinstance(node, Node) and (of_pairs or problem.cause is causes.OTHER_CA)):
         return problem
@@ -140,8 +140,7 @@ def _with_reissue(facts: Facts, problem: Problem, host: HostFacts, group: Sequen
     if (api and api.is_unit) or any(reissuing.obstacles(node, reissuing.donors_for(node, hosts), hosts)):
         return problem
     # With valid certificates, an etcd with wrong data could mislead an API server.
-    has_wrong_data = facts.etcd and any(m.name == host.name and m.has_wrong_data for m in facts.etcd.members)
-    if has_wrong_data and not (host.services and host.services.fenced):
+    if _has_wrong_data(facts, host) and not (host.services and host.services.fenced):
         return problem
     problem = replace(problem, details={**problem.details, causes.REISSUABLE: "true"})
     # Names also look wrong if the settings have an address that is not the host's.
@@ -150,6 +149,11 @@ def _with_reissue(facts: Facts, problem: Problem, host: HostFacts, group: Sequen
         remedy = f"give {host.name} new certificates from the cluster's CAs, with the repair `reissueCertificates`"
         return replace(problem, cured_by=(Cure.REISSUE,), remedy=remedy)
     return problem
+
+
+def _has_wrong_data(facts: Facts, host: HostFacts) -> bool:
+    members = facts.etcd.members if facts.etcd else ()
+    return any(member.name == host.name and member.has_wrong_data for member in members)
 
 
 def _prevented(cause: Cause, flaw: Flaw, *, fails: bool) -> Iterator[Need]:
@@ -212,9 +216,8 @@ def shared_files(facts: Facts) -> Iterator[Problem]:
                 says = f"and {file.path} differ from the other hosts', so the tokens of service accounts fail"
                 flaw = Flaw(causes.TOKEN_KEY_DIFFERS, file, file.key, says)
             groups.setdefault(flaw.cause, []).append(flaw)
-        yield from (
-            _with_reissue(facts, _problem(facts, host, cause, group), host, group) for cause, group in groups.items()
-        )
+        for cause, group in groups.items():
+            yield _with_reissue(facts, _problem(facts, host, cause, group), host, group)
 
 
 @Analyzer
@@ -222,7 +225,8 @@ def own_kubeconfig(facts: Facts) -> Iterator[Problem | NotChecked]:
     """A stale file is a fault for the login itself. A stock control plane has none, so its lack is only mentioned."""
     hosts = [(host, host.certificates) for host in facts.hosts if host.certificates and host.certificates.of(PERSONAL)]
     for host, found in hosts:
-        admin, of_login = found.of(ADMIN), found.of(PERSONAL)
+        admin = found.of(ADMIN)
+        of_login = found.of(PERSONAL)
         for file in (one for one in found.files if one.role == PERSONAL and one.exists):
             if admin and (says := _stale(host, found, file, admin)):
                 yield KUBECONFIG_STALE.seen(
@@ -231,7 +235,8 @@ def own_kubeconfig(facts: Facts) -> Iterator[Problem | NotChecked]:
                     remedy=f"on {host.name}, move {file.path} aside, and copy {admin.path} there for the same owner",
                     severity=Severity.FAULT if file == of_login else Severity.RISK,
                 )
-    if hosts and not any(own.exists for _, found in hosts if (own := found.of(PERSONAL))):
+    login_files = (found.of(PERSONAL) for _, found in hosts)
+    if hosts and not any(file and file.exists for file in login_files):
         why = "your own kubeconfig: the login has no ~/.kube/config, so a plain kubectl there asks localhost:8080"
         yield NotChecked("own-kubeconfig", "", why)
 

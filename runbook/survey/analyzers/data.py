@@ -57,8 +57,12 @@ def _unusable(m: Member, process: Process) -> tuple[Cause, str]:
         says = f"the member {m.name} ({listed(m.node.peer_urls)}) was added, but has never started"
         return causes.NEVER_STARTED, says
     if process.lacks_settings and m.data is Data.MISSING:
-        lost = "all files of kubeadm, as after `kubeadm reset`," if process.was_reset else "its manifests"
-        lost = "a systemd service that can start," if process.unit else lost
+        if process.unit:
+            lost = "a systemd service that can start,"
+        elif process.was_reset:
+            lost = "all files of kubeadm, as after `kubeadm reset`,"
+        else:
+            lost = "its manifests"
         return causes.HOST_RESET, f"{m.name} answers, but has lost {lost} and its data"
     if m.fault == COPIED:
         return causes.COPY, f"etcd on {m.name} can only start under another member's ID: {m.why}"
@@ -86,7 +90,8 @@ def renamed_members(facts: Facts) -> Iterator[Problem]:
 
 
 def _stop_and_restart(facts: Facts, copy: Member, original: Member) -> tuple[NextStep, ...]:
-    stop, own = process_of(facts, copy.name).halt, process_of(facts, original.name)
+    stop = process_of(facts, copy.name).halt
+    own = process_of(facts, original.name)
     restart = (*own.halt, f"systemctl start {shlex.quote(own.unit or KUBELET)}")
     steps = ((copy, stop, "stops"), (original, restart, "restarts"))
     return tuple(
@@ -190,8 +195,10 @@ def data_directory(facts: Facts) -> Iterator[Problem]:
         if not m.unexamined and (m.data in (Data.MISSING, Data.EMPTY) or cluster.began_empty)
     }
     for view in services(facts):
-        own, host = view.service, view.host
-        if own.name != ETCD or host.name not in lacking or not (host.disks and (former := host.disks.former)):
+        own = view.service
+        host = view.host
+        former = host.disks.former if host.disks else None
+        if own.name != ETCD or host.name not in lacking or not former:
             continue
         setting = f"the hostPath of etcd's data in {own.origin}"
         if own.is_unit:
@@ -205,7 +212,8 @@ def data_directory(facts: Facts) -> Iterator[Problem]:
             "server; if that data is outdated, rename its directory instead"
         )
         found = replace(view.fault(DATA_DIRECTORY_CHANGED, says, remedy), steps=())
-        if len([m for m in cluster.sound if m.name not in lacking]) >= cluster.majority:
+        members_with_data = [m for m in cluster.sound if m.name not in lacking]
+        if len(members_with_data) >= cluster.majority:
             if not any(m.name == host.name and m.id and m.started for m in cluster.members):
                 continue  # that database is of a member that was removed
             found = replace(found, cured_by=(Cure.REPLACE,), prevents=frozenset(), remedy=REPLACE_IT)
@@ -217,7 +225,8 @@ def data_directory(facts: Facts) -> Iterator[Problem]:
 @Analyzer
 def newest_backup(facts: Facts) -> Iterator[Problem | NotChecked]:
     """Report a backup that is unusable, old or missing. A store that does not answer may still have one."""
-    if not (facts.etcd and (store := facts.etcd.snapshot.store)):
+    store = facts.etcd.snapshot.store if facts.etcd else None
+    if not store:
         return
     if store.failed:
         yield BACKUP_FAILED.seen("", f"the newest backup in {store.url} cannot be used: {store.failed}")

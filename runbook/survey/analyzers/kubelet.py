@@ -92,7 +92,8 @@ def _of_daemon(host: HostFacts, daemon: Daemon, otherwise: Cause) -> Problem | N
 
 def _of_runtime(host: HostFacts, kubelet: Kubelet) -> Problem | NotChecked | None:
     """Return why the runtime does not answer. An error of crictl alone is no fault: its settings may be wrong."""
-    runtime, error = kubelet.runtime, host.services.runtime_error if host.services else ""
+    runtime = kubelet.runtime
+    error = host.services.runtime_error if host.services else ""
     if not error and any(pod.age is not None or pod.exit for pod in _pods(host)):
         return None  # it has answered, whatever its unit is called
     if runtime and (found := _of_daemon(host, runtime, causes.RUNTIME_FAILS)):
@@ -115,34 +116,40 @@ def _of_runtime(host: HostFacts, kubelet: Kubelet) -> Problem | NotChecked | Non
 @Analyzer
 def daemons(facts: Facts) -> Iterator[Problem | NotChecked]:
     """Yield why a runtime or a kubelet does not run, and what would keep the kubelet from starting."""
+    effects_of_runtime = (causes.KUBELET_FAILS, causes.RUNTIME_UNREACHABLE, causes.RUNTIME_WITHOUT_CRI)
     for host, kubelet in _kubelets(facts):
-        if of_runtime := _of_runtime(host, kubelet):
-            yield of_runtime
-        found = _of_daemon(host, kubelet.daemon, causes.KUBELET_FAILS)
-        if found and kubelet.daemon.failure and _was_reset(host):
-            found = _stopped(host, KUBELET)
-        follows = (causes.KUBELET_FAILS, causes.RUNTIME_UNREACHABLE, causes.RUNTIME_WITHOUT_CRI)
-        if found and not (isinstance(of_runtime, Problem) and found.cause in follows):
-            yield _as_consequence(host, found)
-        if not found and not isinstance(of_runtime, Problem):
+        if runtime_finding := _of_runtime(host, kubelet):
+            yield runtime_finding
+        runtime_fails = isinstance(runtime_finding, Problem)
+        problem = _of_daemon(host, kubelet.daemon, causes.KUBELET_FAILS)
+        if problem and kubelet.daemon.failure and _was_reset(host):
+            problem = _stopped(host, KUBELET)
+        if problem and not (runtime_fails and problem.cause in effects_of_runtime):
+            yield _as_consequence(host, problem)
+        if not problem and not runtime_fails:
             yield from _complaints(facts, host, kubelet)
-        for cause, says in () if _was_reset(host) else _at_next_start(host, kubelet):
-            if not found:
-                yield replace(_problem(host, cause, says), severity=Severity.RISK, steps=())
-            elif cause is not found.cause:
-                yield _problem(host, cause, says)
+        if _was_reset(host):
+            continue
+        for cause, evidence in _at_next_start(host, kubelet):
+            if not problem:
+                yield replace(_problem(host, cause, evidence), severity=Severity.RISK, steps=())
+            elif cause is not problem.cause:
+                yield _problem(host, cause, evidence)
 
 
-def _as_consequence(host: HostFacts, found: Problem) -> Problem:
+def _as_consequence(host: HostFacts, problem: Problem) -> Problem:
     """With an expired certificate, the kubelet's last words mislead: they ask for a file that only a new Node has."""
-    certificates = host.certificates
-    own = (
-        [one.path for one in certificates.files if one.role in (KUBELET_CLIENT, KUBELET_CONFIG)] if certificates else []
-    )
-    is_vague = found.cause in (causes.KUBELET_CREDENTIALS, causes.KUBELET_FAILS)
-    if certificates and is_vague and set(own) & set(certificates.expired):
-        return replace(_problem(host, causes.KUBELET_FAILS, found.evidence), prevents=frozenset())
-    return found
+    is_vague = problem.cause in (causes.KUBELET_CREDENTIALS, causes.KUBELET_FAILS)
+    if is_vague and _has_expired_kubelet_certificate(host):
+        return replace(_problem(host, causes.KUBELET_FAILS, problem.evidence), prevents=frozenset())
+    return problem
+
+
+def _has_expired_kubelet_certificate(host: HostFacts) -> bool:
+    if not host.certificates:
+        return False
+    paths = {file.path for file in host.certificates.files if file.role in (KUBELET_CLIENT, KUBELET_CONFIG)}
+    return not paths.isdisjoint(host.certificates.expired)
 
 
 def _at_next_start(host: HostFacts, kubelet: Kubelet) -> Iterator[tuple[Cause, str]]:
@@ -184,14 +191,16 @@ def _other_name(facts: Facts, host: HostFacts, kubelet: Kubelet, line: str) -> P
     if rotated and rotated.subject and certified == hostname:  # a kubelet prefers it to its kubelet.conf
         certified = rotated.subject.removeprefix("system:node:")
     nodes = {node.name for node in facts.nodes.nodes}
-    cause, remedy = HOSTNAME_CHANGED, HOSTNAME_CHANGED.remedy
+    cause = HOSTNAME_CHANGED
+    remedy = HOSTNAME_CHANGED.remedy
     says = f"the hostname of {host.name} is {hostname or 'unknown'}, and its kubelet says: {line}"
     reissue = new_kubelet_config(host.place, f"system:node:{hostname}")
     if rotated and rotated.exists:
         reissue = f"move {rotated.path} away; then {reissue}"
     if certified and certified != hostname and (hostname in nodes or hostname == host.name):
         says = f"the kubelet of the Node {hostname} has a certificate for system:node:{certified}"
-        cause, remedy = causes.KUBELET_NAME, reissue
+        cause = causes.KUBELET_NAME
+        remedy = reissue
         if certified in nodes and hostname != host.name:
             remedy = f"set the hostname back to {certified} and restart the kubelet if it is that Node; else {reissue}"
     elif not certified or certified == hostname or kubelet.has_own_name:
@@ -206,7 +215,8 @@ def rotation(facts: Facts) -> Iterator[Problem]:
     """Yield the kubelets of working Nodes that have asked for a client certificate in vain, and have got none since."""
     working = {node.host for node in facts.nodes.nodes if not node.is_down}
     for host, kubelet in _kubelets(facts):
-        if host.name not in working or not (found := host.certificates):
+        found = host.certificates
+        if host.name not in working or not found:
             continue
         own = found.of(KUBELET_CLIENT)
         age = found.now - BACKDATED - (own.not_before if own else 0)
@@ -228,12 +238,16 @@ def rotation(facts: Facts) -> Iterator[Problem]:
 def static_pod_path(facts: Facts) -> Iterator[Problem]:
     """Yield a problem if the kubelet looks for its manifests where they are not."""
     for host, kubelet in _kubelets(facts):
-        path, pods = kubelet.static_pod_path, _pods(host)
+        path = kubelet.static_pod_path
+        pods = _pods(host)
         if path is None or not pods or (path and not path.startswith("/")):
             continue
         files = [pod.origin for pod in pods if pod.configured]
         files = files or [one for pod in pods for one in pod.lookalikes if "/kubernetes/manifests/" in one]
-        if not files or (directory := posixpath.dirname(files[0])) == posixpath.normpath(path):
+        if not files:
+            continue
+        directory = posixpath.dirname(files[0])
+        if directory == posixpath.normpath(path):
             continue
         says = f"staticPodPath in {kubelet.config_file} on {host.name} is {path or 'not set'}"
         found = _problem(host, causes.STATIC_POD_PATH, f"{says}, but the manifests are in {directory}")
@@ -260,17 +274,9 @@ def cgroup_drivers(facts: Facts) -> Iterator[Problem]:
 def next_boot(facts: Facts) -> Iterator[Problem]:
     """Yield what works today, and would not after a reboot."""
     for host in facts.hosts:
-        kubelet, machine = host.kubelet, host.machine
-        units = {one.origin: one.at_boot for one in host.services.services if one.is_unit} if host.services else {}
-        units |= {one.unit: one.at_boot for one in (kubelet.daemon, kubelet.runtime) if one} if kubelet else {}
-        for unit, state in units.items():
-            if state in ("disabled", "masked", "enabled-runtime") and not _was_reset(host):
-                verbs = ("unmask", "enable") if state == "masked" else ("enable",)
-                yield causes.SERVICE_DISABLED.seen(
-                    host.name,
-                    f"{unit} on {host.name} is {state}, so it does not start after a reboot",
-                    remedy=f"on {host.name}, type {listed(f'`systemctl {verb} {unit}`' for verb in verbs)}",
-                )
+        kubelet = host.kubelet
+        machine = host.machine
+        yield from _report_disabled_units(host)
         if not (kubelet and machine):
             continue
         if kubelet.refuses_swap and machine.swap_at_boot:
@@ -282,3 +288,20 @@ def next_boot(facts: Facts) -> Iterator[Problem]:
         if names and machine.hostname and machine.hostname.lower() not in names and not kubelet.has_own_name:
             says = f"the hostname of {host.name} is {machine.hostname}, but its pods belong to the Node {min(names)}"
             yield HOSTNAME_CHANGED.seen(host.name, says, service=KUBELET, severity=Severity.RISK)
+
+
+def _report_disabled_units(host: HostFacts) -> Iterator[Problem]:
+    boot_states: dict[str, str] = {}
+    if host.services:
+        boot_states |= {service.origin: service.at_boot for service in host.services.services if service.is_unit}
+    if kubelet := host.kubelet:
+        boot_states |= {daemon.unit: daemon.at_boot for daemon in (kubelet.daemon, kubelet.runtime) if daemon}
+    for unit, state in boot_states.items():
+        if state in ("disabled", "masked", "enabled-runtime") and not _was_reset(host):
+            verbs = ("unmask", "enable") if state == "masked" else ("enable",)
+            commands = listed(f"`systemctl {verb} {unit}`" for verb in verbs)
+            yield causes.SERVICE_DISABLED.seen(
+                host.name,
+                f"{unit} on {host.name} is {state}, so it does not start after a reboot",
+                remedy=f"on {host.name}, type {commands}",
+            )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from runbook.base.text import size
 from runbook.cluster.certificates import BACKDATED
@@ -12,7 +13,7 @@ from runbook.model.host_fault import KILLED_EXIT_CODE
 from runbook.model.services import ETCD
 from runbook.survey import logs
 from runbook.survey.analyzing import Analyzer
-from runbook.survey.cause import TO_START, Log, Look, Need, Problem, Severity
+from runbook.survey.cause import TO_START, Cause, Log, Look, Need, Problem, Severity
 from runbook.survey.causes import machine as causes
 from runbook.survey.causes.consequences import OF_ETCD
 from runbook.survey.facts import Facts, HostFacts, NotChecked
@@ -34,46 +35,63 @@ def disks(facts: Facts) -> Iterator[Problem]:
         yield from filter(None, (_of_file_system(facts, host, same) for same in mounts.values()))
 
 
-def _of_file_system(facts: Facts, host: HostFacts, same: Sequence[Disk]) -> Problem | None:
-    disk = next((one for one in same if one.defect), same[0])
-    uses = {one.use for one in same if one.defect == disk.defect}
-    of_etcd, where = bool(uses & {Use.DATA, Use.WAL}), f"the disk of {disk.directory} on {host.name}"
+def _of_file_system(facts: Facts, host: HostFacts, directories: Sequence[Disk]) -> Problem | None:
+    disk = next((directory for directory in directories if directory.defect), directories[0])
+    uses = {directory.use for directory in directories if directory.defect == disk.defect}
+    if not (disk.defect or disk.is_full):
+        return _nearly_full(host, disk) if Use.PODS in uses else None
+    trouble = _describe_trouble(host, disk)
+    cause = trouble.cause
+
+    holds_etcd = bool(uses & {Use.DATA, Use.WAL})
     stopped = host.services.stopped if host.services else ()
-    etcd_fails = of_etcd and (ETCD in stopped or facts.works(host, ETCD) is False)
+    etcd_fails = holds_etcd and (ETCD in stopped or facts.works(host, ETCD) is False)
     takes_nothing = disk.defect or disk.lacks_inodes or disk.free < _NOTHING_FITS
     stops_pods = Use.PODS in uses and takes_nothing
     pods_fail = stops_pods and (stopped or (host.kubelet and not host.kubelet.daemon.is_active))
-    look: tuple[str, ...] = ("dmesg",)
-    if disk.defect:
-        cause, says = causes.DISK_FAILS if disk.error else causes.DISK_READ_ONLY, f"{where} {disk.defect}"
-    elif disk.is_full:
-        left = (
-            f"{disk.free_inodes} inodes are free" if disk.lacks_inodes else f"only {size(disk.free)} of space is free"
-        )
-        cause, says = causes.DISK_FULL, f"{where} is full: {left}"
-        large = ("--inodes", "-t", "1000") if disk.lacks_inodes else ("-h", "-t", f"{disk.size // 50 >> 20}M")
-        look = ("du", "-x", "-d", "2", *large, disk.mount)
-    else:
-        return _nearly_full(host, disk) if Use.PODS in uses else None
     prevents = TO_START if stops_pods else frozenset[Need]()
-    if of_etcd or (Use.WORKSPACE in uses and cause is not causes.DISK_FULL):
+    if holds_etcd or (Use.WORKSPACE in uses and cause is not causes.DISK_FULL):
         prevents |= {Need.WRITE_DATA}
     if Use.CONFIG in uses and cause is not causes.DISK_FULL:
         prevents |= {Need.STOP_SERVICES}
     is_down = etcd_fails or pods_fail
-    is_fault = is_down or (of_etcd and takes_nothing)  # etcd may answer until its database must grow
+    is_fault = is_down or (holds_etcd and takes_nothing)  # etcd may answer until its database must grow
     return cause.seen(
         host.name,
-        says,
-        service=ETCD if of_etcd else "",
+        trouble.evidence,
+        service=ETCD if holds_etcd else "",
         remedy=f"on {host.name}, {cause.remedy} (it is mounted at {disk.mount})",
         severity=Severity.FAULT if is_fault else Severity.RISK,
         prevents=prevents,
         cured_by=() if is_fault and not is_down else None,
-        steps=(Look(ssh_command(host.place, *look), "shows why"),),
-        explains=(*cause.explains, *(OF_ETCD if of_etcd else ())),
+        steps=(Look(ssh_command(host.place, *trouble.command), "shows why"),),
+        explains=(*cause.explains, *(OF_ETCD if holds_etcd else ())),
         margin=disk.free_inodes if disk.lacks_inodes else disk.free,
     )
+
+
+class _DiskTrouble(NamedTuple):
+    """``command`` shows more of it."""
+
+    cause: Cause
+    evidence: str
+    command: tuple[str, ...]
+
+
+def _describe_trouble(host: HostFacts, disk: Disk) -> _DiskTrouble:
+    """The disk has a defect, or is full."""
+    where = f"the disk of {disk.directory} on {host.name}"
+    if disk.defect:
+        cause = causes.DISK_FAILS if disk.error else causes.DISK_READ_ONLY
+        return _DiskTrouble(cause, f"{where} {disk.defect}", ("dmesg",))
+    if disk.lacks_inodes:
+        remaining = f"{disk.free_inodes} inodes are free"
+        threshold = ("--inodes", "-t", "1000")
+    else:
+        remaining = f"only {size(disk.free)} of space is free"
+        threshold = ("-h", "-t", f"{disk.size // 50 >> 20}M")
+    command = ("du", "-x", "-d", "2", *threshold, disk.mount)
+    return _DiskTrouble(causes.DISK_FULL, f"{where} is full: {remaining}", command)
 
 
 def _nearly_full(host: HostFacts, disk: Disk) -> Problem | None:
@@ -94,7 +112,9 @@ def room_for_copy(facts: Facts) -> Iterator[Problem]:
     """Yield the members whose disk is not full, but too full for a copy of the largest database."""
     known = {host.name: host.disks for host in facts.hosts if host.disks}
     sizes = [host.member.status.db_size for host in facts.hosts if host.member and host.member.status]
-    needed = room_for_member(max(sizes or [one.database.size for one in known.values() if one.database], default=0))
+    if not sizes:
+        sizes = [one.database.size for one in known.values() if one.database]
+    needed = room_for_member(max(sizes, default=0))
     for name, own in known.items():
         for disk in own.of(Use.DATA):
             if disk.free < needed and not (disk.is_full or disk.defect):
@@ -118,7 +138,8 @@ def clocks(facts: Facts) -> Iterator[Problem]:
     for host in facts.hosts:
         if not (host.machine and host.machine.clock_differs):
             continue
-        says, off = f"the clock of {host.name} is {host.machine.clock_differs}", abs(host.machine.clock)
+        says = f"the clock of {host.name} is {host.machine.clock_differs}"
+        off = abs(host.machine.clock)
         if host.machine.may_sign:
             yield causes.CLOCK_DIFFERS.seen(host.name, says, margin=-off)
         elif off > BACKDATED and host.certificates and (host.certificates.expired or host.certificates.premature):

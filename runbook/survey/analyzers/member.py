@@ -83,7 +83,8 @@ def _describe(difference: Difference) -> str:
 
 def _correctable(facts: Facts, cluster: Cluster, difference: Difference) -> Problem:
     """Return a difference that needs no restore. If the listed URL works, the setting is what is wrong."""
-    member, entry = difference.member, difference.entry
+    member = difference.member
+    entry = difference.entry
     process = process_of(facts, member.name)
     cause = causes.PEER_URL_LOOPBACK if all(map(is_self_url, entry.peer_urls)) else causes.PEER_URL_DIFFERS
     remedy = f"{cause.remedy}; the arguments are {entry.id:x} --peer-urls={','.join(member.node.peer_urls)}"
@@ -102,15 +103,17 @@ def _correctable(facts: Facts, cluster: Cluster, difference: Difference) -> Prob
 def metrics(facts: Facts) -> Iterator[Problem | NotChecked]:
     """The counters are history. A slow disk is a fault only if it stalls now or has just done so, and requests fail."""
     restless = []
-    for host, member in ((host, host.member) for host in facts.hosts if host.member):
+    for host in facts.hosts:
+        if not (member := host.member):
+            continue
         seen = member.metrics
         if member.status and not seen:
             yield NotChecked("etcd-metrics", host.name, f"etcd's metrics on {host.name}: curl did not get them")
-        if said := _slowness(member):
+        if slowness := _slowness(member):
             fails = not member.has_leader or (host.api and not host.api.ready)
             fails = fails or any(leader.lease is Pulse.STALE for leader in facts.nodes.leaders)
             severity = Severity.FAULT if fails and member.recent_sync >= STALLING else Severity.RISK
-            said = f"etcd's disk on {host.name} is slow: {said}; etcd wants 10 ms"
+            said = f"etcd's disk on {host.name} is slow: {slowness}; etcd wants 10 ms"
             yield causes.DISK_SLOW.seen(host.name, said, service=ETCD, severity=severity)
         if seen and seen.leader_changes >= RESTLESS * max(1, seen.uptime / 3600):
             restless.append(f"{host.name} has seen {seen.leader_changes} leader changes in {duration(seen.uptime)}")
@@ -136,7 +139,8 @@ def _slowness(member: MemberState) -> str:
 def quota(facts: Facts) -> Iterator[Problem]:
     """Warn before etcd raises its alarm."""
     full = [host for host in facts.hosts if host.member and host.member.is_nearly_full]
-    if full and (member := full[0].member) and member.status and member.quota:
+    member = full[0].member if full else None
+    if member and member.status and member.quota:
         said = f"etcd's database on {listed(host.name for host in full)} has {size(member.status.db_size)}, "
         said += f"and its quota is {size(member.quota)}"
         usage = next((host.usage for host in full if host.usage), None)

@@ -25,34 +25,42 @@ SHOWN = 5
 @Analyzer
 def not_ready(facts: Facts) -> Iterator[Problem]:
     """Each host that was looked at has a problem of its own. The other Nodes share one, however many they are."""
-    nodes = facts.nodes
-    most, down = nodes.most_workers_are_down, [node for node in nodes.nodes if node.is_down]
-    if without := [node for node in down if _lacks_network(node)]:
-        is_fault = any(bool(node.host) if node.control_plane else most for node in without)
+    most_workers_are_down = facts.nodes.most_workers_are_down
+    down = [node for node in facts.nodes.nodes if node.is_down]
+    if without_network := [node for node in down if _lacks_network(node)]:
+        is_fault = any(bool(node.host) if node.control_plane else most_workers_are_down for node in without_network)
         severity = Severity.FAULT if is_fault else Severity.RISK
-        yield causes.NETWORK_NOT_READY.seen("", _described(facts, without), severity=severity)
+        yield causes.NETWORK_NOT_READY.seen("", _described(facts, without_network), severity=severity)
     down = [node for node in down if not _lacks_network(node)]
-    if most and (workers := [node for node in down if not node.control_plane]):
-        said = f"{len(workers)} of {len(nodes.workers)} workers do not work: {_described(facts, workers)}"
-        named = next((host for node in workers if (host := facts.host(node.host))), None)
-        if named:
-            yield causes.WORKERS_NOT_READY.seen("", said, remedy=_read_log(named), steps=_log(named))
-        else:
-            yield causes.WORKERS_NOT_READY.seen("", said)
+    workers = [node for node in down if not node.control_plane]
+    if most_workers_are_down and workers:
+        yield _report_workers(facts, workers)
         down = [node for node in down if node.control_plane]
     for node in down:
         if host := facts.host(node.host):
-            is_fault = node.control_plane and not _is_behind_endpoint(facts, host)
-            yield causes.NODE_NOT_READY.seen(
-                host.name,
-                _described(facts, [node]),
-                service=KUBELET,
-                remedy=_read_log(host),
-                severity=Severity.FAULT if is_fault else Severity.RISK,
-                steps=_log(host),
-            )
-    if others := [node for node in down if not facts.host(node.host)]:
-        yield causes.NODES_NOT_READY.seen("", _described(facts, others))
+            yield _report_node(facts, host, node)
+    if unsurveyed := [node for node in down if not facts.host(node.host)]:
+        yield causes.NODES_NOT_READY.seen("", _described(facts, unsurveyed))
+
+
+def _report_workers(facts: Facts, workers: Sequence[NodeState]) -> Problem:
+    evidence = f"{len(workers)} of {len(facts.nodes.workers)} workers do not work: {_described(facts, workers)}"
+    for node in workers:
+        if host := facts.host(node.host):
+            return causes.WORKERS_NOT_READY.seen("", evidence, remedy=_read_log(host), steps=_log(host))
+    return causes.WORKERS_NOT_READY.seen("", evidence)
+
+
+def _report_node(facts: Facts, host: HostFacts, node: NodeState) -> Problem:
+    is_fault = node.control_plane and not _is_behind_endpoint(facts, host)
+    return causes.NODE_NOT_READY.seen(
+        host.name,
+        _described(facts, [node]),
+        service=KUBELET,
+        remedy=_read_log(host),
+        severity=Severity.FAULT if is_fault else Severity.RISK,
+        steps=_log(host),
+    )
 
 
 @Analyzer
@@ -63,7 +71,8 @@ def idle_kubelets(facts: Facts) -> Iterator[Problem | NotChecked]:
     starting = {host.name for host in facts.hosts if host.kubelet and not host.kubelet.daemon.has_settled}
     idle = [node for node in facts.nodes.nodes if node.is_idle and node.host not in starting]
     for host in dict.fromkeys(node.host for node in idle):
-        first, *others = own = [node for node in idle if node.host == host]
+        own = [node for node in idle if node.host == host]
+        first, *others = own
         said = f"the Node {first.name} is Ready, but its kubelet has not taken up the Pending pod {first.ignored_pod}"
         if others:
             said += f"; likewise {_named([node.name for node in others])}"
@@ -75,8 +84,7 @@ def idle_kubelets(facts: Facts) -> Iterator[Problem | NotChecked]:
 def placeholders(facts: Facts) -> Iterator[Problem]:
     """Such a Node is Ready, but only a person knows what the lost one had."""
     if names := [node.name for node in facts.nodes.nodes if node.placeholder]:
-        more = f" and {len(names) - SHOWN} more" if names[SHOWN:] else ""
-        said = f"a salvage has put a cordoned placeholder in the place of the Node {listed(names[:SHOWN])}{more}"
+        said = f"a salvage has put a cordoned placeholder in the place of the Node {_named(names)}"
         yield causes.NODE_IS_PLACEHOLDER.seen("", said)
 
 
@@ -86,7 +94,10 @@ def _lacks_network(node: NodeState) -> bool:
 
 def _is_behind_endpoint(facts: Facts, host: HostFacts) -> bool:
     """Return True if its kubelet only lacks an endpoint that works for the other hosts."""
-    admin, own = (host.routes.of(role) if host.routes else None for role in (ADMIN, KUBELET_CONFIG))
+    if not host.routes:
+        return False
+    admin = host.routes.of(ADMIN)
+    own = host.routes.of(KUBELET_CONFIG)
     return bool(admin and own and admin.error and admin.server == own.server and facts.reaches(own.server))
 
 

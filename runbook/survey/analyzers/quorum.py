@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from runbook.base.errors import NextStep
 from runbook.base.text import listed
@@ -24,10 +24,14 @@ def silent_hosts(facts: Facts) -> Iterator[Problem | NotChecked]:
     """Yield the hosts that were not read. One whose etcd serves only lacks a login."""
     if not (c := facts.etcd):
         return
-    for m in (m for m in (*c.members, *c.clients) if m.silent and m.started):
-        remedy, why = f"bring {m.name} back: check the power, the network and sshd", m.why or "no answer"
+    for m in (*c.members, *c.clients):
+        if not (m.silent and m.started):
+            continue
+        remedy = f"bring {m.name} back: check the power, the network and sshd"
+        why = m.why or "no answer"
         if login := c.failed_login(m):
-            remedy, why = login.remedy, login.says
+            remedy = login.remedy
+            why = login.says
         elif m.why == NOT_NAMED:
             remedy = f"let triage log in to {m.name} too, with --host"
         if not m.node.is_member:
@@ -49,7 +53,9 @@ def members(facts: Facts) -> Iterator[Problem]:
     """Yield the members that do not serve or vote, although their data may be usable."""
     if not (c := facts.etcd):
         return
-    for m in (m for m in (*c.members, *c.clients) if not m.silent):
+    for m in (*c.members, *c.clients):
+        if m.silent:
+            continue
         if process_of(facts, m.name).is_fenced:
             can_join = m.node.is_member and (c.quorum or m.broken)
             says = f"{m.name} is fenced, so nothing starts there"
@@ -65,12 +71,12 @@ def members(facts: Facts) -> Iterator[Problem]:
 
 def _without_leader(facts: Facts, c: Cluster, m: Member) -> Problem:
     """Return a member that does not serve. If enough others run, those that are stopped do not account for that."""
-    running = [one for one in c.voting if not (one.silent or one.broken or process_of(facts, one.name).is_stopped)]
-    awaited = [] if c.quorum else running if len(running) >= c.majority else c.members
+    awaited = _find_awaited(facts, c)
     host = facts.host(m.name)
     service = host.services.of(ETCD) if host and host.services else None
     if service and service.running is False:
-        says, awaited = f"etcd does not run on {m.name}", []
+        says = f"etcd does not run on {m.name}"
+        awaited = []
     else:
         says = f"etcd on {m.name} {'has no leader' if m.answers else 'does not answer'}"
         said = logs.decisive(service.log if service else ()) or (host.member.said if host and host.member else "")
@@ -88,10 +94,20 @@ def _without_leader(facts: Facts, c: Cluster, m: Member) -> Problem:
     )
 
 
+def _find_awaited(facts: Facts, cluster: Cluster) -> Sequence[Member]:
+    """Return the members whose faults would account for the lack of a leader."""
+    if cluster.quorum:
+        return []
+    usable = [member for member in cluster.voting if not (member.silent or member.broken)]
+    running = [member for member in usable if not process_of(facts, member.name).is_stopped]
+    return running if len(running) >= cluster.majority else cluster.members
+
+
 @Analyzer
 def quorum(facts: Facts) -> Iterator[Problem]:
     """Yield what is wrong with the cluster as a whole."""
-    if not (c := facts.etcd) or not c.members:
+    c = facts.etcd
+    if not c or not c.members:
         return
     if c.runs_elsewhere:
         yield causes.NOT_NAMED.seen("", "; ".join(one.says for one in c.runs_elsewhere))
@@ -131,7 +147,8 @@ def _content(facts: Facts) -> str:
 def destructive_settings(facts: Facts) -> Iterator[Problem]:
     """Yield the settings that destroy data. They are no reason to start a member that is down."""
     for m in facts.etcd.members if facts.etcd else ():
-        host, process = facts.host(m.name), process_of(facts, m.name)
+        host = facts.host(m.name)
+        process = process_of(facts, m.name)
         dangers = host.services.dangers if host and host.services else ()
         if process.forces_new_cluster:
             dangers = dangers[1:]  # that flag comes first

@@ -89,7 +89,8 @@ def endpoint(facts: Facts) -> Iterator[Problem | NotChecked]:
         cause = _cause_on(route)
         if route.error and (cause is not causes.ENDPOINT_UNREACHABLE or _is_served(facts, host, route)):
             groups.setdefault((cause, route.server), []).append((host, route))
-    yield from (_of_endpoint(facts, cause, group) for (cause, _), group in groups.items())
+    for (cause, _), group in groups.items():
+        yield _of_endpoint(facts, cause, group)
     apis = [(host, host.api) for host in facts.hosts if host.api]
     if apis and not any(api.ready for _, api in apis):
         yield NotChecked("endpoint", "", "the API's endpoint: no API server behind it is ready")
@@ -109,7 +110,8 @@ def _has_flaw(host: HostFacts, whose: str) -> bool:
 
 
 def _of_endpoint(facts: Facts, cause: Cause, group: Sequence[tuple[HostFacts, Route]]) -> Problem:
-    route, names = group[0][1], listed(host.name for host, _ in group)
+    route = group[0][1]
+    names = listed(host.name for host, _ in group)
     said = f"the endpoint {route.server} in {posixpath.basename(route.path)} fails from {names}: {_why(route)}"
     if cause in _OF_NETWORK and facts.reaches(route.server):
         return cause.seen("", f"{said}; other hosts reach the API all the same", severity=Severity.RISK)
@@ -125,7 +127,9 @@ def services(facts: Facts) -> Iterator[Problem]:
             cause = _cause_on(route)
             if not (route.service and route.error and _is_served(facts, host, route)):
                 continue
-            if (route.server, cause) in of_admins or (cause not in _OF_NETWORK and _has_flaw(host, route.service)):
+            if (route.server, cause) in of_admins:
+                continue
+            if cause not in _OF_NETWORK and _has_flaw(host, route.service):
                 continue
             said = f"{route.service} on {host.name} cannot use {route.server}, which {route.path} names: {_why(route)}"
             found = _of_service(facts, host, route, causes.SERVER_UNREACHABLE if cause in _OF_NETWORK else cause, said)
@@ -137,14 +141,17 @@ def _of_service(facts: Facts, host: HostFacts, route: Route, cause: Cause, said:
     if route.service != KUBELET:
         return cause.seen(host.name, said, service=route.service, explains=("leases-stale", "dependency-was-down"))
     works = any(node.lease is Pulse.FRESH for node in facts.nodes.nodes if node.host == host.name)
-    severity, follows = Severity.RISK if works else Severity.FAULT, ("node-not-ready", "workers-not-ready")
+    severity = Severity.RISK if works else Severity.FAULT
+    follows = ("node-not-ready", "workers-not-ready")
     return cause.seen(host.name, said, service=KUBELET, severity=severity, explains=follows)
 
 
 @Analyzer
 def proxies(facts: Facts) -> Iterator[Problem]:
     """Name a proxy if the same request succeeds without it."""
-    for host, routes in ((host, host.routes) for host in facts.hosts if host.routes):
+    for host in facts.hosts:
+        if not (routes := host.routes):
+            continue
         for route in routes.proxied:
             if not route.error or _has_flaw(host, route.role):
                 continue

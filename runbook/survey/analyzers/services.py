@@ -10,6 +10,7 @@ from runbook.base.text import duration, listed, plural
 from runbook.hosts.commands import ssh_command
 from runbook.model.network_address import host_and_port, is_self_url
 from runbook.model.services import API_SERVER, CONTROLLERS, ETCD
+from runbook.supervisors.observation import Service
 from runbook.survey import exits, logs, service_settings
 from runbook.survey.analyzing import Analyzer
 from runbook.survey.cause import COMMAND, Cure, Layer, Log, Look, Problem, Severity
@@ -42,7 +43,8 @@ def failing_services(facts: Facts) -> Iterator[Problem]:
     for view in services(facts):
         of_settings = [*service_settings.problems(view), *_uncontained(view)]
         yield from of_settings
-        if not (found := _running(view) if view.service.running else _stopped(view)):
+        found = _running(view) if view.service.running else _stopped(view)
+        if not found:
             continue
         named = [one.cause for one in of_settings if one.is_fault and one.cause is not causes.MANIFEST_COPY]
         if found.cause in _WHEN_LOCKED_OUT and any(COMMAND in problem.details for problem in of_settings):
@@ -67,7 +69,8 @@ def running_services(facts: Facts) -> Iterator[Problem]:
 
 
 def _uncontained(view: ServiceView) -> Iterator[Problem]:
-    own, host = view.service, view.host
+    own = view.service
+    host = view.host
     if pid := own.uncontained:
         says = f"{own.name} runs on {host.name} as process {pid}, but the kubelet's runtime lists no container for it"
         look = Look(ssh_command(host.place, "cat", f"/proc/{pid}/cgroup"), "shows what has started it")
@@ -76,7 +79,8 @@ def _uncontained(view: ServiceView) -> Iterator[Problem]:
 
 
 def _stopped(view: ServiceView) -> Problem | None:
-    own, host = view.service, view.host.name
+    own = view.service
+    host = view.host.name
     failure = exits.failure(own, view.works)
     if not (own.configured or own.copies):
         return None
@@ -108,13 +112,15 @@ def _refused(view: ServiceView, refusal: Match) -> Problem:
 
 
 def _not_started(view: ServiceView) -> Problem | None:
-    own, kubelet = view.service, view.host.kubelet
+    own = view.service
+    kubelet = view.host.kubelet
     says = f"the kubelet on {view.host.name} does not start {own.name}"
     if error := logs.decisive(view.complaints):
         return view.fault(causes.NO_CONTAINER, f"{says}: {error}", in_kubelet_log=True).quoting(error)
     if own.has_container:
         return None
-    says, remedy = f"{says}: the host has no such container, neither running nor ended", ""
+    says = f"{says}: the host has no such container, neither running nor ended"
+    remedy = ""
     if kubelet and (error := logs.decisive(kubelet.current, Weight.PLAIN)):
         says += f"; the kubelet logs: {error}"
     if kubelet and kubelet.daemon.age is not None and kubelet.daemon.age < _KUBELET_WAITS:
@@ -129,7 +135,8 @@ def _not_started(view: ServiceView) -> Problem | None:
 
 def _killed(view: ServiceView) -> Problem | None:
     """Return a problem if the last container was ended at the age at which one of its probes would do that."""
-    own, ended = view.service, view.service.exit
+    own = view.service
+    ended = view.service.exit
     if not ended or not ended.is_from_outside or ended.lasted is None or own.restarts < 2 or exits.is_corrected(own):
         return None
     probes = [probe for probe in own.probes if probe.kills_after <= ended.lasted <= probe.kills_after + 70]
@@ -149,31 +156,48 @@ def _killed(view: ServiceView) -> Problem | None:
 
 
 def _running(view: ServiceView) -> Problem | None:
-    own, host = view.service, view.host.name
-    if own.frozen:
-        return view.fault(PROCESS_FROZEN, f"the process of {own.name} on {host} is suspended, as by SIGSTOP")
-    if failure := exits.failure(own, view.works):
+    service = view.service
+    if service.frozen:
+        evidence = f"the process of {service.name} on {view.host.name} is suspended, as by SIGSTOP"
+        return view.fault(PROCESS_FROZEN, evidence)
+    if failure := exits.failure(service, view.works):
         return _failed(view, failure)
-    if view.works is False and (found := _without_etcd(view)):
-        return found
-    last = exits.cause_of(own.exit) if own.exit else None
-    if last and (last.cause is of_machine.OUT_OF_MEMORY or _loops_slowly(view, last)) and not exits.is_corrected(own):
-        found = _failed(view, last)
-    elif own.exit and (own.age or 0) <= (own.exit.lasted or 0):
-        found = _killed(view)
-    else:
-        found = None
+    if view.works is False and (problem := _without_etcd(view)):
+        return problem
+    problem = _judge_previous_exit(view)
     if view.works is False:
-        return found or _with_errors(view)
-    was_held_back = own.exit and own.restarts > 2 and (own.exit.ago or 0) - (own.age or 0) >= _BACK_OFF
-    if found and not (was_held_back and own.exit and (own.age or 0) <= (own.exit.lasted or 0)):
-        return replace(found, severity=Severity.RISK)
-    return found
+        return problem or _with_errors(view)
+    if problem and not (_was_held_back(service) and _is_younger_than_previous(service)):
+        return replace(problem, severity=Severity.RISK)
+    return problem
+
+
+def _judge_previous_exit(view: ServiceView) -> Problem | None:
+    """Return a problem if a service that runs again is likely to end in the same way."""
+    service = view.service
+    last_exit = exits.cause_of(service.exit) if service.exit else None
+    if last_exit:
+        may_recur = last_exit.cause is of_machine.OUT_OF_MEMORY or _loops_slowly(view, last_exit)
+        if may_recur and not exits.is_corrected(service):
+            return _failed(view, last_exit)
+    return _killed(view) if _is_younger_than_previous(service) else None
+
+
+def _is_younger_than_previous(service: Service) -> bool:
+    """Return True if its process has not yet outlived the one before."""
+    return service.exit is not None and (service.age or 0) <= (service.exit.lasted or 0)
+
+
+def _was_held_back(service: Service) -> bool:
+    if not service.exit or service.restarts <= 2:
+        return False
+    return (service.exit.ago or 0) - (service.age or 0) >= _BACK_OFF
 
 
 def _loops_slowly(view: ServiceView, last: Match) -> bool:
     """Return True for a controller that keeps giving up after minutes. In between, it renews its Lease."""
-    own, ended = view.service, view.service.exit
+    own = view.service
+    ended = view.service.exit
     if own.name not in CONTROLLERS or own.restarts <= 2 or not (ended and ended.fatal):
         return False
     is_own = last.cause is of_exits.UNKNOWN and _etcd_has_served(view)
@@ -183,9 +207,13 @@ def _loops_slowly(view: ServiceView, last: Match) -> bool:
 def _with_errors(view: ServiceView) -> Problem | None:
     """Quote a service that runs and does not work. Any other problem that accounts for that explains this one."""
     own = view.service
-    if own.name == ETCD or not (error := logs.decisive(own.log)):
+    if own.name == ETCD:
         return None
-    etcd, attempts = view.all.of(ETCD), view.host.api.etcd if view.host.api else ()
+    error = logs.decisive(own.log)
+    if not error:
+        return None
+    etcd = view.all.of(ETCD)
+    attempts = view.host.api.etcd if view.host.api else ()
     is_reachable = own.name == API_SERVER and any(not one.error for one in attempts)
     if is_reachable and etcd and etcd.age is not None and etcd.age < min(_RECONNECTS, own.age or 0):
         says = (
@@ -198,7 +226,9 @@ def _with_errors(view: ServiceView) -> Problem | None:
 
 
 def _failed(view: ServiceView, failure: Match) -> Problem:
-    own, host, cause = view.service, view.host.name, failure.cause
+    own = view.service
+    host = view.host.name
+    cause = failure.cause
     words = logs.with_reason(failure.line, own.exit.log if own.exit else ())
     says = f"{own.name} fails on {host}: {words}"
     if cause is of_machine.OUT_OF_MEMORY and own.memory_limit:
@@ -229,7 +259,9 @@ def _failed(view: ServiceView, failure: Match) -> Problem:
 
 def _is_over(view: ServiceView, failure: Match) -> bool:
     """Return True if there is evidence that the next start will not end in the same way."""
-    own, host, cause = view.service, view.host, failure.cause
+    own = view.service
+    host = view.host
+    cause = failure.cause
     if cause is of_machine.NO_SPACE:
         return bool(host.disks and not any(disk.is_full for disk in host.disks.disks))
     if cause is causes.VOLUME_MISSING and re.search(r"is not a (?:file|directory)\b", failure.line):
@@ -247,7 +279,8 @@ def _is_over(view: ServiceView, failure: Match) -> bool:
 
 def _etcd_has_served(view: ServiceView) -> bool:
     """Return True if etcd serves, and no member has started since the start of this service's failing process."""
-    own, hosts = view.service, view.facts.hosts
+    own = view.service
+    hosts = view.facts.hosts
     since = own.age or 0
     if own.exit and not (own.running and own.log):
         since = (own.exit.ago or 0) + (own.exit.lasted or 0)
@@ -261,13 +294,16 @@ def _doors(urls: tuple[str, ...]) -> set[int]:
 
 def _without_etcd(view: ServiceView) -> Problem | None:
     """Return why an API server does not reach etcd. Its last words are the same as when etcd is down."""
-    own, host, etcd = view.service, view.host.name, view.all.of(ETCD)
+    own = view.service
+    host = view.host.name
+    etcd = view.all.of(ETCD)
     last = exits.cause_of(own.exit) if own.exit and not own.running else None
     if own.name != API_SERVER or (last and last.cause not in (of_exits.DEPENDENCY_WAS_DOWN, of_exits.UNKNOWN)):
         return None
     says = f"{API_SERVER} on {host} cannot reach --etcd-servers={','.join(own.etcd_urls)}"
     is_local = own.etcd_urls and all(map(is_self_url, own.etcd_urls))
-    if etcd and is_local and _doors(etcd.etcd_urls) and not _doors(own.etcd_urls) & _doors(etcd.etcd_urls):
+    etcd_ports = _doors(etcd.etcd_urls) if etcd and is_local else set()
+    if etcd and etcd_ports and etcd_ports.isdisjoint(_doors(own.etcd_urls)):
         return view.fault(of_exits.ETCD_UNREACHABLE, f"{says}: etcd listens on {listed(etcd.etcd_urls)}")
     attempts = view.host.api.etcd if view.host.api else ()
     if any(not one.error for one in attempts) or not _etcd_has_served(view):

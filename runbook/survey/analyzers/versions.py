@@ -24,21 +24,29 @@ _OLDEST_KUBELET = 3
 def unfinished_upgrade(facts: Facts) -> Iterator[Problem]:
     """Kubeadm changes etcd, Kubernetes' three pods and kubeadm-config, in that order, and then the other hosts."""
     remedy = UPGRADE_UNFINISHED.remedy
-    saved, host = max(
-        ((one.services.upgrade_backup, one.name) for one in facts.hosts if one.services), default=("", "")
-    )
-    if saved:
-        remedy += f"; kubeadm last saved manifests in {saved} on {host}"
-    clients = _places(facts, API_AND_CONTROLLERS)
-    states = [_mixed(places) for places in (clients, _places(facts, (ETCD,))) if len(places) > 1]
-    if saved and len(clients) == 1 and () < numbers(facts.kubeadm_version) < numbers(version := min(clients)):
-        states.append(f"Kubernetes' pods have {version}, but kubeadm-config still has {facts.kubeadm_version}")
-    for state in states:
-        yield UPGRADE_UNFINISHED.seen("", f"an upgrade is half done: {state}", remedy=remedy)
-    for one in () if states else facts.hosts:
-        if one.services and (left := one.services.upgrade_left):
-            says = f"an upgrade is half done: on {one.name}, kubeadm has got as far as etcd, and not to {API_SERVER}"
-            remedy = f"unless it still runs, repeat `kubeadm upgrade`; to give it up, leave etcd, and remove {left}"
+    backups = ((host.services.upgrade_backup, host.name) for host in facts.hosts if host.services)
+    last_backup, backup_host = max(backups, default=("", ""))
+    if last_backup:
+        remedy += f"; kubeadm last saved manifests in {last_backup} on {backup_host}"
+    kubernetes_versions = _places(facts, API_AND_CONTROLLERS)
+    etcd_versions = _places(facts, (ETCD,))
+    mismatches = [_mixed(versions) for versions in (kubernetes_versions, etcd_versions) if len(versions) > 1]
+    if last_backup and len(kubernetes_versions) == 1:
+        (version,) = kubernetes_versions
+        configured = numbers(facts.kubeadm_version)
+        if configured and configured < numbers(version):
+            mismatches.append(f"Kubernetes' pods have {version}, but kubeadm-config still has {facts.kubeadm_version}")
+    for mismatch in mismatches:
+        yield UPGRADE_UNFINISHED.seen("", f"an upgrade is half done: {mismatch}", remedy=remedy)
+    if not mismatches:
+        yield from _report_upgrades_stopped_at_etcd(facts)
+
+
+def _report_upgrades_stopped_at_etcd(facts: Facts) -> Iterator[Problem]:
+    for host in facts.hosts:
+        if host.services and (leftover := host.services.upgrade_left):
+            says = f"an upgrade is half done: on {host.name}, kubeadm has got as far as etcd, and not to {API_SERVER}"
+            remedy = f"unless it still runs, repeat `kubeadm upgrade`; to give it up, leave etcd, and remove {leftover}"
             yield UPGRADE_UNFINISHED.seen("", says, remedy=remedy)
 
 
@@ -52,17 +60,23 @@ def _places(facts: Facts, names: tuple[str, ...]) -> dict[str, list[str]]:
 
 
 def _mixed(places: dict[str, list[str]]) -> str:
-    *few, (usual, _) = sorted(places.items(), key=lambda pair: (len(pair[1]), pair[0]))
-    return "; ".join([*(f"{version} for {listed(sorted(where))}" for version, where in few), f"{usual} for the rest"])
+    *rarer, usual = sorted(places, key=lambda version: (len(places[version]), version))
+    exceptions = [f"{version} for {listed(sorted(places[version]))}" for version in rarer]
+    return "; ".join([*exceptions, f"{usual} for the rest"])
 
 
 @Analyzer
 def kubelet_skew(facts: Facts) -> Iterator[Problem]:
     """Compare each kubelet with the newest API server: kubeadm upgrades one control plane after the other."""
     versions = (view.service.version for view in services(facts) if view.service.name == API_SERVER)
-    if not (newest := max(filter(None, map(series, versions)), default=None)):
+    newest = max(filter(None, map(series, versions)), default=None)
+    if not newest:
         return
+    api_minor = newest[1]
     for host in facts.hosts:
-        if host.kubelet and (own := series(host.kubelet.version)) and not 0 <= newest[1] - own[1] <= _OLDEST_KUBELET:
-            says = f"the kubelet on {host.name} has version {host.kubelet.version}, and the API server 1.{newest[1]}"
+        if not host.kubelet:
+            continue
+        kubelet_series = series(host.kubelet.version)
+        if kubelet_series and not 0 <= api_minor - kubelet_series[1] <= _OLDEST_KUBELET:
+            says = f"the kubelet on {host.name} has version {host.kubelet.version}, and the API server 1.{api_minor}"
             yield KUBELET_SKEW.seen(host.name, says, service=KUBELET)

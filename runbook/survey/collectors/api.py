@@ -21,7 +21,8 @@ from runbook.survey.facts.client import ApiState, Attempt
 from runbook.survey.requests import PATIENT, QUICK, curl, error_of, kubectl, may_run, quorum_is_possible, side_by_side
 
 READ_SECRETS = load(__file__, "read_secrets", "survey.READ_SECRETS")
-FEW, MANY = 50, 2000
+FEW = 50
+MANY = 2000
 """How many Secrets are read. One that does not decrypt keeps a new API server from getting ready."""
 _QUOTED = re.compile(r'an error on the server \("(?:internal server error: )?(.*)"\) has prevented')
 _REFUSED = 7
@@ -29,50 +30,59 @@ _REFUSED = 7
 
 
 def _collect(visit: Visit) -> Collecting[ApiState]:
-    target = visit.target
-    answer = (yield {"ready": _readyz(target, QUICK)})["ready"]
-    more: Answers = {}
-    if not answer.ok:
-        asked = _closer_look(visit, answer)
-        more = (yield asked) if asked else {}
-        answer = more.get("ready", answer)
-    anonymous = more.get("anonymous", Result(1))
-    ready = answer.ok or anonymous.out.strip() == "ok"
-    failed = () if ready else _failed(answer) or _failed(anonymous)
+    readiness = (yield {"ready": _readyz(visit.target, QUICK)})["ready"]
+    closer_answers: Answers = {}
+    if not readiness.ok and (closer_questions := _closer_look(visit, readiness)):
+        closer_answers = yield closer_questions
+        readiness = closer_answers.get("ready", readiness)
+    anonymous = closer_answers.get("anonymous", Result(1))
+    is_ready = readiness.ok or anonymous.out.strip() == "ok"
+    failed_checks = () if is_ready else (_failed(readiness) or _failed(anonymous))
 
-    last = {}
-    has_etcd = not any(check.startswith(ETCD) for check in failed)
-    if answer.ok or (failed and has_etcd):
-        last["secrets"] = _secrets(target, FEW if ready else MANY)
-    if failed and (has_etcd or _may_have_etcd(visit)):
-        last["reason"] = kubectl(target, QUICK, "get", "--raw", f"/readyz/{failed[0]}")
-    if ready and not answer.ok:  # the server may have got ready between the two requests
-        last["ready"] = _readyz(target, PATIENT)
-    got = (yield last) if last else {}
-
-    answer = got.get("ready", answer)
-    secret_error = printable(": ".join(dict.fromkeys(got["secrets"].out.splitlines()))) if "secrets" in got else ""
-    no_flag = bool(secret_error and visit.config.api and not visit.config.api.flag("encryption-provider-config"))
-    if ready:
-        own_fault = not (has_timed_out(answer) or _failed(answer))
+    last_questions = _last_questions(visit, readiness, failed_checks, is_ready=is_ready)
+    last_answers = (yield last_questions) if last_questions else {}
+    readiness = last_answers.get("ready", readiness)
+    secrets = last_answers.get("secrets")
+    secret_error = "" if secrets is None else printable(": ".join(dict.fromkeys(secrets.out.splitlines())))
+    config = visit.config.api
+    lacks_keys_flag = bool(secret_error and config and not config.flag("encryption-provider-config"))
+    if is_ready:
+        is_fault_of_admin = not (has_timed_out(readiness) or _failed(readiness))
         return ApiState(
             ready=True,
-            admin_error=error_of(answer) if own_fault else "",
+            admin_error=error_of(readiness) if is_fault_of_admin else "",
             secret_error=secret_error,
-            lacks_keys_flag=no_flag,
-            reads_secrets="secrets" in got and got["secrets"].ok,
+            lacks_keys_flag=lacks_keys_flag,
+            reads_secrets=secrets is not None and secrets.ok,
         )
-    tried = tuple(Attempt(printable(url), _etcd_error(more[url])) for url in _etcd_urls(visit) if url in more)
-    said = _reasons(failed, got.get("reason")) if failed else error_of(answer)
-    wrong = _names_other_ports(visit) and all(url in more and more[url].code == _REFUSED for url in _etcd_urls(visit))
+    tried_urls = [url for url in _etcd_urls(visit) if url in closer_answers]
     return ApiState(
-        said=said,
-        failed_checks=failed,
-        etcd=tried,
-        wrong_port=wrong,
+        said=_reasons(failed_checks, last_answers.get("reason")) if failed_checks else error_of(readiness),
+        failed_checks=failed_checks,
+        etcd=tuple(Attempt(printable(url), _etcd_error(closer_answers[url])) for url in tried_urls),
+        wrong_port=_names_other_ports(visit) and _all_etcd_urls_refuse(visit, closer_answers),
         secret_error=secret_error,
-        lacks_keys_flag=no_flag,
+        lacks_keys_flag=lacks_keys_flag,
     )
+
+
+def _last_questions(
+    visit: Visit, readiness: Result, failed_checks: tuple[str, ...], *, is_ready: bool
+) -> dict[str, Command]:
+    target = visit.target
+    questions = {}
+    has_etcd = not any(check.startswith(ETCD) for check in failed_checks)
+    if readiness.ok or (failed_checks and has_etcd):
+        questions["secrets"] = _secrets(target, FEW if is_ready else MANY)
+    if failed_checks and (has_etcd or _may_have_etcd(visit)):
+        questions["reason"] = kubectl(target, QUICK, "get", "--raw", f"/readyz/{failed_checks[0]}")
+    if is_ready and not readiness.ok:  # the server may have got ready between the two requests
+        questions["ready"] = _readyz(target, PATIENT)
+    return questions
+
+
+def _all_etcd_urls_refuse(visit: Visit, answers: Answers) -> bool:
+    return all(url in answers and answers[url].code == _REFUSED for url in _etcd_urls(visit))
 
 
 def _readyz(target: Target, seconds: float) -> Command:
@@ -85,7 +95,9 @@ def _may_have_etcd(visit: Visit) -> bool:
 
 def _closer_look(visit: Visit, answer: Result) -> dict[str, Command]:
     """Return the questions about a server that was not ready. A client without a kubeconfig shows whose fault it is."""
-    target, config, asked = visit.target, visit.config.api, {}
+    target = visit.target
+    config = visit.config.api
+    asked = {}
     if not (_may_have_etcd(visit) or _names_other_ports(visit)):
         return {}
     if _may_have_etcd(visit) and may_run(visit.own, API_SERVER):
@@ -93,9 +105,10 @@ def _closer_look(visit: Visit, answer: Result) -> dict[str, Command]:
         if not _failed(answer):
             asked["anonymous"] = curl(f"https://{target.node.api_server.socket}/readyz", PATIENT - 2, "--insecure")
     flags = {"--cacert": "etcd-cafile", "--cert": "etcd-certfile", "--key": "etcd-keyfile"}
-    tls = [
-        word for option, flag in flags.items() if config and config.file(flag) for word in (option, config.file(flag))
-    ]
+    tls: list[str] = []
+    for option, flag in flags.items():
+        if config and config.file(flag):
+            tls += [option, config.file(flag)]
     for url in _etcd_urls(visit):
         asked[url] = curl(f"{url}/health?serializable=true", QUICK, *tls, "-o", "/dev/null", "-w", "%{http_code}")
     return asked
@@ -117,8 +130,14 @@ def _names_other_ports(visit: Visit) -> bool:
     member_hosts = {host for node in visit.target.plan.members for host in (node.name, *addresses_of(node))}
     if not all(is_self_url(url) or host_of(url) in member_hosts for url in _etcd_urls(visit)):
         return False
-    theirs, named = ({at[1] for url in some if (at := host_and_port(url, 2379))} for some in (urls, _etcd_urls(visit)))
-    return bool(theirs and named) and theirs.isdisjoint(named)
+    member_ports = _ports_of(urls)
+    named_ports = _ports_of(_etcd_urls(visit))
+    return bool(member_ports and named_ports) and member_ports.isdisjoint(named_ports)
+
+
+def _ports_of(urls: list[str]) -> set[int]:
+    endpoints = (host_and_port(url, 2379) for url in urls)
+    return {port for _, port in filter(None, endpoints)}
 
 
 def _etcd_error(answer: Result) -> str:

@@ -45,9 +45,8 @@ def fingerprints(node: Node, found: Certificates) -> dict[str, str]:
 def question(files: Sequence[Credential]) -> Command:
     """Return the command that reads these files, with their keys and CAs."""
     paths = dict.fromkeys(path for one in files for path in (one.path, one.key, one.ca) if path)
-    return read_only_script(
-        READ, *paths, timeout=QUERY_TIMEOUT + KUBECTL * len([one for one in files if one.kind is Kind.KUBECONFIG])
-    )
+    kubeconfigs = [file for file in files if file.kind is Kind.KUBECONFIG]
+    return read_only_script(READ, *paths, timeout=QUERY_TIMEOUT + KUBECTL * len(kubeconfigs))
 
 
 def read(files: Sequence[Credential], answer: Result) -> Certificates:
@@ -67,14 +66,16 @@ def _parsed(files: tuple[Credential, ...], text: str) -> Certificates:
 
 def _with_serving_ca(file: Credential, found: Certificates, there: HostCertificates) -> Credential:
     """A server's certificate may be from another CA than its clients'. What counts is that each trusts the other."""
-    serving, admin = found.of(roles.API_SERVING), found.of(ADMIN)
+    serving = found.of(roles.API_SERVING)
+    admin = found.of(ADMIN)
     if serving and file.kind is Kind.KUBECONFIG:
         return replace(file, trusts_server=is_issued(there.pem(serving.path), _trusted(file, there)))
     if file.signed is not False:
         return file
     if file.role == roles.API_SERVING and admin and admin.signed is not False:
         return replace(file, signed=is_issued(there.pem(file.path), _trusted(admin, there)))
-    etcd, of_clients = found.of(roles.ETCD_SERVER), found.of(roles.ETCD_CA)
+    etcd = found.of(roles.ETCD_SERVER)
+    of_clients = found.of(roles.ETCD_CA)
     if (
         file.role == roles.API_ETCD_CLIENT
         and etcd
@@ -121,7 +122,8 @@ def _displaces(stored: Credential, kubeconfig: Credential, there: HostCertificat
 
 def _filled(file: Credential, there: HostCertificates) -> Credential:
     lost = tuple(path for path in (file.path, file.key) if path and there.texts.get(path) is None)
-    file, pem = replace(file, lost=lost), there.pem(file.path)
+    file = replace(file, lost=lost)
+    pem = there.pem(file.path)
     if not (file.path and file.exists):
         return file
     file = _with_cluster(file, there) if file.kind is Kind.KUBECONFIG else _with_keys(file, there)
@@ -154,7 +156,8 @@ def _with_cluster(file: Credential, there: HostCertificates) -> Credential:
 
 def _with_keys(file: Credential, there: HostCertificates) -> Credential:
     """A private key's file may stand for its public key."""
-    half, inside = there.value(file.key, "half"), there.value(file.path, "half")
+    half = there.value(file.key, "half")
+    inside = there.value(file.path, "half")
     keys = certificates.public_keys(there.pem(file.path))
     if inside and not keys:
         keys = (certificates.key_digest(decoded(inside)),)
@@ -170,13 +173,13 @@ def _collect(visit: Visit) -> Collecting[Certificates]:
     files = credentials.expected(target.plan, target.host, visit.config)
     if is_api_host(target):
         files += credentials.personal(target.node, next(one.ca for one in files if one.role == ADMIN))
-    found = read(files, (yield {"files": question(files)})["files"])
+    answers = yield {"files": question(files)}
+    found = read(files, answers["files"])
     if not (found.expired and is_node(target)):
         return found
     words = (*repair_files.renewal_places(target), *found.expired)
-    trial = (yield {"renewal": read_only_script(repair_files.RENEWAL_LACKS, *words, timeout=repair_files.SIGNING)})[
-        "renewal"
-    ]
+    answers = yield {"renewal": read_only_script(repair_files.RENEWAL_LACKS, *words, timeout=repair_files.SIGNING)}
+    trial = answers["renewal"]
     reasons = tuple(map(printable, trial.out.splitlines()))
     if not (reasons or trial.ok):
         reasons = ("the host did not say whether runbook can renew them; run triage again",)

@@ -32,7 +32,8 @@ def answered(places: Places, result: Result) -> tuple[Disk, ...]:
     if [len(words) for words in lines] != [11] * len(places):
         raise ParseError(result.tail(1) or "no answer in time")
     found = []
-    for (use, directory), (*figures, mode, error, mount, device, instead) in zip(places, lines, strict=True):
+    for (use, directory), columns in zip(places, lines, strict=True):
+        *figures, mode, error, mount, device, instead = columns
         number, block, blocks, free, inodes, free_inodes = (whole(figure, 20) or 0 for figure in figures)
         if not (block or error):
             raise ParseError(f"cannot read the free space of {directory}")
@@ -70,7 +71,8 @@ def _places(target: Target) -> Iterator[tuple[Use, str]]:
 
 def _data_directories(visit: Visit) -> list[str]:
     """Return etcd's, and where it may have been: the path in its container, the other members', and the default."""
-    target, member = visit.target, visit.config.member
+    target = visit.target
+    member = visit.config.member
     others = (member.flag("data-dir") if member else "", *(node.paths.data_dir for node in target.plan.members))
     paths = dict.fromkeys((target.node.paths.data_dir, *others, Paths().data_dir))
     return [path for path in paths if path.startswith("/") and path.isprintable()]

@@ -60,9 +60,12 @@ def _collect(visit: Visit) -> Collecting[Kubelet | None]:
     kubelet = _with_settings(kubelet, {kind: lines[-1] for kind, lines in found.items()})
     if is_optional:  # a package enables its kubelet before anybody has configured it
         return None if kubelet.config_error and not daemon.is_active else kubelet
-    path, manifests = kubelet.static_pod_path, visit.target.host.paths.manifests
-    if path and path != manifests and (yield {"link": _is_same(path, manifests)})["link"].ok:
-        kubelet = replace(kubelet, static_pod_path=manifests)
+    path = kubelet.static_pod_path
+    manifests = visit.target.host.paths.manifests
+    if path and path != manifests:
+        answers = yield {"link": _is_same(path, manifests)}
+        if answers["link"].ok:
+            kubelet = replace(kubelet, static_pod_path=manifests)
     runtime = yield from _runtime(found.get("runtime", []), found.get("named", []))
     return replace(kubelet, runtime=runtime)
 
@@ -95,7 +98,9 @@ def daemon_of(unit: str, answer: Result) -> Daemon:
     seen = state.answered(unit, answer)
     active = "activating" if seen.exit and seen.active == "active" else seen.active
     daemon = Daemon(unit.removesuffix(".service"), seen.load, active, seen.at_boot, seen.age, seen.restarts)
-    if not (ended := seen.exit) or ended.is_from_outside or (active == "inactive" and not seen.is_obstructed):
+    ended = seen.exit
+    was_stopped_since = active == "inactive" and not seen.is_obstructed
+    if not ended or ended.is_from_outside or was_stopped_since:
         return replace(daemon, frozen=seen.frozen)
     last = (ended.fatal or ended.log)[-1:]
     earlier = (line for line in ended.log if line not in last)
@@ -146,7 +151,8 @@ def _time(stamp: str) -> datetime | None:
 
 
 def _with_plugin_errors(visit: Visit) -> Collecting[Kubelet | None]:
-    kubelet, services = visit.own.kubelet, visit.own.services
+    kubelet = visit.own.kubelet
+    services = visit.own.services
     if not (kubelet and kubelet.runtime and kubelet.runtime.is_active and services and services.runtime_error):
         return None
     said = (yield {"log": read_only_script(PLUGIN_ERRORS, f"{kubelet.runtime.unit}.service")})["log"]

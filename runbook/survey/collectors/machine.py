@@ -23,10 +23,13 @@ def _collect(_visit: Visit) -> Collecting[Machine]:
     found = {kind: tuple(map(printable, lines)) for kind, lines in rows(answer.out).items()}
     first = {kind: lines[0] for kind, lines in found.items()}
     seconds, _, fraction = first.get("now", "").partition(".")
-    if (now := whole(seconds)) is None:
+    now = whole(seconds)
+    if now is None:
         raise ParseError(f"`date` printed {shown(seconds)}" if seconds else answer.tail(1) or "no answer in time")
-    if (nanoseconds := whole(fraction)) is None:  # BusyBox has none, so its time is rounded down
-        before, nanoseconds = before - 1, 0
+    nanoseconds = whole(fraction)
+    if nanoseconds is None:  # BusyBox has none, so its time is rounded down
+        before -= 1
+        nanoseconds = 0
     return Machine(
         hostname=first.get("hostname", ""),
         addresses=found.get("address", ()),

@@ -19,7 +19,7 @@ from runbook.model.services import ETCD
 from runbook.model.step import Command, Result
 from runbook.survey import peers
 from runbook.survey.collecting import Collecting, Collector, Cost, Visit
-from runbook.survey.facts.member import KindUsage, MemberState, Metrics, Usage
+from runbook.survey.facts.member import Connection, KindUsage, MemberState, Metrics, Usage
 from runbook.survey.requests import (
     PATIENT,
     QUICK,
@@ -47,49 +47,66 @@ PATIENCE = 20
 
 
 def _collect(visit: Visit) -> Collecting[MemberState]:
-    target, runs = visit.target, may_run(visit.own, ETCD)
-    if not runs and (other := _other_host_at_its_url(visit)):
-        return MemberState(None, f"its client URL leads to {other}")
-    heard = [node for node in target.plan.members if visit.known.host(node.name)]
-    known = visit.own.member.status if visit.own.member and _all_have_just_served(visit) else None
-    asked = {} if known else {"status": etcdctl(target, "endpoint", "status")}
-    if len(heard) > 1:
-        asked["peers"] = peers.question(heard)
-    if runs:
-        asked["metrics"] = _metrics(visit)
-    first = yield asked
+    target = visit.target
+    may_be_running = may_run(visit.own, ETCD)
+    if not may_be_running and (other_host := _other_host_at_its_url(visit)):
+        return MemberState(None, f"its client URL leads to {other_host}")
+    surveyed_members = [node for node in target.plan.members if visit.known.host(node.name)]
+    known_status = visit.own.member.status if visit.own.member and _all_have_just_served(visit) else None
+    questions = {} if known_status else {"status": etcdctl(target, "endpoint", "status")}
+    if len(surveyed_members) > 1:
+        questions["peers"] = peers.question(surveyed_members)
+    if may_be_running:
+        questions["metrics"] = _metrics(visit)
+    answers = dict((yield questions))
+    status = known_status or state_in(answers["status"]).status
+    first_samples = _numbers(answers.get("metrics"))
 
-    again = {}
-    status, before = known or state_in(first["status"]).status, _numbers(first.get("metrics"))
-    if runs and not (status and status.leader) and quorum_is_possible(visit):
-        again["status"] = etcdctl(target, "endpoint", "status", timeout=PATIENT)
-    running = {host.name for host in visit.known.hosts if may_run(host, ETCD)}
-    if any(one.error and one.member in running for one in peers.connections(heard, first.get("peers"))):
-        again["peers"] = asked["peers"]
-    metrics = _counted(before)
+    repeated = {}
+    if may_be_running and not (status and status.leader) and quorum_is_possible(visit):
+        repeated["status"] = etcdctl(target, "endpoint", "status", timeout=PATIENT)
+    if _misses_running_peer(visit, peers.connections(surveyed_members, answers.get("peers"))):
+        repeated["peers"] = questions["peers"]
+    metrics = _counted(first_samples)
     if metrics and metrics.pending and metrics.syncs_over_512ms:
         yield {"pause": read_only_command("sleep", str(SAMPLE))}
-        again["metrics"] = asked["metrics"]
-    last = {**first, **(yield again)} if again else first
+        repeated["metrics"] = questions["metrics"]
+    if repeated:
+        answers |= yield repeated
 
-    later = _counted(_numbers(last.get("metrics")))
-    if metrics and later and later.syncs > metrics.syncs:
-        mean = (later.sync_seconds - metrics.sync_seconds) / (later.syncs - metrics.syncs)
-        metrics = replace(later, recent_sync=mean)
+    metrics = _with_recent_sync(metrics, _counted(_numbers(answers.get("metrics"))))
+    metrics_leave_doubt = not metrics or (metrics.syncs_over_512ms and metrics.recent_sync is None)
     logged_sync = None
-    if runs and (not metrics or (metrics.syncs_over_512ms and metrics.recent_sync is None)):
+    if may_be_running and metrics_leave_doubt:
         logged_sync = yield from _logged_sync(visit)
-    status = state_in(last.get("status", Result(0))).status or status
-    quota = int(before.get("etcd_server_quota_backend_bytes", 0))
-    configured = visit.config.member.quota if visit.config.member else None
+    status = state_in(answers.get("status", Result(0))).status or status
     return MemberState(
         status,
-        "" if status else error_of(last["status"]),
-        peers.connections(heard, last.get("peers")),
+        "" if status else error_of(answers["status"]),
+        peers.connections(surveyed_members, answers.get("peers")),
         metrics,
-        quota if quota > 0 else configured,
+        _find_quota(visit, first_samples),
         logged_sync,
     )
+
+
+def _misses_running_peer(visit: Visit, connections: tuple[Connection, ...]) -> bool:
+    running = {host.name for host in visit.known.hosts if may_run(host, ETCD)}
+    return any(connection.error and connection.member in running for connection in connections)
+
+
+def _with_recent_sync(earlier: Metrics | None, later: Metrics | None) -> Metrics | None:
+    """Return the later reading with the mean of the syncs in between; the earlier one if there were none."""
+    if not (earlier and later and later.syncs > earlier.syncs):
+        return earlier
+    mean = (later.sync_seconds - earlier.sync_seconds) / (later.syncs - earlier.syncs)
+    return replace(later, recent_sync=mean)
+
+
+def _find_quota(visit: Visit, samples: dict[str, float]) -> int | None:
+    reported = int(samples.get("etcd_server_quota_backend_bytes", 0))
+    configured = visit.config.member.quota if visit.config.member else None
+    return reported if reported > 0 else configured
 
 
 def _all_have_just_served(visit: Visit) -> bool:
@@ -121,9 +138,11 @@ def _other_host_at_its_url(visit: Visit) -> str:
 
 def _metrics(visit: Visit) -> Command:
     """Return the question. Without a port of their own, the metrics are on the clients' port."""
-    node, config = visit.target.node, visit.config.member
+    node = visit.target.node
+    config = visit.config.member
     plain = [url for url in config.urls("listen-metrics-urls") if url.startswith("http:")] if config else []
-    url, paths = next(iter((*plain, *node.client_urls)), ""), node.paths
+    url = next(iter((*plain, *node.client_urls)), "")
+    paths = node.paths
     tls = ("--cacert", paths.etcd_ca, "--cert", paths.etcd_cert, "--key", paths.etcd_key)
     request = curl(f"{url}/metrics", QUICK - 1, *(tls if url.startswith("https:") else ()))
     return side_by_side(read_only_script(METRICS, *request.unmasked_argv(), timeout=QUICK))
@@ -171,7 +190,8 @@ def _usage(visit: Visit) -> Collecting[Usage]:
 def usage(text: str) -> Usage:
     """Parse the output of :data:`KINDS`. Raises ParseError."""
     kinds: dict[str, KindUsage] = {}
-    last, left = None, 0
+    last = None
+    left = 0
     for line in text.splitlines():
         word, *values = line.split(" ", 4)
         numbers = [whole(value) or 0 for value in values[:3]]
@@ -180,17 +200,21 @@ def usage(text: str) -> Usage:
                 kinds[last.prefix] = _scaled(last, last.keys + left - numbers[0])
             left = numbers[0]
         elif word == "kind" and len(values) == 4:
-            (keys, size, written), prefix = numbers, brief(printable(values[3]), 80)
+            keys, size, written = numbers
+            prefix = brief(printable(values[3]), 80)
             old = kinds.get(prefix, KindUsage(prefix, 0, 0, 0))
-            last = kinds[prefix] = KindUsage(prefix, old.keys + keys, old.size + size, old.written + written)
+            last = KindUsage(prefix, old.keys + keys, old.size + size, old.written + written)
+            kinds[prefix] = last
             left -= keys
     if not kinds:
         raise ParseError("etcd did not list its keys")
-    return Usage(tuple(sorted(kinds.values(), key=lambda one: -one.size)[:200]), "end" in text.splitlines())
+    largest_first = sorted(kinds.values(), key=lambda kind: -kind.size)
+    return Usage(tuple(largest_first[:200]), complete="end" in text.splitlines())
 
 
 def _scaled(sample: KindUsage, keys: int) -> KindUsage:
-    size, written = sample.size * keys // sample.keys, sample.written * keys // sample.keys
+    size = sample.size * keys // sample.keys
+    written = sample.written * keys // sample.keys
     return replace(sample, keys=keys, size=size, written=written)
 
 

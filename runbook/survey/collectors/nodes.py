@@ -18,9 +18,9 @@ from runbook.cluster import node_listing
 from runbook.cluster.kubernetes import KubeNode
 from runbook.hosts.commands import read_only_command
 from runbook.model.services import CONTROLLERS, KUBE_SYSTEM
-from runbook.model.step import Result
+from runbook.model.step import Command, Result, Target
 from runbook.model.timeouts import has_timed_out
-from runbook.survey.collecting import Collecting, Collector, Cost, Visit
+from runbook.survey.collecting import Answers, Collecting, Collector, Cost, Visit
 from runbook.survey.facts import Facts, HostFacts
 from runbook.survey.facts.certificates import ADMIN, KUBELET_CONFIG
 from runbook.survey.facts.nodes import Leader, Nodes, NodeState, Pulse
@@ -31,10 +31,16 @@ PAUSES = (2, 2, 2, 3, 3, 4, 3, 3, 3, 5, 6)
 """Seconds between the readings."""
 RENEWAL = {OF_NODES: 12, KUBE_SYSTEM: 5}
 """Seconds in which a Lease is renewed: by a kubelet every 10, and by a leader every 2."""
-RETURN, HEARTBEATS, ELECTION = 12, 22, 36
-"""Seconds to wait for a kubelet that tries again every 7, for one that counts as Ready, and for a new leader."""
-TAKEOVER, ALIVE = 25, 6
-"""Seconds to wait instead if the candidates have long been running, and if each of them is seen to fail."""
+RETURN = 12
+"""Seconds to wait for a kubelet that tries again every 7."""
+HEARTBEATS = 22
+"""Seconds to wait for a kubelet that counts as Ready."""
+ELECTION = 36
+"""Seconds to wait for a new leader."""
+TAKEOVER = 25
+"""Seconds to wait instead if the candidates have long been running."""
+ALIVE = 6
+"""Seconds to wait instead if each candidate is seen to fail."""
 DURATION = {OF_NODES: 40, KUBE_SYSTEM: 15}
 """The usual seconds for which a Lease holds. One that holds longer is renewed less often."""
 FIRST_STATUS = 30
@@ -78,9 +84,27 @@ class _Reading:
         return False
 
 
+@dataclass(frozen=True)
+class _LeaseWatch:
+    """The Leases that were renewed, the seconds that each was worth waiting for, and the seconds that have passed."""
+
+    fresh: set[str]
+    waits: Mapping[str, float]
+    seconds: int
+
+    def pulse_of(self, lease: str) -> Pulse:
+        if lease in self.fresh:
+            return Pulse.FRESH
+        if lease in self.waits and self.waits[lease] <= self.seconds:
+            return Pulse.STALE
+        return Pulse.UNKNOWN
+
+
 def _renewed(answer: Result) -> dict[str, str]:
+    if not answer.ok:
+        return {}
     rows = (line.partition("\t")[0].partition(" ") for line in answer.out.splitlines())
-    return {name: at for name, _, at in rows if at} if answer.ok else {}
+    return {lease: renewed_at for lease, _, renewed_at in rows if renewed_at}
 
 
 def _durations(answer: Result) -> dict[str, int]:
@@ -88,61 +112,97 @@ def _durations(answer: Result) -> dict[str, int]:
 
 
 def _collect(visit: Visit) -> Collecting[Nodes]:
-    target, facts = visit.target, visit.known
-    listing = node_listing.ask(target, node_listing.EACH)
-    alone = read_only_command("pgrep", "-l", "-f", "^[^ ]*kube-.* --leader-elect(=false|-resource-name)")
-    words = ("get", "leases", "--all-namespaces", f"--output=go-template={_LEASES}")
-    renewals = replace(kubectl(target, node_listing.ALL, *words), large_output=True)
-    pending = ("get", "pods", "--all-namespaces", "--field-selector=status.phase=Pending")
-    pods = kubectl(target, PATIENT, *pending, f"--output=go-template={_WITHOUT_STATUS}")
-    asked = {"now": read_only_command("date", "+%s"), "leases": renewals, "alone": alone, "pods": pods}
-    known = _just_listed(visit)
-    got = yield (asked if known else asked | {"nodes": listing})
-    if not (known or got["nodes"].ok or has_timed_out(got["nodes"])):
-        got = {**got, **(yield {"nodes": listing})}
-    if not (known or got["nodes"].ok):
-        raise ParseError(error_of(got["nodes"]))
-    nodes = Nodes(tuple(_nodes(known or node_listing.nodes(got["nodes"].out), facts)))
-    first = _Reading(
-        whole(got["now"].out.strip()) or 0, _renewed(got["leases"]), got["leases"].seconds, _durations(got["leases"])
+    target = visit.target
+    facts = visit.known
+    listed_nodes = _just_listed(visit)
+    answers = yield from _ask_first_questions(target, needs_nodes=not listed_nodes)
+    nodes = Nodes(tuple(_nodes(listed_nodes or node_listing.nodes(answers["nodes"].out), facts)))
+    first_reading = _Reading(
+        now=whole(answers["now"].out.strip()) or 0,
+        renewed=_renewed(answers["leases"]),
+        took=answers["leases"].seconds,
+        durations=_durations(answers["leases"]),
     )
-    elected = [service for service in CONTROLLERS if service[:15] not in got["alone"].out]
+    elected = [service for service in CONTROLLERS if service[:15] not in answers["alone"].out]
 
-    fresh = {lease for lease in first.renewed if first.looks_fresh(lease)}
+    watch = yield from _watch_leases(visit, nodes, elected, first_reading)
+    if watch.seconds and any(node.ready == "False" for node in nodes.nodes):
+        listing = (yield {"nodes": node_listing.ask(target, node_listing.EACH)})["nodes"]
+        if listing.ok:
+            nodes = Nodes(tuple(_nodes(node_listing.nodes(listing.out), facts)))
+
+    ignored_pods = dict(_ignored_pods(answers["pods"].out, first_reading.now))
+    if ignored_pods and watch.seconds:  # a kubelet may have come back meanwhile
+        pods = (yield {"pods": _pending_pods_question(target)})["pods"]
+        ignored_pods = dict(_ignored_pods(pods.out, first_reading.now))
+
+    node_states = tuple(
+        replace(node, lease=watch.pulse_of(_lease_of(node)), ignored_pod=ignored_pods.get(node.name, ""))
+        for node in nodes.nodes
+    )
+    leaders = tuple(_make_leader(service, watch, first_reading) for service in elected)
+    return Nodes(node_states, leaders, watch.seconds, error_of(answers["pods"]))
+
+
+def _leases_question(target: Target) -> Command:
+    words = ("get", "leases", "--all-namespaces", f"--output=go-template={_LEASES}")
+    return replace(kubectl(target, node_listing.ALL, *words), large_output=True)
+
+
+def _pending_pods_question(target: Target) -> Command:
+    words = ("get", "pods", "--all-namespaces", "--field-selector=status.phase=Pending")
+    return kubectl(target, PATIENT, *words, f"--output=go-template={_WITHOUT_STATUS}")
+
+
+def _ask_first_questions(target: Target, *, needs_nodes: bool) -> Collecting[Answers]:
+    """Ask for the Nodes a second time if that fails at once. Raises ParseError if they are needed, and not listed."""
+    listing = node_listing.ask(target, node_listing.EACH)
+    questions = {
+        "now": read_only_command("date", "+%s"),
+        "leases": _leases_question(target),
+        "alone": read_only_command("pgrep", "-l", "-f", "^[^ ]*kube-.* --leader-elect(=false|-resource-name)"),
+        "pods": _pending_pods_question(target),
+    }
+    if not needs_nodes:
+        return (yield questions)
+    answers = dict((yield questions | {"nodes": listing}))
+    if not (answers["nodes"].ok or has_timed_out(answers["nodes"])):
+        answers |= yield {"nodes": listing}
+    if not answers["nodes"].ok:
+        raise ParseError(error_of(answers["nodes"]))
+    return answers
+
+
+def _watch_leases(visit: Visit, nodes: Nodes, elected: list[str], first_reading: _Reading) -> Collecting[_LeaseWatch]:
+    """Read the Leases until each that is worth a wait has been renewed, or has had its time."""
+    facts = visit.known
+    fresh = {lease for lease in first_reading.renewed if first_reading.looks_fresh(lease)}
     fresh -= {_lease_of(node) for node in nodes.nodes if _is_doubted(node, facts)}
-    waits = {lease: wait for lease, wait in _waits(nodes, elected, facts, first) if lease in first.renewed}
-    watched = 0
+    waits = {
+        lease: wait for lease, wait in _waits(nodes, elected, facts, first_reading) if lease in first_reading.renewed
+    }
+    seconds = 0
     for pause in PAUSES:
-        starting = watched < RETURN and any(words in node.why for node in nodes.nodes for words in _STARTING)
-        if not starting and all(lease in fresh or wait <= watched for lease, wait in waits.items()):
+        awaits_kubelet = seconds < RETURN and any(map(_is_kubelet_starting, nodes.nodes))
+        if not awaits_kubelet and all(lease in fresh or wait <= seconds for lease, wait in waits.items()):
             break
         yield {"pause": read_only_command("sleep", str(pause))}
-        later = _renewed((yield {"leases": renewals})["leases"])
-        if not later:
+        answers = yield {"leases": _leases_question(visit.target)}
+        renewals = _renewed(answers["leases"])
+        if not renewals:
             break
-        watched += pause
-        fresh |= {lease for lease, at in later.items() if at != first.renewed.get(lease)}
-    if watched and any(node.ready == "False" for node in nodes.nodes):
-        again = (yield {"nodes": listing})["nodes"]
-        nodes = Nodes(tuple(_nodes(node_listing.nodes(again.out), facts))) if again.ok else nodes
+        seconds += pause
+        fresh |= {lease for lease, renewed_at in renewals.items() if renewed_at != first_reading.renewed.get(lease)}
+    return _LeaseWatch(fresh, waits, seconds)
 
-    def pulse(lease: str) -> Pulse:
-        if lease in fresh:
-            return Pulse.FRESH
-        return Pulse.STALE if lease in waits and waits[lease] <= watched else Pulse.UNKNOWN
 
-    leases = {service: f"{KUBE_SYSTEM}/{service}" for service in elected}
-    ignored = dict(_ignored_pods(got["pods"].out, first.now))
-    if ignored and watched:  # a kubelet may have come back meanwhile
-        ignored = dict(_ignored_pods((yield {"pods": pods})["pods"].out, first.now))
-    return Nodes(
-        tuple(
-            replace(node, lease=pulse(_lease_of(node)), ignored_pod=ignored.get(node.name, "")) for node in nodes.nodes
-        ),
-        tuple(Leader(name, pulse(lease), printable(first.renewed.get(lease, ""))) for name, lease in leases.items()),
-        watched,
-        error_of(got["pods"]),
-    )
+def _is_kubelet_starting(node: NodeState) -> bool:
+    return any(reason in node.why for reason in _STARTING)
+
+
+def _make_leader(service: str, watch: _LeaseWatch, first_reading: _Reading) -> Leader:
+    lease = f"{KUBE_SYSTEM}/{service}"
+    return Leader(service, watch.pulse_of(lease), printable(first_reading.renewed.get(lease, "")))
 
 
 def _ignored_pods(text: str, now: int) -> Iterator[tuple[str, str]]:
@@ -160,41 +220,54 @@ def _lease_of(node: NodeState) -> str:
 
 def _is_doubted(node: NodeState, facts: Facts) -> bool:
     """Return True if a recent renewal proves nothing, because the kubelet's way may have failed just after it."""
-    own = facts.host(node.host)
-    ways = (*own.routes.direct, *own.routes.proxied) if own and own.routes else ()
-    if any(route.error for route in ways if route.role == KUBELET_CONFIG):
+    node_host = facts.host(node.host)
+    routes = (*node_host.routes.direct, *node_host.routes.proxied) if node_host and node_host.routes else ()
+    if any(route.error for route in routes if route.role == KUBELET_CONFIG):
         return True
-    routes = (host.routes.of(ADMIN) for host in facts.hosts if host.routes and host.api and host.api.ready)
-    return not node.control_plane and any(route and route.error for route in routes)
+    admin_routes = (host.routes.of(ADMIN) for host in facts.hosts if host.routes and host.api and host.api.ready)
+    return not node.control_plane and any(route and route.error for route in admin_routes)
 
 
-def _waits(nodes: Nodes, elected: list[str], facts: Facts, first: _Reading) -> Iterator[tuple[str, float]]:
+def _waits(nodes: Nodes, elected: list[str], facts: Facts, first_reading: _Reading) -> Iterator[tuple[str, float]]:
     """Yield the Leases that are worth a wait, with its seconds. None is whose holder is known not to work."""
-    if any(host.member and host.member.status and host.member.status.alarms for host in facts.hosts):
+    if any(status.alarms for host in facts.hosts for status in host.statuses):
         return
-    ready = [host for host in facts.hosts if host.api and host.api.ready]
+    ready_hosts = [host for host in facts.hosts if host.api and host.api.ready]
     for service in elected:
-        if candidates := [host for host in ready if may_run(host, service)]:
+        if candidates := [host for host in ready_hosts if may_run(host, service)]:
             lease = f"{KUBE_SYSTEM}/{service}"
-            yield lease, min(ELECTION, _election(candidates, service) * first.stretch(lease))
-    most_are_silent = 2 * len([node for node in nodes.workers if node.ready == "Unknown"]) > len(nodes.workers)
+            yield lease, min(ELECTION, _election(candidates, service) * first_reading.stretch(lease))
+    yield from _choose_kubelet_waits(nodes, ready_hosts, facts, first_reading)
+
+
+def _choose_kubelet_waits(
+    nodes: Nodes, ready_hosts: list[HostFacts], facts: Facts, first_reading: _Reading
+) -> Iterator[tuple[str, float]]:
+    silent_workers = [node for node in nodes.workers if node.ready == "Unknown"]
+    most_are_silent = 2 * len(silent_workers) > len(nodes.workers)
     for node in nodes.nodes:
         host = facts.host(node.host)
-        if node.control_plane and (not host or host not in ready or _has_no_kubelet(host)):
+        lacks_kubelet = host and _has_no_kubelet(host)
+        if node.control_plane and (host not in ready_hosts or lacks_kubelet):
             continue
         if node.ready != "Unknown":
-            if (wait := HEARTBEATS * first.stretch(_lease_of(node))) <= sum(PAUSES):  # or its condition must do
+            wait = HEARTBEATS * first_reading.stretch(_lease_of(node))
+            if wait <= sum(PAUSES):  # or its condition must do
                 yield _lease_of(node), wait
-        elif (node.control_plane or most_are_silent) and not (host and _has_no_kubelet(host)):
+        elif (node.control_plane or most_are_silent) and not lacks_kubelet:
             yield _lease_of(node), RETURN
 
 
 def _election(candidates: list[HostFacts], service: str) -> int:
     """Return the seconds in which one of these hosts would renew a controller's Lease."""
-    if all(any(one.service == service and one.goes_on for one in host.logged or ()) for host in candidates):
+    if all(_keeps_logging_errors(host, service) for host in candidates):
         return ALIVE
-    ages = (one.age or 0 for host in candidates if host.services for one in host.services.services)
+    ages = (process.age or 0 for host in candidates if host.services for process in host.services.services)
     return TAKEOVER if min(ages, default=0) > 2 * ELECTION else ELECTION
+
+
+def _keeps_logging_errors(host: HostFacts, service: str) -> bool:
+    return any(error.service == service and error.goes_on for error in host.logged or ())
 
 
 def _has_no_kubelet(host: HostFacts) -> bool:
@@ -203,9 +276,13 @@ def _has_no_kubelet(host: HostFacts) -> bool:
 
 def _just_listed(visit: Visit) -> Sequence[KubeNode]:
     """Return the Nodes that a host of the same cluster has listed, if all were ready."""
-    own = {status.cluster_id for status in visit.own.statuses}
-    lists = (host.registered.nodes for host in visit.known.hosts for one in host.statuses if one.cluster_id in own)
-    return next((nodes for nodes in lists if nodes and all(node.ready for node in nodes)), ())
+    cluster_ids = {status.cluster_id for status in visit.own.statuses}
+    for host in visit.known.hosts:
+        nodes = host.registered.nodes
+        is_same_cluster = any(status.cluster_id in cluster_ids for status in host.statuses)
+        if is_same_cluster and nodes and all(node.ready for node in nodes):
+            return nodes
+    return ()
 
 
 def _nodes(listed: Sequence[KubeNode], facts: Facts) -> Iterator[NodeState]:
@@ -227,12 +304,14 @@ def _nodes(listed: Sequence[KubeNode], facts: Facts) -> Iterator[NodeState]:
         )
 
 
-def _node_of(host: HostFacts, addresses: Mapping[str, list[str]]) -> str:
+def _node_of(host: HostFacts, node_addresses: Mapping[str, list[str]]) -> str:
     """Return the name of a host's Node. Names come first, because a former Node may have had the same address."""
-    names = (host.certificates.node_name if host.certificates else "", host.machine.hostname if host.machine else "")
-    own = {host.place.host, *(host.machine.addresses if host.machine else ())}
-    by_address = next((name for name, theirs in addresses.items() if own.intersection(theirs)), "")
-    return next((name.lower() for name in (*names, host.name) if name.lower() in addresses), by_address)
+    certified_name = host.certificates.node_name if host.certificates else ""
+    for name in (certified_name, host.hostname, host.name):
+        if name.lower() in node_addresses:
+            return name.lower()
+    host_addresses = {host.place.host, *(host.machine.addresses if host.machine else ())}
+    return next((name for name, addresses in node_addresses.items() if host_addresses.intersection(addresses)), "")
 
 
 NODES = Collector("nodes", "the Nodes and their Leases", Cost.CLUSTER, _collect, speaks_for_cluster)

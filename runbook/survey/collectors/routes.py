@@ -60,29 +60,47 @@ def _proxied(visit: Visit, file: Credential, seconds: float) -> Command:
 
 def _collect(visit: Visit) -> Collecting[Routes]:
     files = list(_kubeconfigs(visit))
-    direct = [one for one in files if one.role in (ADMIN, KUBELET_CONFIG)]
-    for one in files:  # each start of kubectl costs, and the certificates of the others are known
-        if one.server not in {tried.server for tried in direct}:
-            direct.append(one)
-    proxied = {f"proxy {one.path}": one for one in files if one.role != PERSONAL}
+    direct = _choose_direct(files)
+    proxied = {f"proxy {file.path}": file for file in files if file.role != PERSONAL}
 
-    def questions(seconds: float) -> dict[str, Command]:
-        asked = {one.path: _request(visit, one, seconds) for one in direct}
-        return asked | {name: _proxied(visit, one, seconds) for name, one in proxied.items()}
+    def make_questions(seconds: float) -> dict[str, Command]:
+        questions = {file.path: _request(visit, file, seconds) for file in direct}
+        return questions | {name: _proxied(visit, file, seconds) for name, file in proxied.items()}
 
-    got = dict((yield questions(QUICK)))
-    failing = {one.server for one in direct if _error(got[one.path])}
-    direct += [one for one in files if one.server in failing and one not in direct]
-    if again := {name: command for name, command in questions(PATIENT).items() if name not in got or _error(got[name])}:
-        lookups = {one.server: lookup for one in direct if one.path in again and (lookup := _lookup(one.server))}
-        got.update((yield again | lookups))
-    through = []
-    for name, one in proxied.items():
-        source, _, proxy = got[name].out.partition("\n")
+    answers = dict((yield make_questions(QUICK)))
+    failing_servers = {file.server for file in direct if _error(answers[file.path])}
+    direct += [file for file in files if file.server in failing_servers and file not in direct]
+    repeated = {
+        name: command
+        for name, command in make_questions(PATIENT).items()
+        if name not in answers or _error(answers[name])
+    }
+    if repeated:
+        lookups = {}
+        for file in direct:
+            if file.path in repeated and (lookup := _lookup(file.server)):
+                lookups[file.server] = lookup
+        answers |= yield repeated | lookups
+
+    proxied_routes = []
+    for name, file in proxied.items():
+        source, _, proxy = answers[name].out.partition("\n")
         if proxy:
-            through.append(replace(_route(one, got[name]), proxy=printable(proxy), proxy_from=printable(source)))
-    routes = (replace(_route(one, got[one.path]), resolves_to=_addresses(got.get(one.server))) for one in direct)
-    return Routes(tuple(routes), tuple(through))
+            route = _route(file, answers[name])
+            proxied_routes.append(replace(route, proxy=printable(proxy), proxy_from=printable(source)))
+    direct_routes = (
+        replace(_route(file, answers[file.path]), resolves_to=_addresses(answers.get(file.server))) for file in direct
+    )
+    return Routes(tuple(direct_routes), tuple(proxied_routes))
+
+
+def _choose_direct(files: list[Credential]) -> list[Credential]:
+    """Return the kubeconfigs to try first. Each start of kubectl costs, and the others' certificates are known."""
+    chosen = [file for file in files if file.role in (ADMIN, KUBELET_CONFIG)]
+    for file in files:
+        if file.server not in {other.server for other in chosen}:
+            chosen.append(file)
+    return chosen
 
 
 def _lookup(server: str) -> Command | None:

@@ -27,7 +27,8 @@ _SETTLED = 75
 
 def _failing(visit: Visit) -> list[str]:
     """Return the services that run, but do not do their work although they could."""
-    own, known = visit.own, visit.known
+    own = visit.own
+    known = visit.known
     names = [one.name for one in own.services.services if one.running] if own.services else []
     members = [host.member for host in known.hosts if host.member]
     if members and not any(member.has_leader for member in members) and API_SERVER in names:
@@ -51,12 +52,21 @@ def _collect(visit: Visit) -> Collecting[Services]:
 
 def _needs_second_look(visit: Visit) -> bool:
     """Return True if a service fails, or may have started or ended while the requests were sent."""
-    services = visit.own.services.services if visit.own.services else ()
-    may_start = (one.configured and not one.running and (not one.exit or one.exit.is_from_outside) for one in services)
-    answers = (not one.running and visit.known.works(visit.own, one.name) for one in services)
-    is_new = (one.age is not None and one.age < 5 for one in services)
-    is_supervised = not visit.config.fenced and visit.own.kubelet and visit.own.kubelet.daemon.is_active
-    return bool(_failing(visit) or any(is_new) or any(answers) or (is_supervised and any(may_start)))
+    host = visit.own
+    services = host.services.services if host.services else ()
+    if _failing(visit):
+        return True
+    if any(service.age is not None and service.age < 5 for service in services):
+        return True
+    if any(not service.running and visit.known.works(host, service.name) for service in services):
+        return True
+    is_supervised = not visit.config.fenced and host.kubelet and host.kubelet.daemon.is_active
+    return bool(is_supervised) and any(map(_may_start, services))
+
+
+def _may_start(service: Service) -> bool:
+    has_failed = service.exit and not service.exit.is_from_outside
+    return service.configured and not service.running and not has_failed
 
 
 SERVICES = Collector(
@@ -90,10 +100,12 @@ def _logged(visit: Visit) -> Collecting[tuple[Logged, ...]]:
     services = _settled_clients(visit)
     answers = yield {one.name: _question(one, 0) for one in services}
     first = {name: _known(answer.out) for name, answer in answers.items()}
-    if not (again := {one.name: _question(one, WATCHED) for one in services if first[one.name]}):
+    again = {one.name: _question(one, WATCHED) for one in services if first[one.name]}
+    if not again:
         return ()
     found = []
-    for name, answer in (yield again).items():
+    answers = yield again
+    for name, answer in answers.items():
         new = [line for line in _known(answer.out) if line not in first[name]]
         found.append(Logged(name, sentence((new or first[name])[-1]), goes_on=bool(new)))
     return tuple(found)

@@ -67,7 +67,8 @@ def _write(target: Target, kind: str) -> Command:
 
 def _collect(visit: Visit) -> Collecting[Requests]:
     """The lists wait for the roles of an API server that has just started, so the second writes have them."""
-    target, own = visit.target, visit.own.certificates
+    target = visit.target
+    own = visit.own.certificates
     tried = {kind: _write(target, kind) for kind in _OBJECTS}
     if own and own.node_name:
         tried[KUBELET] = kubectl(

@@ -17,12 +17,16 @@ from runbook.survey.requests import PATIENT, QUICK, etcdctl, reason_of, roster_i
 
 
 def _status(visit: Visit) -> Collecting[MemberState]:
-    return state_in((yield {"status": etcdctl(visit.target, "endpoint", "status")})["status"])
+    answers = yield {"status": etcdctl(visit.target, "endpoint", "status")}
+    return state_in(answers["status"])
 
 
 def _roster(visit: Visit) -> Collecting[Roster]:
-    target, own, asked = visit.target, visit.own, {}
-    members, everyone = etcdctl(target, "member", "list"), etcdctl(target, "endpoint", "status", "--cluster", timeout=8)
+    target = visit.target
+    own = visit.own
+    asked = {}
+    members = etcdctl(target, "member", "list")
+    everyone = etcdctl(target, "endpoint", "status", "--cluster", timeout=8)
     if own.member and own.member.has_leader:
         asked["members"] = members
     else:
@@ -36,7 +40,8 @@ def _roster(visit: Visit) -> Collecting[Roster]:
     got = dict((yield asked))
     found = roster_in(got["members"]) if "members" in got else Roster()
     heard = {one.member_id for host in visit.known.hosts for one in host.statuses}
-    if "written" not in got and not (found.members and {one.id for one in found.members} <= heard):
+    all_have_answered = found.members and {member.id for member in found.members} <= heard
+    if "written" not in got and not all_have_answered:
         got |= yield {"everyone": everyone}
     nothing = Result(0)
     return replace(
@@ -55,7 +60,8 @@ def is_serving_voter(host: HostFacts) -> bool:
 def _late_roster(visit: Visit) -> Collecting[Roster | None]:
     if visit.own.roster.members or not is_serving_voter(visit.own):
         return None
-    return roster_in((yield {"members": etcdctl(visit.target, "member", "list", timeout=PATIENT)})["members"])
+    answers = yield {"members": etcdctl(visit.target, "member", "list", timeout=PATIENT)}
+    return roster_in(answers["members"])
 
 
 def _registered(visit: Visit) -> Collecting[Registered]:
@@ -99,7 +105,9 @@ def _kubeadm(visit: Visit) -> Collecting[dict[str, str] | None]:
         raise ParseError(reason_of(answer))
     data = Untrusted(from_json(answer.out, "kubeadm-config"), "kubeadm-config").maybe("data")
     values = from_yaml(data.text("ClusterConfiguration", ""))
-    return {str(key): one for key, one in values.items() if isinstance(one, str)} if isinstance(values, dict) else None
+    if not isinstance(values, dict):
+        return None
+    return {str(key): value for key, value in values.items() if isinstance(value, str)}
 
 
 def has_member(visit: Visit) -> bool:

@@ -50,12 +50,12 @@ def _revision(target: Target, path: str, seconds: float) -> Collecting[int | Non
 def _data(visit: Visit) -> Collecting[OnDisk]:
     directory = visit.own.setup.paths.data_dir
     database = f"{directory}/member/snap/db"
-    found = stats(
-        (directory, database), (yield {"stat": read_only_script(STAT, directory, database, timeout=QUICK)})["stat"]
-    )
+    answers = yield {"stat": read_only_script(STAT, directory, database, timeout=QUICK)}
+    found = stats((directory, database), answers["stat"])
     if visit.own.statuses or not found.get(database):
         return OnDisk(found)
-    return OnDisk(found, (yield from _revision(visit.target, database, QUICK)))
+    revision = yield from _revision(visit.target, database, QUICK)
+    return OnDisk(found, revision)
 
 
 def named_file(host: str, path: str) -> Collector:
@@ -67,7 +67,9 @@ def named_file(host: str, path: str) -> Collector:
             "kind": read_only_script(KIND, path, timeout=QUICK),
         }
         kind = file_kind.parse(dict(line.split(" ", 1) for line in got["kind"].out.splitlines() if " " in line))
-        return OnDisk(stats((path,), got["stat"]), (yield from _revision(visit.target, path, 30)), kind)
+        file_stats = stats((path,), got["stat"])
+        revision = yield from _revision(visit.target, path, 30)
+        return OnDisk(file_stats, revision, kind)
 
     return Collector("named_file", "the snapshot", Cost.CLUSTER, collect, lambda visit: visit.own.is_called(host))
 
@@ -80,7 +82,8 @@ def _secrets(visit: Visit) -> Collecting[dict[str, int] | None]:
     asked = read_only_script(
         SECRET_NAMES, *etcdctl(visit.target, *words, form="fields").unmasked_argv(), timeout=QUICK + FINDING
     )
-    return secret_names((yield {"names": asked})["names"], prefix)
+    answers = yield {"names": asked}
+    return secret_names(answers["names"], prefix)
 
 
 def secret_names(result: Result, prefix: str) -> dict[str, int]:
@@ -102,12 +105,14 @@ def _authorities(visit: Visit) -> Collecting[Certificates | None]:
     if visit.own.certificates:
         return None
     files = certificates.authorities(visit.target.node)
-    return certificates.read(files, (yield {"files": certificates.question(files)})["files"])
+    answers = yield {"files": certificates.question(files)}
+    return certificates.read(files, answers["files"])
 
 
 def _backups(visit: Visit) -> Collecting[search.Listing]:
     asked = search.question("backups", visit.own.setup.paths, visit.own.setup.etcd_user)
-    return search.Listing.of((yield {"files": replace(asked, parallel=True)})["files"])
+    answers = yield {"files": replace(asked, parallel=True)}
+    return search.Listing.of(answers["files"])
 
 
 DATA = Collector("data", "the data directory", Cost.CLUSTER, _data, has_member)

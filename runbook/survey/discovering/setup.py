@@ -38,20 +38,24 @@ _NO_DIRECTORY = 3
 def _collect(visit: Visit) -> Collecting[HostSetup]:
     """The manifests are read at once where kubeadm has them. The look is repeated with other paths that YAML names."""
     usual = visit.target.node.paths
-    configured, volumes = "", dict[str, None]()
-    look, read = _look(usual, configured), _read(visit.target, usual.manifests)
-    got = dict(
-        (yield {"look": look, "lock": read_only_script(READ_LOCK, HOST_LOCK_PATH, usual.workspace), "manifests": read})
-    )
+    configured = ""
+    volumes = dict[str, None]()
+    look = _look(usual, configured)
+    read = _read(visit.target, usual.manifests)
+    read_lock = read_only_script(READ_LOCK, HOST_LOCK_PATH, usual.workspace)
+    got = dict((yield {"look": look, "lock": read_lock, "manifests": read}))
     for _ in range(MOST_LOOKS):
         first = _first(got["look"])
-        if (path := _static_pod_path(first.get("config-text", ""))) and path.rstrip("/") != usual.manifests:
+        path = _static_pod_path(first.get("config-text", ""))
+        if path and path.rstrip("/") != usual.manifests:
             configured = path
         for volume in host_paths.named_in(_decoded(first.get("stray-text", ""))):
             if volume.startswith("/") and volume.isprintable():
                 volumes[f"{first.get('stray')}={volume}"] = None
-        if look == (look := _look(usual, configured, *volumes)):
+        next_look = _look(usual, configured, *volumes)
+        if next_look == look:
             break
+        look = next_look
         got |= yield {"look": look}
     if not {"uid", "manifests", "end"} <= first.keys():
         return _silent(got["look"])
@@ -125,7 +129,10 @@ def _parsed(look: Result) -> HostSetup:
 
 
 def _with_manifests(found: HostSetup, answer: Result, first: Mapping[str, str]) -> HostSetup:
-    directory, stray, unusable, not_etcd = found.paths.manifests, None, "", ""
+    directory = found.paths.manifests
+    stray = None
+    unusable = ""
+    not_etcd = ""
     files = manifest_files.readable(answer)
     if files is None and (answer.ok or not found.may_have_units):
         why = printable(replace(answer, out="").tail(1)) or "it cannot be listed"

@@ -23,7 +23,9 @@ def question() -> Command:
 def added(pods: HostConfig, found: Mapping[str, Unit]) -> HostConfig:
     """Add the services that the host has as units, and not as static pods."""
     own = found.get(f"{API_SERVER}.service")
-    api = pods.api or (host_config.api_server(own) if own and own.runs(API_SERVER) else None)
+    api = pods.api
+    if not api and own and own.runs(API_SERVER):
+        api = host_config.api_server(own)
     chosen = _of_cluster(members(found), api)
     if api and not (chosen or pods.member):
         chosen = [one for one in members(found) if _is_meant(one, api)]
@@ -49,8 +51,8 @@ def _of_cluster(found: list[MemberConfig], api: ApiServerConfig | None) -> list[
 
 def _is_meant(one: MemberConfig, api: ApiServerConfig) -> bool:
     """Return True if --etcd-servers has a wrong port or scheme, or a load balancer's: the CA is the same."""
-    own = {at[0] for url in one.client_urls if (at := host_and_port(url, USUAL_PORT)) and at[1] == USUAL_PORT}
-    return bool(own) and api.file("etcd-cafile") == one.file("trusted-ca-file") != ""
+    has_usual_port = USUAL_PORT in dict(_doors(one.client_urls))
+    return has_usual_port and api.file("etcd-cafile") == one.file("trusted-ca-file") != ""
 
 
 def has_unusable_member(found: Mapping[str, Unit], api: ApiServerConfig | None) -> bool:
@@ -58,7 +60,9 @@ def has_unusable_member(found: Mapping[str, Unit], api: ApiServerConfig | None) 
 
     Beside kubeadm's own etcd, the API server is a pod, and names only the loopback address.
     """
-    return bool(api and obstacles(found) and (api.unit or not all(map(is_self_url, api.urls("etcd-servers")))))
+    if not (api and obstacles(found)):
+        return False
+    return bool(api.unit) or not all(map(is_self_url, api.urls("etcd-servers")))
 
 
 def _doors(urls: Iterable[str]) -> set[tuple[int, str]]:
@@ -70,6 +74,8 @@ def obstacles(found: Mapping[str, Unit]) -> dict[str, str]:
     """Return why none of the units counts as the host's member, by a unit that shows it."""
     if etcds := [one for one in members(found) if found[one.unit].is_wanted]:
         at = ", ".join(f"{one.unit} at {','.join(one.client_urls)}" for one in etcds)
-        return {etcds[0].unit: f"runbook cannot tell that the API servers use {'one of ' * (len(etcds) > 1)}{at}"}
+        if len(etcds) > 1:
+            at = f"one of {at}"
+        return {etcds[0].unit: f"runbook cannot tell that the API servers use {at}"}
     starters = (one for one in found.values() if one.is_loaded and one.is_wanted and one.name.startswith(ETCD))
     return {one.name: host_config.not_running(one, ETCD) for one in starters if one.setting("Restart")}  # no job

@@ -105,10 +105,10 @@ class HostFacts:
 
     def is_called(self, word: str) -> bool:
         """Return True for its member's name, and for any name or address of the host."""
-        return word in (self.name, self.setup.name) or normalize_host(word) in {
-            *self.called,
-            self.hostname.partition(".")[0],
-        }
+        if word in (self.name, self.setup.name):
+            return True
+        short_hostname = self.hostname.partition(".")[0]
+        return normalize_host(word) in {*self.called, short_hostname}
 
     @property
     def foreign(self) -> tuple[str, ...]:
@@ -170,7 +170,8 @@ class Facts:
             return bool(host.member.status) if host.member else None
         if service == API_SERVER:
             return host.api.ready if host.api else None
-        return False if any(one.service == service and one.lease is Pulse.STALE for one in self.nodes.leaders) else None
+        is_stale = any(leader.service == service and leader.lease is Pulse.STALE for leader in self.nodes.leaders)
+        return False if is_stale else None
 
     def reaches(self, server: str) -> bool:
         """Return True if clients reach the API: the workers renew their Leases, or, without any, this URL works."""

@@ -6,13 +6,25 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 # The roles of the files.
-ETCD_CA, PEER_CA, ETCD_SERVER, ETCD_PEER = "etcd-ca", "etcd-peer-ca", "etcd-server", "etcd-peer"
-CA, API_ETCD_CA, FRONT_PROXY_CA, TOKEN_KEY = "ca", "apiserver-etcd-ca", "front-proxy-ca", "sa"
-API_SERVING, API_ETCD_CLIENT = "apiserver", "apiserver-etcd-client"
-API_KUBELET_CLIENT, FRONT_PROXY_CLIENT = "apiserver-kubelet-client", "front-proxy-client"
-KUBELET_CONFIG, KUBELET_CLIENT = "kubelet.conf", "kubelet-client"
-ADMIN, ETCD_CLIENT, ETCD_CLIENT_CA = "admin", "etcd-client", "etcd-client-ca"
-"""The plan's own files for kubectl and etcdctl."""
+ETCD_CA = "etcd-ca"
+PEER_CA = "etcd-peer-ca"
+ETCD_SERVER = "etcd-server"
+ETCD_PEER = "etcd-peer"
+CA = "ca"
+API_ETCD_CA = "apiserver-etcd-ca"
+FRONT_PROXY_CA = "front-proxy-ca"
+TOKEN_KEY = "sa"  # noqa: S105
+API_SERVING = "apiserver"
+API_ETCD_CLIENT = "apiserver-etcd-client"
+API_KUBELET_CLIENT = "apiserver-kubelet-client"
+FRONT_PROXY_CLIENT = "front-proxy-client"
+KUBELET_CONFIG = "kubelet.conf"
+KUBELET_CLIENT = "kubelet-client"
+ADMIN = "admin"
+"""The plan's own file for kubectl."""
+ETCD_CLIENT = "etcd-client"
+ETCD_CLIENT_CA = "etcd-client-ca"
+"""The plan's own files for etcdctl."""
 PERSONAL = "personal"
 """A ``~/.kube/config``. The login's comes first."""
 

@@ -342,14 +342,10 @@ class Cluster:
 
     def copy_of(self, source: str) -> FoundCopy | None:
         """Return the copy that a plan with this source restores."""
-        return next(
-            (
-                one
-                for one in self.copies
-                if source in (one.source, f"{one.source}?force=true", f"{one.source}&force=true")
-            ),
-            None,
-        )
+        for copy in self.copies:
+            if source in (copy.source, f"{copy.source}?force=true", f"{copy.source}&force=true"):
+                return copy
+        return None
 
     def newer_than(self, source: str) -> list[FoundCopy]:
         """Return the usable copies with writes that this source may lack."""

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-KUBELET, RUNTIME = "kubelet", "container runtime"
+KUBELET = "kubelet"
+RUNTIME = "container runtime"
 """Their names as services."""
 _CURRENT = 25
 """A kubelet repeats a lasting complaint at least every 20 seconds."""

@@ -154,7 +154,8 @@ class Machine:
     @property
     def clock_differs(self) -> str:
         """How its clock differs from the responder's, as words that follow "is"; "" if the two agree."""
-        if (off := abs(self.clock)) <= CLOCKS_AGREE:
+        off = abs(self.clock)
+        if off <= CLOCKS_AGREE:
             return ""
         by = duration(off) if off < 2 * 86_400 else f"{off // 86_400} days"
         return f"{by} {'ahead of' if self.clock > 0 else 'behind'} this machine's"
